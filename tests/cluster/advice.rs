@@ -2,13 +2,13 @@
 
 use core::time::Duration;
 
-use blockraft_node::internal::simulation::Process;
+use blockraft_node::internal::simulation::SimulatedProcess;
 use blockraft_node::{BucketOperation, Consistency, Node};
 use blockraft_objects::ObjectStore;
-use blockraft_protocol::health::{NextStep, State};
+use blockraft_protocol::health::{NextStep, HealthState};
 use blockraft_tests::bucket::{Fault, block, put_all};
 use blockraft_tests::tuning::{calm, impatient};
-use blockraft_tests::{Cluster, Trouble, virtual_time};
+use blockraft_tests::{Cluster, StoreFault, virtual_time};
 use blockraft_types::NodeId;
 use tokio::time::{interval, timeout};
 
@@ -29,7 +29,7 @@ async fn advises(node: &Node, step: Option<NextStep>) {
         }
     };
     let state = timeout(Duration::from_secs(120), waiting).await;
-    assert_eq!(state.ok().map(|state| state == State::Healthy), Some(step.is_none()), "{step:?}: {said}");
+    assert_eq!(state.ok().map(|state| state == HealthState::Healthy), Some(step.is_none()), "{step:?}: {said}");
 }
 
 async fn all_advise(cluster: &Cluster, step: Option<NextStep>) {
@@ -87,15 +87,15 @@ async fn a_majority_that_is_down_is_started_one_voter_after_the_other() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_full_disk_gets_space_and_a_stalled_one_is_checked() {
-    for trouble in [Trouble::Full, Trouble::Stalled] {
+    for trouble in [StoreFault::Full, StoreFault::Stalled] {
         let cluster = Cluster::start_tuned(3, calm).await;
         let (leader, follower) = (cluster.node(cluster.leader().await), cluster.follower().await);
         all_advise(&cluster, None).await;
         cluster.member(follower).store.set(trouble);
         put_all(leader, [0]).await;
-        let step = if trouble == Trouble::Full { NextStep::FreeSpace } else { NextStep::CheckDisk };
+        let step = if trouble == StoreFault::Full { NextStep::FreeSpace } else { NextStep::CheckDisk };
         all_advise(&cluster, Some(step(follower))).await;
-        cluster.member(follower).store.set(Trouble::None);
+        cluster.member(follower).store.set(StoreFault::None);
         ends_healthy(cluster).await;
     }
 }
@@ -117,7 +117,7 @@ async fn a_lost_block_is_added_again() {
 async fn a_wrong_clock_is_corrected() {
     let cluster = Cluster::start(3).await;
     let (leader, wrong) = (cluster.node(cluster.leader().await), cluster.follower().await);
-    let true_time = || Process::current().expect("time is virtual").wall_clock();
+    let true_time = || SimulatedProcess::current().expect("time is virtual").wall_clock();
     cluster.member(wrong).set_wall_clock(true_time() + Duration::from_hours(1));
     advises(leader, Some(NextStep::SetClock(wrong))).await;
     cluster.member(wrong).set_wall_clock(true_time());

@@ -5,10 +5,10 @@ use blockraft_node::{
     BucketError, BucketOperation, BucketPhase, Consistency, MembersError, MembersObstacle, Outcome, ReadError,
 };
 use blockraft_objects::ObjectStore;
-use blockraft_protocol::client::{DumpAnswer, DumpOperation};
+use blockraft_protocol::client::{DumpResult, DumpOperation};
 use blockraft_tests::bucket::{BLOCK_BYTES, Fault, attach, block, brisk, put_all, read_all, until, until_evicted};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
+use blockraft_tests::{Cluster, PATIENCE, StoreFault, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 /// A cluster whose first blocks, of `count`, are only in the bucket.
@@ -197,7 +197,7 @@ async fn a_backup_reads_cold_blocks_and_holds_up_no_eviction() {
     until_evicted(cluster.member(NodeId(1)).blocks.as_ref(), 100).await;
     let blocks = vec![(*block(0).multihash(), BLOCK_BYTES as u32)];
     let copied = node.dump(DumpOperation::Blocks { dump: 1, blocks }).await.unwrap();
-    assert!(copied == DumpAnswer::Blocks(vec![Some(block(0).into_bytes())]));
+    assert!(copied == DumpResult::Blocks(vec![Some(block(0).into_bytes())]));
     cluster.stop().await;
 }
 
@@ -223,14 +223,14 @@ async fn a_detachment_waits_for_room_and_leaves_every_block_on_every_member() {
     assert!(matches!(node.bucket(BucketOperation::Detach).await, Err(BucketError::NoRoom { .. })));
     cluster.bucket.tune(cluster.running(), |policy| policy.local_bytes = None);
     assert!(cluster.member(full).blocks.damage(block(199).multihash()));
-    cluster.member(full).store.set(Trouble::Full);
+    cluster.member(full).store.set(StoreFault::Full);
     node.bucket(BucketOperation::Detach).await.unwrap();
     let lacks_room = |member: &blockraft_node::BucketMember| {
         member.node == full && member.trouble.as_ref().is_some_and(|trouble| trouble.contains("no room"))
     };
     let status = until(node, "the full member says so", |status| status.members.iter().any(lacks_room)).await;
     assert_eq!(status.phase, BucketPhase::Detaching);
-    cluster.member(full).store.set(Trouble::None);
+    cluster.member(full).store.set(StoreFault::None);
     until(node, "the bucket is detached", |status| status.phase == BucketPhase::None).await;
     cluster.bucket.set(cluster.ids(), Some(Fault::ExpiredKey));
     for id in cluster.ids() {

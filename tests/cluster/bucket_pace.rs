@@ -4,7 +4,7 @@ use core::pin::pin;
 use core::time::Duration;
 
 use blockraft_node::BucketStatus;
-use blockraft_protocol::client::{DumpAnswer, DumpOperation};
+use blockraft_protocol::client::{DumpResult, DumpOperation};
 use blockraft_tests::bucket::{BLOCK_BYTES, Fault, block, put_all, read_all, until, until_evicted};
 use blockraft_tests::{Cluster, virtual_time};
 use blockraft_types::NodeId;
@@ -83,7 +83,7 @@ async fn the_cold_blocks_of_a_backup_share_their_requests() {
     let before = until(node, "the full packs are stored", |status| status.backlog_blocks < 8).await.traffic;
     let blocks = (0..64).map(|number| (*block(number).multihash(), BLOCK_BYTES as u32)).collect();
     let copied = node.dump(DumpOperation::Blocks { dump: 1, blocks }).await.unwrap();
-    assert!(copied == DumpAnswer::Blocks((0..64).map(|number| Some(block(number).into_bytes())).collect()));
+    assert!(copied == DumpResult::Blocks((0..64).map(|number| Some(block(number).into_bytes())).collect()));
     let after = node.bucket_status().traffic;
     // The chores make requests too.
     assert!(after.gets - before.gets < after.cold_reads - before.cold_reads, "{before:?} {after:?}");

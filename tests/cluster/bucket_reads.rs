@@ -3,7 +3,7 @@
 use blockraft_blocks::BlockStore;
 use blockraft_node::Consistency;
 use blockraft_tests::bucket::{Fault, block, put_all, read_all, until, until_evicted};
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
+use blockraft_tests::{Cluster, PATIENCE, StoreFault, eventually, virtual_time};
 use blockraft_types::NodeId;
 use futures::FutureExt;
 
@@ -25,7 +25,7 @@ async fn a_read_brings_a_copy_back_and_a_second_read_keeps_it_beyond_newer_block
     while next < 134 {
         // The walk through the store begins at 39 copies at the latest, and the gauge counts the later ones twice. Only from
         // 47 real copies on may puts displace popular blocks.
-        cluster.member(NodeId(1)).store.set(Trouble::StalledList);
+        cluster.member(NodeId(1)).store.set(StoreFault::StalledList);
         for copies in [39, 46] {
             while store.count().await.unwrap() < copies {
                 put_all(node, [next]).await;
@@ -33,7 +33,7 @@ async fn a_read_brings_a_copy_back_and_a_second_read_keeps_it_beyond_newer_block
             }
             until(node, "the blocks are packed", |status| status.backlog_blocks == 0).await;
         }
-        cluster.member(NodeId(1)).store.set(Trouble::None);
+        cluster.member(NodeId(1)).store.set(StoreFault::None);
         until(node, "the eviction has ended", has_settled).await;
     }
     until_evicted(store, 0).await;

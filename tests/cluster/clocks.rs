@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::Codec;
-use blockraft_node::internal::simulation::Process;
+use blockraft_node::internal::simulation::SimulatedProcess;
 use blockraft_node::{BucketOperation, PinOptions};
 use blockraft_tests::bucket::{attach, block, brisk, put_all, until};
 use blockraft_tests::{Cluster, PATIENCE, settle, virtual_time};
@@ -70,7 +70,7 @@ async fn knows_the_time(cluster: &Cluster, id: NodeId) {
 }
 
 fn true_time() -> Duration {
-    Process::current().expect("time is virtual").wall_clock()
+    SimulatedProcess::current().expect("time is virtual").wall_clock()
 }
 
 fn is_near(milliseconds: u64, time: Duration) -> bool {

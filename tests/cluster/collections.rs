@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_node::{
-    CollectionMode, CollectionPolicy, Consistency, Node, Outcome, PinExtent, PinOptions, UnpinOptions,
+    GcMode, GcPolicy, Consistency, Node, Outcome, PinExtent, PinOptions, UnpinOptions,
 };
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 
@@ -35,7 +35,7 @@ async fn an_import_through_one_node_keeps_what_another_node_finds_while_the_lead
     assert!(has(third, 30).await);
     leader.pin_set().remove(&root, &UnpinOptions::default()).await.expect("removed").value.expect("it was pinned");
     let policy =
-        CollectionPolicy { mode: CollectionMode::Continuous, grace: core::time::Duration::ZERO, blocks_per_second: 7 };
+        GcPolicy { mode: GcMode::Continuous, grace: core::time::Duration::ZERO, blocks_per_second: 7 };
     for node in [leader, follower, third] {
         node.set_collection_policy(policy);
     }

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_node::{Consistency, MembersError, MembersObstacle, Node, Obstacle, WriteError};
+use blockraft_node::{Consistency, MembersError, MembersObstacle, Node, NotProposedReason, WriteError};
 use blockraft_tests::tuning::{calm, impatient};
 use blockraft_tests::{Cluster, virtual_time};
 use blockraft_types::NodeId;
@@ -47,7 +47,7 @@ async fn an_old_majority_with_one_fenced_member_acknowledges_nothing_although_th
             other.put(block(3)),
             other.count(Consistency::Linearizable),
         );
-        let reason = Obstacle::Superseded;
+        let reason = NotProposedReason::Superseded;
         for result in [present, deleted].into_iter().chain(many) {
             assert_eq!(result, Err(WriteError::NotProposed { within: Duration::ZERO, reason, leader: None }));
         }

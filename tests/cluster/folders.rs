@@ -2,8 +2,8 @@
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode, Multihash, PutOutcome};
-use blockraft_catalog::{FOLDERS_PIN, Label, ReferenceChange, Target};
-use blockraft_files::mutable::{Change, Source, Stat, WriteOptions};
+use blockraft_catalog::{FOLDERS_PIN, Label, ReferenceChange, ReferenceTarget};
+use blockraft_files::mutable::{Change, CopySource, MfsStat, WriteOptions};
 use blockraft_files::{AccessError, BlockAccess, cat};
 use blockraft_node::{Consistency, Node, PinOptions};
 use blockraft_tests::{Cluster, PATIENCE, settle, virtual_time};
@@ -49,7 +49,7 @@ async fn write_byte_quickly(node: &Node, offset: u8) {
 
 /// The copy of an identity CID takes the path of a large change.
 async fn copy_pinning_first(node: &Node, name: u8) {
-    let from = Source::Content(Stat::read(&Blocks(node), &"bafkqaaa".parse().expect("a CID")).await.expect("read"));
+    let from = CopySource::Content(MfsStat::read(&Blocks(node), &"bafkqaaa".parse().expect("a CID")).await.expect("read"));
     let copy = Change::Copy { from, to: format!("/{name}").parse().expect("a path"), parents: false, force: false };
     node.folders().change(&Blocks(node), &copy).await.expect("copied");
 }
@@ -121,7 +121,7 @@ async fn the_pin_and_the_turn_of_a_dead_node_go_and_the_pin_of_the_root_stays() 
     let unpublished = Block::hash(HashCode::Sha2_256, "a root that no reference names");
     node.put(unpublished.clone()).await.expect("put");
     node.pin_set().add(&unpublished.cid(Codec::RAW), &PinOptions::default().named(FOLDERS_PIN)).await.expect("pinned");
-    let (name, target) = (Label::new("blockraft/files-queue").expect("short"), Target::of_record(&vec![dead]).ok());
+    let (name, target) = (Label::new("blockraft/files-queue").expect("short"), ReferenceTarget::of_record(&vec![dead]).ok());
     node.change_reference(ReferenceChange { name: name.clone(), expected: None, target }).await.expect("queued");
     cluster.crash(dead).await;
 

@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_node::Node;
 use blockraft_tests::tuning::{calm, impatient};
-use blockraft_tests::{Cluster, PATIENCE, Trouble, until, virtual_time};
+use blockraft_tests::{Cluster, PATIENCE, StoreFault, until, virtual_time};
 use tokio::time::timeout;
 
 /// Waits until the node's verdict contains `words`.
@@ -55,7 +55,7 @@ async fn a_member_whose_connection_ends_while_it_is_asked_counts_as_down() {
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_member_that_alone_cannot_write_still_reports_and_is_not_ready() {
-    for (trouble, words) in [(Trouble::Full, "its disk is full"), (Trouble::Stalled, "its disk has stalled")] {
+    for (trouble, words) in [(StoreFault::Full, "its disk is full"), (StoreFault::Stalled, "its disk has stalled")] {
         let cluster = Cluster::start_tuned(3, calm).await;
         let (leader, follower) = (cluster.node(cluster.leader().await), cluster.follower().await);
         until(async || cluster.node(follower).check_readiness().await.is_ok()).await;
@@ -64,7 +64,7 @@ async fn a_member_that_alone_cannot_write_still_reports_and_is_not_ready() {
         hear_everywhere(&cluster, &format!("node {follower} cannot write: {words}")).await;
         until(async || cluster.node(follower).check_readiness().await.is_err_and(|why| why.contains(words))).await;
         assert_eq!(leader.check_readiness().await, Ok(()));
-        cluster.member(follower).store.set(Trouble::None);
+        cluster.member(follower).store.set(StoreFault::None);
         hear_everywhere(&cluster, "healthy: all 3 members").await;
         cluster.stop().await;
     }

@@ -9,7 +9,7 @@ use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_node::{Consistency, NodeConfig, Outcome, StopReason, WriteError};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
-use blockraft_types::{NodeId, Turns};
+use blockraft_types::{NodeId, RequestSequencer};
 use futures::FutureExt;
 use futures::future::{join, join_all};
 use tokio::time::timeout;
@@ -213,7 +213,7 @@ async fn a_write_of_a_session_does_not_wait_for_a_deposed_leader() {
     let cluster = Cluster::start_tuned(3, never_giving_up).await;
     let (slow, through) = (cluster.leader().await, cluster.follower().await);
     let node = cluster.node(through);
-    let mut turns = Turns::new(node.open_session().await.expect("a session"));
+    let mut turns = RequestSequencer::new(node.open_session().await.expect("a session"));
     let sequence = turns.begin(1).expect("none is unanswered");
     let stall = cluster.member(slow).stall_log(PATIENCE);
     let written = timeout(PATIENCE, node.put_in(turns.turn(sequence), block(1, 600))).await;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_core::{Config, Options};
 use blockraft_driver::config::CompactionPolicy;
-use blockraft_node::{Consistency, MembersError, MembersOutcome, Node, NodeConfig, Standing, StartError};
+use blockraft_node::{Consistency, MembersError, MembersOutcome, Node, NodeConfig, MembershipStatus, StartError};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use blockraft_transport::{Incoming, Peer, Transport};
@@ -26,7 +26,7 @@ fn block(seed: u32) -> Block {
 /// The committed configuration known to a node, unless joint.
 fn settled(node: &Node) -> Option<Membership> {
     let in_force = node.memberships().borrow().clone();
-    (in_force.standing == Standing::Committed && !in_force.membership.is_joint()).then_some(in_force.membership)
+    (in_force.standing == MembershipStatus::Committed && !in_force.membership.is_joint()).then_some(in_force.membership)
 }
 
 fn voters(membership: &Membership) -> Vec<u64> {

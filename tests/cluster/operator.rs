@@ -5,11 +5,11 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_node::internal::simulation::Process;
+use blockraft_node::internal::simulation::SimulatedProcess;
 use blockraft_node::{BucketOperation, Consistency, Node};
-use blockraft_protocol::health::{NextStep, NoReport, Observation, Observations, State, Verdict};
+use blockraft_protocol::health::{NextStep, NoReport, NodeObservation, ClusterObservations, HealthState, HealthVerdict};
 use blockraft_tests::bucket::{Fault, block, put_all};
-use blockraft_tests::{Cluster, PATIENCE, Trouble, settle, virtual_time};
+use blockraft_tests::{Cluster, PATIENCE, StoreFault, settle, virtual_time};
 use blockraft_types::NodeId;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
@@ -164,8 +164,8 @@ impl Operator {
                 self.recover_first().await;
                 self.start(&others).await;
             }
-            BadState::DiskFull => self.cluster.member(last).store.set(Trouble::Full),
-            BadState::DiskStalled => self.cluster.member(last).store.set(Trouble::Stalled),
+            BadState::DiskFull => self.cluster.member(last).store.set(StoreFault::Full),
+            BadState::DiskStalled => self.cluster.member(last).store.set(StoreFault::Stalled),
             BadState::WrongClock => self.cluster.member(last).set_wall_clock(true_time() + Duration::from_hours(1)),
             BadState::BucketFails => self.cluster.bucket.set(self.cluster.ids(), Some(Fault::ExpiredKey)),
         }
@@ -197,7 +197,7 @@ impl Operator {
             polls.tick().await;
             let verdict = self.verdict().await;
             let Some(step) = verdict.step().cloned() else {
-                assert_eq!(verdict.state, State::Healthy);
+                assert_eq!(verdict.state, HealthState::Healthy);
                 result = if followed.is_empty() { Err("the fault went unnoticed") } else { self.check_writes().await };
                 break;
             };
@@ -222,19 +222,19 @@ impl Operator {
         result
     }
 
-    async fn verdict(&self) -> Verdict {
+    async fn verdict(&self) -> HealthVerdict {
         if let (Observer::Member, Some(node)) = (self.observer, self.kept().next()) {
             return node.fresh_cluster_health().await.verdict.clone();
         }
-        let mut seen = Observations::default();
+        let mut seen = ClusterObservations::default();
         for id in self.cluster.ids() {
             let report = match self.running(id) {
                 Some(node) => Ok(node.report().await),
                 None => Err(NoReport::Unreachable(None)),
             };
-            seen.members.push(Observation::new(id, report));
+            seen.members.push(NodeObservation::new(id, report));
         }
-        Verdict::of(&seen)
+        HealthVerdict::of(&seen)
     }
 
     /// Knows which disks are lost and whether the recovery was a mistake, but not the bad state.
@@ -266,7 +266,7 @@ impl Operator {
                 self.cluster.recover_alone(survivor).await;
                 self.start(&[survivor]).await;
             }
-            NextStep::FreeSpace(node) | NextStep::CheckDisk(node) => self.cluster.member(node).store.set(Trouble::None),
+            NextStep::FreeSpace(node) | NextStep::CheckDisk(node) => self.cluster.member(node).store.set(StoreFault::None),
             NextStep::SetClock(node) => self.cluster.member(node).set_wall_clock(true_time()),
             NextStep::FixBucket => {
                 self.cluster.bucket.set(self.cluster.ids(), None);
@@ -370,7 +370,7 @@ impl Operator {
 }
 
 fn true_time() -> Duration {
-    Process::current().expect("time is virtual").wall_clock()
+    SimulatedProcess::current().expect("time is virtual").wall_clock()
 }
 
 /// The node that is recovered.

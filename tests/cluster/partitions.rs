@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_node::{Consistency, Obstacle, ReadError, WriteError};
+use blockraft_node::{Consistency, NotProposedReason, ReadError, WriteError};
 use blockraft_tests::tuning::{calm, impatient};
 use blockraft_tests::{Cluster, PATIENCE, eventually, virtual_time};
 use tokio::time::Instant;
@@ -25,7 +25,7 @@ async fn a_follower_cut_off_neither_writes_nor_confirms_reads() {
     for bytes in [500, 50_000] {
         let refused = node.put(block(2, bytes)).await;
         assert!(
-            matches!(refused, Err(WriteError::NotProposed { reason: Obstacle::NoLeader, leader: None, .. })),
+            matches!(refused, Err(WriteError::NotProposed { reason: NotProposedReason::NoLeader, leader: None, .. })),
             "{refused:?}"
         );
     }

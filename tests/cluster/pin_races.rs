@@ -5,7 +5,7 @@ use core::pin::pin;
 use core::task::Poll;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_catalog::{Links, Vertex};
+use blockraft_catalog::{DagLinks, DagNodeId};
 use blockraft_node::{Node, Outcome, PinError, PinOptions};
 use blockraft_tests::{Cluster, virtual_time};
 
@@ -20,11 +20,11 @@ async fn a_failed_request_never_takes_an_acknowledged_pin_wherever_it_pauses() {
     let (fast, slow) = (cluster.node(cluster.leader().await), cluster.node(cluster.follower().await));
     for round in 0_u8.. {
         let [top, leaf] = [0, 1].map(|part| Block::hash(HashCode::Sha2_256, vec![round, part]));
-        let root = Vertex { multihash: *top.multihash(), codec: Codec::DAG_CBOR };
-        let below = Vertex { multihash: *leaf.multihash(), codec: Codec::RAW };
+        let root = DagNodeId { multihash: *top.multihash(), codec: Codec::DAG_CBOR };
+        let below = DagNodeId { multihash: *leaf.multihash(), codec: Codec::RAW };
         let cid = top.cid(root.codec);
         fast.put(top).await.expect("put");
-        fast.link(root, Links::new([below]).expect("few")).await.expect("linked");
+        fast.link(root, DagLinks::new([below]).expect("few")).await.expect("linked");
 
         let (mut request, mut steps) = (pin!(pin_shared(slow, &cid)), 0..round);
         let paused =

@@ -4,13 +4,13 @@ use core::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::sessions::SESSIONS_MAX;
-use blockraft_catalog::{GraphCommand, GraphOutcome, Label, Notes, PinMode, PinRoot, ReferenceChange, Target, Vertex};
-use blockraft_files::Keeping;
+use blockraft_catalog::{DagCommand, DagOutcome, Label, Notes, PinMode, PinRoot, ReferenceChange, ReferenceTarget, DagNodeId};
+use blockraft_files::PinningImport;
 use blockraft_node::{Node, Outcome, PinError, PinExtent, PinOptions, PinOutcome, Pinning, UnpinOptions};
 use blockraft_tests::tuning::calm;
 use blockraft_tests::{Cluster, PATIENCE, eventually, until, virtual_time};
 use blockraft_types::session::UNANSWERED_MAX;
-use blockraft_types::{NodeId, Turns};
+use blockraft_types::{NodeId, RequestSequencer};
 use futures::FutureExt;
 use futures::future::join_all;
 use tokio::time::timeout;
@@ -59,7 +59,7 @@ async fn each_step_of_an_upload_takes_effect_once_when_its_answer_dies_with_the_
     let at = cluster.follower().await;
     let node = cluster.node(at).clone();
     let ([root, _], pins) = (put(&node, 1).await, node.pin_set());
-    Keeping::begin(node.pin_set()).await.expect("the sessions are opened").end().await;
+    PinningImport::begin(node.pin_set()).await.expect("the sessions are opened").end().await;
 
     let import = with_lost_answer(&mut cluster, at, node.open_import()).await.expect("opened");
     assert_eq!(node.imports().await.expect("read").value.iter().map(|open| open.id).collect::<Vec<_>>(), [import.id()]);
@@ -71,7 +71,7 @@ async fn each_step_of_an_upload_takes_effect_once_when_its_answer_dies_with_the_
     let change = ReferenceChange {
         name: Label::new("site").expect("short"),
         expected: None,
-        target: Some(Target(root.clone())),
+        target: Some(ReferenceTarget(root.clone())),
     };
     with_lost_answer(&mut cluster, at, node.change_reference(change)).await.expect("the first execution counts");
     with_lost_answer(&mut cluster, at, import.end()).await.expect("the import was open");
@@ -88,7 +88,7 @@ async fn late_attempts_at_another_node_neither_bring_a_pin_back_nor_take_a_new_o
     let (node, late) = (cluster.node(cluster.leader().await), cluster.node(cluster.follower().await).pin_set());
     let ([cid, _], pins) = (put(node, 1).await, node.pin_set());
     let (root, pin, unpin) = (PinRoot::of(&cid).expect("stored"), PinOptions::default(), UnpinOptions::default());
-    let mut turns = Turns::new(node.open_session().await.expect("opened"));
+    let mut turns = RequestSequencer::new(node.open_session().await.expect("opened"));
     let [first, second] = [(); 2].map(|()| turns.begin(1).map(|sequence| turns.turn(sequence)));
     assert!(matches!(pins.add_in(first, root, &pin).await, Ok(Pinning::Done(_))));
     pins.remove_in(second, root, &unpin).await.expect("removed");
@@ -130,8 +130,8 @@ async fn a_put_that_nobody_polls_stalls_no_other_put() {
 async fn the_import_of_an_upload_ends_when_the_upload_is_dropped() {
     let cluster = Cluster::start(1).await;
     let node = cluster.node(NodeId(1));
-    assert!(Keeping::begin(node.pin_set()).now_or_never().is_none(), "dropped while the import is being opened");
-    let keeping = Keeping::begin(node.pin_set()).await.expect("opened");
+    assert!(PinningImport::begin(node.pin_set()).now_or_never().is_none(), "dropped while the import is being opened");
+    let keeping = PinningImport::begin(node.pin_set()).await.expect("opened");
     let open = node.imports().await.expect("read").value;
     assert_eq!(open.last().map(|import| (import.is_held_by_node, import.lease_seconds)), Some((true, 30)));
     drop(keeping);
@@ -143,7 +143,7 @@ async fn the_import_of_an_upload_ends_when_the_upload_is_dropped() {
 async fn the_import_of_a_dead_node_expires() {
     let mut cluster = Cluster::start_tuned(3, |config| config.limits.import_lease = Duration::from_secs(2)).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    let _keeping = Keeping::begin(cluster.node(leader).pin_set()).await.expect("opened");
+    let _keeping = PinningImport::begin(cluster.node(leader).pin_set()).await.expect("opened");
     cluster.crash(leader).await;
     until_no_import_is_open(cluster.node(follower)).await;
     cluster.stop().await;
@@ -155,11 +155,11 @@ async fn a_stored_pin_without_a_spelling_is_removed_under_either_and_a_new_pin_o
     let node = cluster.node(cluster.follower().await);
     let pins = node.pin_set();
     let [v0, v1] = put(node, 3).await;
-    let root = Vertex::of(&v0).expect("no identity CID");
+    let root = DagNodeId::of(&v0).expect("no identity CID");
     let open =
-        GraphCommand::OpenPin { root, mode: PinMode::Recursive, name: Label::default(), notes: Notes::default() };
+        DagCommand::OpenPin { root, mode: PinMode::Recursive, name: Label::default(), notes: Notes::default() };
     let opened = node.submit(None, open.into()).await.expect("applied").graph;
-    let Some(GraphOutcome::PinOpened { pin: old }) = opened else { panic!("{opened:?}") };
+    let Some(DagOutcome::PinOpened { pin: old }) = opened else { panic!("{opened:?}") };
     pins.fill(old).await.expect("complete");
 
     let added = pins.add(&v1, &PinOptions::default().exact_cid().exclusive()).await;

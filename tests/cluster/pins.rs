@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_catalog::{Command, Label, Links, Notes, PinId, PinMode, PinRoot, ReferenceChange, Target, Vertex};
+use blockraft_catalog::{Command, Label, DagLinks, Notes, PinId, PinMode, PinRoot, ReferenceChange, ReferenceTarget, DagNodeId};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_node::{
     Consistency, Node, NodeConfig, Outcome, PinError, PinOptions, PinProgress, UnpinOptions, WriteError,
@@ -16,21 +16,21 @@ fn block(number: u32) -> Block {
     Block::hash(HashCode::Blake3, number.to_le_bytes().to_vec())
 }
 
-fn leaf(number: u32) -> Vertex {
-    Vertex { multihash: *block(number).multihash(), codec: Codec::RAW }
+fn leaf(number: u32) -> DagNodeId {
+    DagNodeId { multihash: *block(number).multihash(), codec: Codec::RAW }
 }
 
 /// Puts a root and leaves with the numbers from 1 to `leaves`, and records the links of the root.
-async fn put_star(node: &Node, leaves: u32) -> Vertex {
+async fn put_star(node: &Node, leaves: u32) -> DagNodeId {
     for written in node.put_many((0..=leaves).map(block).collect()).await {
         written.expect("put");
     }
-    let root = Vertex { codec: Codec::DAG_CBOR, ..leaf(0) };
-    node.link(root, Links::new((1..=leaves).map(leaf)).expect("few")).await.expect("linked");
+    let root = DagNodeId { codec: Codec::DAG_CBOR, ..leaf(0) };
+    node.link(root, DagLinks::new((1..=leaves).map(leaf)).expect("few")).await.expect("linked");
     root
 }
 
-async fn open(node: &Node, root: Vertex) -> Result<PinId, WriteError> {
+async fn open(node: &Node, root: DagNodeId) -> Result<PinId, WriteError> {
     let name = Label::new("kept").expect("short");
     node.pin_set().order(PinRoot::any(root), name, Notes::default()).await.map(|opened| opened.pin)
 }
@@ -79,7 +79,7 @@ fn forgetful(config: &mut NodeConfig) {
     calm(config);
     config.driver.replica.compaction =
         CompactionPolicy { entries_max: 20, entries_kept: 10, ..CompactionPolicy::default() };
-    let mut exchange = blockraft_node_core::payloads::Config::for_ticks_of(10);
+    let mut exchange = blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(10);
     exchange.chunk_rows_max = 100;
     config.exchange = Some(exchange);
 }
@@ -94,7 +94,7 @@ async fn a_member_that_catches_up_by_a_snapshot_keeps_what_pins_hold_and_the_ref
     let root = put_star(node, 500).await;
     let pin = open(node, root).await.expect("opened");
     assert!(matches!(node.advance_pin(pin, PATIENCE).await, Ok(PinProgress::Complete { .. })));
-    let (name, target) = (Label::new("latest").expect("short"), Target(Cid::v1(Codec::RAW, leaf(8).multihash)));
+    let (name, target) = (Label::new("latest").expect("short"), ReferenceTarget(Cid::v1(Codec::RAW, leaf(8).multihash)));
     let change = ReferenceChange { name: name.clone(), expected: None, target: Some(target.clone()) };
     node.change_reference(change).await.expect("set");
     for number in 1_000..1_100 {

@@ -4,11 +4,11 @@ use core::time::Duration;
 
 use blockraft_blocks::{Block, BlockLimits, BlockStore, HashCode};
 use blockraft_node::{Consistency, Node, NodeConfig, Outcome, WriteError};
-use blockraft_node_core::payloads::Config;
+use blockraft_node_core::payloads::ExchangeConfig;
 use blockraft_tests::tuning::calm;
 use blockraft_tests::tuning::impatient;
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, until, virtual_time};
-use blockraft_types::Turns;
+use blockraft_tests::{Cluster, PATIENCE, StoreFault, eventually, until, virtual_time};
+use blockraft_types::RequestSequencer;
 use futures::future::{join, join_all};
 use tokio::time::timeout;
 
@@ -130,10 +130,10 @@ async fn puts_given_up_midway_leave_nothing_leased_and_nothing_waiting() {
     let cluster = Cluster::start(3).await;
     let node = cluster.node(cluster.follower().await);
     // All puts hang, since no store of the cluster writes.
-    cluster.ids().for_each(|id| cluster.member(id).store.set(Trouble::Stalled));
+    cluster.ids().for_each(|id| cluster.member(id).store.set(StoreFault::Stalled));
     let given_up = (0..20).map(|seed| timeout(Duration::from_millis(100), node.put(block(seed, 50_000))));
     assert!(join_all(given_up).await.iter().all(Result::is_err), "a put got through stores that don't write");
-    cluster.ids().for_each(|id| cluster.member(id).store.set(Trouble::None));
+    cluster.ids().for_each(|id| cluster.member(id).store.set(StoreFault::None));
 
     for written in node.put_many((0..20).map(|seed| block(seed, 50_000)).collect()).await {
         written.expect("the cluster goes on");
@@ -202,7 +202,7 @@ async fn small_blocks_that_are_put_one_after_the_other_are_stored_together() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_entry_with_more_small_blocks_than_may_wait_for_the_store_is_applied() {
     let cluster = Cluster::start_tuned(1, |config| {
-        config.exchange = Some(Config { inline_bytes_max: 4_000, ..Config::for_ticks_of(10) });
+        config.exchange = Some(ExchangeConfig { inline_bytes_max: 4_000, ..ExchangeConfig::for_ticks_of(10) });
     })
     .await;
     let node = cluster.running().next().expect("it runs");
@@ -220,7 +220,7 @@ async fn an_entry_with_more_small_blocks_than_may_wait_for_the_store_is_applied(
 async fn small_blocks_of_one_call_are_put_across_an_election_and_cost_no_entry_again() {
     let mut cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    let mut turns = Turns::new(cluster.node(follower).open_session().await.expect("a session"));
+    let mut turns = RequestSequencer::new(cluster.node(follower).open_session().await.expect("a session"));
     cluster.crash(leader).await;
     let node = cluster.node(follower);
     let blocks: Vec<Block> = (1..=20).map(|seed| block(seed, 600)).collect();
@@ -313,20 +313,20 @@ async fn a_block_of_a_call_is_put_while_another_waits_for_stalled_stores() {
     };
     // An abandoned put leaves its bytes in all stores, so that the next put of this block needs no write.
     let staged = block(1, 6_000);
-    set(Trouble::Stalled);
+    set(StoreFault::Stalled);
     tokio::select! {
         written = node.put(staged.clone()) => panic!("no store takes the block: {written:?}"),
         () = eventually("the put is open", PATIENCE, || (node.status().exchange.puts == 1).then_some(())) => {}
     }
-    set(Trouble::None);
+    set(StoreFault::None);
     let all_have_written = || cluster.ids().all(|id| cluster.member(id).store.written() == 1).then_some(());
     eventually("the stores have the bytes", PATIENCE, all_have_written).await;
     // The quick block goes beside the log like the slow one, or rides in the log.
     for (seed, quick) in [(2, staged), (3, block(1, 100))] {
-        set(Trouble::Stalled);
+        set(StoreFault::Stalled);
         let recover = async {
             until(async || is_present(&quick).await).await;
-            set(Trouble::None);
+            set(StoreFault::None);
         };
         let both = join(node.put_many(vec![block(seed, 6_000), quick.clone()]), recover);
         let (written, ()) = timeout(PATIENCE, both).await.expect("the quick block doesn't wait");
@@ -351,7 +351,7 @@ async fn a_call_with_new_present_long_and_refused_blocks_has_its_results_in_orde
         let lengths = [100, 6_000, 100, 20_000, 30_001].into_iter().cycle();
         let blocks: Vec<Block> = (0..150).zip(lengths).map(|(seed, bytes)| block(seed, bytes)).collect();
         node.put_many(blocks.iter().step_by(3).cloned().collect()).await;
-        let mut turns = Turns::new(node.open_session().await.expect("a session"));
+        let mut turns = RequestSequencer::new(node.open_session().await.expect("a session"));
         let first = turns.begin(150).expect("none is unanswered");
         let results = node.put_many_in(turns.turn(first), blocks.clone()).await;
         assert_eq!(results.len(), blocks.len());

@@ -6,7 +6,7 @@ use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_core::{Config, Options};
 use blockraft_node::{Consistency, NodeConfig, ReadError};
 use blockraft_tests::tuning::{STALL, calm, impatient};
-use blockraft_tests::{Cluster, PATIENCE, Trouble, virtual_time};
+use blockraft_tests::{Cluster, PATIENCE, StoreFault, virtual_time};
 use blockraft_types::NodeId;
 use futures::poll;
 use tokio::runtime::Builder;
@@ -182,12 +182,12 @@ async fn a_node_that_was_stopped_while_it_read_the_bytes_looks_again_whether_the
     let block = Block::hash(HashCode::Blake3, vec![6; 50_000]);
     let (cluster, stopped) = with_a_fresh_follower(&block).await;
     let (leader, node) = (cluster.leader().await, cluster.node(stopped));
-    cluster.member(stopped).store.set(Trouble::Unresponsive);
+    cluster.member(stopped).store.set(StoreFault::Unresponsive);
     let mut read = Box::pin(node.get(*block.multihash(), Consistency::default()));
     assert!(poll!(&mut read).is_pending(), "the bytes are being read");
     cluster.node(leader).delete(*block.multihash()).await.expect("delete");
     stand_still().await;
-    cluster.member(stopped).store.set(Trouble::None);
+    cluster.member(stopped).store.set(StoreFault::None);
     assert_eq!(read.await.expect("get").value, None);
     cluster.stop().await;
 }
@@ -197,14 +197,14 @@ async fn a_read_that_took_long_is_not_excused_by_what_others_asked_meanwhile() {
     let block = Block::hash(HashCode::Blake3, vec![8; 50_000]);
     let (cluster, slow) = with_a_fresh_follower(&block).await;
     let (leader, node) = (cluster.leader().await, cluster.node(slow));
-    cluster.member(slow).store.set(Trouble::Unresponsive);
+    cluster.member(slow).store.set(StoreFault::Unresponsive);
     let mut read = Box::pin(node.get(*block.multihash(), Consistency::default()));
     assert!(poll!(&mut read).is_pending(), "the bytes are being read");
     cluster.node(leader).delete(*block.multihash()).await.expect("delete");
     stand_still().await;
     let other = Multihash::of(HashCode::Blake3, b"nobody put this");
     assert_eq!(node.stat(other, Consistency::Linearizable).await.expect("stat").value, None);
-    cluster.member(slow).store.set(Trouble::None);
+    cluster.member(slow).store.set(StoreFault::None);
     assert_eq!(read.await.expect("get").value, None);
     cluster.stop().await;
 }
@@ -214,12 +214,12 @@ async fn a_batch_that_took_long_looks_again_which_of_its_blocks_are_still_wanted
     let block = Block::hash(HashCode::Blake3, vec![9; 50_000]);
     let (cluster, slow) = with_a_fresh_follower(&block).await;
     let (leader, node) = (cluster.leader().await, cluster.node(slow));
-    cluster.member(slow).store.set(Trouble::Unresponsive);
+    cluster.member(slow).store.set(StoreFault::Unresponsive);
     let mut read = Box::pin(node.get_many(vec![*block.multihash(); 2], Consistency::default()));
     assert!(poll!(&mut read).is_pending(), "the bytes are being read");
     let deleted = cluster.node(leader).delete(*block.multihash()).await.expect("delete");
     stand_still().await;
-    cluster.member(slow).store.set(Trouble::None);
+    cluster.member(slow).store.set(StoreFault::None);
     let read = read.await.expect("get");
     assert_eq!(read.value, [Ok(None), Ok(None)]);
     assert!(deleted.position <= read.position, "it is absent where the answer says so");
@@ -253,7 +253,7 @@ async fn a_copy_that_never_comes_or_is_never_good_ends_a_read_in_time() {
     let (leader, troubled) = (cluster.leader().await, cluster.follower().await);
     cluster.node(leader).put(block.clone()).await.expect("put");
     cluster.level().await;
-    for trouble in [Trouble::Unresponsive, Trouble::Rotten] {
+    for trouble in [StoreFault::Unresponsive, StoreFault::Rotten] {
         cluster.member(troubled).store.set(trouble);
         for consistency in [Consistency::Local, Consistency::default(), Consistency::Linearizable] {
             let read = cluster.node(troubled).get(*block.multihash(), consistency);

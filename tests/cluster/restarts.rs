@@ -1,26 +1,26 @@
 //! Restarts: acknowledged writes survive on every disk that keeps synced data.
 
 use blockraft_blocks::{Block, BlockStore, HashCode, Lookup};
-use blockraft_log::memory::Syncs;
+use blockraft_log::memory::SyncBehavior;
 use blockraft_node::Consistency;
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
+use blockraft_tests::{Cluster, PATIENCE, StoreFault, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 #[tokio::test(crate = "virtual_time")]
 async fn acknowledged_blocks_survive_a_power_cut_of_all_nodes() {
-    assert_eq!(lost_after_power_cut(Syncs::Honoured).await, 0);
+    assert_eq!(lost_after_power_cut(SyncBehavior::Honoured).await, 0);
 }
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_disk_that_swallows_syncs_loses_blocks_so_the_check_has_teeth() {
-    assert_ne!(lost_after_power_cut(Syncs::Swallowed).await, 0);
+    assert_ne!(lost_after_power_cut(SyncBehavior::Swallowed).await, 0);
 }
 
 /// Damage to the log of a stopped node must not take the only copy of a block that its catalog names.
 #[tokio::test(crate = "virtual_time")]
 async fn a_node_that_stops_leaves_no_inlined_block_in_its_log_alone() {
     // The store of node 3 keeps no checksums.
-    for (id, trouble) in [(1, Trouble::None), (3, Trouble::None), (1, Trouble::Full), (3, Trouble::Full)] {
+    for (id, trouble) in [(1, StoreFault::None), (3, StoreFault::None), (1, StoreFault::Full), (3, StoreFault::Full)] {
         let id = NodeId(id);
         let cluster = Cluster::start(3).await;
         cluster.leader().await;
@@ -41,7 +41,7 @@ async fn the_next_start_stores_an_inlined_block_that_a_stop_could_not() {
     let mut cluster = Cluster::start(1).await;
     let id = cluster.leader().await;
     let block = Block::hash(HashCode::Blake3, "inlined");
-    cluster.member(id).store.set(Trouble::Stalled);
+    cluster.member(id).store.set(StoreFault::Stalled);
     cluster.node(id).put(block.clone()).await.expect("an inlined block needs only the log");
     cluster.node(id).shutdown().await;
     cluster.crash(id).await;
@@ -104,7 +104,7 @@ async fn one_of_two_nodes_whose_log_lost_its_end_refuses_to_start() {
     cluster.stop().await;
 }
 
-async fn lost_after_power_cut(syncs: Syncs) -> usize {
+async fn lost_after_power_cut(syncs: SyncBehavior) -> usize {
     let mut cluster = Cluster::start(3).await;
     for id in cluster.ids() {
         cluster.member(id).disk.set_syncs(syncs);

@@ -3,10 +3,10 @@
 use blockraft_blocks::{Block, HashCode};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_node::{Consistency, Node, NodeConfig, Outcome, Session, WriteError, Written};
-use blockraft_node_core::payloads::Config;
+use blockraft_node_core::payloads::ExchangeConfig;
 use blockraft_tests::tuning::{calm, impatient};
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
-use blockraft_types::{NodeId, Sequence, Turn, Turns};
+use blockraft_tests::{Cluster, PATIENCE, StoreFault, eventually, virtual_time};
+use blockraft_types::{NodeId, Sequence, RequestId, RequestSequencer};
 use futures::future::{BoxFuture, Either, join, join_all, select};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
@@ -19,11 +19,11 @@ fn block(seed: u32, bytes: usize) -> Block {
     Block::hash(HashCode::Blake3, pattern.iter().copied().cycle().take(bytes).collect::<Vec<u8>>())
 }
 
-async fn open(node: &Node) -> Turns {
-    Turns::new(node.open_session().await.expect("a healthy cluster opens sessions"))
+async fn open(node: &Node) -> RequestSequencer {
+    RequestSequencer::new(node.open_session().await.expect("a healthy cluster opens sessions"))
 }
 
-fn begin(turns: &mut Turns) -> (Sequence, Turn) {
+fn begin(turns: &mut RequestSequencer) -> (Sequence, RequestId) {
     let sequence = turns.begin(1).expect("few are unanswered");
     (sequence, turns.turn(sequence))
 }
@@ -55,12 +55,12 @@ async fn a_small_block_is_put_again_before_any_store_has_it() {
         calm(config);
         let endless = u64::MAX;
         config.exchange =
-            Some(Config { stall_ticks: endless, proposal_ticks_max: endless, ..Config::for_ticks_of(10) });
+            Some(ExchangeConfig { stall_ticks: endless, proposal_ticks_max: endless, ..ExchangeConfig::for_ticks_of(10) });
     })
     .await;
     let node = cluster.node(cluster.follower().await);
     let mut turns = open(node).await;
-    cluster.ids().for_each(|id| cluster.member(id).store.set(Trouble::Stalled));
+    cluster.ids().for_each(|id| cluster.member(id).store.set(StoreFault::Stalled));
     let block = block(1, 600);
     for expected in [Outcome::Created, Outcome::AlreadyPresent] {
         let (_, turn) = begin(&mut turns);
@@ -69,7 +69,7 @@ async fn a_small_block_is_put_again_before_any_store_has_it() {
         // From then on all members see the block.
         cluster.level().await;
     }
-    cluster.ids().for_each(|id| cluster.member(id).store.set(Trouble::None));
+    cluster.ids().for_each(|id| cluster.member(id).store.set(StoreFault::None));
     cluster.stop().await;
 }
 
@@ -121,7 +121,7 @@ async fn what_was_carried_out_is_known_to_the_next_leader_and_after_a_restart_of
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
     let mut turns = open(cluster.node(leader)).await;
-    let mut done: Vec<(Turn, Block, Written)> = Vec::new();
+    let mut done: Vec<(RequestId, Block, Written)> = Vec::new();
     for (seed, bytes) in (1..).zip(BYTES) {
         let (block, (_, turn)) = (block(seed, bytes), begin(&mut turns));
         let written = cluster.node(leader).put_in(turn, block.clone()).await.expect("put");
@@ -264,7 +264,7 @@ async fn no_write_of_a_session_ends_unknown_when_the_leader_dies_under_it() {
 type Writing<'a> = BoxFuture<'a, Result<Written, WriteError>>;
 
 /// Continues a session's write at an isolated leader, until a write that began no earlier is reported as unknown.
-async fn until_unknown<'a>(node: &Node, turn: Turn, writing: Writing<'a>) -> Writing<'a> {
+async fn until_unknown<'a>(node: &Node, turn: RequestId, writing: Writing<'a>) -> Writing<'a> {
     let first = select(writing, node.put_in(turn, block(9, 600)).boxed()).await;
     let Either::Right((surfaced, writing)) = first else { unreachable!("a session waits for what is unknown") };
     assert!(matches!(surfaced, Err(WriteError::Unknown { .. })), "{surfaced:?}");

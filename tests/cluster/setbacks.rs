@@ -4,17 +4,17 @@ use core::ops::Range;
 
 use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_node::NodeConfig;
-use blockraft_node_core::payloads::Config;
+use blockraft_node_core::payloads::ExchangeConfig;
 use blockraft_node_core::payloads::status::StoreStatus;
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
+use blockraft_tests::{Cluster, PATIENCE, StoreFault, eventually, virtual_time};
 use blockraft_types::{MembershipChange, NodeId};
 use futures::executor::block_on;
 
 /// Short waits and small chunks. The log is never compacted for its size.
 fn brisk(config: &mut NodeConfig) {
     calm(config);
-    let mut exchange = Config::for_ticks_of(10);
+    let mut exchange = ExchangeConfig::for_ticks_of(10);
     exchange.put_ticks_max = 300;
     exchange.push_ticks_max = 100;
     exchange.evict_ticks_min = 50;
@@ -43,7 +43,7 @@ fn holds(cluster: &Cluster, id: NodeId, numbers: Range<u32>) -> bool {
 async fn a_full_follower_gets_to_the_deletes_that_free_it() {
     let cluster = Cluster::start_tuned(3, brisk).await;
     let (leader, small) = (cluster.leader().await, cluster.follower().await);
-    cluster.member(small).store.set(Trouble::Small { blocks: 12 });
+    cluster.member(small).store.set(StoreFault::Small { blocks: 12 });
     put_all(&cluster, leader, 0..30).await;
     let is_full = || (cluster.node(small).status().exchange.store == StoreStatus::Full).then_some(());
     eventually("the follower is full", PATIENCE, is_full).await;

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_catalog::{ClusterVersion, Label, ReferenceChange, Target};
+use blockraft_catalog::{ClusterVersion, Label, ReferenceChange, ReferenceTarget};
 use blockraft_core::{Config, Options};
 use blockraft_node::{Consistency, NodeConfig};
 use blockraft_tests::bucket::{attach, block, brisk, put_all};
@@ -27,7 +27,7 @@ async fn a_reference_gets_its_time_although_recording_it_takes_over_three_second
     let cluster = Cluster::start_apart(3, Duration::from_millis(600), distant).await;
     let node = cluster.node(cluster.follower().await);
     eventually("the upgrade", PATIENCE, || (node.cluster_version() == ClusterVersion::NEWEST).then_some(())).await;
-    let (name, target) = (Label::new("site").unwrap(), Some(Target(block(0).cid(Codec::RAW))));
+    let (name, target) = (Label::new("site").unwrap(), Some(ReferenceTarget(block(0).cid(Codec::RAW))));
     node.change_reference(ReferenceChange { name: name.clone(), expected: None, target }).await.unwrap();
     assert!(node.reference(name.times_reference().unwrap(), Consistency::Local).await.unwrap().value.is_some());
     cluster.stop().await;

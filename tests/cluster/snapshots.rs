@@ -3,9 +3,9 @@
 use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_driver::config::CompactionPolicy;
 use blockraft_node::{Consistency, Node, NodeConfig};
-use blockraft_node_core::payloads::Config;
+use blockraft_node_core::payloads::ExchangeConfig;
 use blockraft_tests::tuning::{calm, settle_timeout};
-use blockraft_tests::{Cluster, PATIENCE, Trouble, WATCHDOG, eventually, virtual_time};
+use blockraft_tests::{Cluster, PATIENCE, StoreFault, WATCHDOG, eventually, virtual_time};
 use blockraft_types::NodeId;
 
 /// Logs of a few entries, chunks of a few rows, and few fetches at a time.
@@ -13,7 +13,7 @@ pub(crate) fn forgetful(config: &mut NodeConfig) {
     calm(config);
     config.driver.replica.compaction =
         CompactionPolicy { entries_max: 20, entries_kept: 10, ..CompactionPolicy::default() };
-    let mut exchange = Config::for_ticks_of(10);
+    let mut exchange = ExchangeConfig::for_ticks_of(10);
     exchange.chunk_rows_max = 16;
     exchange.snapshot_names_max = 16;
     exchange.snapshot_fetches_max = 8;
@@ -143,7 +143,7 @@ async fn a_full_cluster_takes_in_a_node_with_room() {
     put_all(&cluster, 0..60).await;
     cluster.level().await;
     compacted(&cluster).await;
-    cluster.ids().for_each(|id| cluster.member(id).store.set(Trouble::Full));
+    cluster.ids().for_each(|id| cluster.member(id).store.set(StoreFault::Full));
     for node in cluster.running() {
         node.put(block(60)).await.expect_err("no room");
     }

@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_node::{Consistency, Node, Outcome};
 use blockraft_tests::tuning::calm;
-use blockraft_tests::{Cluster, Trouble, virtual_time};
+use blockraft_tests::{Cluster, StoreFault, virtual_time};
 use tokio::time::{Instant, timeout};
 
 /// Too long for inlining.
@@ -34,12 +34,12 @@ async fn a_follower_with_a_stalled_store_refuses_only_what_needs_its_disk() {
     let (node, early, late) = (cluster.node(stalled), block(1), block(2));
     node.put(early.clone()).await.expect("put");
     cluster.level().await;
-    cluster.member(stalled).store.set(Trouble::Stalled);
+    cluster.member(stalled).store.set(StoreFault::Stalled);
     leader.put(late.clone()).await.expect("put");
     assert_refuses(node, &late).await;
     assert!(node.has(*early.multihash(), Consistency::Local).await.expect("a local read").value);
     assert_eq!(node.put(early).await.map(|written| written.outcome), Ok(Outcome::AlreadyPresent));
-    cluster.member(stalled).store.set(Trouble::None);
+    cluster.member(stalled).store.set(StoreFault::None);
     cluster.level().await;
     assert!(has(node, &late).await);
     cluster.stop().await;
@@ -69,11 +69,11 @@ async fn a_single_node_waits_for_its_stalled_store() {
     let (node, late) = (cluster.node(id), block(1));
     let at_least = node.put(block(0)).await.expect("put").position;
     let at_least = blockraft_types::Position { index: at_least.index.next(), ..at_least };
-    cluster.member(id).store.set(Trouble::Stalled);
+    cluster.member(id).store.set(StoreFault::Stalled);
     let read = node.count(Consistency::Confirmed { at_least });
     let mut both = Box::pin(async { tokio::join!(node.put(late), read) });
     assert!(timeout(Duration::from_secs(6), &mut both).await.is_err(), "the put waits for the store");
-    cluster.member(id).store.set(Trouble::None);
+    cluster.member(id).store.set(StoreFault::None);
     let (written, read) = both.await;
     written.expect("put");
     read.expect("the read waits");

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_blocks::BlockStore;
-use blockraft_tests::{Cluster, PATIENCE, Trouble, eventually, virtual_time};
+use blockraft_tests::{Cluster, PATIENCE, StoreFault, eventually, virtual_time};
 use tokio::time::timeout;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -31,12 +31,12 @@ async fn a_stop_finishes_the_work_of_a_cancelled_stop() {
     let cluster = Cluster::start(1).await;
     let id = cluster.leader().await;
     let (node, member) = (cluster.node(id), cluster.member(id));
-    member.store.set(Trouble::StalledClose);
+    member.store.set(StoreFault::StalledClose);
     tokio::select! {
         _ = node.shutdown() => panic!("the stop didn't wait for the store"),
         () = eventually("the store is closing", PATIENCE, || (member.store.closes() == 1).then_some(())) => {}
     }
-    member.store.set(Trouble::None);
+    member.store.set(StoreFault::None);
     node.shutdown().await;
     member.blocks.count().await.expect_err("the store is closed");
 }
@@ -46,7 +46,7 @@ async fn a_stop_ends_although_the_store_never_closes() {
     let cluster = Cluster::start(1).await;
     let id = cluster.leader().await;
     let (node, store) = (cluster.node(id).clone(), &cluster.member(id).store);
-    store.set(Trouble::StalledClose);
+    store.set(StoreFault::StalledClose);
     let stop = tokio::spawn(async move { node.shutdown().await });
     eventually("the store is closing", PATIENCE, || (store.closes() == 1).then_some(())).await;
     timeout(Duration::from_secs(60), stop).await.expect("the stop ends").expect("without a panic");

@@ -3,11 +3,11 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Block, BlockStore, HashCode, Lookup};
-use blockraft_node::{Consistency, NodeConfig, Obstacle, StopReason, WriteError};
+use blockraft_node::{Consistency, NodeConfig, NotProposedReason, StopReason, WriteError};
 use blockraft_node_core::payloads::status::StoreStatus;
 use blockraft_tests::tuning::{STALL, calm, impatient, settle_timeout};
-use blockraft_tests::{Cluster, PATIENCE, Trouble, WATCHDOG, eventually, virtual_time};
-use blockraft_types::{NodeId, Turns};
+use blockraft_tests::{Cluster, PATIENCE, StoreFault, WATCHDOG, eventually, virtual_time};
+use blockraft_types::{NodeId, RequestSequencer};
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
 
@@ -59,11 +59,11 @@ async fn a_follower_without_room_stops_no_put_and_catches_up_when_it_has_room() 
     let cluster = Cluster::start_tuned(3, calm).await;
     let (leader, full) = (cluster.leader().await, cluster.follower().await);
     let terms = cluster.terms();
-    cluster.member(full).store.set(Trouble::Full);
+    cluster.member(full).store.set(StoreFault::Full);
     let blocks = blocks(0..40);
     put_all(&cluster, leader, &blocks).await;
     assert_eq!(cluster.terms(), terms);
-    cluster.member(full).store.set(Trouble::None);
+    cluster.member(full).store.set(StoreFault::None);
     holds_all(&cluster, full, &blocks).await;
     cluster.stop().await;
 }
@@ -74,9 +74,9 @@ async fn a_follower_without_room_takes_small_puts_under_any_load() {
     let cluster = Cluster::start_tuned(3, calm).await;
     let (leader, full) = (cluster.leader().await, cluster.follower().await);
     let node = cluster.node(full);
-    let mut turns = Turns::new(node.open_session().await.expect("a session"));
+    let mut turns = RequestSequencer::new(node.open_session().await.expect("a session"));
     let first = turns.begin(60).expect("none is unanswered");
-    cluster.member(full).store.set(Trouble::Full);
+    cluster.member(full).store.set(StoreFault::Full);
     let blocks: Vec<Block> = (0..181).map(|seed| block(seed, 1_000)).collect();
     node.put(blocks[0].clone()).await.expect("a lone put is inlined");
     let mut written = node.put_many(blocks[1..61].to_vec()).await;
@@ -86,8 +86,8 @@ async fn a_follower_without_room_takes_small_puts_under_any_load() {
     holds_all(&cluster, leader, &blocks).await;
 
     let refused = node.put(block(200, 60_000)).await;
-    assert!(matches!(refused, Err(WriteError::NotProposed { reason: Obstacle::DiskFull, .. })), "{refused:?}");
-    cluster.member(full).store.set(Trouble::None);
+    assert!(matches!(refused, Err(WriteError::NotProposed { reason: NotProposedReason::DiskFull, .. })), "{refused:?}");
+    cluster.member(full).store.set(StoreFault::None);
     holds_all(&cluster, full, &blocks).await;
     cluster.stop().await;
 }
@@ -98,10 +98,10 @@ async fn a_follower_without_room_takes_small_puts_under_any_load() {
 async fn a_full_leader_refuses_small_puts_under_load_without_retries() {
     let cluster = Cluster::start_tuned(1, calm).await;
     let leader = cluster.leader().await;
-    cluster.member(leader).store.set(Trouble::Full);
+    cluster.member(leader).store.set(StoreFault::Full);
     let puts = cluster.node(leader).put_many((0..60).map(|seed| block(seed, 1_000)).collect());
     for refused in puts.await {
-        assert!(matches!(refused, Err(WriteError::NotProposed { reason: Obstacle::DiskFull, .. })), "{refused:?}");
+        assert!(matches!(refused, Err(WriteError::NotProposed { reason: NotProposedReason::DiskFull, .. })), "{refused:?}");
     }
     cluster.stop().await;
 }
@@ -113,12 +113,12 @@ async fn a_majority_without_room_refuses_puts_by_name_takes_deletes_and_recovers
     let kept = blocks(0..6);
     put_all(&cluster, leader, &kept).await;
     for id in [leader, follower] {
-        cluster.member(id).store.set(Trouble::Full);
+        cluster.member(id).store.set(StoreFault::Full);
     }
     for id in cluster.ids() {
         let refused = cluster.node(id).put(block(100, 60_000)).await;
         let Err(WriteError::NotProposed { reason, .. }) = refused else { panic!("at {id}: {refused:?}") };
-        let expected = if [leader, follower].contains(&id) { Obstacle::DiskFull } else { Obstacle::NoQuorum };
+        let expected = if [leader, follower].contains(&id) { NotProposedReason::DiskFull } else { NotProposedReason::NoQuorum };
         assert_eq!(reason, expected, "at {id}");
     }
     for (id, block) in cluster.ids().zip(&kept) {
@@ -127,7 +127,7 @@ async fn a_majority_without_room_refuses_puts_by_name_takes_deletes_and_recovers
         assert_eq!(read.value, None);
     }
     for id in [leader, follower] {
-        cluster.member(id).store.set(Trouble::None);
+        cluster.member(id).store.set(StoreFault::None);
     }
     cluster.node(follower).put(block(100, 60_000)).await.expect("there is room again");
     cluster.stop().await;
@@ -142,17 +142,17 @@ async fn full_stores_keep_their_leader_and_find_new_room_without_a_put() {
     let all_are = |state| cluster.running().all(|node| node.status().exchange.store == state).then_some(());
     // One follower fills up earlier, so that its notice precedes the leader's refusal on a slow machine too.
     let first = cluster.follower().await;
-    cluster.member(first).store.set(Trouble::Full);
+    cluster.member(first).store.set(StoreFault::Full);
     put_all(&cluster, leader, &[block(0, 60_000)]).await;
     cluster.level().await;
-    cluster.ids().for_each(|id| cluster.member(id).store.set(Trouble::Full));
+    cluster.ids().for_each(|id| cluster.member(id).store.set(StoreFault::Full));
     cluster.node(leader).put(block(1, 60_000)).await.expect_err("no room");
     eventually("all stores are full", PATIENCE, || all_are(StoreStatus::Full)).await;
     let has_ended = || all_are(StoreStatus::Full).is_none().then_some(());
     let ended = timeout(Duration::from_secs(2), eventually("a store works", PATIENCE, has_ended)).await;
     assert!(ended.is_err(), "no space was freed");
 
-    cluster.ids().for_each(|id| cluster.member(id).store.set(Trouble::None));
+    cluster.ids().for_each(|id| cluster.member(id).store.set(StoreFault::None));
     eventually("all stores work", PATIENCE, || all_are(StoreStatus::Working)).await;
     for id in cluster.ids() {
         let count = || futures::executor::block_on(cluster.member(id).blocks.count()).ok();
@@ -171,7 +171,7 @@ async fn disks_that_are_full_everywhere_refuse_small_puts_too_and_deletes_give_t
     put_all(&cluster, leader, &kept).await;
     for id in cluster.ids() {
         holds_all(&cluster, id, &kept).await;
-        cluster.member(id).store.set(Trouble::Full);
+        cluster.member(id).store.set(StoreFault::Full);
     }
     // No node knows yet that the disks are full. The body of a committed entry may use the reserve, and so blocks no
     // other entry.
@@ -180,7 +180,7 @@ async fn disks_that_are_full_everywhere_refuse_small_puts_too_and_deletes_give_t
     for bytes in [60_000, 700] {
         let refused = cluster.node(leader).put(block(100, bytes)).await;
         let Err(WriteError::NotProposed { reason, .. }) = refused else { panic!("{bytes} bytes: {refused:?}") };
-        assert_eq!(reason, Obstacle::DiskFull, "{bytes} bytes");
+        assert_eq!(reason, NotProposedReason::DiskFull, "{bytes} bytes");
     }
     let names = kept.iter().map(|block| *block.multihash()).collect();
     for deleted in cluster.node(leader).delete_many(names).await {
@@ -203,7 +203,7 @@ async fn a_stalled_store_on_one_node_causes_no_election_and_stops_no_put() {
     let (leader, stalled) = (cluster.leader().await, cluster.follower().await);
     let other = cluster.ids().find(|id| ![leader, stalled].contains(id)).expect("there are three");
     let terms = cluster.terms();
-    cluster.member(stalled).store.set(Trouble::Stalled);
+    cluster.member(stalled).store.set(StoreFault::Stalled);
     let stalled_until = Instant::now() + STALL;
     let mut put: Vec<Block> = Vec::new();
     let mut rounds = tokio::time::interval(STALL / 50);
@@ -219,7 +219,7 @@ async fn a_stalled_store_on_one_node_causes_no_election_and_stops_no_put() {
     }
     assert_eq!(cluster.terms(), terms);
     assert!(cluster.node(leader).is_leader());
-    cluster.member(stalled).store.set(Trouble::None);
+    cluster.member(stalled).store.set(StoreFault::None);
     holds_all(&cluster, stalled, &put).await;
     assert_eq!(cluster.terms(), terms);
     cluster.stop().await;
@@ -228,7 +228,7 @@ async fn a_stalled_store_on_one_node_causes_no_election_and_stops_no_put() {
 /// Bounds so small that a few seconds of load would far exceed them.
 fn cramped(config: &mut NodeConfig) {
     calm(config);
-    let mut exchange = blockraft_node_core::payloads::Config::for_ticks_of(10);
+    let mut exchange = blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(10);
     exchange.lane_bytes_max = 1 << 20;
     exchange.arriving_bytes_max = 1 << 20;
     exchange.gate_fetch_bytes_max = 1 << 20;
@@ -240,7 +240,7 @@ async fn a_stalled_store_holds_no_more_memory_anywhere_than_the_bounds_allow() {
     const BLOCK_BYTES: u64 = 250_000;
     let cluster = Cluster::start_tuned(3, cramped).await;
     let (leader, stalled) = (cluster.leader().await, cluster.follower().await);
-    cluster.member(stalled).store.set(Trouble::Stalled);
+    cluster.member(stalled).store.set(StoreFault::Stalled);
     let blocks: Vec<Block> = (0..60).map(|seed| block(seed, BLOCK_BYTES as usize)).collect();
     let within_bounds = async {
         let mut looks = tokio::time::interval(Duration::from_millis(5));
@@ -265,7 +265,7 @@ async fn a_stalled_store_holds_no_more_memory_anywhere_than_the_bounds_allow() {
         () = put_all(&cluster, leader, &blocks) => {}
         () = within_bounds => unreachable!("it looks for ever"),
     }
-    cluster.member(stalled).store.set(Trouble::None);
+    cluster.member(stalled).store.set(StoreFault::None);
     holds_all(&cluster, stalled, &blocks).await;
     cluster.stop().await;
 }
@@ -273,7 +273,7 @@ async fn a_stalled_store_holds_no_more_memory_anywhere_than_the_bounds_allow() {
 /// Two of three nodes can store the blocks, and one of the two has to lead.
 #[tokio::test(crate = "virtual_time")]
 async fn a_leader_whose_store_stalls_or_is_full_hands_over_and_puts_go_on() {
-    for trouble in [Trouble::Stalled, Trouble::Full] {
+    for trouble in [StoreFault::Stalled, StoreFault::Full] {
         let cluster = Cluster::start_tuned(3, calm).await;
         let (leader, follower) = (cluster.leader().await, cluster.follower().await);
         let early = block(1, 60_000);
@@ -285,7 +285,7 @@ async fn a_leader_whose_store_stalls_or_is_full_hands_over_and_puts_go_on() {
         eventually("another one leads", PATIENCE, || (!cluster.node(leader).is_leader()).then_some(())).await;
         let read = cluster.node(follower).get(*early.multihash(), Consistency::Linearizable).await.expect("get");
         assert_eq!(read.value, Some(early), "{trouble:?}");
-        cluster.member(leader).store.set(Trouble::None);
+        cluster.member(leader).store.set(StoreFault::None);
         holds_all(&cluster, leader, &late).await;
         cluster.stop().await;
     }
@@ -298,7 +298,7 @@ async fn stores_that_stall_everywhere_cost_at_most_one_hand_over_for_each_node()
     let through = cluster.leader().await;
     let before = cluster.terms();
     for id in cluster.ids() {
-        cluster.member(id).store.set(Trouble::Stalled);
+        cluster.member(id).store.set(StoreFault::Stalled);
     }
     let puts = (2..6).map(|seed| cluster.node(through).put(block(seed, 60_000)));
     let waiting = timeout(2 * STALL, join_all(puts)).await;
@@ -307,7 +307,7 @@ async fn stores_that_stall_everywhere_cost_at_most_one_hand_over_for_each_node()
         assert!(term.0 <= before.0 + 3, "{id}: {term:?} after {before:?}");
     }
     for id in cluster.ids() {
-        cluster.member(id).store.set(Trouble::None);
+        cluster.member(id).store.set(StoreFault::None);
     }
     cluster.node(through).put(block(2, 60_000)).await.expect("the stores write again");
     cluster.stop().await;
@@ -385,7 +385,7 @@ async fn a_node_whose_store_fails_stops_loudly_and_the_others_go_on() {
     let mut cluster = Cluster::start(3).await;
     for (round, bytes) in [(0, 60_000), (1, 700)] {
         let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-        cluster.member(leader).store.set(Trouble::Broken);
+        cluster.member(leader).store.set(StoreFault::Broken);
         // The outcome of pending puts doesn't matter: repeated puts succeed.
         let blocks: Vec<Block> = (0..10).map(|seed| block(round * 100 + seed, bytes)).collect();
         drop(cluster.node(follower).put_many(blocks.clone()).await);
@@ -403,13 +403,13 @@ async fn a_node_whose_store_fails_stops_loudly_and_the_others_go_on() {
 async fn a_node_whose_store_stalls_can_still_be_stopped() {
     let cluster = Cluster::start_tuned(3, |config| {
         calm(config);
-        let mut exchange = blockraft_node_core::payloads::Config::for_ticks_of(10);
+        let mut exchange = blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(10);
         exchange.inline_bytes_max = 5_000;
         config.exchange = Some(exchange);
     })
     .await;
     let (leader, stalled) = (cluster.leader().await, cluster.follower().await);
-    cluster.member(stalled).store.set(Trouble::Stalled);
+    cluster.member(stalled).store.set(StoreFault::Stalled);
     let blocks: Vec<Block> = (0..20).map(|seed| block(seed, 3_000)).collect();
     put_all(&cluster, leader, &blocks).await;
     let reason = timeout(WATCHDOG, cluster.node(stalled).shutdown()).await.expect("the stop takes a bounded time");

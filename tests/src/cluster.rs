@@ -7,8 +7,8 @@ use std::sync::Arc;
 use blockraft_blocks::memory::MemoryStore;
 use blockraft_catalog::MemoryTable;
 use blockraft_log::memory::MemoryDisk;
-use blockraft_node::forced_recovery::Stopped;
-use blockraft_node::internal::simulation::{Process, Work};
+use blockraft_node::forced_recovery::StoppedMember;
+use blockraft_node::internal::simulation::{SimulatedProcess, BlockingWork};
 use blockraft_node::{Identity, NewMember, Node, NodeConfig, Origin, Parts, StartError};
 use blockraft_table::memory::Fault;
 use blockraft_transport::internal::Hooked;
@@ -21,7 +21,7 @@ use crate::aged_transport::{AgedTransport, Versions};
 use crate::bucket::TestBucket;
 use crate::distant_transport::{Delays, DistantTransport};
 use crate::settle::eventually;
-use crate::troubled_store::{Trouble, TroubledStore};
+use crate::troubled_store::{StoreFault, ControlledStore};
 use crate::tuning::{calm, settle_timeout};
 use crate::virtual_time::runtime::delay;
 
@@ -49,13 +49,13 @@ pub struct Member {
     origin: Origin,
     boots: u64,
     /// `None` on real threads.
-    process: Option<Process>,
+    process: Option<SimulatedProcess>,
     /// The disk of the log.
     pub disk: MemoryDisk,
     /// The blocks, for access behind the back of the node.
     pub blocks: Arc<MemoryStore>,
     /// The node's view of the blocks, for tests to fill, stall and repair.
-    pub store: Arc<TroubledStore>,
+    pub store: Arc<ControlledStore>,
     /// The table of the catalog.
     pub table: Arc<MemoryTable>,
     node: Option<Node>,
@@ -230,7 +230,7 @@ impl Cluster {
         member.disk.cut_power();
         member.table.inject(Fault::Flush);
         // Unlike a node that stops, a crashed node doesn't store its pending inlined blocks.
-        member.store.set(Trouble::Broken);
+        member.store.set(StoreFault::Broken);
         node.shutdown().await;
         member.table.cut_power(0);
         // Uses up the fault, in case the node didn't flush.
@@ -271,7 +271,7 @@ impl Cluster {
     pub async fn recover_alone(&self, id: NodeId) {
         let Member { incarnation, disk, blocks, table, .. } = self.member(id);
         let (cluster, incarnation, table) = (cluster_id(), *incarnation, Arc::clone(table) as _);
-        let stopped = Stopped { cluster, node: id, incarnation, group: GroupId(0), genesis: &self.genesis, table };
+        let stopped = StoppedMember { cluster, node: id, incarnation, group: GroupId(0), genesis: &self.genesis, table };
         let lost = self.ids().filter(|other| *other != id).collect();
         stopped.recover(&mut disk.open(), blocks.as_ref(), &lost).await.expect("the member has run");
     }
@@ -286,7 +286,7 @@ impl Cluster {
         assert!(member.node.is_none(), "member {id} runs already");
         member.boots += 1;
         member.blocks.reopen();
-        member.store.set(Trouble::None);
+        member.store.set(StoreFault::None);
         let boot = BootNonce(id.0 << 32 | member.boots);
         let incarnation = member.incarnation;
         let identity = Identity { cluster: cluster_id(), node: id, incarnation, boot };
@@ -375,8 +375,8 @@ impl Member {
     pub fn stall_log(&self, time: Duration) -> impl Future<Output = ()> + use<> {
         let (process, end) = (self.process.as_ref().expect("time is virtual"), Instant::now() + time);
         process.set_delays(move |work| match work {
-            Work::Log => delay(work) + end.saturating_duration_since(Instant::now()),
-            Work::Apply | Work::Blocking => delay(work),
+            BlockingWork::Log => delay(work) + end.saturating_duration_since(Instant::now()),
+            BlockingWork::Apply | BlockingWork::Blocking => delay(work),
         });
         async move {
             assert!(Instant::now() < end, "the stall ended too early");
@@ -396,9 +396,9 @@ impl Member {
     fn formatted(id: NodeId, origin: Origin) -> Self {
         let blocks = Arc::new(MemoryStore::new());
         // Some members rely on the hashes of other members, and some hash for themselves.
-        let store = Arc::new(TroubledStore::new(Arc::clone(&blocks), !id.0.is_multiple_of(3)));
+        let store = Arc::new(ControlledStore::new(Arc::clone(&blocks), !id.0.is_multiple_of(3)));
         let (disk, table) = (MemoryDisk::new(), Arc::new(MemoryTable::new()));
-        let process = Process::current().map(|_| Process::new(id.0)).inspect(|process| process.set_delays(delay));
+        let process = SimulatedProcess::current().map(|_| SimulatedProcess::new(id.0)).inspect(|process| process.set_delays(delay));
         Self { id, incarnation: incarnation(id), origin, boots: 0, process, disk, blocks, store, table, node: None }
     }
 }

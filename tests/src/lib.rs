@@ -22,4 +22,4 @@ pub mod virtual_time;
 pub use aged_transport::Versions;
 pub use cluster::{Cluster, Member};
 pub use settle::{PATIENCE, WATCHDOG, eventually, settle, until};
-pub use troubled_store::{Trouble, TroubledStore};
+pub use troubled_store::{StoreFault, ControlledStore};

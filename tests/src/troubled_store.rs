@@ -12,9 +12,9 @@ use tokio::sync::watch;
 
 /// A wrapper around a store in memory, without trouble at first.
 #[derive(Debug)]
-pub struct TroubledStore {
+pub struct ControlledStore {
     inner: Arc<MemoryStore>,
-    trouble: watch::Sender<Trouble>,
+    trouble: watch::Sender<StoreFault>,
     written: AtomicUsize,
     written_together: AtomicUsize,
     closes: AtomicUsize,
@@ -24,7 +24,7 @@ pub struct TroubledStore {
 
 /// The trouble of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Trouble {
+pub enum StoreFault {
     /// No trouble.
     None,
     /// Puts find room only in the reserve; deletes and reads go on.
@@ -49,13 +49,13 @@ pub enum Trouble {
 }
 
 /// Whether a put finds room.
-enum Room {
+enum FreeSpace {
     Enough,
     Reserve,
     None,
 }
 
-impl TroubledStore {
+impl ControlledStore {
     /// Wraps `inner`, without trouble.
     ///
     /// With `keeps_checksums` the store relies on the hashes of peers.
@@ -63,7 +63,7 @@ impl TroubledStore {
     pub fn new(inner: Arc<MemoryStore>, keeps_checksums: bool) -> Self {
         Self {
             inner,
-            trouble: watch::Sender::new(Trouble::None),
+            trouble: watch::Sender::new(StoreFault::None),
             written: AtomicUsize::new(0),
             written_together: AtomicUsize::new(0),
             closes: AtomicUsize::new(0),
@@ -74,7 +74,7 @@ impl TroubledStore {
     /// Sets the trouble of the store.
     ///
     /// Hanging writes look again.
-    pub fn set(&self, trouble: Trouble) {
+    pub fn set(&self, trouble: StoreFault) {
         self.trouble.send_replace(trouble);
     }
 
@@ -95,31 +95,31 @@ impl TroubledStore {
     }
 
     /// Waits while writes hang, then returns whether puts find room.
-    async fn writable(&self) -> Result<Room, WriteError> {
+    async fn writable(&self) -> Result<FreeSpace, WriteError> {
         let mut trouble = self.trouble.subscribe();
-        let found = *trouble.wait_for(|trouble| *trouble != Trouble::Stalled).await.expect("the sender lives in self");
+        let found = *trouble.wait_for(|trouble| *trouble != StoreFault::Stalled).await.expect("the sender lives in self");
         match found {
-            Trouble::None
-            | Trouble::Stalled
-            | Trouble::Unresponsive
-            | Trouble::Rotten
-            | Trouble::StalledClose
-            | Trouble::StalledList => Ok(Room::Enough),
-            Trouble::Full => Ok(Room::Reserve),
-            Trouble::Small { blocks } => {
-                Ok(if self.inner.count().await.is_ok_and(|count| blocks <= count) { Room::None } else { Room::Enough })
+            StoreFault::None
+            | StoreFault::Stalled
+            | StoreFault::Unresponsive
+            | StoreFault::Rotten
+            | StoreFault::StalledClose
+            | StoreFault::StalledList => Ok(FreeSpace::Enough),
+            StoreFault::Full => Ok(FreeSpace::Reserve),
+            StoreFault::Small { blocks } => {
+                Ok(if self.inner.count().await.is_ok_and(|count| blocks <= count) { FreeSpace::None } else { FreeSpace::Enough })
             }
-            Trouble::Broken => Err(WriteError::Poisoned { attempt: "sync in a test".to_owned() }),
+            StoreFault::Broken => Err(WriteError::Poisoned { attempt: "sync in a test".to_owned() }),
         }
     }
 }
 
 #[async_trait]
-impl BlockStore for TroubledStore {
+impl BlockStore for ControlledStore {
     async fn put_many(&self, blocks: &[Block]) -> Result<Vec<PutOutcome>, WriteError> {
         match self.writable().await? {
-            Room::Reserve | Room::None => Err(WriteError::Full { free_bytes: 0, reserve_bytes: 0 }),
-            Room::Enough => {
+            FreeSpace::Reserve | FreeSpace::None => Err(WriteError::Full { free_bytes: 0, reserve_bytes: 0 }),
+            FreeSpace::Enough => {
                 self.written.fetch_add(blocks.len(), Ordering::Relaxed);
                 self.written_together.fetch_max(blocks.len(), Ordering::Relaxed);
                 self.inner.put_many(blocks).await
@@ -129,17 +129,17 @@ impl BlockStore for TroubledStore {
 
     async fn put_reserved(&self, block: Block) -> Result<PutOutcome, WriteError> {
         match self.writable().await? {
-            Room::None => Err(WriteError::Full { free_bytes: 0, reserve_bytes: 0 }),
-            Room::Reserve | Room::Enough => self.inner.put(block).await,
+            FreeSpace::None => Err(WriteError::Full { free_bytes: 0, reserve_bytes: 0 }),
+            FreeSpace::Reserve | FreeSpace::Enough => self.inner.put(block).await,
         }
     }
 
     async fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
         let mut trouble = self.trouble.subscribe();
         let found =
-            *trouble.wait_for(|trouble| *trouble != Trouble::Unresponsive).await.expect("the sender lives in self");
+            *trouble.wait_for(|trouble| *trouble != StoreFault::Unresponsive).await.expect("the sender lives in self");
         let mut lookups = self.inner.get_many(multihashes).await?;
-        if found == Trouble::Rotten {
+        if found == StoreFault::Rotten {
             lookups.iter_mut().filter(|lookup| **lookup != Lookup::Absent).for_each(|lookup| *lookup = Lookup::Damaged);
         }
         Ok(lookups)
@@ -156,7 +156,7 @@ impl BlockStore for TroubledStore {
 
     async fn list(&self, after: Option<Multihash>, limit: usize) -> Result<Page, ReadError> {
         let mut trouble = self.trouble.subscribe();
-        trouble.wait_for(|trouble| *trouble != Trouble::StalledList).await.expect("the sender lives in self");
+        trouble.wait_for(|trouble| *trouble != StoreFault::StalledList).await.expect("the sender lives in self");
         self.inner.list(after, limit).await
     }
 
@@ -176,13 +176,13 @@ impl BlockStore for TroubledStore {
     async fn close(&self) -> Result<(), WriteError> {
         self.closes.fetch_add(1, Ordering::Relaxed);
         let mut trouble = self.trouble.subscribe();
-        trouble.wait_for(|trouble| *trouble != Trouble::StalledClose).await.expect("the sender lives in self");
+        trouble.wait_for(|trouble| *trouble != StoreFault::StalledClose).await.expect("the sender lives in self");
         self.inner.close().await
     }
 }
 
 #[async_trait]
-impl VouchedStore for TroubledStore {
+impl VouchedStore for ControlledStore {
     async fn put_vouched(&self, blocks: &[VouchedBlock]) -> Result<Vec<PutOutcome>, WriteError> {
         let blocks: Vec<Block> = blocks.iter().cloned().map(hashed).collect();
         self.put_many(&blocks).await

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use blockraft_core::{Config, Options};
 use blockraft_node::NodeConfig;
-use blockraft_node::internal::simulation::Process;
+use blockraft_node::internal::simulation::SimulatedProcess;
 
 use crate::settle::{PATIENCE, WATCHDOG};
 
@@ -15,12 +15,12 @@ use crate::settle::{PATIENCE, WATCHDOG};
 /// # Panics
 /// Never: the times fit together.
 pub fn calm(config: &mut NodeConfig) {
-    let (scale, usual) = (if Process::current().is_some() { 1 } else { 6 }, Options::default());
+    let (scale, usual) = (if SimulatedProcess::current().is_some() { 1 } else { 6 }, Options::default());
     let commit_stall_ticks = usual.commit_stall_ticks * scale;
     let options =
         Options { election_ticks_min: 50 * scale, election_ticks_max: 100 * scale, commit_stall_ticks, ..usual };
     config.driver.replica.core = Config::new(options).expect("heartbeats are more frequent than elections");
-    if Process::current().is_none() {
+    if SimulatedProcess::current().is_none() {
         config.limits.request_timeout = WATCHDOG;
     }
 }
@@ -28,7 +28,7 @@ pub fn calm(config: &mut NodeConfig) {
 /// How long a cluster may take to settle: [`PATIENCE`] in virtual time, and [`WATCHDOG`] on real threads.
 #[must_use]
 pub fn settle_timeout() -> Duration {
-    if Process::current().is_some() { PATIENCE } else { WATCHDOG }
+    if SimulatedProcess::current().is_some() { PATIENCE } else { WATCHDOG }
 }
 
 /// Requests that give up soon, for tests of requests that can't succeed.

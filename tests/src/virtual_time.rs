@@ -9,7 +9,7 @@ pub mod runtime {
     use core::time::Duration;
     use std::io;
 
-    use blockraft_node::internal::simulation::{self, Process, Work};
+    use blockraft_node::internal::simulation::{self, SimulatedProcess, BlockingWork};
 
     /// Builds a runtime with a paused clock.
     #[derive(Debug)]
@@ -38,14 +38,14 @@ pub mod runtime {
         /// Runs `test` to its end.
         pub fn block_on<T>(&self, test: impl Future<Output = T>) -> T {
             self.0.block_on(simulation::run(0, async {
-                Process::current().inspect(|root| root.set_delays(delay));
+                SimulatedProcess::current().inspect(|root| root.set_delays(delay));
                 test.await
             }))
         }
     }
 
     /// Work takes time, so that the clock advances under load too.
-    pub(crate) const fn delay(_: Work) -> Duration {
+    pub(crate) const fn delay(_: BlockingWork) -> Duration {
         Duration::from_millis(1)
     }
 }

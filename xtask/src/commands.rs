@@ -5,14 +5,14 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 
 use crate::ci::dependents::readme;
-use crate::trials::Trial;
+use crate::trials::E2eCommand;
 use crate::workspace::Workspace;
 use crate::{ci, demo, deps, dist, janitor, manifests, publish, setup, sim, test, tidy};
 
 /// Build, test and benchmark blockraft
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask", bin_name = "cargo xtask", after_help = AFTER_HELP)]
-struct Door {
+struct Cli {
     #[command(subcommand)]
     command: Command,
 }
@@ -40,23 +40,23 @@ commands! {
     Test(test::Test),
     Demo(demo::Demo),
     /// Run real processes under faults, and check the responses that clients got
-    Cluster(Trial),
+    Cluster(E2eCommand),
     /// Run the disaster recovery procedures of the manual
-    Drill(Trial),
+    Drill(E2eCommand),
     /// Restart three nodes behind nginx and HAProxy, and check that no request fails
-    Restarts(Trial),
+    Restarts(E2eCommand),
     /// Build the image, run the manual's Compose commands on Docker, and inject faults during writes
-    Containers(Trial),
+    Containers(E2eCommand),
     Sim(sim::Sim),
     /// Measure speed and memory, also during maintenance, over slow links and under many transfers
-    Bench(Trial),
+    Bench(E2eCommand),
     Dist(dist::Dist),
     Publish(publish::Publish),
     Manifests(manifests::Manifests),
     /// Test a cluster with Kubo and other IPFS clients
-    Clients(Trial),
+    Clients(E2eCommand),
     /// Check buckets and backups against a real S3 server
-    S3(Trial),
+    S3(E2eCommand),
     Ci(ci::Ci),
     Readme(readme::Readme),
     Tidy(tidy::Tidy),
@@ -67,7 +67,7 @@ commands! {
 
 /// Runs the command that the arguments of this process name.
 pub fn run() -> ExitCode {
-    let door = Door::parse();
+    let door = Cli::parse();
     in_workspace(|workspace| door.command.run(workspace))
 }
 

@@ -17,7 +17,7 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 
 use crate::demo::library::{LibraryDemo, Log};
-use crate::demo::scene::Scene;
+use crate::demo::scene::DemoRun;
 use crate::demo::screen::Screen;
 use crate::live::members::{Lifetime, Members};
 use crate::live::programs::{Choice, Programs};
@@ -80,9 +80,9 @@ impl Demo {
         screen.title("A cluster of three nodes on this machine");
         let lifetime = if self.keep { Lifetime::ItsOwn } else { Lifetime::Ours };
         let members = Members::form(&programs, &folder, 3, lifetime)?;
-        let mut scene = Scene { screen, members, tree, bytes_max: self.mib.unwrap_or(128) << 20 };
+        let mut scene = DemoRun { screen, members, tree, bytes_max: self.mib.unwrap_or(128) << 20 };
         let played = scene.play();
-        let Scene { screen, mut members, .. } = scene;
+        let DemoRun { screen, mut members, .. } = scene;
         let report = match played {
             Ok(report) => report,
             Err(error) => {

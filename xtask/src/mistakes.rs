@@ -11,7 +11,7 @@ use serde::Deserialize;
 /// A known mistake, which a test build can be told to make.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Mistake {
+pub(crate) struct Mutation {
     pub(crate) name: String,
     /// The effect, in a plain sentence.
     pub(crate) description: String,
@@ -20,7 +20,7 @@ pub(crate) struct Mistake {
     /// `simulator`, or the package with the tests that must notice the mistake.
     pub(crate) detected_by: String,
     #[serde(rename = "site")]
-    pub(crate) places: Vec<Place>,
+    pub(crate) places: Vec<MutationSite>,
     /// The file that lists the mistake.
     #[serde(skip)]
     pub(crate) list: String,
@@ -29,7 +29,7 @@ pub(crate) struct Mistake {
 /// A source text that a mistake changes.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Place {
+pub(crate) struct MutationSite {
     /// Relative to the root of the repository.
     pub(crate) file: String,
     /// The text directly before the right text, needed if the right text alone occurs more than once.
@@ -55,7 +55,7 @@ pub(crate) fn is_listed(path: &str) -> bool {
 /// # Errors
 ///
 /// If a file is malformed, two mistakes have the same name, or a source isn't explained.
-pub(crate) fn parse<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Vec<Mistake>> {
+pub(crate) fn parse<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Vec<Mutation>> {
     let (mut mistakes, mut sources) = (Vec::new(), BTreeMap::new());
     for (path, text) in files {
         let text = with_plain_line_ends(text);
@@ -65,17 +65,17 @@ pub(crate) fn parse<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> 
             continue;
         }
         let file: ListFile = toml::from_str(&text).with_context(|| format!("can't read {path}"))?;
-        mistakes.extend(file.mistakes.into_iter().map(|mistake| Mistake { list: path.to_owned(), ..mistake }));
+        mistakes.extend(file.mistakes.into_iter().map(|mistake| Mutation { list: path.to_owned(), ..mistake }));
     }
     let mut names = BTreeSet::new();
-    for Mistake { name, source, places, list, .. } in &mistakes {
+    for Mutation { name, source, places, list, .. } in &mistakes {
         ensure!(names.insert(name), "{list}: there are two mistakes named `{name}`");
         ensure!(
             sources.contains_key(source),
             "{list}: `{name}` is from `{source}`, which {FOLDER}{SOURCES} doesn't explain"
         );
         ensure!(!places.is_empty(), "{list}: `{name}` changes nothing");
-        for Place { file, original, append, .. } in places {
+        for MutationSite { file, original, append, .. } in places {
             ensure!(!original.is_empty() || !append.is_empty(), "{list}: `{name}` names no text in {file}");
         }
     }
@@ -91,7 +91,7 @@ pub(crate) fn with_plain_line_ends(text: &str) -> String {
 #[serde(deny_unknown_fields)]
 struct ListFile {
     #[serde(rename = "mutation")]
-    mistakes: Vec<Mistake>,
+    mistakes: Vec<Mutation>,
 }
 
 /// The folder of the list.

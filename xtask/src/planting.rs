@@ -5,22 +5,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::mistakes::{Mistake, Place, with_plain_line_ends};
+use crate::mistakes::{Mutation, MutationSite, with_plain_line_ends};
 
 /// The change of a single file by a mistake.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Change<'a> {
     /// The mistake's number in its crate, used by the check at run time.
     pub(crate) number: usize,
-    pub(crate) mistake: &'a Mistake,
-    pub(crate) place: &'a Place,
+    pub(crate) mistake: &'a Mutation,
+    pub(crate) place: &'a MutationSite,
 }
 
 /// A change that doesn't fit the file.
 #[derive(Clone, Debug)]
-pub(crate) struct Misfit<'a> {
-    pub(crate) mistake: &'a Mistake,
-    pub(crate) place: &'a Place,
+pub(crate) struct SiteMismatch<'a> {
+    pub(crate) mistake: &'a Mutation,
+    pub(crate) place: &'a MutationSite,
     pub(crate) reason: Reason,
 }
 
@@ -37,11 +37,11 @@ pub(crate) enum Reason {
 /// # Errors
 ///
 /// Every change that doesn't fit.
-pub(crate) fn plant<'a>(text: &str, changes: &[Change<'a>]) -> Result<String, Vec<Misfit<'a>>> {
+pub(crate) fn plant<'a>(text: &str, changes: &[Change<'a>]) -> Result<String, Vec<SiteMismatch<'a>>> {
     let text = with_plain_line_ends(text);
     let (mut misfits, mut spans) = (Vec::new(), BTreeMap::<(usize, usize), Vec<Change<'a>>>::new());
     for &change in changes.iter().filter(|change| !change.place.original.is_empty()) {
-        let Place { after, original, .. } = change.place;
+        let MutationSite { after, original, .. } = change.place;
         let searched = format!("{after}{original}");
         let mut found = text.match_indices(&searched).map(|(at, _)| at + after.len());
         match (found.next(), found.count()) {
@@ -90,13 +90,13 @@ fn is_statement(before: &str, original: &str) -> bool {
     original.ends_with(';') || begins_a_line && original.ends_with('}')
 }
 
-const fn misfit(Change { mistake, place, .. }: Change<'_>, reason: Reason) -> Misfit<'_> {
-    Misfit { mistake, place, reason }
+const fn misfit(Change { mistake, place, .. }: Change<'_>, reason: Reason) -> SiteMismatch<'_> {
+    SiteMismatch { mistake, place, reason }
 }
 
-impl fmt::Display for Misfit<'_> {
+impl fmt::Display for SiteMismatch<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (Mistake { name, description, list, .. }, file) = (self.mistake, &self.place.file);
+        let (Mutation { name, description, list, .. }, file) = (self.mistake, &self.place.file);
         write!(f, "{file} is guarded against the known mistake `{name}` of {list} (“{description}”), ")?;
         match &self.reason {
             Reason::Found { times: 0 } => {

@@ -15,13 +15,13 @@ use crate::workspace::Workspace;
 
 #[derive(Debug, Args)]
 #[command(disable_help_flag = true)]
-pub(crate) struct Trial {
+pub(crate) struct E2eCommand {
     /// The options of the command; `--help` lists them
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     options: Vec<OsString>,
 }
 
-impl Trial {
+impl E2eCommand {
     /// Replaces this process, so that signals and the exit code are those of the trial.
     pub(crate) fn run(self, workspace: &Workspace) -> Result<()> {
         let name = std::env::args_os().nth(1);

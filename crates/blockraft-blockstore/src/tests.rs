@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use blockraft_blocks::{Block, Codec, HashCode, MemoryStore};
-use blockraft_client::{Client, ClientConfig, Member};
+use blockraft_client::{Client, ClientConfig, MemberAddress};
 use blockraft_log::MemoryDisk;
 use blockraft_node::{Identity, Node, NodeConfig, Parts};
-use blockraft_server::internal::{About, Service};
+use blockraft_server::internal::{NodeInfo, Service};
 use blockraft_table::MemoryTable;
 use blockraft_transport_quic::{AdmitAll, Authority, QuicConfig, QuicLimits, QuicTransport, ResetKey, Subject};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
@@ -50,10 +50,10 @@ async fn cluster() -> Cluster {
     };
     let config = NodeConfig::new(identity, Membership::of_voters([(node, incarnation)]));
     let node = blockraft_node::start(config, parts).await.unwrap();
-    let about = About { release: "test".to_owned(), started: Instant::now(), addresses: BTreeMap::new() };
+    let about = NodeInfo { release: "test".to_owned(), started: Instant::now(), addresses: BTreeMap::new() };
     let serving = tokio::spawn(Service::new(node.clone(), about).run(clients));
     let credentials = authority.issue(&Subject::Client { cluster, name: "test".parse().unwrap() }).unwrap();
-    let members = vec![Member { node: NodeId(1), address }];
+    let members = vec![MemberAddress { node: NodeId(1), address }];
     let client = Client::connect(ClientConfig::new(cluster, members, credentials)).await.unwrap();
     Cluster { node, serving, store: ClusterBlockstore::new(client) }
 }

@@ -49,8 +49,8 @@ use crate::commands::stat::StatArguments;
 use crate::commands::status::StatusArguments;
 use crate::commands::token::TokenCommand;
 use crate::help_groups::{HELP_COLUMNS_MAX, with_groups};
-use crate::output::Format;
-use crate::streams::Stream;
+use crate::output::OutputFormat;
+use crate::streams::StandardStream;
 use crate::trace_fields::EscapedFields;
 use crate::typed::without_secrets;
 use crate::{ipfs_habits, variables};
@@ -183,14 +183,14 @@ pub(crate) fn program() -> clap::Command {
 
 /// What the command line asks for.
 #[derive(Debug)]
-pub(crate) enum Asked {
+pub(crate) enum Invocation {
     /// A command for users.
     Command(Box<Cli>),
     /// The man pages and completions, in a new folder.
     Manual(PathBuf),
 }
 
-impl Asked {
+impl Invocation {
     /// Parses the command line, and ends the process if the arguments are invalid.
     pub(crate) fn read() -> Self {
         Self::parse(&std::env::args_os().collect::<Vec<_>>()).unwrap_or_else(|error| error.exit())
@@ -215,8 +215,8 @@ impl Asked {
 }
 
 impl Cli {
-    pub(crate) fn format(&self) -> Format {
-        if self.json { Format::Json } else { Format::Text }
+    pub(crate) fn format(&self) -> OutputFormat {
+        if self.json { OutputFormat::Json } else { OutputFormat::Text }
     }
 
     /// Starts the traces to standard error.
@@ -235,7 +235,7 @@ impl Cli {
         tracing_subscriber::fmt()
             .fmt_fields(EscapedFields)
             .with_env_filter(filter)
-            .with_writer(|| Stream::Stderr)
+            .with_writer(|| StandardStream::Stderr)
             // Reporting to standard error that writing to standard error failed would panic.
             .log_internal_errors(false)
             .with_ansi(std::io::stderr().is_terminal())

@@ -6,18 +6,18 @@ use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::cid::ParseCidError;
-use blockraft_client::internal::reports::Asked;
+use blockraft_client::internal::reports::QueriedMember;
 use blockraft_client::status::furthest;
-use blockraft_client::{Client, ClientAccess, ClientConfig, Consistency, Member};
+use blockraft_client::{Client, ClientAccess, ClientConfig, Consistency, MemberAddress};
 use blockraft_files::dag::path::{ContentPath, ParsePathError};
 use blockraft_input::value;
-use blockraft_protocol::health::Names;
+use blockraft_protocol::health::NodeNames;
 use blockraft_server::internal::{MemberNames, recorded_names};
 use blockraft_transport_quic::Credentials;
 use blockraft_types::NodeId;
 use clap::{Args, ValueEnum};
 
-use crate::exit::{Failure, causes};
+use crate::exit::{CommandError, causes};
 use crate::member_name::IdOrName;
 use crate::typed;
 
@@ -61,15 +61,15 @@ impl ConnectionArguments {
     }
 
     /// The members that the client folder names; empty if the folder can't be read.
-    pub(crate) fn saved_members(&self) -> Vec<Member> {
+    pub(crate) fn saved_members(&self) -> Vec<MemberAddress> {
         ClientConfig::load(&self.dir).map(|config| config.members).unwrap_or_default()
     }
 
     /// Writes `members` into the client folder.
-    pub(crate) fn save_members(&self, members: &[Member]) -> Result<(), Failure> {
-        let config = ClientConfig::load(&self.dir).map_err(|error| Failure::load(&error))?;
+    pub(crate) fn save_members(&self, members: &[MemberAddress]) -> Result<(), CommandError> {
+        let config = ClientConfig::load(&self.dir).map_err(|error| CommandError::load(&error))?;
         let attempt = "bringing the client folder up to date";
-        config.save_members(&self.dir, members).map_err(|error| Failure::failed(attempt, &error))
+        config.save_members(&self.dir, members).map_err(|error| CommandError::failed(attempt, &error))
     }
 
     /// The number of days until the client's own certificate ends.
@@ -88,26 +88,26 @@ impl ConnectionArguments {
     }
 
     /// The client's certificate and key, and the trusted authorities.
-    pub(crate) fn credentials(&self) -> Result<Credentials, Failure> {
-        Ok(ClientConfig::load(&self.dir).map_err(|error| Failure::load(&error))?.credentials)
+    pub(crate) fn credentials(&self) -> Result<Credentials, CommandError> {
+        Ok(ClientConfig::load(&self.dir).map_err(|error| CommandError::load(&error))?.credentials)
     }
 
-    pub(crate) async fn connect(&self) -> Result<Client, Failure> {
+    pub(crate) async fn connect(&self) -> Result<Client, CommandError> {
         self.connect_with(self.preferred().await?).await
     }
 
     /// The node to ask first.
-    pub(crate) async fn preferred(&self) -> Result<Option<NodeId>, Failure> {
+    pub(crate) async fn preferred(&self) -> Result<Option<NodeId>, CommandError> {
         self.id_if_given(self.node.as_ref()).await
     }
 
-    pub(crate) async fn id_if_given(&self, member: Option<&IdOrName>) -> Result<Option<NodeId>, Failure> {
+    pub(crate) async fn id_if_given(&self, member: Option<&IdOrName>) -> Result<Option<NodeId>, CommandError> {
         let Some(member) = member else { return Ok(None) };
         self.id_of(member).await.map(Some)
     }
 
     /// The id of a member. Only a name needs the cluster.
-    pub(crate) async fn id_of(&self, member: &IdOrName) -> Result<NodeId, Failure> {
+    pub(crate) async fn id_of(&self, member: &IdOrName) -> Result<NodeId, CommandError> {
         match member {
             IdOrName::Id(node) => Ok(*node),
             // Boxed, or the future of every command would grow.
@@ -116,7 +116,7 @@ impl ConnectionArguments {
     }
 
     /// Asks all members for the names, also members that the client folder lacks.
-    pub(crate) async fn names(&self) -> Result<MemberNames, Failure> {
+    pub(crate) async fn names(&self) -> Result<MemberNames, CommandError> {
         let client = self.connect_with(None).await?;
         let (nodes, recorded) = tokio::join!(client.status_all(), recorded_names(&client));
         client.close().await;
@@ -124,7 +124,7 @@ impl ConnectionArguments {
     }
 
     /// Asks the members that have just answered for the names of all, and fills the gaps from the `recorded` names.
-    pub(crate) async fn names_from(&self, nodes: &[Asked], recorded: &Names) -> Result<MemberNames, Failure> {
+    pub(crate) async fn names_from(&self, nodes: &[QueriedMember], recorded: &NodeNames) -> Result<MemberNames, CommandError> {
         let members = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.clone()).collect();
         let mut names = MemberNames::ask(&ClientConfig { members, ..self.config()? }).await;
         let current = furthest(nodes).into_iter().flat_map(|status| &status.groups).flat_map(|group| &group.members);
@@ -133,18 +133,18 @@ impl ConnectionArguments {
     }
 
     /// Connects to `node`, or to another member if `node` doesn't answer.
-    pub(crate) async fn connect_first_to(&self, node: NodeId) -> Result<Client, Failure> {
+    pub(crate) async fn connect_first_to(&self, node: NodeId) -> Result<Client, CommandError> {
         self.connect_with(Some(node)).await
     }
 
-    pub(crate) async fn connect_with(&self, prefer: Option<NodeId>) -> Result<Client, Failure> {
+    pub(crate) async fn connect_with(&self, prefer: Option<NodeId>) -> Result<Client, CommandError> {
         let config = ClientConfig { prefer, ..self.config()? };
-        Client::connect_within(config, self.time_max()).await.map_err(|error| Failure::connect(&error))
+        Client::connect_within(config, self.time_max()).await.map_err(|error| CommandError::connect(&error))
     }
 
     /// The contents of the client folder, with the time limit of the command line.
-    pub(crate) fn config(&self) -> Result<ClientConfig, Failure> {
-        let mut config = ClientConfig::load(&self.dir).map_err(|error| Failure::load(&error))?;
+    pub(crate) fn config(&self) -> Result<ClientConfig, CommandError> {
+        let mut config = ClientConfig::load(&self.dir).map_err(|error| CommandError::load(&error))?;
         config.options.request_time_max = Duration::from_secs(self.timeout);
         config.options.connect_time_max = config.options.connect_time_max.min(config.options.request_time_max);
         IN_USE.get_or_init(|| self.clone());

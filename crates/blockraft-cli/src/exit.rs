@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use blockraft_blocks::internal;
-use blockraft_client::{BucketError, ConnectError, ErrorKind, GraphError, LoadError, Unavailable};
+use blockraft_client::{BucketError, ConnectError, ErrorKind, DagError, LoadError, Unavailable};
 use blockraft_input::shell::ShellCommand;
 use blockraft_server::certificates::CertificateError;
 use blockraft_transport_quic::pki::authority::IssueError;
@@ -45,7 +45,7 @@ pub(crate) enum Exit {
 
 /// Why a command ended early.
 #[derive(Debug)]
-pub(crate) struct Failure {
+pub(crate) struct CommandError {
     pub(crate) exit: Exit,
     /// The attempted operation, its object, and the cause.
     pub(crate) message: String,
@@ -55,7 +55,7 @@ pub(crate) struct Failure {
     pub(crate) timeout: Option<Unavailable>,
 }
 
-impl Failure {
+impl CommandError {
     pub(crate) fn new(exit: Exit, message: impl Into<String>) -> Self {
         Self { exit, message: message.into(), hint: None, timeout: None }
     }
@@ -146,11 +146,11 @@ pub(crate) fn of_unavailable(unavailable: &Unavailable) -> Exit {
 }
 
 /// The exit code for a failed request about pins.
-pub(crate) fn of_graph(error: &GraphError) -> Exit {
+pub(crate) fn of_graph(error: &DagError) -> Exit {
     match error {
-        GraphError::Unavailable(unavailable) => of_unavailable(unavailable),
-        GraphError::Unknown { .. } => Exit::Unknown,
-        GraphError::Incomplete { .. } => Exit::Absent,
+        DagError::Unavailable(unavailable) => of_unavailable(unavailable),
+        DagError::Unknown { .. } => Exit::Unknown,
+        DagError::Incomplete { .. } => Exit::Absent,
         _ => Exit::Failed,
     }
 }

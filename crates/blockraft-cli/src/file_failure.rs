@@ -8,11 +8,11 @@ use blockraft_files::dag::file::ReadFileError;
 use blockraft_files::dag::path::ResolveError;
 use blockraft_files::{AbsentBlock, CatError, ResolvePathError};
 
-use crate::exit::{Exit, Failure, of_unavailable};
+use crate::exit::{Exit, CommandError, of_unavailable};
 
 /// A failed attempt. The exit code and the hint follow from the first known cause.
-pub(crate) fn file_failure(attempt: impl std::fmt::Display, error: &(dyn Error + 'static)) -> Failure {
-    let mut failure = Failure::failed(attempt, error);
+pub(crate) fn file_failure(attempt: impl std::fmt::Display, error: &(dyn Error + 'static)) -> CommandError {
+    let mut failure = CommandError::failed(attempt, error);
     let mut next = Some(error);
     while let Some(cause) = next {
         // A shared cause is an error of its own, around the real one.

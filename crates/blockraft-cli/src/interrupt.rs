@@ -16,14 +16,14 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tracing::info;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 
 /// Lets these signals end the first process of a container, which the kernel exempts from their default action.
-pub(crate) fn exit_first_process_at(signals: &[i32]) -> Result<(), Failure> {
+pub(crate) fn exit_first_process_at(signals: &[i32]) -> Result<(), CommandError> {
     if std::process::id() == 1 {
         for &number in signals {
             register_conditional_shutdown(number, 128 + number, Arc::clone(&IS_FATAL))
-                .map_err(|error| Failure::failed("listening for signals", &error))?;
+                .map_err(|error| CommandError::failed("listening for signals", &error))?;
         }
     }
     Ok(())
@@ -32,8 +32,8 @@ pub(crate) fn exit_first_process_at(signals: &[i32]) -> Result<(), Failure> {
 /// Runs a command. A signal drops the command, whose values clean up, and then ends the process as that signal does.
 ///
 /// A second signal ends the process at once.
-pub(crate) async fn interruptible(command: impl Future<Output = Result<Exit, Failure>>) -> Result<Exit, Failure> {
-    let signalled = listen().map_err(|error| Failure::failed("listening for signals", &error))?;
+pub(crate) async fn interruptible(command: impl Future<Output = Result<Exit, CommandError>>) -> Result<Exit, CommandError> {
+    let signalled = listen().map_err(|error| CommandError::failed("listening for signals", &error))?;
     let signal = tokio::select! {
         biased;
         Ok(signal) = signalled => signal,
@@ -54,12 +54,12 @@ pub(crate) fn await_imports_of(client: &Client) {
 }
 
 /// Lets SIGHUP stop a node as SIGTERM does, unless SIGHUP has no effect: under `nohup`, or on a container's first process.
-pub(crate) fn terminate_at_hang_up() -> Result<(), Failure> {
+pub(crate) fn terminate_at_hang_up() -> Result<(), CommandError> {
     if ignored_signals() & (1 << (SIGHUP - 1)) != 0 || std::process::id() == 1 {
         return Ok(());
     }
     let mut hang_ups =
-        signal(SignalKind::hangup()).map_err(|error| Failure::failed("listening for signals", &error))?;
+        signal(SignalKind::hangup()).map_err(|error| CommandError::failed("listening for signals", &error))?;
     tokio::spawn(async move {
         if hang_ups.recv().await.is_some() {
             info!("received_sighup");

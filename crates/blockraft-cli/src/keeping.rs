@@ -1,46 +1,46 @@
 //! Reports on the import, the pins and the reference of added graphs.
 
 use blockraft_blocks::Cid;
-use blockraft_client::{Client, GraphError, Import, PinOptions, PinOutcome, PinSet};
+use blockraft_client::{Client, DagError, Import, PinOptions, PinOutcome, PinSet};
 use blockraft_input::shown::escaped;
 use futures::{StreamExt, stream};
 
-use crate::commands::pin::expiry::{self, Deadline};
+use crate::commands::pin::expiry::{self, ExpiryDeadline};
 use crate::commands::pin::{failure, open_import};
 use crate::commands::reference;
-use crate::exit::{Exit, Failure, causes, of_graph};
+use crate::exit::{Exit, CommandError, causes, of_graph};
 use crate::output::Output;
-use crate::tally::Tally;
-use crate::versions::Staging;
+use crate::tally::BlockCounter;
+use crate::versions::StagingPin;
 
 /// Blocks that are being put and will be pinned.
 #[derive(Debug)]
-pub(crate) struct Keeping {
+pub(crate) struct ImportSession {
     client: Client,
-    import: blockraft_files::Keeping<PinSet>,
+    import: blockraft_files::PinningImport<PinSet>,
     /// The reference that gets the root, once the root is pinned.
     reference: Option<String>,
-    staging: Staging,
+    staging: StagingPin,
     /// The name and the expiry of the pins, if the user gave either.
-    terms: Option<(String, Option<Deadline>)>,
+    terms: Option<(String, Option<ExpiryDeadline>)>,
 }
 
-impl Keeping {
+impl ImportSession {
     /// Opens an import before the first put. `keep` is a new number of versions for the reference.
-    pub(crate) async fn begin(client: &Client, reference: Option<String>, keep: Option<u8>) -> Result<Self, Failure> {
+    pub(crate) async fn begin(client: &Client, reference: Option<String>, keep: Option<u8>) -> Result<Self, CommandError> {
         let staging = match &reference {
-            Some(name) => Staging::of(client, name, keep).await.map_err(|error| failure(&error))?,
-            None => Staging::default(),
+            Some(name) => StagingPin::of(client, name, keep).await.map_err(|error| failure(&error))?,
+            None => StagingPin::default(),
         };
         let import = open_import(client).await.map_err(|error| failure(&error))?;
         Ok(Self { client: client.clone(), import, reference, staging, terms: None })
     }
 
     /// Like [`begin`](Self::begin) without a reference, for pins with a name or an expiry.
-    pub(crate) async fn begin_with(client: &Client, name: String, expires: Option<Deadline>) -> Result<Self, Failure> {
+    pub(crate) async fn begin_with(client: &Client, name: String, expires: Option<ExpiryDeadline>) -> Result<Self, CommandError> {
         let import = open_import(client).await.map_err(|error| failure(&error))?;
         let terms = Some((name, expires));
-        Ok(Self { client: client.clone(), import, reference: None, staging: Staging::default(), terms })
+        Ok(Self { client: client.clone(), import, reference: None, staging: StagingPin::default(), terms })
     }
 
     /// Leaves the reference as it is, because not all was stored.
@@ -59,7 +59,7 @@ impl Keeping {
     pub(crate) async fn pin(self, roots: &[Cid], output: &Output) -> Exit {
         let mut exit = Exit::Done;
         // Roots that the reference won't take get plain pins.
-        let staging = if self.reference.is_some() && roots.len() == 1 { self.staging } else { Staging::default() };
+        let staging = if self.reference.is_some() && roots.len() == 1 { self.staging } else { StagingPin::default() };
         let expires = self.terms.as_ref().and_then(|(_, expires)| *expires);
         let (set, options) = match self.terms {
             Some((name, _)) => {
@@ -71,7 +71,7 @@ impl Keeping {
         let pin = move |root: Cid| async move { set.add(&root, options).await };
         let mut pins = stream::iter(roots.to_vec()).map(pin).buffered(PINS_AT_ONCE).boxed();
         for (place, root) in roots.iter().enumerate() {
-            let pinned = Tally::new(output.format()).of_pin(&self.client, root, pins.next()).await;
+            let pinned = BlockCounter::new(output.format()).of_pin(&self.client, root, pins.next()).await;
             if expires.is_some() && matches!(pinned, Some(Ok(PinOutcome::AlreadyPinned))) {
                 output.warn(expiry::only_extended(root));
             } else if let (Some(deadline), Some(Ok(_))) = (expires, &pinned) {
@@ -80,7 +80,7 @@ impl Keeping {
             if let Some(Err(error)) = pinned {
                 output.note_cause(&error);
                 output.complain(format_args!("{root} is stored and not pinned: {}", causes(&error)));
-                if let GraphError::Incomplete { .. } = error {
+                if let DagError::Incomplete { .. } = error {
                     output.remark(
                         "If the import was ended or expired meanwhile, `gc` deleted these blocks: repeat the command.",
                     );
@@ -111,7 +111,7 @@ async fn publish(
     client: &Client,
     import: &Import,
     name: &str,
-    staging: &Staging,
+    staging: &StagingPin,
     roots: &[Cid],
     pinned: Exit,
     output: &Output,
@@ -124,7 +124,7 @@ async fn publish(
         _ => {
             let reason = if pinned == Exit::Done { "it takes a single complete root" } else { "its root isn't pinned" };
             let message = format!("the reference {} wasn't changed: {reason}", escaped(name));
-            Failure::new(Exit::Failed, message)
+            CommandError::new(Exit::Failed, message)
         }
     };
     output.complain_of(&failure);

@@ -10,47 +10,47 @@ use blockraft_client::PrivateKey;
 use blockraft_protocol::client::swarm::PRIVATE_KEY_BYTES_MAX;
 use blockraft_transport_quic::pki::files::write_secret;
 
-use crate::exit::{Exit, Failure};
-use crate::output::{Format, Output};
+use crate::exit::{Exit, CommandError};
+use crate::output::{OutputFormat, Output};
 
 /// Reads a key from a file, or from standard input for `-`.
-pub(crate) fn read(path: &Path) -> Result<PrivateKey, Failure> {
+pub(crate) fn read(path: &Path) -> Result<PrivateKey, CommandError> {
     let (mut bytes, limit) = (Vec::new(), PRIVATE_KEY_BYTES_MAX as u64 + 1);
     let read = match path == Path::new("-") {
         true => io::stdin().take(limit).read_to_end(&mut bytes),
         false => File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes)),
     };
-    read.map_err(|error| Failure::failed(format_args!("reading {}", path.display()), &error))?;
+    read.map_err(|error| CommandError::failed(format_args!("reading {}", path.display()), &error))?;
     PrivateKey::new(bytes).filter(|key| !key.expose().is_empty()).ok_or_else(|| {
-        Failure::new(Exit::Failed, format!("{} holds no private key", path.display()))
+        CommandError::new(Exit::Failed, format!("{} holds no private key", path.display()))
             .hint("use the file of `blockraft key export` or `ipfs key export`, or PEM")
     })
 }
 
 /// Writes a new file that only its owner can read.
-pub(crate) fn write(key: &PrivateKey, path: &Path) -> Result<(), Failure> {
+pub(crate) fn write(key: &PrivateKey, path: &Path) -> Result<(), CommandError> {
     write_secret(path, key.expose())
-        .map_err(|error| Failure::failed(format_args!("writing {}", path.display()), &error))
+        .map_err(|error| CommandError::failed(format_args!("writing {}", path.display()), &error))
 }
 
 /// Refuses a standard output that is no place for a key.
-pub(crate) fn check_stdout(format: Format) -> Result<(), Failure> {
+pub(crate) fn check_stdout(format: OutputFormat) -> Result<(), CommandError> {
     let reason = match format {
-        Format::Json => "a private key can't be printed as JSON",
-        Format::Text if io::stdout().is_terminal() => "a private key isn't written to a terminal",
-        Format::Text => return Ok(()),
+        OutputFormat::Json => "a private key can't be printed as JSON",
+        OutputFormat::Text if io::stdout().is_terminal() => "a private key isn't written to a terminal",
+        OutputFormat::Text => return Ok(()),
     };
-    Err(Failure::usage(reason).hint("name a new file with --output FILE"))
+    Err(CommandError::usage(reason).hint("name a new file with --output FILE"))
 }
 
 /// Writes a key to standard output.
-pub(crate) fn print(key: &PrivateKey, output: &mut Output) -> Result<(), Failure> {
+pub(crate) fn print(key: &PrivateKey, output: &mut Output) -> Result<(), CommandError> {
     restrict_stdout()?;
     output.bytes(key.expose())
 }
 
 /// Makes a file behind standard output private. Every command calls this before it prints a secret.
-pub(crate) fn restrict_stdout() -> Result<(), Failure> {
+pub(crate) fn restrict_stdout() -> Result<(), CommandError> {
     let restrict = || {
         let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         let found = file.metadata()?;
@@ -59,7 +59,7 @@ pub(crate) fn restrict_stdout() -> Result<(), Failure> {
         if is_exposed { file.set_permissions(Permissions::from_mode(0o600)) } else { Ok(()) }
     };
     restrict().map_err(|error| {
-        Failure::failed("restricting the permissions of the output file", &error)
+        CommandError::failed("restricting the permissions of the output file", &error)
             .hint("other users could read the secret: run `chmod 600` on the file, and repeat the command")
     })
 }

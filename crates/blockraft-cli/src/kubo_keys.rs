@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_client::{Client, KeySet, NodeId, PrivateKey, SELF_KEY, SwarmError, SwarmFault};
+use blockraft_client::{Client, KeySet, NodeId, PrivateKey, SELF_KEY, SwarmError, SwarmFailureKind};
 use blockraft_input::shell::ShellCommand;
 use blockraft_input::shown::escaped;
 use blockraft_input::text;
@@ -15,9 +15,9 @@ use multibase::Base;
 use serde_json::{Value, json};
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, CommandError, causes};
 use crate::member_name::IdOrName;
-use crate::migration::carrier::{Effect, admin_refusal};
+use crate::migration::carrier::{RunMode, admin_refusal};
 use crate::output::Output;
 use crate::swarm_failure::{nodes, swarm_failure};
 use crate::{key_file, typed};
@@ -34,9 +34,9 @@ pub(crate) struct KuboKeys {
 }
 
 /// The cluster's keys, and what this run may do with them.
-struct Target {
+struct KeyDestination {
     set: KeySet,
-    effect: Effect,
+    effect: RunMode,
     /// Why this client can't store keys.
     permission: Result<(), &'static str>,
     /// The names of the keys that this run has stored, or would have, by IPNS name.
@@ -44,7 +44,7 @@ struct Target {
 }
 
 /// A key of the repository.
-struct Key {
+struct KuboKey {
     /// The IPNS name.
     id: String,
     private: PrivateKey,
@@ -59,22 +59,22 @@ impl KuboKeys {
     /// Stores the keys, if asked, and prints a line for each.
     pub(crate) async fn bring(
         &self,
-        effect: Effect,
+        effect: RunMode,
         client: &Client,
         connection: &ConnectionArguments,
         output: &mut Output,
-    ) -> Result<Exit, Failure> {
+    ) -> Result<Exit, CommandError> {
         let Some(repository) = &self.keys else { return Ok(Exit::Done) };
         let files = keystore(repository).map_err(|error| {
-            Failure::failed(format_args!("reading the keystore of {}", escaped(repository.display())), &error)
+            CommandError::failed(format_args!("reading the keystore of {}", escaped(repository.display())), &error)
                 .hint("--keys takes the directory of a Kubo repository, such as ~/.ipfs")
         })?;
         let member = connection.id_if_given(self.peer_id.as_ref()).await?;
         let (set, mut exit) = (client.key_set().await.map_err(|error| swarm_failure(&error))?, Exit::Done);
         let permission = admin_refusal(client).await.map_or(Ok(()), |_| Err("only the client admin can store keys"));
-        let mut target = Target { set, effect, permission, added: BTreeMap::new() };
+        let mut target = KeyDestination { set, effect, permission, added: BTreeMap::new() };
         for (name, file) in files {
-            let key = key_file::read(&file).map_err(|failure| failure.message).and_then(|key| Key::new(key, file));
+            let key = key_file::read(&file).map_err(|failure| failure.message).and_then(|key| KuboKey::new(key, file));
             let outcome = async { store(&mut target, &name, key.as_ref()?).await }.await;
             exit = exit.max(print(&name, key.ok(), &outcome, effect, output)?);
         }
@@ -82,7 +82,7 @@ impl KuboKeys {
         let outcome = async { store_own(&target, member, key.as_ref()?).await }.await;
         let own_exit = print(SELF_KEY, key.ok(), &outcome, effect, output)?;
         output.flush()?;
-        if effect == Effect::Move {
+        if effect == RunMode::Move {
             if let (Some(member), Ok(_)) = (member, outcome) {
                 output.remark(format_args!("node {member} takes Kubo's peer id when it starts: stop Kubo before that"));
             }
@@ -95,7 +95,7 @@ impl KuboKeys {
     }
 }
 
-impl Key {
+impl KuboKey {
     fn new(private: PrivateKey, file: PathBuf) -> Result<Self, String> {
         let id = ipns_name_of(private.expose()).map_err(|error| format!("{}: {error}", file.display()))?;
         Ok(Self { id, private, file })
@@ -120,20 +120,20 @@ fn keystore(repository: &Path) -> io::Result<Vec<(String, PathBuf)>> {
 }
 
 /// The key of Kubo's peer id. No error quotes the file.
-fn identity(config: PathBuf) -> Result<Key, String> {
+fn identity(config: PathBuf) -> Result<KuboKey, String> {
     let read = File::open(&config).and_then(|file| text::read(file, CONFIG_BYTES_MAX));
     let read = read.map_err(|error| format!("reading {}: {error}", config.display()))?;
     let path = config.display();
     let settings: Value = serde_json::from_str(&read).map_err(|error| format!("{path} is not valid JSON: {error}"))?;
     let text = settings.pointer("/Identity/PrivKey").ok_or_else(|| format!("{path} has no Identity.PrivKey"))?;
     let private = text.as_str().and_then(|text| PrivateKey::new(Base::Base64Pad.decode(text).ok()?));
-    Key::new(private.ok_or_else(|| format!("Identity.PrivKey in {path} is not a key in base64"))?, config)
+    KuboKey::new(private.ok_or_else(|| format!("Identity.PrivKey in {path} is not a key in base64"))?, config)
 }
 
 /// What became of a key, or why the key stays behind.
-type Outcome = Result<&'static str, String>;
+type KeyOutcome = Result<&'static str, String>;
 
-async fn store(target: &mut Target, name: &str, key: &Key) -> Outcome {
+async fn store(target: &mut KeyDestination, name: &str, key: &KuboKey) -> KeyOutcome {
     let set = &target.set;
     let (list, advice) = (
         set.list(),
@@ -154,24 +154,24 @@ async fn store(target: &mut Target, name: &str, key: &Key) -> Outcome {
     if first != name {
         return Err(format!("it is the same key as {first}; use that name"));
     }
-    if target.effect == Effect::DryRun {
+    if target.effect == RunMode::DryRun {
         return all_reached(list.unasked.values()).map(|()| WOULD_BE_STORED);
     }
     match set.import(name, key.private.clone()).await {
         Ok(change) => all_reached(change.left.values()).map(|()| STORED),
-        Err(error @ SwarmError::Failed { fault: SwarmFault::Invalid, .. }) => Err(format!("{error}; {advice}")),
+        Err(error @ SwarmError::Failed { fault: SwarmFailureKind::Invalid, .. }) => Err(format!("{error}; {advice}")),
         Err(error) => Err(reason(&error)),
     }
 }
 
 /// Makes a key from elsewhere the peer key of `member`, by the same rules as Kubo's.
 pub(crate) async fn store_peer_key(set: KeySet, member: NodeId, id: String, private: PrivateKey) -> Result<(), String> {
-    let target = Target { set, effect: Effect::Move, permission: Ok(()), added: BTreeMap::new() };
-    store_own(&target, Some(member), &Key { id, private, file: PathBuf::new() }).await.map(drop)
+    let target = KeyDestination { set, effect: RunMode::Move, permission: Ok(()), added: BTreeMap::new() };
+    store_own(&target, Some(member), &KuboKey { id, private, file: PathBuf::new() }).await.map(drop)
 }
 
 /// Gives the key to `member`, once every other member is known to have another peer id.
-async fn store_own(target: &Target, member: Option<NodeId>, key: &Key) -> Outcome {
+async fn store_own(target: &KeyDestination, member: Option<NodeId>, key: &KuboKey) -> KeyOutcome {
     let (set, list) = (&target.set, target.set.list());
     if let Some(known) = list.keys.iter().find(|known| known.id == key.id && known.name.as_deref() == Some(SELF_KEY)) {
         if member.is_none_or(|member| known.holders == [member]) {
@@ -187,8 +187,8 @@ async fn store_own(target: &Target, member: Option<NodeId>, key: &Key) -> Outcom
     }
     target.permission?;
     match target.effect {
-        Effect::DryRun => Ok(WOULD_BE_STORED),
-        Effect::Move => {
+        RunMode::DryRun => Ok(WOULD_BE_STORED),
+        RunMode::Move => {
             set.set_peer_key(member, key.private.clone()).await.map(|_| STORED).map_err(|error| reason(&error))
         }
     }
@@ -196,22 +196,22 @@ async fn store_own(target: &Target, member: Option<NodeId>, key: &Key) -> Outcom
 
 /// A member without a swarm needs no key.
 fn all_reached<'a>(mut errors: impl Iterator<Item = &'a SwarmError>) -> Result<(), String> {
-    let error = errors.find(|error| !matches!(error, SwarmError::Failed { fault: SwarmFault::Off, .. }));
+    let error = errors.find(|error| !matches!(error, SwarmError::Failed { fault: SwarmFailureKind::Off, .. }));
     error.map_or(Ok(()), |error| Err(format!("{}; afterwards, repeat the command", causes(error))))
 }
 
 fn reason(error: &SwarmError) -> String {
-    let Failure { message, hint, .. } = swarm_failure(error);
+    let CommandError { message, hint, .. } = swarm_failure(error);
     hint.map_or_else(|| message.clone(), |hint| format!("{message}; {hint}"))
 }
 
 fn print(
     name: &str,
-    key: Option<Key>,
-    outcome: &Outcome,
-    effect: Effect,
+    key: Option<KuboKey>,
+    outcome: &KeyOutcome,
+    effect: RunMode,
     output: &mut Output,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, CommandError> {
     let (id, error) = (key.map(|key| key.id), outcome.as_ref().err());
     let (outcome, cause) = (outcome.as_ref().unwrap_or(&"stays behind"), error.map(|error| format!(": {error}")));
     output.line(

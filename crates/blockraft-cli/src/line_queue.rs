@@ -13,26 +13,26 @@ use parking_lot::{Condvar, Mutex};
 
 /// Writes lines in order. What the caller can't write without blocking goes to a thread that lives as long as the process.
 pub(crate) struct LineQueue {
-    state: Mutex<State>,
+    state: Mutex<QueueState>,
     has_lines: Condvar,
     has_written: Condvar,
     bytes_max: usize,
     try_write: TryWrite,
-    losses: Losses,
+    losses: LossReporting,
 }
 
 /// Writes as many bytes to the output as it accepts without blocking, and returns their number.
 pub(crate) type TryWrite = Box<dyn Fn(&[u8]) -> usize + Send + Sync>;
 
 /// How a queue reports lines that it drops or fails to write.
-pub(crate) struct Losses {
+pub(crate) struct LossReporting {
     /// Called for each lost line.
     pub(crate) count: Box<dyn Fn() + Send + Sync>,
     /// Called with the number of lines lost, once the output works again. It may push a line.
     pub(crate) report: Box<dyn Fn(u64) + Send + Sync>,
 }
 
-struct State {
+struct QueueState {
     lines: VecDeque<Vec<u8>>,
     /// Includes the line that is being written.
     bytes: usize,
@@ -54,10 +54,10 @@ impl LineQueue {
         output: impl Write + Send + 'static,
         try_write: TryWrite,
         bytes_max: usize,
-        losses: Losses,
+        losses: LossReporting,
     ) -> io::Result<Arc<Self>> {
         let now = Instant::now();
-        let state = Mutex::new(State {
+        let state = Mutex::new(QueueState {
             lines: VecDeque::new(),
             bytes: 0,
             is_full: false,

@@ -3,10 +3,10 @@
 use std::fs;
 use std::ops::RangeInclusive;
 
-use blockraft_server::init::Formed;
+use blockraft_server::init::InitializedCluster;
 use clap::{Args, value_parser};
 
-use crate::exit::Failure;
+use crate::exit::CommandError;
 
 /// The options that choose the HTTP ports.
 #[derive(Clone, Copy, Debug, Args)]
@@ -27,29 +27,29 @@ pub(crate) struct HttpPorts {
 }
 
 impl HttpPorts {
-    pub(crate) fn new(arguments: PortArguments, nodes: usize) -> Result<Self, Failure> {
+    pub(crate) fn new(arguments: PortArguments, nodes: usize) -> Result<Self, CommandError> {
         let api = successive("--api-port", arguments.api_port.unwrap_or(API_PORT), nodes)?;
         let gateway = successive("--gateway-port", arguments.gateway_port.unwrap_or(GATEWAY_PORT), nodes)?;
         if api.clone().any(|port| gateway.contains(&port)) {
-            return Err(Failure::usage(format!("--api-port and --gateway-port must be at least {nodes} apart")));
+            return Err(CommandError::usage(format!("--api-port and --gateway-port must be at least {nodes} apart")));
         }
         Ok(Self { api, gateway })
     }
 
     /// Writes `blockraft.toml` into the data directory of each node.
-    pub(crate) fn write(self, formed: &Formed) -> Result<(), Failure> {
+    pub(crate) fn write(self, formed: &InitializedCluster) -> Result<(), CommandError> {
         formed.members.iter().zip(self.api.zip(self.gateway)).try_for_each(|(member, (api, gateway))| {
             let path = member.data_dir.join("blockraft.toml");
             let written = fs::write(&path, settings(api, gateway));
-            written.map_err(|error| Failure::failed(format_args!("writing {}", path.display()), &error))
+            written.map_err(|error| CommandError::failed(format_args!("writing {}", path.display()), &error))
         })
     }
 }
 
 /// One port for each node, beginning with the value of `flag`.
-pub(crate) fn successive(flag: &str, first: u16, nodes: usize) -> Result<RangeInclusive<u16>, Failure> {
+pub(crate) fn successive(flag: &str, first: u16, nodes: usize) -> Result<RangeInclusive<u16>, CommandError> {
     let last = u16::try_from((usize::from(first) + nodes).saturating_sub(1));
-    last.map(|last| first..=last).map_err(|_| Failure::usage(format!("{flag} leaves no ports for all members")))
+    last.map(|last| first..=last).map_err(|_| CommandError::usage(format!("{flag} leaves no ports for all members")))
 }
 
 fn settings(api: u16, gateway: u16) -> String {

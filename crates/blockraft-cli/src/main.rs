@@ -47,20 +47,20 @@ use blockraft_server::internal::unknown_variables;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::cli::{Asked, Cli, Command};
+use crate::cli::{Invocation, Cli, Command};
 use crate::commands::config::ConfigCommand;
-use crate::exit::Failure;
+use crate::exit::CommandError;
 use crate::interrupt::{exit_first_process_at, interruptible};
-use crate::output::{Format, Output};
+use crate::output::{OutputFormat, Output};
 
 /// Unlike glibc's allocator, mimalloc asks for huge pages. Buffers for blocks then cause fewer page faults.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let cli = match Asked::read() {
-        Asked::Command(cli) => *cli,
-        Asked::Manual(folder) => return write_manual(&folder),
+    let cli = match Invocation::read() {
+        Invocation::Command(cli) => *cli,
+        Invocation::Manual(folder) => return write_manual(&folder),
     };
     cli.trace();
     let mut output = Output::new(cli.format());
@@ -78,12 +78,12 @@ fn main() -> ExitCode {
 
 fn write_manual(folder: &Path) -> ExitCode {
     let Err(error) = manual::write(&cli::program(), folder) else { return exit::Exit::Done.into() };
-    let failure = Failure::failed(format_args!("writing the manual to {}", folder.display()), &error);
-    Output::new(Format::Text).report(&failure);
+    let failure = CommandError::failed(format_args!("writing the manual to {}", folder.display()), &error);
+    Output::new(OutputFormat::Text).report(&failure);
     failure.exit.into()
 }
 
-fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
+fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, CommandError> {
     // The first three commands handle the other signals themselves.
     exit_first_process_at(match cli.command {
         Command::Serve(_) | Command::Dev(_) => &[],
@@ -105,7 +105,7 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::Exit, Failure> {
         command => command,
     };
     let runtime = runtime(&command);
-    let runtime = runtime.map_err(|error| Failure::failed("starting the runtime", &error))?;
+    let runtime = runtime.map_err(|error| CommandError::failed("starting the runtime", &error))?;
     let waits = matches!(command, Command::Serve(_));
     let ended = runtime.block_on(async {
         match command {

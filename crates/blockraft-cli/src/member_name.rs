@@ -6,7 +6,7 @@ use blockraft_input::value;
 use blockraft_server::internal::MemberNames;
 use blockraft_types::NodeId;
 
-use crate::exit::Failure;
+use crate::exit::CommandError;
 
 /// A member as the user typed it. A number is always an id.
 #[derive(Clone, Debug)]
@@ -17,7 +17,7 @@ pub(crate) enum IdOrName {
 
 impl IdOrName {
     /// The one member that is meant.
-    pub(crate) fn among(&self, names: &MemberNames) -> Result<NodeId, Failure> {
+    pub(crate) fn among(&self, names: &MemberNames) -> Result<NodeId, CommandError> {
         let name = match self {
             Self::Id(node) => return Ok(*node),
             Self::Name(name) => name.as_str(),
@@ -26,10 +26,10 @@ impl IdOrName {
         match (nodes.next(), nodes.next()) {
             (Some(node), None) => Ok(node),
             (Some(one), Some(other)) => {
-                Err(Failure::usage(format!("the name {name:?} is ambiguous: it stands for nodes {one} and {other}"))
+                Err(CommandError::usage(format!("the name {name:?} is ambiguous: it stands for nodes {one} and {other}"))
                     .hint("use the id, and give all members the same --members"))
             }
-            (None, _) => Err(Failure::usage(format!("no member has the name {name:?}"))
+            (None, _) => Err(CommandError::usage(format!("no member has the name {name:?}"))
                 .hint(legend(names).unwrap_or_else(|| NO_NAMES.to_owned()))),
         }
     }

@@ -7,10 +7,10 @@ use std::path::Path;
 
 use blockraft_server::internal::typed;
 
-use crate::exit::{Exit, Failure};
-use crate::migration::carrier::Carrier;
-use crate::migration::kubo::Pins;
-use crate::migration::remainder::Keys;
+use crate::exit::{Exit, CommandError};
+use crate::migration::carrier::BlockCopier;
+use crate::migration::kubo::PinSource;
+use crate::migration::remainder::KeyReporting;
 use crate::output::Output;
 
 pub(crate) mod carrier;
@@ -33,18 +33,18 @@ mod sources;
 
 /// Takes over a pinset from several running Kubos, all pins of one, or the blocks of a repository on the disk.
 pub(crate) async fn run(
-    carrier: &Carrier<'_>,
+    carrier: &BlockCopier<'_>,
     sources: &[String],
     pinset: Option<&Path>,
-    keys: Keys,
+    keys: KeyReporting,
     output: &mut Output,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, CommandError> {
     let mut rpcs = Vec::new();
     for from in sources {
-        let from = typed::path(from).map_err(|error| Failure::usage(format!("--from: {error}")))?;
+        let from = typed::path(from).map_err(|error| CommandError::usage(format!("--from: {error}")))?;
         let from = &*from.to_string_lossy();
         if from.contains("://") {
-            rpcs.push(rpc::Rpc::new(from)?);
+            rpcs.push(rpc::KuboRpc::new(from)?);
         } else if let Some(failure) = other_address(from).filter(|_| !matches!(Path::new(from).try_exists(), Ok(true)))
         {
             return Err(failure);
@@ -53,26 +53,26 @@ pub(crate) async fn run(
         } else {
             let hint = "start Kubo with `ipfs daemon --offline`, and name its address, such as http://127.0.0.1:5001";
             return Err(
-                Failure::usage("a repository path can't be combined with --pinset or with other sources").hint(hint)
+                CommandError::usage("a repository path can't be combined with --pinset or with other sources").hint(hint)
             );
         }
     }
     let pins = match (pinset, rpcs.as_slice()) {
-        (Some(path), _) => Pins::Pinset(path),
-        (None, [rpc]) => Pins::Kubo(rpc),
+        (Some(path), _) => PinSource::Pinset(path),
+        (None, [rpc]) => PinSource::Kubo(rpc),
         (None, _) => {
             let hint = "for Kubos outside of an IPFS Cluster, run the command once for each";
-            return Err(Failure::usage("several sources need --pinset").hint(hint));
+            return Err(CommandError::usage("several sources need --pinset").hint(hint));
         }
     };
-    if keys == Keys::Unreported {
+    if keys == KeyReporting::Unreported {
         output.warn(remainder::INVISIBLE_OVER_RPC);
     }
     Box::pin(kubo::run(carrier, &rpcs, pins, keys, output)).await
 }
 
 /// The error for an address that isn't a URL. It doesn't quote the address, which may contain a password.
-fn other_address(from: &str) -> Option<Failure> {
+fn other_address(from: &str) -> Option<CommandError> {
     let as_url = "write the address as a URL, such as http://127.0.0.1:5001";
     let has_port = |(_, port): (&str, &str)| port.parse::<u16>().is_ok();
     let (form, hint) = if from.starts_with("/unix/") {
@@ -84,5 +84,5 @@ fn other_address(from: &str) -> Option<Failure> {
     } else {
         return None;
     };
-    Some(Failure::usage(format!("--from: this is {form}, but an HTTP URL is required")).hint(hint))
+    Some(CommandError::usage(format!("--from: this is {form}, but an HTTP URL is required")).hint(hint))
 }

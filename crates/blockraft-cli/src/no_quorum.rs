@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use blockraft_client::internal::reports::observe;
 use blockraft_client::{Client, ClientConfig};
-use blockraft_protocol::health::Verdict;
+use blockraft_protocol::health::HealthVerdict;
 use blockraft_server::internal::recorded_names;
 use tokio::time::timeout;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 
 /// Passes on the end of a command. If the cluster accepts no writes, the last error says why, and what to do.
-pub(crate) async fn explain(ended: Result<Exit, Failure>, output: &Output) -> Result<Exit, Failure> {
+pub(crate) async fn explain(ended: Result<Exit, CommandError>, output: &Output) -> Result<Exit, CommandError> {
     let (exit, has_timed_out) = match &ended {
         Ok(exit) => (*exit, output.has_reported_timeout()),
         Err(failure) => (failure.exit, failure.timeout.is_some()),
@@ -26,25 +26,25 @@ pub(crate) async fn explain(ended: Result<Exit, Failure>, output: &Output) -> Re
     }
 }
 
-async fn verdict(mut config: ClientConfig) -> Option<Verdict> {
+async fn verdict(mut config: ClientConfig) -> Option<HealthVerdict> {
     config.options.connect_time_max = config.options.connect_time_max.min(MEMBER_TIMEOUT);
     let client = Client::connect(config).await.ok()?;
     let observing = async { observe(&client, &client.status_all().await).await };
     let (seen, names) = tokio::join!(observing, recorded_names(&client));
     client.close().await;
-    Some(Verdict::of(&seen).with_names(names))
+    Some(HealthVerdict::of(&seen).with_names(names))
 }
 
-fn explained(exit: Exit, failure: Option<Failure>, verdict: &Verdict) -> Failure {
+fn explained(exit: Exit, failure: Option<CommandError>, verdict: &HealthVerdict) -> CommandError {
     let attempt = failure.as_ref().map(|failure| format!("{}; ", without_members(failure)));
     let hint = failure.and_then(|failure| failure.hint);
     let message = format!("{}{}: {}", attempt.unwrap_or_default(), verdict.state.as_str(), verdict.summary());
     let hints: Vec<String> = hint.into_iter().chain(verdict.next_step.clone()).collect();
-    Failure::new(exit, message).hint(hints.join(". "))
+    CommandError::new(exit, message).hint(hints.join(". "))
 }
 
 /// The list of members would blame those that are up, since they are the ones that waited.
-fn without_members(failure: &Failure) -> String {
+fn without_members(failure: &CommandError) -> String {
     let Some(timeout) = &failure.timeout else { return failure.message.clone() };
     match failure.message.split_once(&timeout.to_string()) {
         Some((attempt, _)) => format!("{attempt}{}", timeout.outline()),
@@ -58,22 +58,22 @@ const VERDICT_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[cfg(test)]
 mod tests {
-    use blockraft_client::unavailable::{MemberTrouble, Trouble};
+    use blockraft_client::unavailable::{MemberFailure, MemberFailureKind};
     use blockraft_client::{BucketError, PutError, Unavailable};
     use blockraft_files::{AccessError, AddError};
-    use blockraft_protocol::health::{Observations, Verdict};
+    use blockraft_protocol::health::{ClusterObservations, HealthVerdict};
     use blockraft_types::NodeId;
 
     use super::explained;
-    use crate::exit::{Exit, Failure};
+    use crate::exit::{Exit, CommandError};
 
     #[test]
     fn the_verdict_replaces_the_list_of_members_that_waited() {
         let address = "127.0.0.1:4001".parse().unwrap();
         let error =
-            Unavailable { members: vec![MemberTrouble { node: NodeId(1), address, trouble: Trouble::NoAnswer }] };
-        let verdict = Verdict::of(&Observations::default());
-        let failure = explained(Exit::Failed, Some(Failure::failed("adding x", &error)), &verdict);
+            Unavailable { members: vec![MemberFailure { node: NodeId(1), address, trouble: MemberFailureKind::NoAnswer }] };
+        let verdict = HealthVerdict::of(&ClusterObservations::default());
+        let failure = explained(Exit::Failed, Some(CommandError::failed("adding x", &error)), &verdict);
         assert_eq!(failure.message, "adding x: no member did it in time; no quorum: no member responds");
         assert_eq!(failure.hint, verdict.next_step);
     }
@@ -82,10 +82,10 @@ mod tests {
     fn a_timeout_is_known_by_its_type_and_not_by_its_words() {
         let address = "127.0.0.1:4001".parse().unwrap();
         let error =
-            Unavailable { members: vec![MemberTrouble { node: NodeId(1), address, trouble: Trouble::NoAnswer }] };
+            Unavailable { members: vec![MemberFailure { node: NodeId(1), address, trouble: MemberFailureKind::NoAnswer }] };
         let added = AddError::from(AccessError::new("putting blocks", PutError::Unavailable(error.clone())));
-        assert!(Failure::failed("adding x", &added).timeout.is_some());
-        assert!(Failure::failed("attaching", &BucketError::Unavailable(error.clone())).timeout.is_some());
-        assert!(Failure::failed("adding x", &std::io::Error::other(error.to_string())).timeout.is_none());
+        assert!(CommandError::failed("adding x", &added).timeout.is_some());
+        assert!(CommandError::failed("attaching", &BucketError::Unavailable(error.clone())).timeout.is_some());
+        assert!(CommandError::failed("adding x", &std::io::Error::other(error.to_string())).timeout.is_none());
     }
 }

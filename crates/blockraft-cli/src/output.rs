@@ -8,12 +8,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use blockraft_input::shown::{escaped, replace_hidden};
 use serde_json::Value;
 
-use crate::exit::{Exit, Failure, timeout_behind};
-use crate::streams::Stream;
+use crate::exit::{Exit, CommandError, timeout_behind};
+use crate::streams::StandardStream;
 
 /// The format of results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Format {
+pub(crate) enum OutputFormat {
     /// Text for people.
     Text,
     /// One JSON object per line.
@@ -23,49 +23,49 @@ pub(crate) enum Format {
 /// Standard output and standard error.
 #[derive(Debug)]
 pub(crate) struct Output {
-    format: Format,
-    stdout: BufWriter<Stream>,
+    format: OutputFormat,
+    stdout: BufWriter<StandardStream>,
     has_reported_timeout: AtomicBool,
 }
 
 impl Output {
-    pub(crate) fn new(format: Format) -> Self {
-        Self { format, stdout: BufWriter::new(Stream::Stdout), has_reported_timeout: AtomicBool::new(false) }
+    pub(crate) fn new(format: OutputFormat) -> Self {
+        Self { format, stdout: BufWriter::new(StandardStream::Stdout), has_reported_timeout: AtomicBool::new(false) }
     }
 
-    pub(crate) const fn format(&self) -> Format {
+    pub(crate) const fn format(&self) -> OutputFormat {
         self.format
     }
 
     /// Prints a result in the requested format. On a terminal, the line appears immediately.
-    pub(crate) fn line(&mut self, text: impl Display, json: impl FnOnce() -> Value) -> Result<(), Failure> {
+    pub(crate) fn line(&mut self, text: impl Display, json: impl FnOnce() -> Value) -> Result<(), CommandError> {
         let written = match self.format {
-            Format::Text => writeln!(self.stdout, "{}", visible(text)),
-            Format::Json if io::stdout().is_terminal() => {
+            OutputFormat::Text => writeln!(self.stdout, "{}", visible(text)),
+            OutputFormat::Json if io::stdout().is_terminal() => {
                 writeln!(self.stdout, "{}", visible_json(&json().to_string()))
             }
-            Format::Json => writeln!(self.stdout, "{}", json()),
+            OutputFormat::Json => writeln!(self.stdout, "{}", json()),
         };
         written.map_err(|error| unwritten(&error))?;
         if io::stdout().is_terminal() { self.flush() } else { Ok(()) }
     }
 
     /// Prints bytes unchanged.
-    pub(crate) fn bytes(&mut self, bytes: &[u8]) -> Result<(), Failure> {
+    pub(crate) fn bytes(&mut self, bytes: &[u8]) -> Result<(), CommandError> {
         self.stdout.write_all(bytes).map_err(|error| unwritten(&error))
     }
 
-    pub(crate) fn flush(&mut self) -> Result<(), Failure> {
+    pub(crate) fn flush(&mut self) -> Result<(), CommandError> {
         self.stdout.flush().map_err(|error| unwritten(&error))
     }
 
     /// Reports the failure of one item among several to standard error.
     pub(crate) fn complain(&self, message: impl Display) {
-        let _nobody_reads = writeln!(Stream::Stderr, "error: {}", visible(message));
+        let _nobody_reads = writeln!(StandardStream::Stderr, "error: {}", visible(message));
     }
 
     /// Like [`complain`](Self::complain), and also notes the failure's cause. The hint isn't printed.
-    pub(crate) fn complain_of(&self, failure: &Failure) {
+    pub(crate) fn complain_of(&self, failure: &CommandError) {
         self.has_reported_timeout.fetch_or(failure.timeout.is_some(), Ordering::Relaxed);
         self.complain(&failure.message);
     }
@@ -82,18 +82,18 @@ impl Output {
 
     /// Prints a remark for people to standard error, except with `--json`.
     pub(crate) fn remark(&self, message: impl Display) {
-        if self.format == Format::Text {
-            let _nobody_reads = writeln!(Stream::Stderr, "{}", visible(message));
+        if self.format == OutputFormat::Text {
+            let _nobody_reads = writeln!(StandardStream::Stderr, "{}", visible(message));
         }
     }
 
     /// Tells on standard error that a part of the input has no effect, also with `--json`.
     pub(crate) fn warn(&self, message: impl Display) {
-        let _nobody_reads = writeln!(Stream::Stderr, "warning: {}", visible(message));
+        let _nobody_reads = writeln!(StandardStream::Stderr, "warning: {}", visible(message));
     }
 
     /// Reports the failure of one item, and returns its exit code. Fails if the other items would fail too.
-    pub(crate) fn skip(&mut self, failure: Failure) -> Result<Exit, Failure> {
+    pub(crate) fn skip(&mut self, failure: CommandError) -> Result<Exit, CommandError> {
         if matches!(failure.exit, Exit::Unreachable | Exit::ClosedPipe) {
             return Err(failure);
         }
@@ -102,14 +102,14 @@ impl Output {
     }
 
     /// Reports the failure that ends the command.
-    pub(crate) fn report(&mut self, failure: &Failure) {
+    pub(crate) fn report(&mut self, failure: &CommandError) {
         if failure.exit == Exit::ClosedPipe {
             return;
         }
         let _nobody_reads = self.stdout.flush();
         self.complain_of(failure);
         if let Some(hint) = &failure.hint {
-            let _nobody_reads = writeln!(Stream::Stderr, "hint: {}", visible(hint));
+            let _nobody_reads = writeln!(StandardStream::Stderr, "hint: {}", visible(hint));
         }
     }
 }
@@ -129,11 +129,11 @@ fn visible(text: impl Display) -> String {
     replace_hidden(&text.to_string(), escape)
 }
 
-fn unwritten(error: &io::Error) -> Failure {
+fn unwritten(error: &io::Error) -> CommandError {
     if error.kind() == io::ErrorKind::BrokenPipe {
-        return Failure::new(Exit::ClosedPipe, "the output is closed");
+        return CommandError::new(Exit::ClosedPipe, "the output is closed");
     }
-    Failure::failed("writing to standard output", error)
+    CommandError::failed("writing to standard output", error)
 }
 
 #[cfg(test)]

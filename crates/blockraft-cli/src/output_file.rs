@@ -1,6 +1,6 @@
 //! The outputs of a download that aren't files: standard output, pipes and devices.
 //!
-//! Every other output is a [`Download`](blockraft_files::disk::Download), which replaces a file only with `--force`.
+//! Every other output is a [`DownloadTarget`](blockraft_files::disk::DownloadTarget), which replaces a file only with `--force`.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use blockraft_files::disk::Existing;
 use blockraft_input::shown::escaped;
 
-use crate::exit::{Exit, Failure};
-use crate::output::{Format, Output};
+use crate::exit::{Exit, CommandError};
+use crate::output::{OutputFormat, Output};
 
 /// An output that receives bytes as they arrive.
 #[derive(Debug)]
@@ -22,7 +22,7 @@ pub(crate) enum OutputStream {
 
 impl OutputStream {
     /// Opens `path` if it is `-`, a pipe, a device or an open descriptor. Returns `None` for any other path.
-    pub(crate) fn open(path: &Path, existing: Existing, format: Format) -> Result<Option<Self>, Failure> {
+    pub(crate) fn open(path: &Path, existing: Existing, format: OutputFormat) -> Result<Option<Self>, CommandError> {
         if path == Path::new("-") {
             return Self::stdout(format).map(Some);
         }
@@ -33,7 +33,7 @@ impl OutputStream {
         }
         if kind.is_block_device() && existing == Existing::Kept {
             let message = format!("writing {}: it is a block device", escaped(path.display()));
-            return Err(Failure::new(Exit::Failed, message).hint(FORCE_HINT));
+            return Err(CommandError::new(Exit::Failed, message).hint(FORCE_HINT));
         }
         // The shell has already emptied the file behind a descriptor, unless the user wrote `>>`.
         let file = File::options().write(true).append(kind.is_file()).open(path);
@@ -42,11 +42,11 @@ impl OutputStream {
     }
 
     /// Standard output, unless JSON goes there.
-    pub(crate) fn stdout(format: Format) -> Result<Self, Failure> {
+    pub(crate) fn stdout(format: OutputFormat) -> Result<Self, CommandError> {
         match format {
-            Format::Text => Ok(Self::Stdout),
-            Format::Json => {
-                Err(Failure::usage("--json needs --output FILE: JSON and data can't both go to standard output"))
+            OutputFormat::Text => Ok(Self::Stdout),
+            OutputFormat::Json => {
+                Err(CommandError::usage("--json needs --output FILE: JSON and data can't both go to standard output"))
             }
         }
     }
@@ -58,7 +58,7 @@ impl OutputStream {
         }
     }
 
-    pub(crate) fn write(&mut self, bytes: &[u8], output: &mut Output) -> Result<(), Failure> {
+    pub(crate) fn write(&mut self, bytes: &[u8], output: &mut Output) -> Result<(), CommandError> {
         match self {
             Self::Stdout => output.bytes(bytes),
             Self::Opened { file, path } => file.write_all(bytes).map_err(|error| unwritten(path, &error)),
@@ -71,8 +71,8 @@ pub(crate) const fn existing(force: bool) -> Existing {
     if force { Existing::Replaced } else { Existing::Kept }
 }
 
-pub(crate) fn unwritten(path: &Path, error: &io::Error) -> Failure {
-    Failure::failed(format_args!("writing {}", escaped(path.display())), error)
+pub(crate) fn unwritten(path: &Path, error: &io::Error) -> CommandError {
+    CommandError::failed(format_args!("writing {}", escaped(path.display())), error)
 }
 
 pub(crate) const FORCE_HINT: &str = "replace it with --force, or name another place with --output";

@@ -11,7 +11,7 @@ use std::thread;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::streams::{self, Stream};
+use crate::streams::{self, StandardStream};
 
 /// Installs a panic hook, and returns a receiver for the thread and the source location of the first panic from now on.
 ///
@@ -24,7 +24,7 @@ pub(crate) fn first() -> oneshot::Receiver<String> {
         let name = thread.name().unwrap_or("without a name");
         let frames =
             if backtrace.status() == BacktraceStatus::Captured { backtrace.to_string() } else { String::new() };
-        let _nobody_reads = write!(Stream::Stderr, "thread '{name}' {panic}\n{frames}");
+        let _nobody_reads = write!(StandardStream::Stderr, "thread '{name}' {panic}\n{frames}");
         // A panic of the main thread, or an abort, ends the process without another chance to write.
         streams::drain();
         let Some(teller) = teller.lock().take() else { return };

@@ -4,17 +4,17 @@ use std::io::{self, IsTerminal};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use crate::output::Format;
+use crate::output::OutputFormat;
 
 /// The progress of a transfer.
 #[derive(Clone, Debug)]
-pub(crate) struct Progress {
+pub(crate) struct TransferProgress {
     bar: ProgressBar,
 }
 
-impl Progress {
+impl TransferProgress {
     /// Creates a bar that is visible only on a terminal, and never with JSON.
-    pub(crate) fn new(bytes: Option<u64>, format: Format) -> Self {
+    pub(crate) fn new(bytes: Option<u64>, format: OutputFormat) -> Self {
         let target = if Self::is_visible(format) { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
         let bar = ProgressBar::with_draw_target(bytes, target);
         let template = match bytes {
@@ -27,12 +27,12 @@ impl Progress {
         Self { bar }
     }
 
-    pub(crate) fn is_visible(format: Format) -> bool {
-        format == Format::Text && io::stderr().is_terminal()
+    pub(crate) fn is_visible(format: OutputFormat) -> bool {
+        format == OutputFormat::Text && io::stderr().is_terminal()
     }
 
     /// As [`new`](Self::new), but counts copies of blocks instead of bytes.
-    pub(crate) fn of_copies(copies: u64, format: Format) -> Self {
+    pub(crate) fn of_copies(copies: u64, format: OutputFormat) -> Self {
         let progress = Self::new(Some(copies), format);
         if let Ok(style) = ProgressStyle::with_template("{wide_bar} {human_pos} of {human_len} copies, {eta} to go") {
             progress.bar.set_style(style);
@@ -57,7 +57,7 @@ impl Progress {
     }
 
     /// Shows the blocks and the bytes of `done` in all.
-    pub(crate) fn show(&self, done: blockraft_files::Progress) {
+    pub(crate) fn show(&self, done: blockraft_files::WriteProgress) {
         if !self.bar.is_hidden() {
             self.bar.set_message(format!("{} blocks, ", done.blocks));
         }

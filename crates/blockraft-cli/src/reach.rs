@@ -11,12 +11,12 @@ use crate::output::Output;
 
 /// Whether members can still be reached, as learned from the requests so far.
 #[derive(Debug, Default)]
-pub(crate) struct Reach {
+pub(crate) struct Reachability {
     lost: AtomicBool,
     asked: AtomicUsize,
 }
 
-impl Reach {
+impl Reachability {
     /// The items to request, until no member can be reached any more.
     pub(crate) fn while_there<'a, T>(&'a self, items: &'a [T]) -> impl Stream<Item = &'a T> {
         stream::iter(items).take_while(|_| core::future::ready(!self.lost.load(Ordering::Relaxed))).inspect(|_| {

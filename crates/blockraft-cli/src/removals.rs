@@ -14,19 +14,19 @@ use blockraft_input::shown::escaped;
 use blockraft_protocol::client::PinSearch;
 
 use crate::commands::pin::outcome::extent_name;
-use crate::output::{Format, Output};
+use crate::output::{OutputFormat, Output};
 
 /// The pins that a change may remove. Empty with `--json`, which prints no remarks.
 #[derive(Debug, Default)]
-pub(crate) struct Removals {
+pub(crate) struct PinRemovals {
     before: BTreeMap<Cid, Vec<NamedPin>>,
     is_partial: bool,
 }
 
-impl Removals {
+impl PinRemovals {
     /// Reads the pins of a root. Pins that still wait for their root block protect nothing, and are left out.
     pub(crate) async fn of_root(client: &Client, root: &Cid, output: &Output) -> Self {
-        if output.format() != Format::Text {
+        if output.format() != OutputFormat::Text {
             return Self::default();
         }
         let pins = pins_of(client, root).await;
@@ -36,7 +36,7 @@ impl Removals {
     /// Reads the complete versions of a reference.
     pub(crate) async fn of_versions(client: &Client, name: &str, output: &Output) -> Self {
         let mut found = Self::default();
-        found.is_partial = output.format() == Format::Text && found.add_versions(client, name).await.is_none();
+        found.is_partial = output.format() == OutputFormat::Text && found.add_versions(client, name).await.is_none();
         found
     }
 

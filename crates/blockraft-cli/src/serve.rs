@@ -43,7 +43,7 @@ pub enum WhenMissing {
 
 /// A node that has started.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Serving {
+pub struct StartedNode {
     /// The cluster id.
     pub cluster: ClusterId,
     /// The node id.
@@ -54,7 +54,7 @@ pub struct Serving {
     pub client_dir: Option<PathBuf>,
 }
 
-impl From<&Server> for Serving {
+impl From<&Server> for StartedNode {
     fn from(server: &Server) -> Self {
         let client_dir = server.client_dir().map(Path::to_owned);
         Self { cluster: server.cluster(), node: server.id(), address: server.address(), client_dir }
@@ -89,7 +89,7 @@ impl ServeOptions {
 /// # Errors
 ///
 /// The node can't start, or had to stop for another reason; after a removal the error is [`Removed`].
-pub async fn run(options: ServeOptions, ready: impl FnOnce(&Serving) + Send) -> Result<(), anyhow::Error> {
+pub async fn run(options: ServeOptions, ready: impl FnOnce(&StartedNode) + Send) -> Result<(), anyhow::Error> {
     run_server(options.builder(), ready).await
 }
 
@@ -98,7 +98,7 @@ pub async fn run(options: ServeOptions, ready: impl FnOnce(&Serving) + Send) -> 
 /// # Errors
 ///
 /// As [`run`].
-pub async fn run_server(builder: ServerBuilder, ready: impl FnOnce(&Serving) + Send) -> Result<(), anyhow::Error> {
+pub async fn run_server(builder: ServerBuilder, ready: impl FnOnce(&StartedNode) + Send) -> Result<(), anyhow::Error> {
     run_showing(builder, |server| ready(&server.into()), || ()).await
 }
 

@@ -9,25 +9,25 @@ use std::time::Duration;
 
 use tracing::warn;
 
-use crate::line_queue::{LineQueue, Losses, TryWrite};
+use crate::line_queue::{LineQueue, LossReporting, TryWrite};
 
 /// A standard stream. Writes block as usual unless [`start_queues`] was called.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Stream {
+pub(crate) enum StandardStream {
     Stdout,
     Stderr,
 }
 
-/// Makes all later writes to a [`Stream`] non-blocking. Call [`drain`] before the process exits.
+/// Makes all later writes to a [`StandardStream`] non-blocking. Call [`drain`] before the process exits.
 pub(crate) fn start_queues() -> io::Result<()> {
-    let ignored = Losses { count: Box::new(|| ()), report: Box::new(|_| ()) };
-    let logged = Losses {
+    let ignored = LossReporting { count: Box::new(|| ()), report: Box::new(|_| ()) };
+    let logged = LossReporting {
         count: Box::new(blockraft_http::count_dropped_log_line),
         report: Box::new(|lines| warn!(lines, "log_lines_dropped")),
     };
     let stdout = LineQueue::start(io::stdout(), try_write(io::stdout()), QUEUE_BYTES_MAX, ignored)?;
     let stderr = LineQueue::start(io::stderr(), try_write(io::stderr()), QUEUE_BYTES_MAX, logged)?;
-    QUEUES.get_or_init(|| Queues { stdout, stderr });
+    QUEUES.get_or_init(|| OutputQueues { stdout, stderr });
     Ok(())
 }
 
@@ -56,7 +56,7 @@ fn try_write(_output: impl Write) -> TryWrite {
 
 /// Waits a limited time until the queued lines are written.
 pub(crate) fn drain() {
-    if let Some(Queues { stdout, stderr }) = QUEUES.get() {
+    if let Some(OutputQueues { stdout, stderr }) = QUEUES.get() {
         stderr.drain(DRAIN_TIME_MAX);
         stdout.drain(DRAIN_TIME_MAX);
     }
@@ -69,7 +69,7 @@ pub(crate) fn drain_briefly() {
     }
 }
 
-impl Write for Stream {
+impl Write for StandardStream {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match (*self, QUEUES.get()) {
             (Self::Stdout, None) => return io::stdout().write(bytes),
@@ -93,12 +93,12 @@ impl Write for Stream {
     }
 }
 
-struct Queues {
+struct OutputQueues {
     stdout: Arc<LineQueue>,
     stderr: Arc<LineQueue>,
 }
 
-static QUEUES: OnceLock<Queues> = OnceLock::new();
+static QUEUES: OnceLock<OutputQueues> = OnceLock::new();
 
 const QUEUE_BYTES_MAX: usize = 4 << 20;
 

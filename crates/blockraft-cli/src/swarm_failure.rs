@@ -1,13 +1,13 @@
 //! Failures of commands about the IPFS network, and what to do about members that weren't reached.
 
 use blockraft_client::types::GiveUpReason;
-use blockraft_client::{GraphError, NodeId, SELF_KEY, SwarmError, SwarmFault};
+use blockraft_client::{DagError, NodeId, SELF_KEY, SwarmError, SwarmFailureKind};
 use blockraft_input::shown::escaped;
 
-use crate::exit::{Exit, Failure, causes, of_graph};
+use crate::exit::{Exit, CommandError, causes, of_graph};
 
 /// A failed request that ends the command.
-pub(crate) fn swarm_failure(error: &SwarmError) -> Failure {
+pub(crate) fn swarm_failure(error: &SwarmError) -> CommandError {
     let hint = match error {
         SwarmError::NoKey { .. } => Some(
             "`blockraft key list` shows the keys, and `blockraft key gen NAME` makes one. To remove a lost key, give its \
@@ -17,21 +17,21 @@ pub(crate) fn swarm_failure(error: &SwarmError) -> Failure {
             Some("each member has its own: choose one with --of ID")
         }
         SwarmError::Conflict { .. } => Some(CONFLICT_HINT),
-        SwarmError::Cluster(GraphError::Refused { reason: GiveUpReason::Forbidden, .. }) => {
+        SwarmError::Cluster(DagError::Refused { reason: GiveUpReason::Forbidden, .. }) => {
             Some("only the client `admin` may store, export and remove keys, and publish and unpublish names")
         }
         _ => None,
     };
-    Failure {
+    CommandError {
         hint: hint.map(str::to_owned),
-        ..Failure::new(exit_of(error), escaped(causes(error)).to_string()).caused_by(error)
+        ..CommandError::new(exit_of(error), escaped(causes(error)).to_string()).caused_by(error)
     }
 }
 
 pub(crate) fn exit_of(error: &SwarmError) -> Exit {
     match error {
         SwarmError::Cluster(error) => of_graph(error),
-        SwarmError::Failed { fault: SwarmFault::Absent, .. } => Exit::Absent,
+        SwarmError::Failed { fault: SwarmFailureKind::Absent, .. } => Exit::Absent,
         SwarmError::NoKey { unasked, .. } if unasked.is_empty() => Exit::Absent,
         SwarmError::Unfetched { status, .. } if status.missing.is_some() => Exit::Absent,
         _ => Exit::Failed,

@@ -8,18 +8,18 @@ use blockraft_client::{Client, PinProgress};
 use indicatif::ProgressBar;
 use tokio::time::timeout;
 
-use crate::output::Format;
+use crate::output::OutputFormat;
 use crate::size;
 
 /// A line that is visible only on a terminal, never with JSON, and that goes with the value.
 #[derive(Debug)]
-pub(crate) struct Tally {
+pub(crate) struct BlockCounter {
     line: ProgressBar,
 }
 
-impl Tally {
-    pub(crate) fn new(format: Format) -> Self {
-        let watched = format == Format::Text && io::stderr().is_terminal();
+impl BlockCounter {
+    pub(crate) fn new(format: OutputFormat) -> Self {
+        let watched = format == OutputFormat::Text && io::stderr().is_terminal();
         Self { line: if watched { ProgressBar::new_spinner() } else { ProgressBar::hidden() } }
     }
 
@@ -62,7 +62,7 @@ impl Tally {
     }
 }
 
-impl Drop for Tally {
+impl Drop for BlockCounter {
     fn drop(&mut self) {
         self.line.finish_and_clear();
     }

@@ -13,7 +13,7 @@ fn the_command_line_is_consistent() {
 fn both_spellings_of_list_and_remove_mean_the_same() {
     let parsed = |line: &str| {
         let words: Vec<_> = ["blockraft"].into_iter().chain(line.split(' ')).map(Into::into).collect();
-        format!("{:?}", Asked::parse(&words).expect(line))
+        format!("{:?}", Invocation::parse(&words).expect(line))
     };
     for command in ["members", "client", "pin", "token", "owner", "ref", "key", "config", "imports", "lost-key"] {
         assert_eq!(parsed(&format!("{command} ls")), parsed(&format!("{command} list")));

@@ -7,7 +7,7 @@ use tokio::runtime::Builder;
 
 /// The value of `serve --threads`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Threads {
+pub(crate) enum ThreadCount {
     /// One thread on up to two cores, otherwise a worker for each core.
     Auto,
     /// All tasks share the main thread, also the consensus loop.
@@ -16,7 +16,7 @@ pub(crate) enum Threads {
     Workers(usize),
 }
 
-impl Threads {
+impl ThreadCount {
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         match text.trim().parse() {
             Ok(1) => Ok(Self::One),

@@ -11,7 +11,7 @@ use blockraft_server::internal::typed as rules;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::error::{ContextKind, ContextValue};
 
-use crate::exit::Failure;
+use crate::exit::CommandError;
 use crate::output::Output;
 
 /// A path without stray spaces, quotes and line ends, unless it exists only with them.
@@ -90,9 +90,9 @@ pub(crate) fn without_secrets(mut error: clap::Error) -> clap::Error {
 }
 
 /// Refuses a second mention of standard input, which would be read as an empty file.
-pub(crate) fn check_stdin_once(paths: &[PathBuf]) -> Result<(), Failure> {
+pub(crate) fn check_stdin_once(paths: &[PathBuf]) -> Result<(), CommandError> {
     if 1 < paths.iter().filter(|path| matches!(path.to_str(), Some("-" | "/dev/stdin"))).count() {
-        return Err(Failure::usage("standard input can be read only once: name it once"));
+        return Err(CommandError::usage("standard input can be read only once: name it once"));
     }
     Ok(())
 }

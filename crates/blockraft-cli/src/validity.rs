@@ -1,7 +1,7 @@
 //! Describes the validity of certificates, and advises on certificates that aren't valid now.
 
 use blockraft_client::ConnectError;
-use blockraft_client::unavailable::Trouble;
+use blockraft_client::unavailable::MemberFailureKind;
 use blockraft_transport_quic::pki::credentials::CredentialsError;
 
 /// Describes `days_left` for an operator.
@@ -17,7 +17,7 @@ pub(crate) fn in_words(days_left: i64) -> String {
 /// Advice for a failed connection if the client and a node have different authorities.
 pub(crate) fn trouble_with_authority(error: &ConnectError) -> Option<String> {
     let ConnectError::Unreachable { source, .. } = error else { return None };
-    let is_foreign = |trouble: &Trouble| matches!(trouble, Trouble::Connect(error) if error.is_of_another_authority());
+    let is_foreign = |trouble: &MemberFailureKind| matches!(trouble, MemberFailureKind::Connect(error) if error.is_of_another_authority());
     source.members.iter().any(|member| is_foreign(&member.trouble)).then(|| {
         "the client credentials belong to another cluster, or are older than the cluster's secret or CA: copy a \
          current client folder from a member, or see `blockraft client renew --help`"
@@ -34,7 +34,7 @@ pub(crate) fn trouble_with_time(error: &ConnectError) -> Option<String> {
         ConnectError::Unreachable { source, .. } => source,
         _ => return None,
     };
-    let of_another_time = |trouble: &Trouble| matches!(trouble, Trouble::Connect(error) if error.is_of_another_time());
+    let of_another_time = |trouble: &MemberFailureKind| matches!(trouble, MemberFailureKind::Connect(error) if error.is_of_another_time());
     let nodes = source.members.iter().filter(|member| of_another_time(&member.trouble));
     let nodes: Vec<String> = nodes.map(|member| member.node.to_string()).collect();
     (!nodes.is_empty()).then(|| {

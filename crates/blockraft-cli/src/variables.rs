@@ -21,7 +21,7 @@ pub(crate) fn with_rules(command: Command) -> Command {
             argument = argument.env(Resettable::Reset);
         }
         if argument.get_value_parser().type_id() == ValueParser::path_buf().type_id() {
-            argument = argument.value_parser(Unquoted(|typed: &OsStr| path(typed)));
+            argument = argument.value_parser(RedactingParser(|typed: &OsStr| path(typed)));
         }
         argument.hide_env_values(true)
     });
@@ -30,14 +30,14 @@ pub(crate) fn with_rules(command: Command) -> Command {
 
 /// The parser for an option with a variable that is no path.
 pub(crate) fn text<T: Clone + Send + Sync + 'static>(parse: fn(&str) -> Result<T, String>) -> ValueParser {
-    ValueParser::new(Unquoted(move |typed: &OsStr| parse(value::clean(typed.to_str().ok_or("expected UTF-8")?))))
+    ValueParser::new(RedactingParser(move |typed: &OsStr| parse(value::clean(typed.to_str().ok_or("expected UTF-8")?))))
 }
 
 /// A parser whose errors name the variable or flag, and don't quote the value.
 #[derive(Clone)]
-struct Unquoted<F>(F);
+struct RedactingParser<F>(F);
 
-impl<T, F> TypedValueParser for Unquoted<F>
+impl<T, F> TypedValueParser for RedactingParser<F>
 where
     T: Clone + Send + Sync + 'static,
     F: Fn(&OsStr) -> Result<T, String> + Clone + Send + Sync + 'static,

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Retention, VERSION_PINS, VERSIONS_MAX};
-use blockraft_client::{Client, Consistency, GraphError, PinOptions, PinSet, Reference, UnpinOptions};
+use blockraft_catalog::{ReferenceRetention, VERSION_PINS, VERSIONS_MAX};
+use blockraft_client::{Client, Consistency, DagError, PinOptions, PinSet, Reference, UnpinOptions};
 use blockraft_input::shell::ShellCommand;
 use blockraft_input::shown::escaped;
 use clap::builder::RangedI64ValueParser;
@@ -14,14 +14,14 @@ use crate::removals::{covering, is_same_root};
 
 /// A plain pin, or the pin that the move makes a version. That one expires if the move never comes.
 #[derive(Debug, Default)]
-pub(crate) struct Staging {
+pub(crate) struct StagingPin {
     version: Option<String>,
     lower_keep: Option<u8>,
 }
 
-impl Staging {
+impl StagingPin {
     /// Raises the number of versions to `keep`. A lower number unpins versions, so it waits for [`finish`](Self::finish).
-    pub(crate) async fn of(client: &Client, name: &str, keep: Option<u8>) -> Result<Self, GraphError> {
+    pub(crate) async fn of(client: &Client, name: &str, keep: Option<u8>) -> Result<Self, DagError> {
         let before = client.kept_versions(name).await?.asked;
         let versions = keep.unwrap_or(before);
         if before < versions {
@@ -32,7 +32,7 @@ impl Staging {
     }
 
     /// Lowers the number of versions, once the reference names the new root.
-    pub(crate) async fn finish(&self, client: &Client, name: &str) -> Result<(), GraphError> {
+    pub(crate) async fn finish(&self, client: &Client, name: &str) -> Result<(), DagError> {
         let Some(versions) = self.lower_keep else { return Ok(()) };
         client.keep_versions(name, versions).await
     }
@@ -43,7 +43,7 @@ impl Staging {
 
     pub(crate) async fn pins(&self, client: &Client) -> (PinSet, PinOptions) {
         let time = if self.is_version() { Some(client.cluster_time().await) } else { None };
-        let expires = time.map(|time| time.expiry_after(Retention::STAGING_TIME));
+        let expires = time.map(|time| time.expiry_after(ReferenceRetention::STAGING_TIME));
         (client.pin_set().expiring(expires), PinOptions::default().named(self.version.clone().unwrap_or_default()))
     }
 

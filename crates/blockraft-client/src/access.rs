@@ -6,7 +6,7 @@ use blockraft_files::{AccessError, BlockAccess};
 use blockraft_protocol::client::{self, Consistency};
 
 use crate::client::Client;
-use crate::put::OnUnknown;
+use crate::put::OnUnknownOutcome;
 
 /// A client with a consistency for reads. A [`Client`] alone reads with [`Consistency::Confirmed`].
 ///
@@ -27,7 +27,7 @@ impl BlockAccess for ClientAccess {
             client::PutOutcome::Created => PutOutcome::Created,
             client::PutOutcome::AlreadyPresent => PutOutcome::AlreadyPresent,
         };
-        let outcomes = self.client.put_many(blocks, OnUnknown::Resolve).await.into_iter();
+        let outcomes = self.client.put_many(blocks, OnUnknownOutcome::Resolve).await.into_iter();
         let outcomes = outcomes.map(|result| result.map(outcome)).collect::<Result<_, _>>();
         outcomes.map_err(|source| AccessError::new("putting blocks", source))
     }

@@ -9,12 +9,12 @@ use blockraft_types::NodeId;
 use rand::RngExt;
 use tokio::time::{Instant, sleep_until};
 
-use crate::slot::Slot;
-use crate::unavailable::{MemberTrouble, Trouble, Unavailable};
+use crate::slot::MemberHandle;
+use crate::unavailable::{MemberFailure, MemberFailureKind, Unavailable};
 
 /// The attempts of an operation so far.
 #[derive(Debug)]
-pub(crate) struct Attempts {
+pub(crate) struct RetryState {
     begun: Instant,
     deadline: Instant,
     /// The deadline before any extension.
@@ -22,14 +22,14 @@ pub(crate) struct Attempts {
     /// Members that failed in the current round.
     failed: BTreeSet<NodeId>,
     /// The most informative failure of each member.
-    troubles: BTreeMap<NodeId, Trouble>,
+    troubles: BTreeMap<NodeId, MemberFailureKind>,
     /// The last member with an unknown outcome.
     unknown: Option<NodeId>,
     was_told_unknown: bool,
     pause: Duration,
 }
 
-impl Attempts {
+impl RetryState {
     /// For an operation with a time limit.
     pub(crate) fn new(time_max: Duration) -> Self {
         Self::until(Instant::now() + time_max)
@@ -58,7 +58,7 @@ impl Attempts {
     ///
     /// Nodes that lack room answer slowly, and an attempt that is cut off would turn a refusal into an unknown outcome.
     pub(crate) fn answer_deadline(&self) -> Instant {
-        if self.troubles.values().any(Trouble::may_lack_space) {
+        if self.troubles.values().any(MemberFailureKind::may_lack_space) {
             self.deadline + LAST_ANSWER_PATIENCE
         } else {
             self.deadline
@@ -75,13 +75,13 @@ impl Attempts {
         const OVERLOADED: Refusal = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
         !matches!(
             self.troubles.get(&node),
-            None | Some(Trouble::Busy | Trouble::Connecting | Trouble::Refused(OVERLOADED))
+            None | Some(MemberFailureKind::Busy | MemberFailureKind::Connecting | MemberFailureKind::Refused(OVERLOADED))
         )
     }
 
     /// The next member to ask, from `current` on: a healthy member if possible, otherwise an avoided one. `None` when
     /// all members have failed in the current round.
-    pub(crate) fn next(&self, slots: &[Arc<Slot>], current: NodeId) -> Option<Arc<Slot>> {
+    pub(crate) fn next(&self, slots: &[Arc<MemberHandle>], current: NodeId) -> Option<Arc<MemberHandle>> {
         let begin = slots.iter().position(|slot| slot.member.node == current).unwrap_or(0);
         let order = slots.iter().cycle().skip(begin).take(slots.len());
         let untried = order.filter(|slot| !self.failed.contains(&slot.member.node));
@@ -90,10 +90,10 @@ impl Attempts {
     }
 
     /// Records the failure of a member.
-    pub(crate) fn failed(&mut self, node: NodeId, trouble: Trouble) {
+    pub(crate) fn failed(&mut self, node: NodeId, trouble: MemberFailureKind) {
         tracing::debug!(%node, %trouble, "attempt_failed");
         self.failed.insert(node);
-        self.was_told_unknown |= matches!(trouble, Trouble::Refused(Refusal::OutcomeUnknown));
+        self.was_told_unknown |= matches!(trouble, MemberFailureKind::Refused(Refusal::OutcomeUnknown));
         if self.troubles.get(&node).is_none_or(|told| !told.outweighs(&trouble)) {
             self.troubles.insert(node, trouble);
         }
@@ -135,13 +135,13 @@ impl Attempts {
     }
 
     /// The error for a caller at the deadline.
-    pub(crate) fn unavailable(&self, slots: &[Arc<Slot>]) -> Unavailable {
+    pub(crate) fn unavailable(&self, slots: &[Arc<MemberHandle>]) -> Unavailable {
         let members = slots.iter().filter_map(|slot| {
             let trouble = match self.troubles.get(&slot.member.node)? {
-                Trouble::Connecting => slot.dial_failure_since(self.begun).unwrap_or(Trouble::Connecting),
+                MemberFailureKind::Connecting => slot.dial_failure_since(self.begun).unwrap_or(MemberFailureKind::Connecting),
                 trouble => trouble.clone(),
             };
-            Some(MemberTrouble { node: slot.member.node, address: slot.member.address.clone(), trouble })
+            Some(MemberFailure { node: slot.member.node, address: slot.member.address.clone(), trouble })
         });
         Unavailable { members: members.collect() }
     }

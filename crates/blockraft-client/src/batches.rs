@@ -6,7 +6,7 @@ use blockraft_protocol::client::BLOCKS_MAX;
 
 /// How much a block adds to a request.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Weight {
+pub(crate) struct RequestWeight {
     /// Bytes of the block's name.
     pub(crate) header_bytes: usize,
     /// Bytes of the block.
@@ -14,7 +14,7 @@ pub(crate) struct Weight {
 }
 
 /// The batches in order, as ranges of `weights`. A block over the limit gets a batch of its own.
-pub(crate) fn cut(weights: &[Weight], body_bytes_max: usize) -> Vec<Range<usize>> {
+pub(crate) fn cut(weights: &[RequestWeight], body_bytes_max: usize) -> Vec<Range<usize>> {
     let mut batches = Vec::new();
     let (mut start, mut header_bytes, mut body_bytes) = (0, 0, 0);
     for (index, weight) in weights.iter().enumerate() {

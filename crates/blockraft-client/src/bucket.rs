@@ -2,19 +2,19 @@
 
 use core::time::Duration;
 
-use blockraft_protocol::client::{BucketAnswer, BucketOperation, BucketStatus, GiveUpReason, Refusal, Response};
+use blockraft_protocol::client::{BucketResult, BucketOperation, BucketStatus, GiveUpReason, Refusal, Response};
 use blockraft_types::frames::EncodeError;
 use blockraft_types::frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
 use bytes::Bytes;
 use thiserror::Error;
 
-use crate::attempts::Attempts;
+use crate::attempts::RetryState;
 use crate::client::Client;
 use crate::old_node::UPGRADE_NODE;
-use crate::pool::{Answered, AskError, RequestKind};
-use crate::question::{Question, Reply};
-use crate::unavailable::{Trouble, Unavailable};
+use crate::pool::{MemberResponse, AskError, RequestKind};
+use crate::question::{TypedRequest, DecodedResponse};
+use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// Why a request about the bucket failed. Every request may be repeated.
 #[derive(Clone, Debug, Error)]
@@ -77,21 +77,21 @@ impl Client {
         if matches!(operation, BucketOperation::Adopt | BucketOperation::AdoptIfNewest) {
             time_max = time_max.saturating_add(ADOPTION_TIME);
         }
-        let mut attempts = Attempts::new(time_max);
+        let mut attempts = RetryState::new(time_max);
         let mut unknown = None;
         loop {
-            let Answered { node, answer } = match self.pool.ask(operation, kind, &mut attempts).await {
+            let MemberResponse { node, answer } = match self.pool.ask(operation, kind, &mut attempts).await {
                 Ok(answered) => answered,
                 Err(error) => return Err(unknown.unwrap_or_else(|| failure(error))),
             };
             match answer {
-                BucketAnswer::Status(status) => return Ok((node, *status)),
-                BucketAnswer::Failed(cause) => return Err(BucketError::Failed { cause }),
-                BucketAnswer::Unknown(cause) => {
+                BucketResult::Status(status) => return Ok((node, *status)),
+                BucketResult::Failed(cause) => return Err(BucketError::Failed { cause }),
+                BucketResult::Unknown(cause) => {
                     unknown = Some(BucketError::Unknown { node, cause: format!("failed: {cause}") });
-                    attempts.failed(node, Trouble::Refused(Refusal::OutcomeUnknown));
+                    attempts.failed(node, MemberFailureKind::Refused(Refusal::OutcomeUnknown));
                 }
-                _ => attempts.failed(node, Trouble::Malformed),
+                _ => attempts.failed(node, MemberFailureKind::Malformed),
             }
         }
     }
@@ -107,8 +107,8 @@ fn failure(error: AskError) -> BucketError {
     }
 }
 
-impl Question for BucketOperation {
-    type Answer = BucketAnswer;
+impl TypedRequest for BucketOperation {
+    type Output = BucketResult;
 
     fn encode(&self, _position: Position) -> Result<Frame, EncodeError> {
         self.encode()
@@ -118,12 +118,12 @@ impl Question for BucketOperation {
         0
     }
 
-    fn read(&self, head: Bytes, tail: Bytes) -> Option<Reply<BucketAnswer>> {
-        if let Ok(answer) = BucketAnswer::decode_parts(head.clone(), tail.clone()) {
-            return Some(Reply::Answered { position: Position::ZERO, answer });
+    fn read(&self, head: Bytes, tail: Bytes) -> Option<DecodedResponse<BucketResult>> {
+        if let Ok(answer) = BucketResult::decode_parts(head.clone(), tail.clone()) {
+            return Some(DecodedResponse::Answered { position: Position::ZERO, answer });
         }
         let Response::Refused(refusal) = Response::decode_parts(head, tail).ok()? else { return None };
-        Some(Reply::Refused(refusal))
+        Some(DecodedResponse::Refused(refusal))
     }
 
     /// The answer has no position.

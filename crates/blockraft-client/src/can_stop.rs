@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use blockraft_protocol::health::{Names, StopVerdict, Verdict, can_stop_named, committed};
+use blockraft_protocol::health::{NodeNames, StopVerdict, HealthVerdict, can_stop_named, committed};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 
@@ -18,7 +18,7 @@ pub struct CanStop {
     pub verdict: StopVerdict,
     /// The cluster's health according to the same reports.
     #[doc(hidden)]
-    pub health: Verdict,
+    pub health: HealthVerdict,
 }
 
 impl Client {
@@ -29,12 +29,12 @@ impl Client {
     ///
     /// The answer reserves nothing: stop one node at a time.
     pub async fn can_stop(&self, node: NodeId, patience: Duration) -> CanStop {
-        self.can_stop_named(node, patience, &Names::default()).await
+        self.can_stop_named(node, patience, &NodeNames::default()).await
     }
 
     /// As [`can_stop`](Self::can_stop), with the members' names in the texts.
     #[doc(hidden)]
-    pub async fn can_stop_named(&self, node: NodeId, patience: Duration, names: &Names) -> CanStop {
+    pub async fn can_stop_named(&self, node: NodeId, patience: Duration, names: &NodeNames) -> CanStop {
         let began = Instant::now();
         let mut commits = VecDeque::<(Instant, LogIndex)>::new();
         let (verdict, seen) = loop {
@@ -49,7 +49,7 @@ impl Client {
             }
         };
 
-        CanStop { verdict, health: Verdict::of(&seen).with_names(names.clone()) }
+        CanStop { verdict, health: HealthVerdict::of(&seen).with_names(names.clone()) }
     }
 }
 

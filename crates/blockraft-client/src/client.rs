@@ -12,21 +12,21 @@ use futures::future::join_all;
 use thiserror::Error;
 use tokio::time::Instant;
 
-use crate::attempts::Attempts;
-use crate::config::{ClientConfig, ClientOptions, Member, Others};
+use crate::attempts::RetryState;
+use crate::config::{ClientConfig, ClientOptions, MemberAddress, UnlistedMembers};
 use crate::dial::{Dialer, QuicDialer};
 use crate::first_member::{self, NoFirstMember};
 use crate::leader_route::LeaderRoute;
-use crate::pool::{END_PATIENCE, Pool};
-use crate::roster::Roster;
-use crate::unavailable::{Trouble, Unavailable};
+use crate::pool::{END_PATIENCE, MemberPool};
+use crate::roster::KnownMembers;
+use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// A client of one cluster, whose clones share connections and the highest position seen.
 ///
 /// Share a client between tasks rather than creating many: a node allows 64 connections from one address.
 #[derive(Clone, Debug)]
 pub struct Client {
-    pub(crate) pool: Arc<Pool>,
+    pub(crate) pool: Arc<MemberPool>,
 }
 
 /// Why a client can't be used.
@@ -123,14 +123,14 @@ impl Client {
     ///
     /// By default they may, unless the configuration [prefers](ClientConfig::prefer) a member. The client takes this
     /// route while nearly all its requests are such writes, with at most 64 KiB of blocks each. The connection to the
-    /// leader stays open, and counts against that node's limit. With [`Others::Never`] the client never learns who leads.
+    /// leader stays open, and counts against that node's limit. With [`UnlistedMembers::Never`] the client never learns who leads.
     pub fn route_small_writes_to_leader(&self, is_allowed: bool) {
         self.pool.leader_route.allow(is_allowed);
     }
 
     /// The known members: first the configured members in their order, then the members learnt from the cluster.
     #[must_use]
-    pub fn members(&self) -> Vec<Member> {
+    pub fn members(&self) -> Vec<MemberAddress> {
         self.pool.roster.slots().iter().map(|slot| slot.member.clone()).collect()
     }
 
@@ -146,7 +146,7 @@ impl Client {
 
     /// Waits for abandoned writes of the same blocks in shared requests, and returns the deadline of the new write.
     pub(crate) async fn begin_write(&self, names: &[Multihash]) -> Result<Instant, Unavailable> {
-        let Pool { options, small_puts, deletes, .. } = &*self.pool;
+        let MemberPool { options, small_puts, deletes, .. } = &*self.pool;
         let deadline = Instant::now() + options.request_time_max;
         if small_puts.without_given_up(names, deadline).await && deletes.without_given_up(names, deadline).await {
             return Ok(deadline);
@@ -156,7 +156,7 @@ impl Client {
 
     pub(crate) fn over(
         dialer: Arc<dyn Dialer>,
-        members: Vec<Member>,
+        members: Vec<MemberAddress>,
         prefer: Option<NodeId>,
         options: ClientOptions,
     ) -> Result<Self, ConnectError> {
@@ -164,8 +164,8 @@ impl Client {
             NoFirstMember::NoMembers => ConnectError::NoMembers,
             NoFirstMember::Unknown { node } => ConnectError::UnknownPreference { node },
         })?;
-        let roster = Roster::new(dialer, members, options.others);
-        Ok(Self { pool: Arc::new(Pool::new(roster, first, LeaderRoute::new(prefer.is_none()), options)) })
+        let roster = KnownMembers::new(dialer, members, options.others);
+        Ok(Self { pool: Arc::new(MemberPool::new(roster, first, LeaderRoute::new(prefer.is_none()), options)) })
     }
 
     pub(crate) fn reach(
@@ -173,7 +173,7 @@ impl Client {
         time_max: Duration,
     ) -> Pin<Box<dyn Future<Output = Result<(), Unavailable>> + Send + Sync + '_>> {
         Box::pin(async move {
-            let mut attempts = Attempts::new(time_max);
+            let mut attempts = RetryState::new(time_max);
             while !attempts.is_over() {
                 let Some(slot) = self.pool.next(&attempts) else {
                     let unavailable = attempts.unavailable(&self.pool.roster.slots());
@@ -185,7 +185,7 @@ impl Client {
                 };
                 match self.pool.reach(&slot, &attempts).await {
                     Ok(()) => {
-                        if self.pool.options.others == Others::Learn {
+                        if self.pool.options.others == UnlistedMembers::Learn {
                             self.pool.ask_for_others(slot);
                         }
                         return Ok(());
@@ -199,17 +199,17 @@ impl Client {
 }
 
 /// Whether a second dial within seconds would fail in the same way.
-fn is_final(trouble: &Trouble) -> bool {
+fn is_final(trouble: &MemberFailureKind) -> bool {
     match trouble {
-        Trouble::NobodyListens | Trouble::Connect(_) | Trouble::OtherNode { .. } | Trouble::LostKey => true,
-        Trouble::Connecting
-        | Trouble::NoAnswer
-        | Trouble::Busy
-        | Trouble::Refused(_)
-        | Trouble::Unreadable
-        | Trouble::Bucket { .. }
-        | Trouble::WrongBytes
-        | Trouble::Declined { .. }
-        | Trouble::Malformed => false,
+        MemberFailureKind::NobodyListens | MemberFailureKind::Connect(_) | MemberFailureKind::OtherNode { .. } | MemberFailureKind::LostKey => true,
+        MemberFailureKind::Connecting
+        | MemberFailureKind::NoAnswer
+        | MemberFailureKind::Busy
+        | MemberFailureKind::Refused(_)
+        | MemberFailureKind::Unreadable
+        | MemberFailureKind::Bucket { .. }
+        | MemberFailureKind::WrongBytes
+        | MemberFailureKind::Declined { .. }
+        | MemberFailureKind::Malformed => false,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::UNIX_EPOCH;
 
-use blockraft_protocol::client::{ClusterTime, Inspection, InspectionAnswer};
+use blockraft_protocol::client::{ClusterTime, InspectionRequest, InspectionResult};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 
@@ -22,10 +22,10 @@ impl Client {
         let (slots, time_max) = (self.pool.roster.slots(), self.pool.options.connect_time_max);
         let mut responses = FuturesUnordered::new();
         for slot in slots.iter() {
-            responses.push(self.inspect(slot.member.node, Inspection::Time, time_max));
+            responses.push(self.inspect(slot.member.node, InspectionRequest::Time, time_max));
         }
         loop {
-            if let Ok(InspectionAnswer::Time(Some(time))) = responses.next().await? {
+            if let Ok(InspectionResult::Time(Some(time))) = responses.next().await? {
                 return Some(time);
             }
         }

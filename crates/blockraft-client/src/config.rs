@@ -12,7 +12,7 @@ pub struct ClientConfig {
     /// The cluster.
     pub cluster: ClusterId,
     /// The members to begin with; [`ClientOptions::others`] decides whether the client learns of others.
-    pub members: Vec<Member>,
+    pub members: Vec<MemberAddress>,
     /// The client's certificate and key, and the authority that signs the certificates of the cluster's nodes.
     pub credentials: Credentials,
     /// The member to begin with; `None` draws a random member, so that many clients spread over the cluster.
@@ -25,7 +25,7 @@ pub struct ClientConfig {
 
 /// A member and its address.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Member {
+pub struct MemberAddress {
     /// The id of the node.
     pub node: NodeId,
     /// The address for clients.
@@ -72,13 +72,13 @@ pub struct ClientOptions {
     ///
     /// The client's own questions for the members and the leader don't count.
     pub requests_max: usize,
-    /// Whether the client uses members outside of its configuration. Default: [`Others::Learn`].
-    pub others: Others,
+    /// Whether the client uses members outside of its configuration. Default: [`UnlistedMembers::Learn`].
+    pub others: UnlistedMembers,
 }
 
 /// How a client treats members outside of its configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Others {
+pub enum UnlistedMembers {
     /// The client learns of them from the cluster and fails over to them.
     ///
     /// After connecting, and from time to time while in use, the client asks a member for the current members and their
@@ -91,7 +91,7 @@ pub enum Others {
 impl ClientConfig {
     /// A configuration with default options, and no preference.
     #[must_use]
-    pub fn new(cluster: ClusterId, members: Vec<Member>, credentials: Credentials) -> Self {
+    pub fn new(cluster: ClusterId, members: Vec<MemberAddress>, credentials: Credentials) -> Self {
         Self { cluster, members, credentials, prefer: None, options: ClientOptions::default() }
     }
 }
@@ -106,7 +106,7 @@ impl Default for ClientOptions {
             batch_bytes_max: 4 << 20,
             batches_max: 4,
             requests_max: 48,
-            others: Others::Learn,
+            others: UnlistedMembers::Learn,
         }
     }
 }

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
-use blockraft_blocks::stand_in::StandIn;
+use blockraft_blocks::stand_in::IdentityPlaceholder;
 use blockraft_protocol::client::graph::{self, PinId, PinProgress};
-use blockraft_protocol::client::{GraphAnswer, GraphOperation};
+use blockraft_protocol::client::{DagResult, DagOperation};
 
 use crate::pin_list::NamedPin;
 use crate::pin_set::PinSet;
-use crate::pins::GraphError;
-use crate::pool::Answered;
+use crate::pins::DagError;
+use crate::pool::MemberResponse;
 
 /// A page of the pins that cover a block.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,15 +40,15 @@ impl PinSet {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn covering(&self, block: &Cid, after: Option<PinId>) -> Result<CoverPage, GraphError> {
-        let stand_in = StandIn::of(block);
+    /// [`DagError`].
+    pub async fn covering(&self, block: &Cid, after: Option<PinId>) -> Result<CoverPage, DagError> {
+        let stand_in = IdentityPlaceholder::of(block);
         let stored = stand_in.as_ref().map(|stand_in| stand_in.block.multihash());
         let Some(&multihash) = stored.or_else(|| block.multihash()) else { return Ok(CoverPage::default()) };
-        let own = stand_in.map(|stand_in| graph::Vertex { multihash, codec: stand_in.codec });
-        match self.client.ask_graph(GraphOperation::Cover { multihash, after }).await? {
+        let own = stand_in.map(|stand_in| graph::DagNodeId { multihash, codec: stand_in.codec });
+        match self.client.ask_graph(DagOperation::Cover { multihash, after }).await? {
             // A listing that doesn't advance would never end.
-            Answered { answer: GraphAnswer::Cover { pins, untraced, next }, .. } if next.is_none() || after < next => {
+            MemberResponse { answer: DagResult::Cover { pins, untraced, next }, .. } if next.is_none() || after < next => {
                 let mut page = CoverPage { pins: Vec::new(), untraced: if own.is_some() { 0 } else { untraced }, next };
                 for told in pins.into_iter().filter(|told| own.is_none_or(|own| own == told.pin.root)) {
                     let root = self.client.pinned_cid(told.pin.root).await?;
@@ -56,7 +56,7 @@ impl PinSet {
                 }
                 Ok(page)
             }
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 }

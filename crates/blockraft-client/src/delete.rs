@@ -3,17 +3,17 @@
 pub(crate) mod outcome;
 
 use blockraft_blocks::{CidTarget, Multihash};
-use blockraft_protocol::client::{self as wire, Answer, Operation};
+use blockraft_protocol::client::{self as wire, OperationResult, Operation};
 use futures::{FutureExt, StreamExt, stream};
 pub use outcome::{DeleteError, DeleteOutcome};
 use tokio::time::Instant;
 
-use crate::attempts::{Attempts, LAST_ANSWER_PATIENCE};
+use crate::attempts::{RetryState, LAST_ANSWER_PATIENCE};
 use crate::client::Client;
-use crate::gathering::Kind;
+use crate::gathering::BatchedWriteKind;
 use crate::pool::AskError;
 use crate::stat::of_names;
-use crate::target::Target;
+use crate::target::BlockKey;
 
 impl Client {
     /// Deletes a block; the returned outcome is durable on a quorum.
@@ -24,7 +24,7 @@ impl Client {
     ///
     /// [`DeleteError`]. After a lost answer the client repeats the delete in its session, and the cluster carries it
     /// out once.
-    pub async fn delete(&self, target: impl Into<Target>) -> Result<DeleteOutcome, DeleteError> {
+    pub async fn delete(&self, target: impl Into<BlockKey>) -> Result<DeleteOutcome, DeleteError> {
         match target.into().0 {
             CidTarget::Inline(_) => Err(DeleteError::Inline),
             CidTarget::Stored(multihash) => {
@@ -54,9 +54,9 @@ impl Client {
     ) -> Vec<Result<DeleteOutcome, DeleteError>> {
         let count = multihashes.len();
         let operation = |turn| Operation::DeleteInSession { turn, multihashes: multihashes.clone() };
-        let answered = self.pool.write(&multihashes, operation, &mut Attempts::until(deadline)).await;
+        let answered = self.pool.write(&multihashes, operation, &mut RetryState::until(deadline)).await;
         match answered.map(|answered| answered.answer) {
-            Ok(Answer::Delete { outcomes }) => outcomes.into_iter().map(delete_outcome).collect(),
+            Ok(OperationResult::Delete { outcomes }) => outcomes.into_iter().map(delete_outcome).collect(),
             Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
             Err(error) => vec![Err(delete_error(error)); count],
         }
@@ -64,7 +64,7 @@ impl Client {
 }
 
 /// Deletes share requests when many are asked for at once.
-static DELETES: Kind<Client, Multihash, Result<DeleteOutcome, DeleteError>> = Kind {
+static DELETES: BatchedWriteKind<Client, Multihash, Result<DeleteOutcome, DeleteError>> = BatchedWriteKind {
     gathering: |client| &client.pool.deletes,
     name: |multihash| *multihash,
     write: |client, multihashes, deadline| async move { client.delete_batch(multihashes, deadline).await }.boxed(),

@@ -14,25 +14,25 @@ use bytes::Bytes;
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
-use crate::config::Member;
-use crate::unavailable::Trouble;
+use crate::config::MemberAddress;
+use crate::unavailable::MemberFailureKind;
 
 /// Reaches members.
 #[async_trait]
 pub(crate) trait Dialer: Debug + Send + Sync + 'static {
     /// Connects.
-    async fn dial(&self, member: &Member) -> Result<Arc<dyn Link>, Trouble>;
+    async fn dial(&self, member: &MemberAddress) -> Result<Arc<dyn MemberConnection>, MemberFailureKind>;
 
     /// Finds out whether a member lives, waiting no longer than `patience`.
-    async fn knock(&self, member: &Member, patience: Duration) -> Pulse;
+    async fn knock(&self, member: &MemberAddress, patience: Duration) -> Liveness;
 
     /// Resolves when the port is closed at every address of the member.
-    async fn until_gone(&self, member: &Member);
+    async fn until_gone(&self, member: &MemberAddress);
 }
 
 /// A connection to a member.
 #[async_trait]
-pub(crate) trait Link: Debug + Send + Sync + 'static {
+pub(crate) trait MemberConnection: Debug + Send + Sync + 'static {
     /// Sends a request and waits for the answer. After cancellation, the outcome is unknown.
     async fn request(&self, header: Bytes, body: Bytes) -> Result<(Bytes, Bytes), RequestError>;
 
@@ -74,8 +74,8 @@ pub(crate) trait Link: Debug + Send + Sync + 'static {
     }
 
     /// Why a request got no answer.
-    fn silence(&self) -> Trouble {
-        if self.refusal() == Some(Refusal::LostKey) { Trouble::LostKey } else { Trouble::NoAnswer }
+    fn silence(&self) -> MemberFailureKind {
+        if self.refusal() == Some(Refusal::LostKey) { MemberFailureKind::LostKey } else { MemberFailureKind::NoAnswer }
     }
 
     /// Closes the connection.
@@ -84,7 +84,7 @@ pub(crate) trait Link: Debug + Send + Sync + 'static {
 
 /// Whether a member lives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pulse {
+pub(crate) enum Liveness {
     /// The member answers.
     Alive,
     /// The port is closed: the process is gone.
@@ -102,47 +102,47 @@ pub(crate) struct QuicDialer {
 
 #[async_trait]
 impl Dialer for QuicDialer {
-    async fn dial(&self, member: &Member) -> Result<Arc<dyn Link>, Trouble> {
+    async fn dial(&self, member: &MemberAddress) -> Result<Arc<dyn MemberConnection>, MemberFailureKind> {
         let connecting = ClientConnection::connect(&member.address, &self.credentials, self.cluster);
         // QUIC dials a closed port until the handshake times out; the kernel reports the closed port at once.
         let connection = tokio::select! {
             connected = connecting => connected.map_err(|error| match error {
                 // The member is alive and may have room a moment later.
-                busy if busy.is_busy() => Trouble::Busy,
-                error => Trouble::Connect(Arc::new(error)),
+                busy if busy.is_busy() => MemberFailureKind::Busy,
+                error => MemberFailureKind::Connect(Arc::new(error)),
             })?,
-            () = until_refused(member) => return Err(Trouble::NobodyListens),
+            () = until_refused(member) => return Err(MemberFailureKind::NobodyListens),
         };
         if connection.node() != member.node {
-            return Err(Trouble::OtherNode { found: connection.node() });
+            return Err(MemberFailureKind::OtherNode { found: connection.node() });
         }
         Ok(Arc::new(connection))
     }
 
-    async fn knock(&self, member: &Member, patience: Duration) -> Pulse {
+    async fn knock(&self, member: &MemberAddress, patience: Duration) -> Liveness {
         let connecting = ClientConnection::connect(&member.address, &self.credentials, self.cluster);
         tokio::select! {
             connected = timeout(patience, connecting) => match connected {
                 Ok(Ok(connection)) => {
                     // Closing waits until the farewell is sent, and no caller needs to wait for that.
                     tokio::spawn(async move { connection.close().await });
-                    Pulse::Alive
+                    Liveness::Alive
                 }
                 // A refusal is a sign of life: the node may have all its connections taken.
-                Ok(Err(ConnectError::Refused { .. } | ConnectError::Handshake { .. })) => Pulse::Alive,
-                Ok(Err(_)) | Err(_) => Pulse::Silent,
+                Ok(Err(ConnectError::Refused { .. } | ConnectError::Handshake { .. })) => Liveness::Alive,
+                Ok(Err(_)) | Err(_) => Liveness::Silent,
             },
-            () = until_refused(member) => Pulse::Gone,
+            () = until_refused(member) => Liveness::Gone,
         }
     }
 
-    async fn until_gone(&self, member: &Member) {
+    async fn until_gone(&self, member: &MemberAddress) {
         until_refused(member).await;
     }
 }
 
 #[async_trait]
-impl Link for ClientConnection {
+impl MemberConnection for ClientConnection {
     async fn request(&self, header: Bytes, body: Bytes) -> Result<(Bytes, Bytes), RequestError> {
         Self::request(self, header, body).await
     }
@@ -188,13 +188,13 @@ impl Link for ClientConnection {
 ///
 /// A node ignores an empty datagram, since it is no QUIC packet. A closed port answers with "port unreachable", and the
 /// kernel passes the error on to a connected socket.
-async fn until_refused(member: &Member) {
+async fn until_refused(member: &MemberAddress) {
     if refused(member).await.is_none() {
         std::future::pending::<()>().await;
     }
 }
 
-async fn refused(member: &Member) -> Option<()> {
+async fn refused(member: &MemberAddress) -> Option<()> {
     let addresses: Vec<_> = tokio::net::lookup_host(member.address.as_str()).await.ok()?.collect();
     if addresses.is_empty() {
         return None;

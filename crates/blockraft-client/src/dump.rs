@@ -1,15 +1,15 @@
 //! The requests of a backup.
 
-use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpAnswer, DumpOperation, Response};
+use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpResult, DumpOperation, Response};
 use blockraft_types::frames::EncodeError;
 use blockraft_types::frames::frame::Frame;
 use blockraft_types::{NodeId, Position};
 use bytes::Bytes;
 
 use crate::client::Client;
-use crate::pins::{GraphError, failure};
+use crate::pins::{DagError, failure};
 use crate::pool::{AskError, RequestKind};
-use crate::question::{Question, Reply};
+use crate::question::{TypedRequest, DecodedResponse};
 
 impl Client {
     /// Sends one request of a backup, as `blockraft_server::backup::ClusterSource` does. Only the client `admin` may.
@@ -19,25 +19,25 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn dump(&self, operation: &DumpOperation) -> Result<(NodeId, DumpAnswer), GraphError> {
+    /// [`DagError`].
+    pub async fn dump(&self, operation: &DumpOperation) -> Result<(NodeId, DumpResult), DagError> {
         match self.pool.ask(operation, RequestKind::Read, &mut self.pool.attempts()).await {
             Ok(answered) => Ok((answered.node, answered.answer)),
-            Err(AskError::TooLarge(error)) => Err(GraphError::Impossible { reason: error.to_string() }),
+            Err(AskError::TooLarge(error)) => Err(DagError::Impossible { reason: error.to_string() }),
             Err(error) => Err(failure(error)),
         }
     }
 
     /// As [`dump`](Self::dump), with a single attempt at one node. `None` if the node refuses or doesn't answer.
-    pub async fn dump_at(&self, node: NodeId, operation: &DumpOperation) -> Option<DumpAnswer> {
+    pub async fn dump_at(&self, node: NodeId, operation: &DumpOperation) -> Option<DumpResult> {
         let slot = self.pool.roster.slot(node)?;
         slot.link(self.pool.options.connect_time_max).await.ok()?;
         self.pool.attempt(&slot, operation, RequestKind::Read, self.pool.attempts().deadline()).await.ok()
     }
 }
 
-impl Question for DumpOperation {
-    type Answer = DumpAnswer;
+impl TypedRequest for DumpOperation {
+    type Output = DumpResult;
 
     fn encode(&self, _position: Position) -> Result<Frame, EncodeError> {
         self.encode()
@@ -51,19 +51,19 @@ impl Question for DumpOperation {
         }
     }
 
-    fn read(&self, head: Bytes, tail: Bytes) -> Option<Reply<DumpAnswer>> {
-        let Ok(answer) = DumpAnswer::decode_parts(head.clone(), tail.clone()) else {
+    fn read(&self, head: Bytes, tail: Bytes) -> Option<DecodedResponse<DumpResult>> {
+        let Ok(answer) = DumpResult::decode_parts(head.clone(), tail.clone()) else {
             let Response::Refused(refusal) = Response::decode_parts(head, tail).ok()? else { return None };
-            return Some(Reply::Refused(refusal));
+            return Some(DecodedResponse::Refused(refusal));
         };
         let fits = match (self, &answer) {
-            (Self::Blocks { blocks, .. }, DumpAnswer::Blocks(copies)) => blocks.len() == copies.len(),
-            (Self::Page { .. }, DumpAnswer::Page(_)) | (Self::Page { .. } | Self::Close { .. }, DumpAnswer::Closed) => {
+            (Self::Blocks { blocks, .. }, DumpResult::Blocks(copies)) => blocks.len() == copies.len(),
+            (Self::Page { .. }, DumpResult::Page(_)) | (Self::Page { .. } | Self::Close { .. }, DumpResult::Closed) => {
                 true
             }
             _ => false,
         };
-        fits.then_some(Reply::Answered { position: Position::ZERO, answer })
+        fits.then_some(DecodedResponse::Answered { position: Position::ZERO, answer })
     }
 
     fn is_status(&self) -> bool {

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 /// Whether the next blocks are probably present already.
 #[derive(Debug, Default)]
-pub(crate) struct Duplicates {
+pub(crate) struct DuplicatePredictor {
     are_likely: AtomicBool,
     /// How many puts still skip the question because the last question saved nothing.
     unasked: AtomicU32,
@@ -16,7 +16,7 @@ pub(crate) struct Duplicates {
     large_unasked: AtomicU32,
 }
 
-impl Duplicates {
+impl DuplicatePredictor {
     /// Records how many blocks of a put were present.
     pub(crate) fn saw(&self, present: usize, blocks: usize) {
         self.are_likely.store(blocks < 2 * present, Ordering::Relaxed);

@@ -4,18 +4,18 @@ use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_protocol::client::graph::PinId;
-use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, SwarmAnswer, SwarmOperation};
+use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, SwarmResult, SwarmOperation};
 use blockraft_protocol::client::{PinOptions, PinOutcome, PinTerms};
 use tokio::time::sleep;
 
 use crate::pin_set::PinSet;
-use crate::pins::GraphError;
-use crate::pool::Answered;
+use crate::pins::DagError;
+use crate::pool::MemberResponse;
 use crate::swarm::{SwarmError, unexpected};
 
 /// A pin that is complete, or whose blocks are being fetched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FetchOrder {
+pub enum FetchRequestOutcome {
     /// All blocks were present.
     Needless(PinOutcome),
     /// A member fetches for this pin.
@@ -34,11 +34,11 @@ impl PinSet {
     ///
     /// # Examples
     /// ```
-    /// use blockraft_client::{Cid, Client, FetchOrder, PinOptions, SwarmError};
+    /// use blockraft_client::{Cid, Client, FetchRequestOutcome, PinOptions, SwarmError};
     ///
     /// async fn mirror(client: &Client, root: &Cid, origin: String) -> Result<(), SwarmError> {
     ///     let pins = client.pin_set();
-    ///     if let FetchOrder::Placed(pin) = pins.add_or_fetch(root, &PinOptions::default(), &[origin]).await? {
+    ///     if let FetchRequestOutcome::Placed(pin) = pins.add_or_fetch(root, &PinOptions::default(), &[origin]).await? {
     ///         pins.until_fetched(pin, |status| println!("{:?}", status.progress)).await?;
     ///     }
     ///     Ok(())
@@ -49,12 +49,12 @@ impl PinSet {
         root: &Cid,
         options: &PinOptions,
         origins: &[String],
-    ) -> Result<FetchOrder, SwarmError> {
+    ) -> Result<FetchRequestOutcome, SwarmError> {
         match Box::pin(self.add(root, options)).await {
-            Err(GraphError::Incomplete { .. }) => {
-                self.order_fetch(root, options, origins).await.map(FetchOrder::Placed)
+            Err(DagError::Incomplete { .. }) => {
+                self.order_fetch(root, options, origins).await.map(FetchRequestOutcome::Placed)
             }
-            added => Ok(FetchOrder::Needless(added?)),
+            added => Ok(FetchRequestOutcome::Needless(added?)),
         }
     }
 
@@ -118,15 +118,15 @@ impl PinSet {
             SwarmOperation::OrderFetchWith { root, options, origins, terms: self.terms.clone() }
         };
         match self.client.ask_any(&order).await? {
-            Answered { answer: SwarmAnswer::Ordered(pin), .. } => Ok(pin),
-            Answered { node, .. } => Err(unexpected(node)),
+            MemberResponse { answer: SwarmResult::Ordered(pin), .. } => Ok(pin),
+            MemberResponse { node, .. } => Err(unexpected(node)),
         }
     }
 
     async fn status(&self, question: &SwarmOperation) -> Result<FetchStatus, SwarmError> {
         match self.client.ask_any(question).await? {
-            Answered { answer: SwarmAnswer::Fetch(status), .. } => Ok(*status),
-            Answered { node, .. } => Err(unexpected(node)),
+            MemberResponse { answer: SwarmResult::Fetch(status), .. } => Ok(*status),
+            MemberResponse { node, .. } => Err(unexpected(node)),
         }
     }
 }

@@ -3,7 +3,7 @@
 use blockraft_types::NodeId;
 use rand::RngExt;
 
-use crate::config::Member;
+use crate::config::MemberAddress;
 
 /// Why no member can be asked first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub(crate) enum NoFirstMember {
     Unknown { node: NodeId },
 }
 
-pub(crate) fn choose(members: &[Member], prefer: Option<NodeId>) -> Result<NodeId, NoFirstMember> {
+pub(crate) fn choose(members: &[MemberAddress], prefer: Option<NodeId>) -> Result<NodeId, NoFirstMember> {
     if let Some(node) = prefer {
         return members.iter().find(|member| member.node == node).map(|_| node).ok_or(NoFirstMember::Unknown { node });
     }

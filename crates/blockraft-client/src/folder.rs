@@ -14,7 +14,7 @@ use blockraft_types::{ClusterId, NodeId};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::config::{ClientConfig, Member};
+use crate::config::{ClientConfig, MemberAddress};
 
 /// Why a client's folder can't be used.
 #[derive(Debug, Error)]
@@ -126,7 +126,7 @@ impl ClientConfig {
     /// # Errors
     ///
     /// [`SaveError`], which names the file.
-    pub fn save_members(&self, dir: &Path, members: &[Member]) -> Result<(), SaveError> {
+    pub fn save_members(&self, dir: &Path, members: &[MemberAddress]) -> Result<(), SaveError> {
         let text = client_toml(self.cluster, members)?;
         let path = dir.join(FILE);
         // A member and a command may update one folder at the same time. Some network file systems can't lock folders.
@@ -168,16 +168,16 @@ impl ClientConfig {
     }
 }
 
-fn client_toml(cluster: ClusterId, members: &[Member]) -> Result<String, toml::ser::Error> {
-    let member = |member: &Member| MemberToml { node: member.node.0, address: member.address.to_string() };
+fn client_toml(cluster: ClusterId, members: &[MemberAddress]) -> Result<String, toml::ser::Error> {
+    let member = |member: &MemberAddress| MemberToml { node: member.node.0, address: member.address.to_string() };
     let (cluster, member) = (cluster.to_string(), members.iter().map(member).collect());
     toml::to_string(&ClientToml { format: FORMAT, cluster, member })
 }
 
-fn parse(path: &Path, text: &str) -> Result<(ClusterId, Vec<Member>), LoadError> {
+fn parse(path: &Path, text: &str) -> Result<(ClusterId, Vec<MemberAddress>), LoadError> {
     let not_toml = |source| LoadError::Toml { path: path.to_owned(), source: Box::new(source) };
     // The format is checked first, since a later format may have other fields.
-    let Format { format } = toml::from_str(text).map_err(not_toml)?;
+    let FormatVersion { format } = toml::from_str(text).map_err(not_toml)?;
     if format != FORMAT {
         return Err(LoadError::Format { path: path.to_owned(), found: format });
     }
@@ -187,17 +187,17 @@ fn parse(path: &Path, text: &str) -> Result<(ClusterId, Vec<Member>), LoadError>
     if distinct.is_empty() || distinct.contains(&0) || distinct.len() < file.member.len() {
         return Err(LoadError::Members { path: path.to_owned() });
     }
-    let member = |MemberToml { node, address }| -> Result<Member, LoadError> {
+    let member = |MemberToml { node, address }| -> Result<MemberAddress, LoadError> {
         let node = NodeId(node);
         let address: Result<PeerAddress, _> = address.parse();
         let address = address.map_err(|source| LoadError::Address { path: path.to_owned(), node, source })?;
-        Ok(Member { node, address })
+        Ok(MemberAddress { node, address })
     };
     Ok((cluster, file.member.into_iter().map(member).collect::<Result<_, LoadError>>()?))
 }
 
 #[derive(Deserialize)]
-struct Format {
+struct FormatVersion {
     format: u64,
 }
 

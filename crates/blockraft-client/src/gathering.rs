@@ -18,15 +18,15 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 /// Small writes of one kind, with items `T` and outcomes `O`.
 #[derive(Debug)]
-pub(crate) struct Gathering<T, O> {
-    state: Mutex<State<T, O>>,
+pub(crate) struct WriteBatcher<T, O> {
+    state: Mutex<BatcherState<T, O>>,
     /// Notified when a shared request ends.
     ended: Notify,
 }
 
 /// How a client `C` carries out writes of one kind.
-pub(crate) struct Kind<C: 'static, T: 'static, O: 'static> {
-    pub(crate) gathering: fn(&C) -> &Gathering<T, O>,
+pub(crate) struct BatchedWriteKind<C: 'static, T: 'static, O: 'static> {
+    pub(crate) gathering: fn(&C) -> &WriteBatcher<T, O>,
     /// The name of the block to write.
     pub(crate) name: fn(&T) -> Multihash,
     /// Writes all items in one request, before the deadline. Returns an outcome per item, in the order given.
@@ -38,13 +38,13 @@ pub(crate) struct Kind<C: 'static, T: 'static, O: 'static> {
 }
 
 /// A client, cheap to clone.
-pub(crate) trait Client: Clone + Send + Sync + 'static {}
+pub(crate) trait BatchingClient: Clone + Send + Sync + 'static {}
 
-impl<C: Clone + Send + Sync + 'static> Client for C {}
+impl<C: Clone + Send + Sync + 'static> BatchingClient for C {}
 
 #[derive(Debug)]
-struct State<T, O> {
-    waiting: VecDeque<Waiting<T, O>>,
+struct BatcherState<T, O> {
+    waiting: VecDeque<QueuedWrite<T, O>>,
     /// The number for the next write that has to wait.
     next: u64,
     /// Requests under way with small writes.
@@ -55,12 +55,12 @@ struct State<T, O> {
     is_one_more: bool,
     /// When a write last waited for [`WAIT_MAX`].
     late_at: Option<Instant>,
-    shared: Vec<Shared>,
+    shared: Vec<SharedRequest>,
 }
 
 /// A write that waits for a request.
 #[derive(Debug)]
-struct Waiting<T, O> {
+struct QueuedWrite<T, O> {
     number: u64,
     since: Instant,
     deadline: Instant,
@@ -70,7 +70,7 @@ struct Waiting<T, O> {
 
 /// A request under way for several callers, with the writes `first` to `last`.
 #[derive(Debug)]
-struct Shared {
+struct SharedRequest {
     first: u64,
     last: u64,
     /// Blocks of abandoned writes, which go on for the other callers.
@@ -78,30 +78,30 @@ struct Shared {
 }
 
 /// A place among the requests, for a single write. On drop, waiting writes take the place over.
-struct Place<'a, C: Client, T: Send + 'static, O: Send + 'static> {
+struct BatchPermit<'a, C: BatchingClient, T: Send + 'static, O: Send + 'static> {
     client: &'a C,
-    kind: &'static Kind<C, T, O>,
+    kind: &'static BatchedWriteKind<C, T, O>,
 }
 
 /// A place among the requests, for waiting writes. Dropping the sender frees the place, even if the runtime ends.
-struct Sender<C: Client, T: Send + 'static, O: Send + 'static> {
+struct BatchSender<C: BatchingClient, T: Send + 'static, O: Send + 'static> {
     client: C,
-    kind: &'static Kind<C, T, O>,
+    kind: &'static BatchedWriteKind<C, T, O>,
     /// The first number of the shared request under way.
     sending: Option<u64>,
     has_place: bool,
 }
 
 /// A caller whose write waits or is part of a shared request. Dropping the caller abandons the write.
-struct Caller<'a, T, O> {
-    gathering: &'a Gathering<T, O>,
+struct WriteCaller<'a, T, O> {
+    gathering: &'a WriteBatcher<T, O>,
     number: u64,
     name: Multihash,
 }
 
-impl<T, O> Default for Gathering<T, O> {
+impl<T, O> Default for WriteBatcher<T, O> {
     fn default() -> Self {
-        let state = State {
+        let state = BatcherState {
             waiting: VecDeque::new(),
             next: 0,
             requests: 0,
@@ -114,7 +114,7 @@ impl<T, O> Default for Gathering<T, O> {
     }
 }
 
-impl<C: Client, T: Send + 'static, O: Send + 'static> Kind<C, T, O> {
+impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchedWriteKind<C, T, O> {
     /// Writes `item`: alone if a place for a request is free, otherwise with others.
     pub(crate) async fn carry_out(&'static self, client: &C, item: T, deadline: Instant) -> O {
         let gathering = (self.gathering)(client);
@@ -122,20 +122,20 @@ impl<C: Client, T: Send + 'static, O: Send + 'static> Kind<C, T, O> {
         let (asker, mut outcome) = oneshot::channel();
         let caller = match gathering.enter(item, asker, deadline) {
             Ok(item) => {
-                let _place = Place { client, kind: self };
+                let _place = BatchPermit { client, kind: self };
                 let mut outcomes = (self.write)(client.clone(), vec![item], deadline).await;
                 return outcomes.pop().expect("one write has one outcome");
             }
-            Err(number) => Caller { gathering, number, name },
+            Err(number) => WriteCaller { gathering, number, name },
         };
         if gathering.is_one_more_full() {
-            tokio::spawn(Sender::new(client.clone(), self).run());
+            tokio::spawn(BatchSender::new(client.clone(), self).run());
         }
         let outcome = match timeout(WAIT_MAX, &mut outcome).await {
             Ok(outcome) => outcome,
             Err(_elapsed) => {
                 if gathering.needs_one_more(caller.number) {
-                    tokio::spawn(Sender::new(client.clone(), self).run());
+                    tokio::spawn(BatchSender::new(client.clone(), self).run());
                 }
                 // The request ends at the last deadline of its callers, and then tells whether it was ever sent.
                 match timeout_at(deadline + 2 * WAIT_MAX + self.overtime, outcome).await {
@@ -148,9 +148,9 @@ impl<C: Client, T: Send + 'static, O: Send + 'static> Kind<C, T, O> {
     }
 }
 
-impl<C: Client, T: Send + 'static, O: Send + 'static> Sender<C, T, O> {
+impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchSender<C, T, O> {
     /// Takes over a place among the requests.
-    const fn new(client: C, kind: &'static Kind<C, T, O>) -> Self {
+    const fn new(client: C, kind: &'static BatchedWriteKind<C, T, O>) -> Self {
         Self { client, kind, sending: None, has_place: true }
     }
 
@@ -182,7 +182,7 @@ impl<C: Client, T: Send + 'static, O: Send + 'static> Sender<C, T, O> {
     }
 }
 
-impl<T, O> Gathering<T, O> {
+impl<T, O> WriteBatcher<T, O> {
     /// Waits until no shared request contains an abandoned write of the same blocks. Returns whether the wait ended
     /// before the deadline.
     ///
@@ -214,7 +214,7 @@ impl<T, O> Gathering<T, O> {
         }
         let number = state.next;
         state.next += 1;
-        state.waiting.push_back(Waiting { number, since: Instant::now(), deadline, item, asker });
+        state.waiting.push_back(QueuedWrite { number, since: Instant::now(), deadline, item, asker });
         Err(number)
     }
 
@@ -241,7 +241,7 @@ impl<T, O> Gathering<T, O> {
 
     /// The writes of the next request, and the number of the first. `None` frees the place: no write waits, or other
     /// requests will take the writes soon.
-    fn next_request(&self) -> Option<(u64, Vec<Waiting<T, O>>)> {
+    fn next_request(&self) -> Option<(u64, Vec<QueuedWrite<T, O>>)> {
         let mut state = self.state.lock();
         let requests_max = if state.waiting.len() < WRITES_MAX { state.requests_max() } else { REQUESTS_MAX };
         let is_spare = requests_max < state.requests
@@ -253,7 +253,7 @@ impl<T, O> Gathering<T, O> {
             state.requests -= 1;
             return None;
         };
-        state.shared.push(Shared { first, last, given_up: Vec::new() });
+        state.shared.push(SharedRequest { first, last, given_up: Vec::new() });
         Some((first, state.waiting.drain(..count).collect()))
     }
 
@@ -263,7 +263,7 @@ impl<T, O> Gathering<T, O> {
     }
 }
 
-impl<T, O> State<T, O> {
+impl<T, O> BatcherState<T, O> {
     /// How many requests may be under way before writes wait. A request that hangs must not take the only place.
     fn requests_max(&self) -> usize {
         if self.late_at.is_some_and(|late| late.elapsed() < LATE_MEMORY) { 2 } else { 1 }
@@ -275,7 +275,7 @@ impl<T, O> State<T, O> {
     }
 }
 
-impl<C: Client, T: Send + 'static, O: Send + 'static> Drop for Place<'_, C, T, O> {
+impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> Drop for BatchPermit<'_, C, T, O> {
     fn drop(&mut self) {
         let mut state = (self.kind.gathering)(self.client).state.lock();
         state.alone -= 1;
@@ -283,7 +283,7 @@ impl<C: Client, T: Send + 'static, O: Send + 'static> Drop for Place<'_, C, T, O
             Ok(runtime) if !state.waiting.is_empty() => {
                 // A runtime that is ending drops the sender at once, which takes the lock.
                 drop(state);
-                runtime.spawn(Sender::new(self.client.clone(), self.kind).run());
+                runtime.spawn(BatchSender::new(self.client.clone(), self.kind).run());
             }
             // No write waits, or no runtime is left for the callers.
             _ => state.requests -= 1,
@@ -291,7 +291,7 @@ impl<C: Client, T: Send + 'static, O: Send + 'static> Drop for Place<'_, C, T, O
     }
 }
 
-impl<C: Client, T: Send + 'static, O: Send + 'static> Drop for Sender<C, T, O> {
+impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> Drop for BatchSender<C, T, O> {
     fn drop(&mut self) {
         let gathering = (self.kind.gathering)(&self.client);
         if let Some(first) = self.sending {
@@ -306,14 +306,14 @@ impl<C: Client, T: Send + 'static, O: Send + 'static> Drop for Sender<C, T, O> {
     }
 }
 
-impl<T, O> Drop for Caller<'_, T, O> {
+impl<T, O> Drop for WriteCaller<'_, T, O> {
     fn drop(&mut self) {
         let mut state = self.gathering.state.lock();
         if let Some(place) = state.place_of(self.number) {
             state.waiting.remove(place);
             return;
         }
-        let is_ours = |shared: &&mut Shared| (shared.first..=shared.last).contains(&self.number);
+        let is_ours = |shared: &&mut SharedRequest| (shared.first..=shared.last).contains(&self.number);
         // Ended requests are no longer in the list.
         if let Some(shared) = state.shared.iter_mut().find(is_ours) {
             shared.given_up.push(self.name);
@@ -350,11 +350,11 @@ mod tests {
     use blockraft_blocks::{HashCode, Multihash};
     use tokio::sync::oneshot;
 
-    use super::{ALONE_MAX, Gathering, Instant, Kind, Sender};
+    use super::{ALONE_MAX, WriteBatcher, Instant, BatchedWriteKind, BatchSender};
 
-    type Numbers = Gathering<usize, ()>;
+    type Numbers = WriteBatcher<usize, ()>;
 
-    static KIND: Kind<Arc<Numbers>, usize, ()> = Kind {
+    static KIND: BatchedWriteKind<Arc<Numbers>, usize, ()> = BatchedWriteKind {
         gathering: |client| client,
         name: |number| Multihash::of(HashCode::Sha2_256, &number.to_le_bytes()),
         write: |_, numbers, _| Box::pin(async move { vec![(); numbers.len()] }),
@@ -370,7 +370,7 @@ mod tests {
             .collect();
         assert_eq!(waiting, [0]);
         assert!(client.needs_one_more(0) && !client.needs_one_more(0));
-        drop(Sender::new(Arc::clone(&client), &KIND));
+        drop(BatchSender::new(Arc::clone(&client), &KIND));
         assert!(client.needs_one_more(0));
     }
 }

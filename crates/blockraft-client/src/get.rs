@@ -1,7 +1,7 @@
 //! Getting blocks, verified.
 
 use blockraft_blocks::{Block, CidTarget, HashCode, Multihash};
-use blockraft_protocol::client::{Answer, Consistency, Found, GiveUpReason, Operation};
+use blockraft_protocol::client::{OperationResult, Consistency, GetResult, GiveUpReason, Operation};
 use blockraft_types::NodeId;
 use futures::{StreamExt, stream};
 use thiserror::Error;
@@ -9,8 +9,8 @@ use thiserror::Error;
 use crate::client::Client;
 use crate::pool::{AskError, RequestKind};
 use crate::read_failure;
-use crate::target::Target;
-use crate::unavailable::{Trouble, Unavailable};
+use crate::target::BlockKey;
+use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// Why a block could not be fetched; an absent block is no error.
 #[derive(Clone, Debug, Error)]
@@ -37,7 +37,7 @@ impl Client {
     /// # Errors
     ///
     /// [`GetError`].
-    pub async fn get(&self, target: impl Into<Target>, consistency: Consistency) -> Result<Option<Block>, GetError> {
+    pub async fn get(&self, target: impl Into<BlockKey>, consistency: Consistency) -> Result<Option<Block>, GetError> {
         match target.into().0 {
             CidTarget::Inline(bytes) => Ok(Some(Block::hash(HashCode::default(), bytes))),
             CidTarget::Stored(multihash) => {
@@ -83,42 +83,42 @@ impl Client {
                     break;
                 }
             };
-            let (Operation::Get { multihashes, .. }, Answer::Get { blocks }) = (operation, answered.answer) else {
+            let (Operation::Get { multihashes, .. }, OperationResult::Get { blocks }) = (operation, answered.answer) else {
                 unreachable!("the pool passes on answers of the operation's own kind only");
             };
             let said = multihashes.iter().zip(&blocks).filter_map(|(multihash, found)| match found {
-                Found::Present(bytes) => Some((*multihash, bytes.clone())),
-                Found::Absent | Found::Unreadable | Found::LeftOut => None,
+                GetResult::Present(bytes) => Some((*multihash, bytes.clone())),
+                GetResult::Absent | GetResult::Unreadable | GetResult::LeftOut => None,
             });
             let mut verified = Block::verify_many(said.collect()).into_iter();
-            let (mut trouble, mut unreadable) = (Some(Trouble::Malformed), None);
+            let (mut trouble, mut unreadable) = (Some(MemberFailureKind::Malformed), None);
             for ((outcome, multihash), found) in missing.iter_mut().zip(multihashes).zip(blocks) {
                 let found = match found {
-                    Found::Present(_) => match verified.next().expect("all that came was verified") {
+                    GetResult::Present(_) => match verified.next().expect("all that came was verified") {
                         Ok(block) => Ok(Some(block)),
                         Err(error) => {
                             tracing::warn!(node = %answered.node, %multihash, %error, "received_wrong_bytes");
-                            Err(Trouble::WrongBytes)
+                            Err(MemberFailureKind::WrongBytes)
                         }
                     },
-                    Found::Absent => Ok(None),
-                    Found::Unreadable => {
+                    GetResult::Absent => Ok(None),
+                    GetResult::Unreadable => {
                         unreadable = Some(multihash);
-                        Err(Trouble::Unreadable)
+                        Err(MemberFailureKind::Unreadable)
                     }
                     // The answer was full. If it contained at least one block, the same member is asked again, without
                     // a failed attempt.
-                    Found::LeftOut => continue,
+                    GetResult::LeftOut => continue,
                 };
                 match found {
                     Ok(block) => {
                         **outcome = Some(Ok(block));
-                        trouble = trouble.filter(|trouble| !matches!(trouble, Trouble::Malformed));
+                        trouble = trouble.filter(|trouble| !matches!(trouble, MemberFailureKind::Malformed));
                     }
                     Err(found) => trouble = Some(found),
                 }
             }
-            if matches!(trouble, Some(Trouble::Unreadable))
+            if matches!(trouble, Some(MemberFailureKind::Unreadable))
                 && let Some(slot) = self.pool.roster.slot(answered.node)
             {
                 trouble = Box::pin(read_failure::of_bucket(&slot, unreadable)).await.or(trouble);

@@ -5,14 +5,14 @@ use std::time::Duration;
 use blockraft_blocks::Cid;
 use blockraft_files::inlines_links;
 use blockraft_protocol::client::graph::PinExtent;
-use blockraft_protocol::client::{GraphAnswer, GraphChange, GraphOperation, OpenImport, ReferenceChange};
+use blockraft_protocol::client::{DagResult, DagChange, DagOperation, OpenImport, ReferenceChange};
 use blockraft_types::ImportId;
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 
 use crate::client::Client;
-use crate::pins::GraphError;
-use crate::pool::Answered;
+use crate::pins::DagError;
+use crate::pool::MemberResponse;
 use crate::references::check;
 
 /// An open import, kept open as long as the value lives.
@@ -31,15 +31,15 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn open_import(&self) -> Result<Import, GraphError> {
-        match self.change(GraphChange::OpenImport).await? {
-            Answered { answer: GraphAnswer::ImportOpened { import: id }, .. } => {
+    /// [`DagError`].
+    pub async fn open_import(&self) -> Result<Import, DagError> {
+        match self.change(DagChange::OpenImport).await? {
+            MemberResponse { answer: DagResult::ImportOpened { import: id }, .. } => {
                 let keeper = tokio::spawn(keep(self.clone(), id)).abort_handle();
                 Ok(Import { client: self.clone(), id, keeper })
             }
-            Answered { answer: GraphAnswer::ImportsFull, .. } => Err(GraphError::TooManyImports),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+            MemberResponse { answer: DagResult::ImportsFull, .. } => Err(DagError::TooManyImports),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 
@@ -47,11 +47,11 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn imports(&self) -> Result<Vec<OpenImport>, GraphError> {
-        match self.ask_graph(GraphOperation::Imports).await? {
-            Answered { answer: GraphAnswer::Imports(imports), .. } => Ok(imports),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+    /// [`DagError`].
+    pub async fn imports(&self) -> Result<Vec<OpenImport>, DagError> {
+        match self.ask_graph(DagOperation::Imports).await? {
+            MemberResponse { answer: DagResult::Imports(imports), .. } => Ok(imports),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 
@@ -59,12 +59,12 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`]; [`ImportExpired`](GraphError::ImportExpired) if the import isn't open.
-    pub async fn end_import(&self, import: ImportId) -> Result<(), GraphError> {
-        match self.change(GraphChange::EndImport(import)).await? {
-            Answered { answer: GraphAnswer::ImportFound, .. } => Ok(()),
-            Answered { answer: GraphAnswer::ImportExpired, .. } => Err(GraphError::ImportExpired),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+    /// [`DagError`]; [`ImportExpired`](DagError::ImportExpired) if the import isn't open.
+    pub async fn end_import(&self, import: ImportId) -> Result<(), DagError> {
+        match self.change(DagChange::EndImport(import)).await? {
+            MemberResponse { answer: DagResult::ImportFound, .. } => Ok(()),
+            MemberResponse { answer: DagResult::ImportExpired, .. } => Err(DagError::ImportExpired),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 }
@@ -80,47 +80,47 @@ impl Import {
     ///
     /// # Errors
     ///
-    /// [`GraphError`]; after [`ImportExpired`](GraphError::ImportExpired), blocks without a pin may be gone.
-    pub async fn end(self) -> Result<(), GraphError> {
+    /// [`DagError`]; after [`ImportExpired`](DagError::ImportExpired), blocks without a pin may be gone.
+    pub async fn end(self) -> Result<(), DagError> {
         self.keeper.abort();
         self.client.end_import(self.id).await
     }
 
     /// Ends the import and changes a reference: both or neither. After an error, the import is still open.
     ///
-    /// The change is [impossible](GraphError::Impossible) unless the new target has a recursive pin at that moment.
+    /// The change is [impossible](DagError::Impossible) unless the new target has a recursive pin at that moment.
     ///
     /// # Errors
     ///
-    /// [`GraphError`], as for [`change_reference`](Client::change_reference) and [`end`](Self::end).
-    pub async fn publish(&self, change: ReferenceChange) -> Result<(), GraphError> {
+    /// [`DagError`], as for [`change_reference`](Client::change_reference) and [`end`](Self::end).
+    pub async fn publish(&self, change: ReferenceChange) -> Result<(), DagError> {
         check(&change.name)?;
         // The catalog reads no links inside a CID, so it doesn't know that such a target needs a pin.
         if let Some(target) = change.target.as_ref().filter(|target| inlines_links(target))
             && !self.is_pinned_recursively(target).await?
         {
             let reason = format!("the identity CID {target} has no recursive pin, so the reference wasn't changed");
-            return Err(GraphError::Impossible { reason });
+            return Err(DagError::Impossible { reason });
         }
         let answered = loop {
-            let answered = self.client.change(GraphChange::Publish(self.id, change.clone())).await?;
-            if answered.answer != GraphAnswer::PinGoesOn {
+            let answered = self.client.change(DagChange::Publish(self.id, change.clone())).await?;
+            if answered.answer != DagResult::PinGoesOn {
                 break answered;
             }
         };
         match answered {
-            Answered { answer: GraphAnswer::PinRefused { reason }, .. } => Err(GraphError::Impossible { reason }),
-            Answered { answer: GraphAnswer::ReferenceChanged, .. } => {
+            MemberResponse { answer: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
+            MemberResponse { answer: DagResult::ReferenceChanged, .. } => {
                 self.keeper.abort();
                 Ok(())
             }
-            Answered { answer: GraphAnswer::ReferenceDiffers, .. } => Err(GraphError::ReferenceDiffers),
-            Answered { answer: GraphAnswer::ImportExpired, .. } => Err(GraphError::ImportExpired),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+            MemberResponse { answer: DagResult::ReferenceDiffers, .. } => Err(DagError::ReferenceDiffers),
+            MemberResponse { answer: DagResult::ImportExpired, .. } => Err(DagError::ImportExpired),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 
-    async fn is_pinned_recursively(&self, root: &Cid) -> Result<bool, GraphError> {
+    async fn is_pinned_recursively(&self, root: &Cid) -> Result<bool, DagError> {
         let mut after = None;
         loop {
             let page = self.client.pin_set().covering(root, after).await?;
@@ -143,8 +143,8 @@ impl Drop for Import {
 async fn keep(client: Client, import: ImportId) {
     loop {
         sleep(KEPT_EVERY).await;
-        match client.ask_graph(GraphOperation::KeepImport { import }).await {
-            Ok(Answered { answer: GraphAnswer::ImportExpired, .. }) => {
+        match client.ask_graph(DagOperation::KeepImport { import }).await {
+            Ok(MemberResponse { answer: DagResult::ImportExpired, .. }) => {
                 return tracing::warn!(%import, "import_expired");
             }
             Ok(_) => {}

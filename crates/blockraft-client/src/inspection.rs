@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_protocol::client::{
-    AuditScope, BucketStatus, CatalogAudit, GiveUpReason, Inspection, InspectionAnswer, MemberReport, NodeHealth,
+    AuditScope, BucketStatus, CatalogAudit, GiveUpReason, InspectionRequest, InspectionResult, MemberReport, NodeHealth,
     Refusal, Response, ScrubCursor, ScrubPage, SettingStatus,
 };
 use blockraft_types::NodeId;
@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::client::Client;
 use crate::old_node::UPGRADE_NODE;
-use crate::unavailable::Trouble;
+use crate::unavailable::MemberFailureKind;
 
 /// Why a node told nothing about its disk.
 #[derive(Clone, Debug, Error)]
@@ -30,7 +30,7 @@ pub enum InspectError {
     Forbidden,
     /// The node gave no usable answer. The request is safe to repeat.
     #[error(transparent)]
-    Unavailable(#[from] Trouble),
+    Unavailable(#[from] MemberFailureKind),
     /// The node tried and failed. The request is safe to repeat.
     #[error("{cause}")]
     Failed {
@@ -46,9 +46,9 @@ impl Client {
     ///
     /// [`InspectError`], after [`connect_time_max`](crate::ClientOptions::connect_time_max) at the latest.
     pub async fn health_of(&self, node: NodeId) -> Result<NodeHealth, InspectError> {
-        match self.inspect(node, Inspection::Health, self.pool.options.connect_time_max).await? {
-            InspectionAnswer::Health(health) => Ok(health),
-            _ => Err(Trouble::Malformed.into()),
+        match self.inspect(node, InspectionRequest::Health, self.pool.options.connect_time_max).await? {
+            InspectionResult::Health(health) => Ok(health),
+            _ => Err(MemberFailureKind::Malformed.into()),
         }
     }
 
@@ -58,9 +58,9 @@ impl Client {
     ///
     /// As [`health_of`](Self::health_of).
     pub async fn bucket_status_of(&self, node: NodeId) -> Result<BucketStatus, InspectError> {
-        match self.inspect(node, Inspection::Bucket, self.pool.options.connect_time_max).await? {
-            InspectionAnswer::Bucket(status) => Ok(*status),
-            _ => Err(Trouble::Malformed.into()),
+        match self.inspect(node, InspectionRequest::Bucket, self.pool.options.connect_time_max).await? {
+            InspectionResult::Bucket(status) => Ok(*status),
+            _ => Err(MemberFailureKind::Malformed.into()),
         }
     }
 
@@ -76,10 +76,10 @@ impl Client {
         let time_max = self.pool.options.request_time_max.saturating_add(REPAIRS_TIME);
         // A pass that doesn't advance would never end.
         let advances = |next: ScrubCursor| cursor.and_then(|cursor| cursor.after) != next.after;
-        match self.inspect(node, Inspection::Scrub(cursor), time_max).await? {
-            InspectionAnswer::Scrubbed(page) if page.next.is_none_or(advances) => Ok(page),
-            InspectionAnswer::Failed(cause) => Err(InspectError::Failed { cause }),
-            _ => Err(Trouble::Malformed.into()),
+        match self.inspect(node, InspectionRequest::Scrub(cursor), time_max).await? {
+            InspectionResult::Scrubbed(page) if page.next.is_none_or(advances) => Ok(page),
+            InspectionResult::Failed(cause) => Err(InspectError::Failed { cause }),
+            _ => Err(MemberFailureKind::Malformed.into()),
         }
     }
 
@@ -89,7 +89,7 @@ impl Client {
     ///
     /// [`InspectError`].
     pub async fn begin_catalog_audit(&self, node: NodeId, scope: AuditScope) -> Result<CatalogAudit, InspectError> {
-        audit_in(self.inspect(node, Inspection::Audit(Some(scope)), self.pool.options.request_time_max).await?)
+        audit_in(self.inspect(node, InspectionRequest::Audit(Some(scope)), self.pool.options.request_time_max).await?)
     }
 
     /// The latest comparison of the members' catalogs, as far as one node knows it.
@@ -98,7 +98,7 @@ impl Client {
     ///
     /// As [`health_of`](Self::health_of).
     pub async fn catalog_audit_of(&self, node: NodeId) -> Result<CatalogAudit, InspectError> {
-        audit_in(self.inspect(node, Inspection::Audit(None), self.pool.options.connect_time_max).await?)
+        audit_in(self.inspect(node, InspectionRequest::Audit(None), self.pool.options.connect_time_max).await?)
     }
 
     /// Whether the latest value of a cluster-wide setting is in force at one node.
@@ -108,49 +108,49 @@ impl Client {
     /// As [`health_of`](Self::health_of).
     #[doc(hidden)]
     pub async fn setting_status_of(&self, node: NodeId, key: &str) -> Result<SettingStatus, InspectError> {
-        let request = Inspection::Setting(Multihash::of(HashCode::Sha2_256, key.as_bytes()));
+        let request = InspectionRequest::Setting(Multihash::of(HashCode::Sha2_256, key.as_bytes()));
         match self.inspect(node, request, self.pool.options.connect_time_max).await? {
-            InspectionAnswer::Setting(status) => Ok(status),
-            _ => Err(Trouble::Malformed.into()),
+            InspectionResult::Setting(status) => Ok(status),
+            _ => Err(MemberFailureKind::Malformed.into()),
         }
     }
 
     pub(crate) async fn report_of(&self, node: NodeId) -> Result<MemberReport, InspectError> {
-        match self.inspect(node, Inspection::Report, self.pool.options.connect_time_max).await? {
-            InspectionAnswer::Report(report) => Ok(*report),
-            _ => Err(Trouble::Malformed.into()),
+        match self.inspect(node, InspectionRequest::Report, self.pool.options.connect_time_max).await? {
+            InspectionResult::Report(report) => Ok(*report),
+            _ => Err(MemberFailureKind::Malformed.into()),
         }
     }
 
     pub(crate) async fn inspect(
         &self,
         node: NodeId,
-        request: Inspection,
+        request: InspectionRequest,
         time_max: Duration,
-    ) -> Result<InspectionAnswer, InspectError> {
+    ) -> Result<InspectionResult, InspectError> {
         let slot = self.pool.roster.slot(node).ok_or(InspectError::UnknownNode)?;
-        let (head, tail) = request.encode().map_err(|_| Trouble::Malformed)?.into_parts();
+        let (head, tail) = request.encode().map_err(|_| MemberFailureKind::Malformed)?.into_parts();
         let asking = async {
             let link = slot.link(self.pool.options.connect_time_max).await?;
             link.request(head, tail).await.map_err(|_| link.silence())
         };
-        let (head, tail) = timeout(time_max, asking).await.unwrap_or(Err(Trouble::NoAnswer))?;
-        InspectionAnswer::decode_parts(head.clone(), tail.clone()).map_err(|_| {
+        let (head, tail) = timeout(time_max, asking).await.unwrap_or(Err(MemberFailureKind::NoAnswer))?;
+        InspectionResult::decode_parts(head.clone(), tail.clone()).map_err(|_| {
             match Response::decode_parts(head, tail) {
                 Ok(Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Malformed })) => InspectError::OldRelease,
                 Ok(Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden })) => InspectError::Forbidden,
-                Ok(Response::Refused(refusal)) => Trouble::Refused(refusal).into(),
-                Ok(Response::Answered { .. }) | Err(_) => Trouble::Malformed.into(),
+                Ok(Response::Refused(refusal)) => MemberFailureKind::Refused(refusal).into(),
+                Ok(Response::Answered { .. }) | Err(_) => MemberFailureKind::Malformed.into(),
             }
         })
     }
 }
 
-fn audit_in(answer: InspectionAnswer) -> Result<CatalogAudit, InspectError> {
+fn audit_in(answer: InspectionResult) -> Result<CatalogAudit, InspectError> {
     match answer {
-        InspectionAnswer::Audit(audit) => Ok(audit),
-        InspectionAnswer::Failed(cause) => Err(InspectError::Failed { cause }),
-        _ => Err(Trouble::Malformed.into()),
+        InspectionResult::Audit(audit) => Ok(audit),
+        InspectionResult::Failed(cause) => Err(InspectError::Failed { cause }),
+        _ => Err(MemberFailureKind::Malformed.into()),
     }
 }
 

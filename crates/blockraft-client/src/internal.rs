@@ -1,7 +1,7 @@
 //! For blockraft's server and command line. Any release may change these items.
 
 pub use blockraft_protocol::client::SettingStatus;
-pub use blockraft_protocol::health::{Names, Observations, Verdict};
+pub use blockraft_protocol::health::{NodeNames, ClusterObservations, HealthVerdict};
 
 /// Collects the members' health reports.
 pub mod reports {

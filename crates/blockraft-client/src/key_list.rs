@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_protocol::client::swarm::{IpnsKey, SwarmFault};
+use blockraft_protocol::client::swarm::{IpnsKey, SwarmFailureKind};
 use blockraft_types::NodeId;
 
 use crate::swarm::SwarmError;
@@ -71,7 +71,7 @@ impl KeyList {
 
     /// Whether `holders` are a majority of the voters that may have a swarm.
     pub(crate) fn is_durable_at(&self, holders: &[NodeId]) -> bool {
-        let is_off = |node| matches!(self.unasked.get(node), Some(SwarmError::Failed { fault: SwarmFault::Off, .. }));
+        let is_off = |node| matches!(self.unasked.get(node), Some(SwarmError::Failed { fault: SwarmFailureKind::Off, .. }));
         let voters = self.voters.iter().filter(|node| !is_off(*node));
         voters.clone().count() < 2 * voters.filter(|node| holders.contains(node)).count()
     }
@@ -99,7 +99,7 @@ impl KeyList {
         match (found.as_slice(), holder) {
             ([key], _) => Ok(key),
             ([], Some(node)) => {
-                Err(SwarmError::Failed { node, fault: SwarmFault::Absent, cause: format!("there is no key {name:?}") })
+                Err(SwarmError::Failed { node, fault: SwarmFailureKind::Absent, cause: format!("there is no key {name:?}") })
             }
             ([], None) => {
                 Err(SwarmError::NoKey { name: name.to_owned(), unasked: self.unasked.keys().copied().collect() })

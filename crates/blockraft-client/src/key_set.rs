@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use blockraft_protocol::client::MemberKind;
-use blockraft_protocol::client::swarm::{IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation};
+use blockraft_protocol::client::swarm::{IpnsKey, KEYS_MAX, PrivateKey, SwarmResult, SwarmFailureKind, SwarmOperation};
 use blockraft_types::NodeId;
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use crate::client::Client;
 use crate::key_list::{ClusterKey, KeyList, SELF_KEY};
-use crate::pins::GraphError;
-use crate::pool::Answered;
+use crate::pins::DagError;
+use crate::pool::MemberResponse;
 use crate::status::{StatusError, furthest};
 use crate::swarm::{SwarmError, unexpected};
 
@@ -105,7 +105,7 @@ impl Client {
             }
             match set.copy_to(member, name, &key.holders, deadline).await {
                 Ok(()) => {}
-                Err(error @ SwarmError::Failed { fault: SwarmFault::Invalid | SwarmFault::Absent, .. }) => {
+                Err(error @ SwarmError::Failed { fault: SwarmFailureKind::Invalid | SwarmFailureKind::Absent, .. }) => {
                     warnings.push(lacks(&format!("the key {name:?}"), &error));
                 }
                 Err(error) => {
@@ -172,7 +172,7 @@ impl Client {
     ///
     /// [`SwarmError::NoMember`] if no member has a swarm.
     pub async fn published_keys(&self) -> Result<Vec<IpnsKey>, SwarmError> {
-        let Answered { node, answer } = self.ask_any(&SwarmOperation::Keys(None)).await?;
+        let MemberResponse { node, answer } = self.ask_any(&SwarmOperation::Keys(None)).await?;
         let mut keys = self.keys_from(node, answer).await?;
         keys.retain(|key| key.reference.is_some());
         Ok(keys)
@@ -183,10 +183,10 @@ impl Client {
     }
 
     /// All keys of a member, whose first page is `answer`.
-    async fn keys_from(&self, node: NodeId, mut answer: SwarmAnswer) -> Result<Vec<IpnsKey>, SwarmError> {
+    async fn keys_from(&self, node: NodeId, mut answer: SwarmResult) -> Result<Vec<IpnsKey>, SwarmError> {
         let mut keys: Vec<IpnsKey> = Vec::new();
         for _ in 0..PAGES_MAX {
-            let SwarmAnswer::Keys(page) = answer else { break };
+            let SwarmResult::Keys(page) = answer else { break };
             let is_last = page.len() < KEYS_MAX;
             keys.extend(page);
             if is_last {
@@ -354,7 +354,7 @@ impl KeySet {
     ///
     /// # Errors
     ///
-    /// [`SwarmError`]. After [`SwarmFault::Unreachable`] the reference is published, and the record follows later.
+    /// [`SwarmError`]. After [`SwarmFailureKind::Unreachable`] the reference is published, and the record follows later.
     pub async fn publish(&self, key: &str, reference: &str, times: RecordTimes) -> Result<IpnsKey, SwarmError> {
         let RecordTimes { lifetime, ttl, sequence, allows_offline } = times;
         let [lifetime_seconds, ttl_seconds] = [lifetime, ttl].map(|time| time.map(|time| time.as_secs()));
@@ -389,7 +389,7 @@ impl KeySet {
         let storing = SwarmOperation::AddKey(name.to_owned(), Some(self.export_from(holders, name).await?));
         loop {
             match self.client.ask_member(member, &storing).await {
-                Err(SwarmError::Away { .. } | SwarmError::Cluster(GraphError::Unknown { .. }))
+                Err(SwarmError::Away { .. } | SwarmError::Cluster(DagError::Unknown { .. }))
                     if Instant::now() < deadline => {}
                 stored => return stored.map(drop),
             }
@@ -399,14 +399,14 @@ impl KeySet {
 
     async fn export_from(&self, holders: &[NodeId], name: &str) -> Result<PrivateKey, SwarmError> {
         match self.ask_first(holders, &SwarmOperation::ExportKey(name.to_owned())).await? {
-            (_, SwarmAnswer::PrivateKey(key)) => Ok(key),
+            (_, SwarmResult::PrivateKey(key)) => Ok(key),
             (node, _) => Err(unexpected(node)),
         }
     }
 
     async fn at_first(&self, members: &[NodeId], change: &SwarmOperation) -> Result<(NodeId, IpnsKey), SwarmError> {
         match self.ask_first(members, change).await? {
-            (node, SwarmAnswer::Key(key)) => Ok((node, key)),
+            (node, SwarmResult::Key(key)) => Ok((node, key)),
             (node, _) => Err(unexpected(node)),
         }
     }
@@ -416,7 +416,7 @@ impl KeySet {
         &self,
         members: &[NodeId],
         request: &SwarmOperation,
-    ) -> Result<(NodeId, SwarmAnswer), SwarmError> {
+    ) -> Result<(NodeId, SwarmResult), SwarmError> {
         let (mut members, mut reasons, mut unknown) = (members.to_vec(), Vec::new(), None);
         members.sort_by_key(|node| *node != self.client.pool.current());
         // A second member would make another key.
@@ -424,12 +424,12 @@ impl KeySet {
         let is_export = matches!(request, SwarmOperation::ExportKey(_));
         for node in members {
             match self.client.ask_member(node, request).await {
-                Err(error @ (SwarmError::Away { .. } | SwarmError::Failed { fault: SwarmFault::Off, .. })) => {
+                Err(error @ (SwarmError::Away { .. } | SwarmError::Failed { fault: SwarmFailureKind::Off, .. })) => {
                     reasons.push(error.to_string());
                 }
-                Err(error @ SwarmError::Cluster(GraphError::Unknown { .. })) if is_repeatable => unknown = Some(error),
+                Err(error @ SwarmError::Cluster(DagError::Unknown { .. })) if is_repeatable => unknown = Some(error),
                 // This member's copy may be damaged.
-                Err(error @ SwarmError::Failed { fault: SwarmFault::Failed, .. }) if is_export => unknown = Some(error),
+                Err(error @ SwarmError::Failed { fault: SwarmFailureKind::Failed, .. }) if is_export => unknown = Some(error),
                 answer => return Ok((node, answer?)),
             }
         }
@@ -441,7 +441,7 @@ impl KeySet {
         let ask = async |node: NodeId| (node, self.client.ask_member(node, request).await);
         for (node, answer) in join_all(members.iter().copied().map(ask)).await {
             match answer {
-                Ok(SwarmAnswer::Key(_)) => change.changed.push(node),
+                Ok(SwarmResult::Key(_)) => change.changed.push(node),
                 other => drop(change.left.insert(node, other.err().unwrap_or(unexpected(node)))),
             }
         }
@@ -450,7 +450,7 @@ impl KeySet {
 }
 
 const fn has_no_swarm(error: &SwarmError) -> bool {
-    matches!(error, SwarmError::Failed { fault: SwarmFault::Off, .. })
+    matches!(error, SwarmError::Failed { fault: SwarmFailureKind::Off, .. })
 }
 
 /// The name, unless it is that of each member's own key.

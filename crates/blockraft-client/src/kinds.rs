@@ -8,7 +8,7 @@ use blockraft_blocks::error_kind::ErrorKind::{
 };
 use blockraft_blocks::error_kinds;
 use blockraft_blocks::internal::first_kind;
-use blockraft_protocol::client::swarm::SwarmFault;
+use blockraft_protocol::client::swarm::SwarmFailureKind;
 use blockraft_protocol::client::{GiveUpReason, Refusal, RetryLaterReason};
 
 use crate::bucket::BucketError;
@@ -20,12 +20,12 @@ use crate::inspection::InspectError;
 use crate::leadership::TransferError;
 use crate::list::ListError;
 use crate::members::ChangeMembersError;
-use crate::pins::GraphError;
+use crate::pins::DagError;
 use crate::put::error::PutError;
 use crate::stat::StatError;
 use crate::status::StatusError;
 use crate::swarm::SwarmError;
-use crate::unavailable::{Trouble, Unavailable};
+use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// The kind of any error that a client's failure has caused, such as an error of `blockraft-files`.
 ///
@@ -58,7 +58,7 @@ error_kinds! {
     Unavailable {
         error => unavailable_kind(error),
     }
-    Trouble {
+    MemberFailureKind {
         Self::NobodyListens | Self::Connect(_) | Self::Connecting | Self::OtherNode { .. } => Unreachable,
         Self::LostKey => Forbidden,
         Self::Refused(Refusal::RetryLater { reason: RetryLaterReason::DiskFull }) => StorageFull,
@@ -98,7 +98,7 @@ error_kinds! {
         Self::Unavailable(error) => error.kind(),
         Self::Refused { reason, .. } => refusal_kind(*reason),
     }
-    GraphError {
+    DagError {
         Self::Unavailable(error) => error.kind(),
         Self::Unknown { .. } => Unknown,
         Self::Incomplete { .. } => MissingBlock,
@@ -147,10 +147,10 @@ error_kinds! {
     SwarmError {
         Self::Cluster(error) => error.kind(),
         Self::Away { trouble, .. } => trouble.kind(),
-        Self::Invalid { .. } | Self::Failed { fault: SwarmFault::Invalid, .. } => Invalid,
-        Self::Failed { fault: SwarmFault::Off, .. } => Unsupported,
-        Self::NoKey { .. } | Self::Failed { fault: SwarmFault::Absent, .. } => NotFound,
-        Self::NoMember { .. } | Self::Failed { fault: SwarmFault::Unreachable, .. } => ErrorKind::Unavailable,
+        Self::Invalid { .. } | Self::Failed { fault: SwarmFailureKind::Invalid, .. } => Invalid,
+        Self::Failed { fault: SwarmFailureKind::Off, .. } => Unsupported,
+        Self::NoKey { .. } | Self::Failed { fault: SwarmFailureKind::Absent, .. } => NotFound,
+        Self::NoMember { .. } | Self::Failed { fault: SwarmFailureKind::Unreachable, .. } => ErrorKind::Unavailable,
         Self::Failed { .. } | Self::Unfetched { .. } => Failed,
         Self::Conflict { .. } => Conflict,
     }
@@ -172,16 +172,16 @@ mod tests {
 
     use super::error_kind;
     use crate::put::error::PutError;
-    use crate::unavailable::{MemberTrouble, Trouble, Unavailable};
+    use crate::unavailable::{MemberFailure, MemberFailureKind, Unavailable};
 
     #[test]
     fn the_kind_of_a_failed_put_shows_through_an_error_of_files() {
         for (trouble, kind) in [
-            (Trouble::NobodyListens, ErrorKind::Unreachable),
-            (Trouble::NoAnswer, ErrorKind::TimedOut),
-            (Trouble::Refused(Refusal::RetryLater { reason: RetryLaterReason::DiskFull }), ErrorKind::StorageFull),
+            (MemberFailureKind::NobodyListens, ErrorKind::Unreachable),
+            (MemberFailureKind::NoAnswer, ErrorKind::TimedOut),
+            (MemberFailureKind::Refused(Refusal::RetryLater { reason: RetryLaterReason::DiskFull }), ErrorKind::StorageFull),
         ] {
-            let members = vec![MemberTrouble { node: NodeId(1), address: "127.0.0.1:4001".parse().unwrap(), trouble }];
+            let members = vec![MemberFailure { node: NodeId(1), address: "127.0.0.1:4001".parse().unwrap(), trouble }];
             let put = PutError::Unavailable(Unavailable { members });
             assert_eq!(put.kind(), kind);
             assert_eq!(error_kind(&AddError::from(AccessError::new("putting blocks", put))), kind);

@@ -16,15 +16,15 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::question::SMALL_BYTES_MAX;
-use crate::roster::Roster;
-use crate::slot::Slot;
+use crate::roster::KnownMembers;
+use crate::slot::MemberHandle;
 
 /// The leader as the members report it, and the client's recent requests.
 #[derive(Debug)]
-pub(crate) struct LeaderRoute(Mutex<State>);
+pub(crate) struct LeaderRoute(Mutex<RouteState>);
 
 #[derive(Debug)]
-struct State {
+struct RouteState {
     is_allowed: bool,
     /// The leader of the latest reported term.
     leader: Option<(Term, NodeId)>,
@@ -38,7 +38,7 @@ struct State {
 
 impl LeaderRoute {
     pub(crate) const fn new(is_allowed: bool) -> Self {
-        Self(Mutex::new(State { is_allowed, leader: None, score: 0, failed_at: None, dialled: None }))
+        Self(Mutex::new(RouteState { is_allowed, leader: None, score: 0, failed_at: None, dialled: None }))
     }
 
     pub(crate) fn allow(&self, is_allowed: bool) {
@@ -66,7 +66,7 @@ impl LeaderRoute {
 
     /// Counts a request with so many small writes, and returns the leader if the request should go there instead of to
     /// `current`. No request waits for a connection to the leader: the client may be unable to reach that node.
-    pub(crate) fn choose(&self, small_writes: usize, current: NodeId, roster: &Roster) -> Option<Arc<Slot>> {
+    pub(crate) fn choose(&self, small_writes: usize, current: NodeId, roster: &KnownMembers) -> Option<Arc<MemberHandle>> {
         let mut state = self.0.lock();
         if small_writes == 0 {
             state.score = state.score.saturating_sub(OTHER_REQUEST_COST);

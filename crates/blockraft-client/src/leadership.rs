@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use blockraft_protocol::client::{Inspection, InspectionAnswer, LeaderTransfer, TransferRefusal};
+use blockraft_protocol::client::{InspectionRequest, InspectionResult, LeaderTransfer, TransferRefusal};
 use blockraft_types::NodeId;
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
@@ -11,7 +11,7 @@ use crate::client::Client;
 use crate::inspection::InspectError;
 use crate::old_node::UPGRADE_NODE;
 use crate::status::furthest;
-use crate::unavailable::Trouble;
+use crate::unavailable::MemberFailureKind;
 
 /// Why a leadership transfer failed.
 #[derive(Clone, Debug, Error)]
@@ -57,10 +57,10 @@ impl Client {
             if let Some(leader) = furthest(&nodes).and_then(|status| status.groups.first()?.leader)
                 && nodes.iter().any(|(member, status)| member.node == leader && status.is_ok())
             {
-                match self.inspect(leader, Inspection::TransferLeadership(to), time_max).await {
-                    Ok(InspectionAnswer::Leadership(Err(TransferRefusal::NotLeader)))
-                    | Err(InspectError::UnknownNode | InspectError::Unavailable(Trouble::Refused(_))) => {}
-                    Ok(InspectionAnswer::Leadership(result)) => return result.map_err(TransferError::Refused),
+                match self.inspect(leader, InspectionRequest::TransferLeadership(to), time_max).await {
+                    Ok(InspectionResult::Leadership(Err(TransferRefusal::NotLeader)))
+                    | Err(InspectError::UnknownNode | InspectError::Unavailable(MemberFailureKind::Refused(_))) => {}
+                    Ok(InspectionResult::Leadership(result)) => return result.map_err(TransferError::Refused),
                     Err(InspectError::Forbidden) => return Err(TransferError::Forbidden),
                     Err(InspectError::OldRelease) => return Err(TransferError::OldRelease { leader }),
                     // Without a target, a retry could move leadership a second time.

@@ -51,7 +51,7 @@
 //! 2. *No duplicate writes.* The first write opens a session. If a response is lost, the client retries on the same or
 //!    another member, and the cluster applies the write once. The result is `Unknown` only if no member responds in
 //!    time or the session has expired; a cluster keeps the 4,096 most recently used sessions. With
-//!    [`OnUnknown::Surface`], puts don't use a session.
+//!    [`OnUnknownOutcome::Surface`], puts don't use a session.
 //! 3. *Monotonic reads.* Each request carries the highest [`position`](Client::position) of any earlier response.
 //! 4. *Fast failover.* The failure of a nearby node delays reads and session writes by less than 300 ms, whether its
 //!    port is closed or it stops responding. A put without a session returns `Unknown`: within the same time if the
@@ -141,18 +141,18 @@ pub use access::ClientAccess;
 pub use blockraft_blocks::error_kind::ErrorKind;
 pub use blockraft_protocol::client::ClusterTime;
 pub use blockraft_protocol::client::graph::{
-    CollectPurpose, CollectionMode, PinExtent, PinId, PinProgress, Survey, Sweep,
+    CollectPurpose, GcMode, PinExtent, PinId, PinProgress, GarbageSurvey, GcSweep,
 };
-pub use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, IpnsKey, PrivateKey, SwarmFault};
+pub use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, IpnsKey, PrivateKey, SwarmFailureKind};
 pub use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
 pub use blockraft_protocol::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
 pub use blockraft_protocol::client::{
-    ChangeMembersOutcome, Consistency, Cursor, Histogram, KeptVersions, ListedBlock, ListedReference, NodeStatus,
-    OpenImport, PinEdit, PinOptions, PutOutcome, PutTimes, Reference, ReferenceChange, Setting, StageTimes,
+    ChangeMembersOutcome, Consistency, ListCursor, Histogram, KeptVersions, ListedBlock, ListedReference, NodeStatus,
+    OpenImport, PinEdit, PinOptions, PutOutcome, PutTimes, Reference, ReferenceChange, ReferenceVersion, StageTimes,
     UnpinExtents, UnpinNames, UnpinOptions,
 };
 pub use blockraft_protocol::client::{LeaderTransfer, TransferRefusal};
-pub use blockraft_protocol::client::{ListedOwner, OwnRemoval, OwnerUpdate};
+pub use blockraft_protocol::client::{ListedOwner, OwnerRemovalOutcome, OwnerUpdate};
 pub use blockraft_protocol::client::{NodeHealth, ScrubCursor, ScrubPage, StoreHealth};
 pub use blockraft_protocol::client::{PinRow, PinRows, PinSearch};
 #[doc(inline)]
@@ -160,10 +160,10 @@ pub use blockraft_protocol::health::StopVerdict;
 pub use bucket::BucketError;
 pub use can_stop::CanStop;
 pub use client::{Client, ConnectError};
-pub use config::{ClientConfig, ClientOptions, Member, Others};
+pub use config::{ClientConfig, ClientOptions, MemberAddress, UnlistedMembers};
 pub use cover::{CoverPage, CoveringPin};
 pub use delete::{DeleteError, DeleteOutcome};
-pub use fetches::FetchOrder;
+pub use fetches::FetchRequestOutcome;
 pub use folder::{LoadError, SaveError};
 pub use get::GetError;
 pub use import::Import;
@@ -176,14 +176,14 @@ pub use list::{ListError, ListPage};
 pub use members::ChangeMembersError;
 pub use pin_list::{NamedPin, PinList};
 pub use pin_set::PinSet;
-pub use pins::{Collected, GraphError, PinOutcome};
-pub use put::{OnUnknown, PutError};
+pub use pins::{GcPage, DagError, PinOutcome};
+pub use put::{OnUnknownOutcome, PutError};
 pub use references::ReferencePage;
 pub use scoped_import::ScopedImport;
 pub use stat::StatError;
 pub use status::StatusError;
 pub use swarm::{ResolvedName, SwarmError};
-pub use target::Target;
+pub use target::BlockKey;
 pub use types::{Block, Cid, Codec, HashCode, Multihash, NodeId};
 pub use unavailable::Unavailable;
 

@@ -3,12 +3,12 @@
 use blockraft_blocks::Cid;
 use blockraft_protocol::client::graph::NOTES_MAX;
 use blockraft_protocol::client::reference::KeptVersions;
-use blockraft_protocol::client::{GraphAnswer, GraphChange, GraphOperation, PinEdit, PinOptions};
+use blockraft_protocol::client::{DagResult, DagChange, DagOperation, PinEdit, PinOptions};
 
 use crate::client::Client;
 use crate::pin_set::PinSet;
-use crate::pins::GraphError;
-use crate::pool::Answered;
+use crate::pins::DagError;
+use crate::pool::MemberResponse;
 use crate::references::check;
 
 impl PinSet {
@@ -17,12 +17,12 @@ impl PinSet {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn set_expiry(&self, root: &Cid, options: &PinOptions) -> Result<bool, GraphError> {
+    /// [`DagError`].
+    pub async fn set_expiry(&self, root: &Cid, options: &PinOptions) -> Result<bool, DagError> {
         check(&options.name)?;
         let mut options = options.clone();
         options.meta.clear();
-        self.change_existing(GraphChange::SetExpiry(root.clone(), options, self.terms.clone())).await
+        self.change_existing(DagChange::SetExpiry(root.clone(), options, self.terms.clone())).await
     }
 
     /// Changes the expiry, metadata or owner of an existing pin in place. Extent, name and spelling of `options` select
@@ -30,25 +30,25 @@ impl PinSet {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn edit(&self, root: &Cid, options: &PinOptions, edit: &PinEdit) -> Result<bool, GraphError> {
+    /// [`DagError`].
+    pub async fn edit(&self, root: &Cid, options: &PinOptions, edit: &PinEdit) -> Result<bool, DagError> {
         check(&options.name)?;
         let meta = edit.meta.as_deref().unwrap_or_default();
         if NOTES_MAX < meta.len() {
-            return Err(GraphError::Impossible { reason: format!("metadata has at most {NOTES_MAX} keys") });
+            return Err(DagError::Impossible { reason: format!("metadata has at most {NOTES_MAX} keys") });
         }
         let texts = meta.iter().flat_map(|note| [&note.key, &note.value]);
         texts.chain(&edit.id).chain(edit.owner.iter().flatten()).try_for_each(|text| check(text))?;
         let (mut options, owner) = (options.clone(), self.terms.owner.clone());
         options.meta.clear();
-        self.change_existing(GraphChange::EditPin(root.clone(), options, owner, Box::new(edit.clone()))).await
+        self.change_existing(DagChange::EditPin(root.clone(), options, owner, Box::new(edit.clone()))).await
     }
 
-    async fn change_existing(&self, change: GraphChange) -> Result<bool, GraphError> {
+    async fn change_existing(&self, change: DagChange) -> Result<bool, DagError> {
         match self.client.change(change).await? {
-            Answered { answer: GraphAnswer::ExpirySet { existed }, .. } => Ok(existed),
-            Answered { answer: GraphAnswer::PinRefused { reason }, .. } => Err(GraphError::Impossible { reason }),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+            MemberResponse { answer: DagResult::ExpirySet { existed }, .. } => Ok(existed),
+            MemberResponse { answer: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 }
@@ -59,13 +59,13 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn keep_versions(&self, name: &str, versions: u8) -> Result<(), GraphError> {
+    /// [`DagError`].
+    pub async fn keep_versions(&self, name: &str, versions: u8) -> Result<(), DagError> {
         check(name)?;
-        match self.change(GraphChange::KeepVersions(name.to_owned(), versions)).await? {
-            Answered { answer: GraphAnswer::ReferenceChanged, .. } => Ok(()),
-            Answered { answer: GraphAnswer::PinRefused { reason }, .. } => Err(GraphError::Impossible { reason }),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+        match self.change(DagChange::KeepVersions(name.to_owned(), versions)).await? {
+            MemberResponse { answer: DagResult::ReferenceChanged, .. } => Ok(()),
+            MemberResponse { answer: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 
@@ -73,12 +73,12 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn kept_versions(&self, name: &str) -> Result<KeptVersions, GraphError> {
+    /// [`DagError`].
+    pub async fn kept_versions(&self, name: &str) -> Result<KeptVersions, DagError> {
         check(name)?;
-        match self.ask_graph(GraphOperation::KeptVersions(name.to_owned())).await? {
-            Answered { answer: GraphAnswer::KeptVersions(kept), .. } => Ok(kept),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+        match self.ask_graph(DagOperation::KeptVersions(name.to_owned())).await? {
+            MemberResponse { answer: DagResult::KeptVersions(kept), .. } => Ok(kept),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Listing blocks, page by page.
 
-use blockraft_protocol::client::{Answer, BLOCKS_MAX, Consistency, Cursor, GiveUpReason, ListedBlock, Operation};
+use blockraft_protocol::client::{OperationResult, BLOCKS_MAX, Consistency, ListCursor, GiveUpReason, ListedBlock, Operation};
 use blockraft_types::NodeId;
 use futures::stream::{self, Stream};
 use futures::{StreamExt, TryStreamExt};
@@ -16,7 +16,7 @@ pub struct ListPage {
     /// Visible blocks in the order of their multihashes.
     pub blocks: Vec<ListedBlock>,
     /// Where the next page begins; `None` at the end. An empty page is not always the last.
-    pub next: Option<Cursor>,
+    pub next: Option<ListCursor>,
 }
 
 /// Why no page could be listed.
@@ -47,14 +47,14 @@ impl Client {
     /// [`ListError`].
     pub async fn list(
         &self,
-        cursor: Option<Cursor>,
+        cursor: Option<ListCursor>,
         limit: u32,
         consistency: Consistency,
     ) -> Result<ListPage, ListError> {
         let operation = Operation::List { cursor, limit: limit.clamp(1, PAGE_BLOCKS_MAX), consistency };
         let answered = self.pool.ask(&operation, RequestKind::Read, &mut self.pool.attempts()).await;
         match answered.map(|answered| answered.answer) {
-            Ok(Answer::List { blocks, next }) => Ok(ListPage { blocks, next }),
+            Ok(OperationResult::List { blocks, next }) => Ok(ListPage { blocks, next }),
             Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
             Err(error) => Err(list_error(error)),
         }
@@ -62,22 +62,22 @@ impl Client {
 
     /// All blocks, fetched page by page on demand; the stream ends after an error.
     pub fn list_all(&self, consistency: Consistency) -> impl Stream<Item = Result<ListedBlock, ListError>> + '_ {
-        let pages = stream::try_unfold(Next::First, move |next| async move {
+        let pages = stream::try_unfold(PageCursor::First, move |next| async move {
             let cursor = match next {
-                Next::First => None,
-                Next::From(cursor) => Some(cursor),
-                Next::End => return Ok(None),
+                PageCursor::First => None,
+                PageCursor::From(cursor) => Some(cursor),
+                PageCursor::End => return Ok(None),
             };
             let page = self.list(cursor, PAGE_BLOCKS_MAX, consistency).await?;
-            Ok(Some((page.blocks, page.next.map_or(Next::End, Next::From))))
+            Ok(Some((page.blocks, page.next.map_or(PageCursor::End, PageCursor::From))))
         });
         pages.map_ok(|blocks| stream::iter(blocks).map(Ok)).try_flatten()
     }
 }
 
-enum Next {
+enum PageCursor {
     First,
-    From(Cursor),
+    From(ListCursor),
     End,
 }
 

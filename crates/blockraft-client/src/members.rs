@@ -1,6 +1,6 @@
 //! Changing the members of the cluster.
 
-use blockraft_protocol::client::{Answer, ChangeMembersOutcome, GiveUpReason, Operation};
+use blockraft_protocol::client::{OperationResult, ChangeMembersOutcome, GiveUpReason, Operation};
 use blockraft_protocol::health::{RemovalVerdict, can_remove, furthest_applied};
 use blockraft_types::{MembershipChange, NodeId};
 use thiserror::Error;
@@ -87,10 +87,10 @@ impl Client {
         let answered = self.pool.ask(&operation, RequestKind::Repeatable, &mut attempts).await;
         match answered.map(|answered| answered.answer) {
             // An earlier attempt without an answer may have begun the change.
-            Ok(Answer::ChangeMembers { outcome: ChangeMembersOutcome::AlreadySo }) if attempts.unknown().is_some() => {
+            Ok(OperationResult::ChangeMembers { outcome: ChangeMembersOutcome::AlreadySo }) if attempts.unknown().is_some() => {
                 Ok(ChangeMembersOutcome::Changed)
             }
-            Ok(Answer::ChangeMembers { outcome }) => Ok(outcome),
+            Ok(OperationResult::ChangeMembers { outcome }) => Ok(outcome),
             Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
             Err(AskError::Unavailable(unavailable)) => Err(ChangeMembersError::Unavailable(unavailable)),
             Err(AskError::Unknown { node }) => Err(ChangeMembersError::Unknown { node }),

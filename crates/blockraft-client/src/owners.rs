@@ -3,14 +3,14 @@
 use blockraft_blocks::Cid;
 use blockraft_protocol::client::owner::{GRANTS_MAX, OWNERS_MAX};
 use blockraft_protocol::client::{
-    GraphAnswer, GraphChange, GraphOperation, ListedOwner, OwnRemoval, OwnerUpdate, UnpinNames, UnpinOptions,
+    DagResult, DagChange, DagOperation, ListedOwner, OwnerRemovalOutcome, OwnerUpdate, UnpinNames, UnpinOptions,
 };
 use blockraft_types::NodeId;
 
 use crate::client::Client;
 use crate::pin_set::PinSet;
-use crate::pins::GraphError;
-use crate::pool::Answered;
+use crate::pins::DagError;
+use crate::pool::MemberResponse;
 use crate::references::check;
 
 impl Client {
@@ -18,16 +18,16 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn set_owner(&self, owner: &str, update: OwnerUpdate) -> Result<(), GraphError> {
+    /// [`DagError`].
+    pub async fn set_owner(&self, owner: &str, update: OwnerUpdate) -> Result<(), DagError> {
         check(owner)?;
         update.grant.iter().chain(&update.revoke).try_for_each(|name| check(name))?;
         if GRANTS_MAX < update.grant.len().max(update.revoke.len()) {
-            return Err(GraphError::Impossible { reason: format!("an owner has at most {GRANTS_MAX} references") });
+            return Err(DagError::Impossible { reason: format!("an owner has at most {GRANTS_MAX} references") });
         }
-        match self.change(GraphChange::SetOwner(owner.to_owned(), update)).await? {
-            Answered { answer: GraphAnswer::OwnerChanged, .. } => Ok(()),
-            Answered { answer, node } => Err(refusal(answer, node)),
+        match self.change(DagChange::SetOwner(owner.to_owned(), update)).await? {
+            MemberResponse { answer: DagResult::OwnerChanged, .. } => Ok(()),
+            MemberResponse { answer, node } => Err(refusal(answer, node)),
         }
     }
 
@@ -35,13 +35,13 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn remove_owner(&self, owner: &str) -> Result<bool, GraphError> {
+    /// [`DagError`].
+    pub async fn remove_owner(&self, owner: &str) -> Result<bool, DagError> {
         check(owner)?;
-        match self.change(GraphChange::RemoveOwner(owner.to_owned())).await? {
-            Answered { answer: GraphAnswer::OwnerChanged, .. } => Ok(true),
-            Answered { answer: GraphAnswer::OwnerAbsent, .. } => Ok(false),
-            Answered { answer, node } => Err(refusal(answer, node)),
+        match self.change(DagChange::RemoveOwner(owner.to_owned())).await? {
+            MemberResponse { answer: DagResult::OwnerChanged, .. } => Ok(true),
+            MemberResponse { answer: DagResult::OwnerAbsent, .. } => Ok(false),
+            MemberResponse { answer, node } => Err(refusal(answer, node)),
         }
     }
 
@@ -49,12 +49,12 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn owners(&self, after: Option<&str>) -> Result<Vec<ListedOwner>, GraphError> {
+    /// [`DagError`].
+    pub async fn owners(&self, after: Option<&str>) -> Result<Vec<ListedOwner>, DagError> {
         after.map_or(Ok(()), check)?;
-        match self.ask_graph(GraphOperation::Owners { after: after.map(str::to_owned) }).await? {
-            Answered { answer: GraphAnswer::Owners(owners), .. } => Ok(owners),
-            Answered { answer, node } => Err(refusal(answer, node)),
+        match self.ask_graph(DagOperation::Owners { after: after.map(str::to_owned) }).await? {
+            MemberResponse { answer: DagResult::Owners(owners), .. } => Ok(owners),
+            MemberResponse { answer, node } => Err(refusal(answer, node)),
         }
     }
 
@@ -62,16 +62,16 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn owner_garbage(&self, page: &[ListedOwner]) -> Result<Vec<u64>, GraphError> {
+    /// [`DagError`].
+    pub async fn owner_garbage(&self, page: &[ListedOwner]) -> Result<Vec<u64>, DagError> {
         let mut all = Vec::new();
         for owners in page.chunks(OWNERS_MAX) {
             let names = owners.iter().map(|owner| owner.name.clone()).collect();
-            match self.ask_graph(GraphOperation::OwnerGarbage(names)).await? {
-                Answered { answer: GraphAnswer::OwnerGarbage(bytes), .. } if bytes.len() == owners.len() => {
+            match self.ask_graph(DagOperation::OwnerGarbage(names)).await? {
+                MemberResponse { answer: DagResult::OwnerGarbage(bytes), .. } if bytes.len() == owners.len() => {
                     all.extend(bytes);
                 }
-                Answered { answer, node } => return Err(refusal(answer, node)),
+                MemberResponse { answer, node } => return Err(refusal(answer, node)),
             }
         }
         Ok(all)
@@ -83,23 +83,23 @@ impl PinSet {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn remove_own(&self, root: &Cid, options: &UnpinOptions) -> Result<OwnRemoval, GraphError> {
+    /// [`DagError`].
+    pub async fn remove_own(&self, root: &Cid, options: &UnpinOptions) -> Result<OwnerRemovalOutcome, DagError> {
         let owner = &self.terms.owner;
         owner.as_deref().map_or(Ok(()), check)?;
         if let UnpinNames::Only(name) = &options.names {
             check(name)?;
         }
-        match self.client.change(GraphChange::RemovePinsOf(root.clone(), options.clone(), owner.clone())).await? {
-            Answered { answer: GraphAnswer::OwnPinsRemoved(removal), .. } => Ok(removal),
-            Answered { answer, node } => Err(refusal(answer, node)),
+        match self.client.change(DagChange::RemovePinsOf(root.clone(), options.clone(), owner.clone())).await? {
+            MemberResponse { answer: DagResult::OwnPinsRemoved(removal), .. } => Ok(removal),
+            MemberResponse { answer, node } => Err(refusal(answer, node)),
         }
     }
 }
 
-fn refusal(answer: GraphAnswer, node: NodeId) -> GraphError {
+fn refusal(answer: DagResult, node: NodeId) -> DagError {
     match answer {
-        GraphAnswer::PinRefused { reason } => GraphError::Impossible { reason },
-        _ => GraphError::Unexpected { node },
+        DagResult::PinRefused { reason } => DagError::Impossible { reason },
+        _ => DagError::Unexpected { node },
     }
 }

@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_protocol::client::graph::{self, Pin, PinExtent, PinId};
-use blockraft_protocol::client::{GraphAnswer, GraphOperation};
+use blockraft_protocol::client::{DagResult, DagOperation};
 
 use crate::client::Client;
 use crate::pin_set::PinSet;
-use crate::pins::GraphError;
-use crate::pool::Answered;
+use crate::pins::DagError;
+use crate::pool::MemberResponse;
 
 /// A listing of all pins: first the complete pins without a name, then the others by age.
 #[derive(Debug)]
@@ -62,8 +62,8 @@ impl PinList {
     ///
     /// # Errors
     ///
-    /// [`GraphError`]; a further call continues where the error occurred.
-    pub async fn next(&mut self) -> Result<Option<NamedPin>, GraphError> {
+    /// [`DagError`]; a further call continues where the error occurred.
+    pub async fn next(&mut self) -> Result<Option<NamedPin>, DagError> {
         loop {
             if let Some(pin) = self.found.front() {
                 let root = self.client.pinned_cid(pin.root).await?;
@@ -79,26 +79,26 @@ impl PinList {
         }
     }
 
-    async fn read_nameless(&mut self, after: Option<Multihash>) -> Result<NextPage, GraphError> {
-        match self.client.ask_graph(GraphOperation::Pins { after }).await? {
+    async fn read_nameless(&mut self, after: Option<Multihash>) -> Result<NextPage, DagError> {
+        match self.client.ask_graph(DagOperation::Pins { after }).await? {
             // A listing that doesn't advance would never end.
-            Answered { answer: GraphAnswer::Pins { pins, next }, .. } if next.is_none() || after < next => {
+            MemberResponse { answer: DagResult::Pins { pins, next }, .. } if next.is_none() || after < next => {
                 let nameless =
                     |Pin { root, extent }| graph::NamedPin { root, extent, name: String::new(), is_complete: true };
                 self.found.extend(pins.into_iter().map(nameless));
                 Ok(if next.is_some() { NextPage::Nameless { after: next } } else { NextPage::Named { after: None } })
             }
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 
-    async fn read_named(&mut self, after: Option<PinId>) -> Result<NextPage, GraphError> {
-        match self.client.ask_graph(GraphOperation::NamedPins { after }).await? {
-            Answered { answer: GraphAnswer::NamedPins { pins, next }, .. } if next.is_none() || after < next => {
+    async fn read_named(&mut self, after: Option<PinId>) -> Result<NextPage, DagError> {
+        match self.client.ask_graph(DagOperation::NamedPins { after }).await? {
+            MemberResponse { answer: DagResult::NamedPins { pins, next }, .. } if next.is_none() || after < next => {
                 self.found.extend(pins);
                 Ok(if next.is_some() { NextPage::Named { after: next } } else { NextPage::End })
             }
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 }

@@ -2,25 +2,25 @@
 
 use async_trait::async_trait;
 use blockraft_blocks::Cid;
-use blockraft_files::Keeper;
+use blockraft_files::PinTarget;
 use blockraft_protocol::client::graph::{NOTES_MAX, PinExtent};
-use blockraft_protocol::client::{GraphAnswer, GraphChange, PinOptions, PinOutcome, PinTerms, UnpinOptions};
+use blockraft_protocol::client::{DagResult, DagChange, PinOptions, PinOutcome, PinTerms, UnpinOptions};
 
 use crate::client::Client;
-use crate::pins::{GraphError, cid};
-use crate::pool::Answered;
+use crate::pins::{DagError, cid};
+use crate::pool::MemberResponse;
 use crate::references::check;
 use crate::scoped_import::ScopedImport;
 
 /// The pins of the cluster. Pinned blocks can be neither deleted nor collected.
 ///
-/// Each change takes effect once, also if a node dies meanwhile. The set is a [`Keeper`] for [`blockraft_files::keep`].
+/// Each change takes effect once, also if a node dies meanwhile. The set is a [`PinTarget`] for [`blockraft_files::keep`].
 ///
 /// # Examples
 /// ```
-/// use blockraft_client::{Cid, Client, GraphError, PinOptions, UnpinOptions};
+/// use blockraft_client::{Cid, Client, DagError, PinOptions, UnpinOptions};
 ///
-/// async fn rename(client: &Client, root: &Cid) -> Result<(), GraphError> {
+/// async fn rename(client: &Client, root: &Cid) -> Result<(), DagError> {
 ///     let pins = client.pin_set();
 ///     pins.add(root, &PinOptions::default().named("released")).await?;
 ///     pins.remove(root, &UnpinOptions::default().named("candidate")).await?;
@@ -69,37 +69,37 @@ impl PinSet {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn add(&self, root: &Cid, options: &PinOptions) -> Result<PinOutcome, GraphError> {
+    /// [`DagError`].
+    pub async fn add(&self, root: &Cid, options: &PinOptions) -> Result<PinOutcome, DagError> {
         check(&options.name)?;
         if NOTES_MAX < options.meta.len() {
-            return Err(GraphError::Impossible { reason: format!("metadata has at most {NOTES_MAX} keys") });
+            return Err(DagError::Impossible { reason: format!("metadata has at most {NOTES_MAX} keys") });
         }
         options.meta.iter().try_for_each(|note| check(&note.key).and(check(&note.value)))?;
         self.terms.owner.as_deref().map_or(Ok(()), check)?;
         let change = if self.terms == PinTerms::default() {
-            GraphChange::AddPin(root.clone(), options.clone())
+            DagChange::AddPin(root.clone(), options.clone())
         } else {
-            GraphChange::AddPinWith(root.clone(), options.clone(), self.terms.clone())
+            DagChange::AddPinWith(root.clone(), options.clone(), self.terms.clone())
         };
         let mut begun_at = None;
         loop {
             let answered = self.client.change(change.clone()).await;
-            let Answered { node, answer } = answered.map_err(|error| match (error, begun_at) {
+            let MemberResponse { node, answer } = answered.map_err(|error| match (error, begun_at) {
                 // The leader may complete the pin.
-                (GraphError::Unavailable(_), Some(node)) => GraphError::Unknown { node },
+                (DagError::Unavailable(_), Some(node)) => DagError::Unknown { node },
                 (error, _) => error,
             })?;
             begun_at = Some(node);
             return match answer {
-                GraphAnswer::Pinned { already: false } => Ok(PinOutcome::Pinned),
-                GraphAnswer::Pinned { already: true } => Ok(PinOutcome::AlreadyPinned),
-                GraphAnswer::PinGoesOn => continue,
-                GraphAnswer::PinIncomplete { missing } => {
-                    Err(GraphError::Incomplete { root: root.clone(), missing: missing.iter().map(cid).collect() })
+                DagResult::Pinned { already: false } => Ok(PinOutcome::Pinned),
+                DagResult::Pinned { already: true } => Ok(PinOutcome::AlreadyPinned),
+                DagResult::PinGoesOn => continue,
+                DagResult::PinIncomplete { missing } => {
+                    Err(DagError::Incomplete { root: root.clone(), missing: missing.iter().map(cid).collect() })
                 }
-                GraphAnswer::PinRefused { reason } => Err(GraphError::Impossible { reason }),
-                _ => Err(GraphError::Unexpected { node }),
+                DagResult::PinRefused { reason } => Err(DagError::Impossible { reason }),
+                _ => Err(DagError::Unexpected { node }),
             };
         }
     }
@@ -110,23 +110,23 @@ impl PinSet {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn remove(&self, root: &Cid, options: &UnpinOptions) -> Result<Option<PinExtent>, GraphError> {
+    /// [`DagError`].
+    pub async fn remove(&self, root: &Cid, options: &UnpinOptions) -> Result<Option<PinExtent>, DagError> {
         Ok(Box::pin(self.remove_own(root, options)).await?.widest)
     }
 }
 
 #[async_trait]
-impl Keeper for PinSet {
+impl PinTarget for PinSet {
     type Import = ScopedImport;
     type Options = PinOptions;
-    type Error = GraphError;
+    type Error = DagError;
 
-    async fn open_import(&self) -> Result<ScopedImport, GraphError> {
+    async fn open_import(&self) -> Result<ScopedImport, DagError> {
         ScopedImport::open(self.client.clone()).await
     }
 
-    async fn pin_root(&self, root: &Cid, options: &PinOptions) -> Result<(), GraphError> {
+    async fn pin_root(&self, root: &Cid, options: &PinOptions) -> Result<(), DagError> {
         self.add(root, options).await.map(drop)
     }
 

@@ -1,11 +1,11 @@
 //! Garbage collection, and what all requests about pins, imports and references share.
 
-use blockraft_blocks::stand_in::StandIn;
+use blockraft_blocks::stand_in::IdentityPlaceholder;
 use blockraft_blocks::{Cid, Multihash};
 pub use blockraft_protocol::client::PinOutcome;
-use blockraft_protocol::client::graph::{CollectPurpose, Survey, Sweep, Vertex};
+use blockraft_protocol::client::graph::{CollectPurpose, GarbageSurvey, GcSweep, DagNodeId};
 use blockraft_protocol::client::reference::NAME_BYTES_MAX;
-use blockraft_protocol::client::{Consistency, GiveUpReason, GraphAnswer, GraphChange, GraphOperation};
+use blockraft_protocol::client::{Consistency, GiveUpReason, DagResult, DagChange, DagOperation};
 use blockraft_types::NodeId;
 use futures::future::BoxFuture;
 use thiserror::Error;
@@ -13,12 +13,12 @@ use thiserror::Error;
 use crate::client::Client;
 use crate::get::GetError;
 use crate::old_node::UPGRADE_NODE;
-use crate::pool::{Answered, AskError, RequestKind};
+use crate::pool::{MemberResponse, AskError, RequestKind};
 use crate::unavailable::Unavailable;
 
 /// A page of unpinned blocks that were collected, or counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Collected {
+pub struct GcPage {
     /// How many blocks.
     pub blocks: u64,
     /// The length of the blocks in bytes.
@@ -30,7 +30,7 @@ pub struct Collected {
 /// Why a request about pins or imports failed.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
-pub enum GraphError {
+pub enum DagError {
     /// No member could answer, and nothing was done. Try again later.
     #[error("no node was available to carry out the request")]
     Unavailable(#[source] Unavailable),
@@ -109,17 +109,17 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn collect(&self, after: Option<Multihash>, purpose: CollectPurpose) -> Result<Collected, GraphError> {
-        let operation = GraphOperation::Collect { after, limit: PAGE, purpose };
+    /// [`DagError`].
+    pub async fn collect(&self, after: Option<Multihash>, purpose: CollectPurpose) -> Result<GcPage, DagError> {
+        let operation = DagOperation::Collect { after, limit: PAGE, purpose };
         match self.ask_graph(operation).await? {
-            Answered { answer: GraphAnswer::Collected { blocks, bytes, next }, node } => {
+            MemberResponse { answer: DagResult::Collected { blocks, bytes, next }, node } => {
                 // A listing that doesn't advance would never end.
                 let advances = next.is_none_or(|next| after.is_none_or(|after| after < next));
-                advances.then_some(Collected { blocks, bytes, next }).ok_or(GraphError::Unexpected { node })
+                advances.then_some(GcPage { blocks, bytes, next }).ok_or(DagError::Unexpected { node })
             }
-            Answered { answer: GraphAnswer::HeldByImport, .. } => Err(GraphError::HeldByImport),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+            MemberResponse { answer: DagResult::HeldByImport, .. } => Err(DagError::HeldByImport),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 
@@ -127,15 +127,15 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn sweep(&self, after: Option<Multihash>) -> Result<Sweep, GraphError> {
-        match self.ask_graph(GraphOperation::Sweep { after }).await? {
+    /// [`DagError`].
+    pub async fn sweep(&self, after: Option<Multihash>) -> Result<GcSweep, DagError> {
+        match self.ask_graph(DagOperation::Sweep { after }).await? {
             // A listing that doesn't advance would never end.
-            Answered { answer: GraphAnswer::Swept(sweep), .. } if sweep.next.is_none() || after < sweep.next => {
+            MemberResponse { answer: DagResult::Swept(sweep), .. } if sweep.next.is_none() || after < sweep.next => {
                 Ok(sweep)
             }
-            Answered { answer: GraphAnswer::HeldByImport, .. } => Err(GraphError::HeldByImport),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+            MemberResponse { answer: DagResult::HeldByImport, .. } => Err(DagError::HeldByImport),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 
@@ -145,52 +145,52 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn survey(&self, after: Option<Multihash>) -> Result<Survey, GraphError> {
-        match self.ask_graph(GraphOperation::Survey { after, limit: PAGE }).await? {
-            Answered { answer: GraphAnswer::Surveyed(survey), node } => {
+    /// [`DagError`].
+    pub async fn survey(&self, after: Option<Multihash>) -> Result<GarbageSurvey, DagError> {
+        match self.ask_graph(DagOperation::Survey { after, limit: PAGE }).await? {
+            MemberResponse { answer: DagResult::Surveyed(survey), node } => {
                 // A listing that doesn't advance would never end.
                 let advances = survey.next.is_none_or(|next| after.is_none_or(|after| after < next));
-                advances.then_some(survey).ok_or(GraphError::Unexpected { node })
+                advances.then_some(survey).ok_or(DagError::Unexpected { node })
             }
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 
     /// The CID of a listed root. The block of a stand-in has the bytes of its identity CID.
-    pub(crate) async fn pinned_cid(&self, root: Vertex) -> Result<Cid, GraphError> {
-        if !StandIn::marks(root.codec) {
+    pub(crate) async fn pinned_cid(&self, root: DagNodeId) -> Result<Cid, DagError> {
+        if !IdentityPlaceholder::marks(root.codec) {
             return Ok(cid(&root));
         }
         let block = Box::pin(self.get(root.multihash, Consistency::default())).await.map_err(|error| match error {
-            GetError::Unavailable(unavailable) => GraphError::Unavailable(unavailable),
-            GetError::Refused { node, reason } => GraphError::Refused { node, reason },
+            GetError::Unavailable(unavailable) => DagError::Unavailable(unavailable),
+            GetError::Refused { node, reason } => DagError::Refused { node, reason },
         })?;
-        Ok(block.and_then(|block| StandIn::identity_cid(&block, root.codec)).unwrap_or_else(|| cid(&root)))
+        Ok(block.and_then(|block| IdentityPlaceholder::identity_cid(&block, root.codec)).unwrap_or_else(|| cid(&root)))
     }
 
     pub(crate) fn ask_graph(
         &self,
-        operation: GraphOperation,
-    ) -> BoxFuture<'_, Result<Answered<GraphAnswer>, GraphError>> {
+        operation: DagOperation,
+    ) -> BoxFuture<'_, Result<MemberResponse<DagResult>, DagError>> {
         Box::pin(async move {
             let effect = match &operation {
                 // A repetition that is carried out late would undo what came in between.
-                GraphOperation::Sweep { .. } | GraphOperation::Collect { purpose: CollectPurpose::Remove, .. } => {
+                DagOperation::Sweep { .. } | DagOperation::Collect { purpose: CollectPurpose::Remove, .. } => {
                     RequestKind::Write
                 }
-                GraphOperation::Pins { .. }
-                | GraphOperation::NamedPins { .. }
-                | GraphOperation::SearchPins(..)
-                | GraphOperation::Reference { .. }
-                | GraphOperation::References { .. }
-                | GraphOperation::KeptVersions(_)
-                | GraphOperation::Owners { .. }
-                | GraphOperation::OwnerGarbage(_)
-                | GraphOperation::Imports
-                | GraphOperation::Cover { .. }
-                | GraphOperation::Survey { .. }
-                | GraphOperation::Collect { .. } => RequestKind::Read,
+                DagOperation::Pins { .. }
+                | DagOperation::NamedPins { .. }
+                | DagOperation::SearchPins(..)
+                | DagOperation::Reference { .. }
+                | DagOperation::References { .. }
+                | DagOperation::KeptVersions(_)
+                | DagOperation::Owners { .. }
+                | DagOperation::OwnerGarbage(_)
+                | DagOperation::Imports
+                | DagOperation::Cover { .. }
+                | DagOperation::Survey { .. }
+                | DagOperation::Collect { .. } => RequestKind::Read,
                 _ => RequestKind::Repeatable,
             };
             answer(self.pool.ask(&operation, effect, &mut self.pool.attempts()).await)
@@ -198,37 +198,37 @@ impl Client {
     }
 
     /// Has a change carried out once, through whichever node answers.
-    pub(crate) async fn change(&self, change: GraphChange) -> Result<Answered<GraphAnswer>, GraphError> {
-        let operation = |turn| GraphOperation::InSession { turn, change: Box::new(change.clone()) };
+    pub(crate) async fn change(&self, change: DagChange) -> Result<MemberResponse<DagResult>, DagError> {
+        let operation = |turn| DagOperation::InSession { turn, change: Box::new(change.clone()) };
         let mut attempts = self.pool.attempts();
         let answered = answer(Box::pin(self.pool.write(&[], operation, &mut attempts)).await);
         match (answered, attempts.unknown()) {
             // After a lost response, the change may still be carried out.
-            (Err(GraphError::MemberTooOld { .. }), Some(node)) => Err(GraphError::Unknown { node }),
+            (Err(DagError::MemberTooOld { .. }), Some(node)) => Err(DagError::Unknown { node }),
             (answered, _) => answered,
         }
     }
 }
 
-fn answer(asked: Result<Answered<GraphAnswer>, AskError>) -> Result<Answered<GraphAnswer>, GraphError> {
+fn answer(asked: Result<MemberResponse<DagResult>, AskError>) -> Result<MemberResponse<DagResult>, DagError> {
     match asked.map_err(failure)? {
-        Answered { answer: GraphAnswer::MemberTooOld { node }, .. } => Err(GraphError::MemberTooOld { node }),
+        MemberResponse { answer: DagResult::MemberTooOld { node }, .. } => Err(DagError::MemberTooOld { node }),
         answered => Ok(answered),
     }
 }
 
-pub(crate) fn failure(error: AskError) -> GraphError {
+pub(crate) fn failure(error: AskError) -> DagError {
     match error {
-        AskError::Unavailable(unavailable) => GraphError::Unavailable(unavailable),
-        AskError::Unknown { node } => GraphError::Unknown { node },
-        AskError::Refused { node, reason: GiveUpReason::Malformed } => GraphError::TooOld { node },
-        AskError::Refused { node, reason } => GraphError::Refused { node, reason },
+        AskError::Unavailable(unavailable) => DagError::Unavailable(unavailable),
+        AskError::Unknown { node } => DagError::Unknown { node },
+        AskError::Refused { node, reason: GiveUpReason::Malformed } => DagError::TooOld { node },
+        AskError::Refused { node, reason } => DagError::Refused { node, reason },
         AskError::TooLarge(_) => unreachable!("requests about graphs have few bytes"),
     }
 }
 
-pub(crate) const fn cid(vertex: &Vertex) -> Cid {
-    Cid::v1(StandIn::unmarked(vertex.codec), vertex.multihash)
+pub(crate) const fn cid(vertex: &DagNodeId) -> Cid {
+    Cid::v1(IdentityPlaceholder::unmarked(vertex.codec), vertex.multihash)
 }
 
 fn first(missing: &[Cid]) -> String {

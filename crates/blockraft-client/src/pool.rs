@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_protocol::client::{
-    Answer, GiveUpReason, NodeStatus, Operation, PutOutcome, Refusal, RetryElsewhereReason, RetryLaterReason,
+    OperationResult, GiveUpReason, NodeStatus, Operation, PutOutcome, Refusal, RetryElsewhereReason, RetryLaterReason,
 };
 use blockraft_transport_quic::RequestError;
 use blockraft_types::frames::EncodeError;
@@ -16,42 +16,42 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::attempts::Attempts;
-use crate::config::{ClientOptions, Others};
+use crate::attempts::RetryState;
+use crate::config::{ClientOptions, UnlistedMembers};
 use crate::delete::outcome::{DeleteError, DeleteOutcome};
-use crate::duplicates::Duplicates;
-use crate::gathering::Gathering;
+use crate::duplicates::DuplicatePredictor;
+use crate::gathering::WriteBatcher;
 use crate::leader_route::LeaderRoute;
 use crate::progress::until_stalled;
 use crate::put::error::PutError;
-use crate::question::{Question, Reply};
+use crate::question::{TypedRequest, DecodedResponse};
 use crate::read_failure;
-use crate::roster::{ASKED_EVERY, Roster};
+use crate::roster::{ASKED_EVERY, KnownMembers};
 use crate::session::CurrentSession;
-use crate::slot::Slot;
-use crate::unavailable::{Trouble, Unavailable};
+use crate::slot::MemberHandle;
+use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// The members, the current member, and the client's sessions, writes and positions.
 #[derive(Debug)]
-pub(crate) struct Pool {
-    pub(crate) roster: Roster,
+pub(crate) struct MemberPool {
+    pub(crate) roster: KnownMembers,
     pub(crate) options: ClientOptions,
     /// The id of the member that gets the next request.
     current: AtomicU64,
     pub(crate) leader_route: LeaderRoute,
-    seen: Mutex<Seen>,
+    seen: Mutex<ObservedPositions>,
     turns: Semaphore,
     pub(crate) session: CurrentSession,
     /// Has a receiver for each scoped import that isn't ended yet.
     pub(crate) scoped_imports: watch::Sender<()>,
-    pub(crate) duplicates: Duplicates,
-    pub(crate) small_puts: Gathering<Block, Result<PutOutcome, PutError>>,
-    pub(crate) deletes: Gathering<Multihash, Result<DeleteOutcome, DeleteError>>,
+    pub(crate) duplicates: DuplicatePredictor,
+    pub(crate) small_puts: WriteBatcher<Block, Result<PutOutcome, PutError>>,
+    pub(crate) deletes: WriteBatcher<Multihash, Result<DeleteOutcome, DeleteError>>,
 }
 
 /// What the answers have shown.
 #[derive(Clone, Copy, Debug, Default)]
-struct Seen {
+struct ObservedPositions {
     /// The highest position of all answers.
     highest: Position,
     /// The member that answered last, and the position of its answer. Answers about a node's status don't count, since
@@ -77,7 +77,7 @@ pub(crate) enum RequestKind {
 
 /// An answer and its member.
 #[derive(Debug)]
-pub(crate) struct Answered<A = Answer> {
+pub(crate) struct MemberResponse<A = OperationResult> {
     pub(crate) node: NodeId,
     pub(crate) answer: A,
 }
@@ -99,19 +99,19 @@ pub(crate) enum AskError {
 #[derive(Debug)]
 pub(crate) enum AttemptError {
     /// The request was not carried out; another member may do so now.
-    Elsewhere(Trouble),
+    Elsewhere(MemberFailureKind),
     /// The request was not carried out; a retry may succeed after a pause.
-    Later(Trouble),
+    Later(MemberFailureKind),
     /// The request may have been carried out.
-    Unknown(Trouble),
+    Unknown(MemberFailureKind),
     /// The request will never be carried out.
     Refused(GiveUpReason),
     /// The request is over the limits of the protocol.
     TooLarge(EncodeError),
 }
 
-impl Pool {
-    pub(crate) fn new(roster: Roster, first: NodeId, leader_route: LeaderRoute, options: ClientOptions) -> Self {
+impl MemberPool {
+    pub(crate) fn new(roster: KnownMembers, first: NodeId, leader_route: LeaderRoute, options: ClientOptions) -> Self {
         Self {
             roster,
             options,
@@ -121,9 +121,9 @@ impl Pool {
             turns: Semaphore::new(options.requests_max.max(1)),
             session: CurrentSession::default(),
             scoped_imports: watch::Sender::new(()),
-            duplicates: Duplicates::default(),
-            small_puts: Gathering::default(),
-            deletes: Gathering::default(),
+            duplicates: DuplicatePredictor::default(),
+            small_puts: WriteBatcher::default(),
+            deletes: WriteBatcher::default(),
         }
     }
 
@@ -148,17 +148,17 @@ impl Pool {
         NodeId(self.current.load(Ordering::Relaxed))
     }
 
-    pub(crate) fn attempts(&self) -> Attempts {
-        Attempts::new(self.options.request_time_max)
+    pub(crate) fn attempts(&self) -> RetryState {
+        RetryState::new(self.options.request_time_max)
     }
 
     /// The next member to ask; `None` when all members have failed in this round.
-    pub(crate) fn next(&self, attempts: &Attempts) -> Option<Arc<Slot>> {
+    pub(crate) fn next(&self, attempts: &RetryState) -> Option<Arc<MemberHandle>> {
         attempts.next(&self.roster.slots(), self.current())
     }
 
     /// Connects to a member and makes it the current one.
-    pub(crate) async fn reach(&self, slot: &Slot, attempts: &Attempts) -> Result<(), Trouble> {
+    pub(crate) async fn reach(&self, slot: &MemberHandle, attempts: &RetryState) -> Result<(), MemberFailureKind> {
         let left = attempts.deadline().saturating_duration_since(Instant::now());
         slot.link(DIAL_PATIENCE.min(left)).await?;
         slot.answered();
@@ -167,11 +167,11 @@ impl Pool {
     }
 
     /// Asks a member for all members, in the background.
-    pub(crate) fn ask_for_others(self: &Arc<Self>, slot: Arc<Slot>) {
+    pub(crate) fn ask_for_others(self: &Arc<Self>, slot: Arc<MemberHandle>) {
         let pool = Arc::clone(self);
         tokio::spawn(async move {
             let deadline = Instant::now() + pool.options.connect_time_max;
-            if let Ok(Answer::Status(status)) =
+            if let Ok(OperationResult::Status(status)) =
                 pool.attempt(&slot, &Operation::Status, RequestKind::Background, deadline).await
             {
                 pool.learn(&status);
@@ -181,7 +181,7 @@ impl Pool {
 
     /// Takes over the members and the leader that a node reports.
     pub(crate) fn learn(&self, status: &NodeStatus) {
-        if self.options.others == Others::Learn {
+        if self.options.others == UnlistedMembers::Learn {
             self.roster.learn(status);
             self.leader_route.learn(status);
         }
@@ -208,12 +208,12 @@ impl Pool {
     }
 
     /// Repeats a request until a member answers, an error is final, or the time is over.
-    pub(crate) fn ask<'a, Q: Question>(
+    pub(crate) fn ask<'a, Q: TypedRequest>(
         self: &'a Arc<Self>,
         operation: &'a Q,
         kind: RequestKind,
-        attempts: &'a mut Attempts,
-    ) -> BoxFuture<'a, Result<Answered<Q::Answer>, AskError>> {
+        attempts: &'a mut RetryState,
+    ) -> BoxFuture<'a, Result<MemberResponse<Q::Output>, AskError>> {
         Box::pin(async move {
             let under_way = self.options.requests_max.saturating_sub(self.turns.available_permits());
             let small_writes = operation.small_writes(LeaderRoute::block_bytes_max(under_way));
@@ -223,7 +223,7 @@ impl Pool {
                 let Some(slot) = leader.take().or_else(|| self.next(attempts)) else {
                     let unavailable = attempts.unavailable(&self.roster.slots());
                     if unavailable.is_unreachable()
-                        && unavailable.members.iter().any(|member| matches!(member.trouble, Trouble::LostKey))
+                        && unavailable.members.iter().any(|member| matches!(member.trouble, MemberFailureKind::LostKey))
                     {
                         break;
                     }
@@ -234,7 +234,7 @@ impl Pool {
                 let attempted = tokio::select! {
                     biased;
                     attempted = self.attempt_among(&slot, operation, kind, attempts) => attempted,
-                    () = self.until_replaced(node), if is_routed => Err(AttemptError::Unknown(Trouble::NoAnswer)),
+                    () = self.until_replaced(node), if is_routed => Err(AttemptError::Unknown(MemberFailureKind::NoAnswer)),
                 };
                 if is_routed && !matches!(attempted, Ok(_) | Err(AttemptError::Refused(_))) {
                     self.leader_route.failed();
@@ -247,7 +247,7 @@ impl Pool {
                         if self.roster.is_due(ASKED_EVERY) {
                             self.ask_for_others(slot);
                         }
-                        return Ok(Answered { node, answer });
+                        return Ok(MemberResponse { node, answer });
                     }
                     Err(AttemptError::Elsewhere(trouble)) => attempts.failed(node, trouble),
                     Err(AttemptError::Later(trouble)) => {
@@ -282,39 +282,39 @@ impl Pool {
 
     /// The error at the deadline. If no attempt has failed, the operation spent its time behind the client's other
     /// requests, and the current member counts as busy.
-    pub(crate) fn too_late(&self, attempts: &mut Attempts) -> Unavailable {
+    pub(crate) fn too_late(&self, attempts: &mut RetryState) -> Unavailable {
         let slots = self.roster.slots();
         if attempts.unavailable(&slots).members.is_empty() {
-            attempts.failed(self.current(), Trouble::Busy);
+            attempts.failed(self.current(), MemberFailureKind::Busy);
         }
         attempts.unavailable(&slots)
     }
 
     /// Sends a request to a member, once.
-    pub(crate) fn attempt<'a, Q: Question>(
+    pub(crate) fn attempt<'a, Q: TypedRequest>(
         &'a self,
-        slot: &'a Slot,
+        slot: &'a MemberHandle,
         operation: &'a Q,
         kind: RequestKind,
         deadline: Instant,
-    ) -> BoxFuture<'a, Result<Q::Answer, AttemptError>> {
-        Box::pin(async move { self.attempt_among(slot, operation, kind, &mut Attempts::until(deadline)).await })
+    ) -> BoxFuture<'a, Result<Q::Output, AttemptError>> {
+        Box::pin(async move { self.attempt_among(slot, operation, kind, &mut RetryState::until(deadline)).await })
     }
 
     /// Sends a request to a member, as one of `attempts`. Progress at the node moves the deadline for all of them.
-    async fn attempt_among<Q: Question>(
+    async fn attempt_among<Q: TypedRequest>(
         &self,
-        slot: &Slot,
+        slot: &MemberHandle,
         operation: &Q,
         kind: RequestKind,
-        attempts: &mut Attempts,
-    ) -> Result<Q::Answer, AttemptError> {
+        attempts: &mut RetryState,
+    ) -> Result<Q::Output, AttemptError> {
         let deadline = attempts.deadline();
         // Writes that wait at a replaced leader may hold all places, and only a background request ends their wait.
         let places = u32::from(kind != RequestKind::Background);
         let _turn = tokio::select! {
             turn = self.turns.acquire_many(places) => turn,
-            () = sleep_until(deadline) => return Err(AttemptError::Later(Trouble::Busy)),
+            () = sleep_until(deadline) => return Err(AttemptError::Later(MemberFailureKind::Busy)),
         };
         let patience = DIAL_PATIENCE.min(deadline.saturating_duration_since(Instant::now()));
         let link = slot.link(patience).await.map_err(AttemptError::Elsewhere)?;
@@ -323,7 +323,7 @@ impl Pool {
         if matches!(kind, RequestKind::Repeatable | RequestKind::Write) {
             tokio::select! {
                 proven = slot.prove(&link, self.options.silence_min) => proven.map_err(AttemptError::Elsewhere)?,
-                () = sleep_until(deadline) => return Err(AttemptError::Elsewhere(Trouble::NoAnswer)),
+                () = sleep_until(deadline) => return Err(AttemptError::Elsewhere(MemberFailureKind::NoAnswer)),
             }
         }
         let (header, body) = operation.encode(self.position()).map_err(AttemptError::TooLarge)?.into_parts();
@@ -332,7 +332,7 @@ impl Pool {
             RequestKind::Read | RequestKind::Repeatable | RequestKind::Background => slot.knock_patience(),
             RequestKind::Write => self.options.silence_max,
         };
-        let overdue = Slot::until_overdue(&*link, attempts.answer_deadline(), bytes);
+        let overdue = MemberHandle::until_overdue(&*link, attempts.answer_deadline(), bytes);
         let answered = tokio::select! {
             biased;
             answered = link.request(header, body) => answered,
@@ -341,19 +341,19 @@ impl Pool {
                 Err(RequestError::Unknown)
             }
             () = until_stalled(&*link, slot.member.node, operation, attempts, overdue) => {
-                return Err(AttemptError::Unknown(Trouble::NoAnswer));
+                return Err(AttemptError::Unknown(MemberFailureKind::NoAnswer));
             }
         };
         let response = match answered {
             Ok((header, body)) => operation.read(header, body),
-            Err(RequestError::Busy) => return Err(AttemptError::Elsewhere(Trouble::Busy)),
+            Err(RequestError::Busy) => return Err(AttemptError::Elsewhere(MemberFailureKind::Busy)),
             Err(RequestError::NotSent) => {
                 slot.forget(&link);
                 return Err(AttemptError::Elsewhere(link.silence()));
             }
             // Both ends have the same limits, so every encoded request fits the connection; a request over the limits
             // would not have been sent.
-            Err(RequestError::TooLarge { .. }) => return Err(AttemptError::Elsewhere(Trouble::Malformed)),
+            Err(RequestError::TooLarge { .. }) => return Err(AttemptError::Elsewhere(MemberFailureKind::Malformed)),
             Err(_unknown) => {
                 slot.forget(&link);
                 return Err(AttemptError::Unknown(link.silence()));
@@ -361,20 +361,20 @@ impl Pool {
         };
         slot.answered();
         match response {
-            Some(Reply::Answered { position, answer }) => {
+            Some(DecodedResponse::Answered { position, answer }) => {
                 self.observe(position);
                 if !operation.is_status() {
                     self.seen.lock().last = Some((slot.member.node, position));
                 }
                 Ok(answer)
             }
-            Some(Reply::Refused(
+            Some(DecodedResponse::Refused(
                 refusal @ Refusal::RetryElsewhere { reason: RetryElsewhereReason::Unreadable, .. },
             )) => {
                 let trouble = Box::pin(read_failure::of_bucket(slot, None)).await;
-                Err(AttemptError::Elsewhere(trouble.unwrap_or(Trouble::Refused(refusal))))
+                Err(AttemptError::Elsewhere(trouble.unwrap_or(MemberFailureKind::Refused(refusal))))
             }
-            Some(Reply::Refused(refusal)) => {
+            Some(DecodedResponse::Refused(refusal)) => {
                 if refusal == DISK_FULL {
                     self.seen.lock().full = Some((slot.member.node, Instant::now()));
                 }
@@ -382,7 +382,7 @@ impl Pool {
             }
             None => {
                 tracing::warn!(node = %slot.member.node, "received_malformed_answer");
-                Err(AttemptError::Unknown(Trouble::Malformed))
+                Err(AttemptError::Unknown(MemberFailureKind::Malformed))
             }
         }
     }
@@ -390,9 +390,9 @@ impl Pool {
 
 fn refused(refusal: Refusal) -> AttemptError {
     match refusal {
-        Refusal::RetryElsewhere { .. } => AttemptError::Elsewhere(Trouble::Refused(refusal)),
-        Refusal::RetryLater { .. } => AttemptError::Later(Trouble::Refused(refusal)),
-        Refusal::OutcomeUnknown => AttemptError::Unknown(Trouble::Refused(refusal)),
+        Refusal::RetryElsewhere { .. } => AttemptError::Elsewhere(MemberFailureKind::Refused(refusal)),
+        Refusal::RetryLater { .. } => AttemptError::Later(MemberFailureKind::Refused(refusal)),
+        Refusal::OutcomeUnknown => AttemptError::Unknown(MemberFailureKind::Refused(refusal)),
         Refusal::GiveUp { reason } => AttemptError::Refused(reason),
     }
 }

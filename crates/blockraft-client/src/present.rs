@@ -9,10 +9,10 @@ use blockraft_blocks::Block;
 use blockraft_protocol::client::{GiveUpReason, Operation, UnverifiedBlock};
 use bytes::Bytes;
 
-use crate::attempts::Attempts;
-use crate::pool::{AskError, Pool, RequestKind};
+use crate::attempts::RetryState;
+use crate::pool::{AskError, MemberPool, RequestKind};
 
-impl Pool {
+impl MemberPool {
     /// The indices of blocks that are present already, in rising order; empty if a question isn't worthwhile. A node
     /// confirms a block only after reading and checking its copy.
     pub(crate) async fn already_present(self: &Arc<Self>, blocks: &[Block], is_in_session: bool) -> Vec<usize> {
@@ -21,7 +21,7 @@ impl Pool {
             return Vec::new();
         }
         // The bytes are at hand, so sending them is better than waiting long for an answer.
-        let mut attempts = Attempts::new(QUESTION_TIME_MAX.min(self.options.request_time_max / 4));
+        let mut attempts = RetryState::new(QUESTION_TIME_MAX.min(self.options.request_time_max / 4));
         // The empty block is complete without bytes, so a request can't ask for its name alone.
         let is_asked = |(_, block): &(usize, &Block)| !block.bytes().is_empty();
         let mut asked: Vec<usize> = blocks.iter().enumerate().filter(is_asked).map(|(index, _)| index).collect();

@@ -4,24 +4,24 @@ use std::future::pending;
 use std::pin::pin;
 use std::time::Duration;
 
-use blockraft_protocol::client::{Inspection, InspectionAnswer, PutProgress, PutProgressRequest, UnverifiedBlock};
+use blockraft_protocol::client::{InspectionRequest, InspectionResult, PutProgress, PutProgressRequest, UnverifiedBlock};
 use blockraft_types::NodeId;
 use futures::future::maybe_done;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::attempts::Attempts;
-use crate::dial::Link;
-use crate::question::Question;
+use crate::attempts::RetryState;
+use crate::dial::MemberConnection;
+use crate::question::TypedRequest;
 
 /// Resolves when `overdue` has resolved and the deadline of `attempts` has passed. Meanwhile the deadline moves while
 /// blocks travel from the node to its peers, or from the bucket to the node, and while a put waits for uploads.
 ///
 /// The node's count includes the blocks of other puts on the same lines, so the length of a put limits the delay.
 pub(crate) async fn until_stalled(
-    link: &dyn Link,
+    link: &dyn MemberConnection,
     node: NodeId,
-    operation: &impl Question,
-    attempts: &mut Attempts,
+    operation: &impl TypedRequest,
+    attempts: &mut RetryState,
     overdue: impl Future<Output = ()>,
 ) {
     // The traffic of other readers must not prolong a request that keeps failing.
@@ -49,7 +49,7 @@ pub(crate) async fn until_stalled(
 }
 
 /// Resolves when the node's peers have received [`STEP_BYTES`] while the put waited for them.
-async fn until_step(link: &dyn Link, blocks: &[UnverifiedBlock], deadline: Instant) {
+async fn until_step(link: &dyn MemberConnection, blocks: &[UnverifiedBlock], deadline: Instant) {
     sleep_until(deadline.checked_sub(STEP_TIME_MAX).unwrap_or(deadline)).await;
     let sample = blocks.iter().step_by(blocks.len().div_ceil(NAMES_MAX).max(1));
     let request = PutProgressRequest { multihashes: sample.map(|block| block.multihash).collect() };
@@ -73,21 +73,21 @@ async fn until_step(link: &dyn Link, blocks: &[UnverifiedBlock], deadline: Insta
 }
 
 /// Resolves when the node has read [`STEP_BYTES`] from its bucket; for a put, when the node waits for uploads.
-async fn until_bucket_step(link: &dyn Link, deadline: Instant, reads: bool) {
+async fn until_bucket_step(link: &dyn MemberConnection, deadline: Instant, reads: bool) {
     sleep_until(deadline.checked_sub(STEP_TIME_MAX).unwrap_or(deadline)).await;
     let mut first = None;
     loop {
         sleep(QUESTION_INTERVAL).await;
-        let Ok(frame) = Inspection::Bucket.encode() else { return pending().await };
+        let Ok(frame) = InspectionRequest::Bucket.encode() else { return pending().await };
         let (head, tail) = frame.into_parts();
         let Ok((head, tail)) = link.request(head, tail).await else { continue };
-        let read_bytes = match InspectionAnswer::decode_parts(head, tail) {
-            Ok(InspectionAnswer::Bucket(status)) if !reads => match (status.paces_puts, status.local_bytes) {
+        let read_bytes = match InspectionResult::decode_parts(head, tail) {
+            Ok(InspectionResult::Bucket(status)) if !reads => match (status.paces_puts, status.local_bytes) {
                 (true, _) => return,
                 (false, Some(_)) => continue,
                 (false, None) => None,
             },
-            Ok(InspectionAnswer::Bucket(status)) if 0 < status.cold_blocks => Some(status.traffic.read_bytes),
+            Ok(InspectionResult::Bucket(status)) if 0 < status.cold_blocks => Some(status.traffic.read_bytes),
             _ => None,
         };
         let Some(read_bytes) = read_bytes else { return pending().await };

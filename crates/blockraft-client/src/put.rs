@@ -5,25 +5,25 @@ mod settlement;
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Multihash};
-use blockraft_protocol::client::{Answer, GiveUpReason, Operation, PutOutcome};
+use blockraft_protocol::client::{OperationResult, GiveUpReason, Operation, PutOutcome};
 pub use error::PutError;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use tokio::time::Instant;
 
-use crate::attempts::{Attempts, LAST_ANSWER_PATIENCE};
-use crate::batches::{self, Weight};
+use crate::attempts::{RetryState, LAST_ANSWER_PATIENCE};
+use crate::batches::{self, RequestWeight};
 use crate::client::Client;
-use crate::gathering::Kind;
+use crate::gathering::BatchedWriteKind;
 use crate::pool::{AskError, RequestKind};
 use crate::progress::BUCKET_DELAY_MAX;
-use crate::put::settlement::{SETTLEMENT_TIME, Settlement};
+use crate::put::settlement::{SETTLEMENT_TIME, PartialPutOutcomes};
 use crate::question::SMALL_BYTES_MAX;
-use crate::unavailable::{Trouble, Unavailable};
+use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// What to do when the answer to a put is lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum OnUnknown {
+pub enum OnUnknownOutcome {
     /// Repeat the put in the client's session, where each block is put once, until the outcome is known or the time is
     /// over.
     ///
@@ -47,17 +47,17 @@ impl Client {
     ///
     /// [`PutError`].
     pub async fn put(&self, block: Block) -> Result<PutOutcome, PutError> {
-        self.put_with(block, OnUnknown::default()).await
+        self.put_with(block, OnUnknownOutcome::default()).await
     }
 
     /// Puts a block; `on_unknown` decides what happens when the answer is lost.
     ///
     /// # Errors
     ///
-    /// [`PutError`]; with [`OnUnknown::Resolve`], a lost answer is no error if a later attempt is answered.
-    pub async fn put_with(&self, block: Block, on_unknown: OnUnknown) -> Result<PutOutcome, PutError> {
+    /// [`PutError`]; with [`OnUnknownOutcome::Resolve`], a lost answer is no error if a later attempt is answered.
+    pub async fn put_with(&self, block: Block, on_unknown: OnUnknownOutcome) -> Result<PutOutcome, PutError> {
         let deadline = self.begin_write(&[*block.multihash()]).await.map_err(PutError::Unavailable)?;
-        if on_unknown == OnUnknown::Resolve && block.bytes().len() <= SMALL_BYTES_MAX {
+        if on_unknown == OnUnknownOutcome::Resolve && block.bytes().len() <= SMALL_BYTES_MAX {
             return SMALL_PUTS.carry_out(self, block, deadline).await;
         }
         // Boxed, or the future of every small put would be as large.
@@ -68,8 +68,8 @@ impl Client {
     /// Puts blocks, many in each request, and returns the outcomes in the order given.
     ///
     /// A failure concerns only the blocks of its batch.
-    pub async fn put_many(&self, blocks: Vec<Block>, on_unknown: OnUnknown) -> Vec<Result<PutOutcome, PutError>> {
-        let weight = |block: &Block| Weight {
+    pub async fn put_many(&self, blocks: Vec<Block>, on_unknown: OnUnknownOutcome) -> Vec<Result<PutOutcome, PutError>> {
+        let weight = |block: &Block| RequestWeight {
             header_bytes: block.multihash().as_bytes().len(),
             body_bytes: block.bytes().len(),
         };
@@ -89,29 +89,29 @@ impl Client {
     /// Whether a put has spent its time behind other puts, which wait for uploads to the bucket.
     async fn is_behind_paced_puts(&self, why: &Unavailable, started: Instant) -> bool {
         started.elapsed() < BUCKET_DELAY_MAX
-            && why.members.iter().all(|member| matches!(member.trouble, Trouble::Busy))
+            && why.members.iter().all(|member| matches!(member.trouble, MemberFailureKind::Busy))
             && self.bucket_status_of(self.pool.current()).await.is_ok_and(|status| status.paces_puts)
     }
 
     fn put_batch(
         &self,
         mut blocks: Vec<Block>,
-        on_unknown: OnUnknown,
+        on_unknown: OnUnknownOutcome,
         deadline: Instant,
     ) -> BoxFuture<'_, Vec<Result<PutOutcome, PutError>>> {
         Box::pin(async move {
             let mut outcomes: Vec<Option<Result<PutOutcome, PutError>>> = vec![None; blocks.len()];
             let mut pending: Vec<usize> = (0..blocks.len()).collect();
             refuse_oversized(&mut blocks, &mut pending, &mut outcomes);
-            let (mut attempts, started) = (Attempts::until(deadline), Instant::now());
-            for number in self.pool.already_present(&blocks, on_unknown == OnUnknown::Resolve).await.into_iter().rev() {
+            let (mut attempts, started) = (RetryState::until(deadline), Instant::now());
+            for number in self.pool.already_present(&blocks, on_unknown == OnUnknownOutcome::Resolve).await.into_iter().rev() {
                 blocks.remove(number);
                 settle(&mut outcomes, pending.remove(number), Ok(PutOutcome::AlreadyPresent));
             }
             while !pending.is_empty() {
                 let unverified = || blocks.iter().cloned().map(Into::into).collect();
                 let answered = match on_unknown {
-                    OnUnknown::Resolve => {
+                    OnUnknownOutcome::Resolve => {
                         let put_in = |turn| Operation::PutInSession { turn, blocks: unverified() };
                         let names: Vec<Multihash> = blocks.iter().map(|block| *block.multihash()).collect();
                         match self.pool.write_keeping_turns(&names, put_in, &mut attempts).await {
@@ -120,7 +120,7 @@ impl Client {
                                     || self.pool.full_since(started).is_some() =>
                             {
                                 let each =
-                                    Box::pin(Settlement::new(&self.pool, started).run(begun.turn(), &blocks, node))
+                                    Box::pin(PartialPutOutcomes::new(&self.pool, started).run(begun.turn(), &blocks, node))
                                         .await;
                                 pending
                                     .drain(..)
@@ -131,12 +131,12 @@ impl Client {
                             written => written.map_err(|(error, _)| error),
                         }
                     }
-                    OnUnknown::Surface => {
+                    OnUnknownOutcome::Surface => {
                         self.pool.ask(&Operation::Put { blocks: unverified() }, RequestKind::Write, &mut attempts).await
                     }
                 };
                 match answered.map(|answered| answered.answer) {
-                    Ok(Answer::Put { outcomes: done }) => {
+                    Ok(OperationResult::Put { outcomes: done }) => {
                         for (index, outcome) in pending.drain(..).zip(done) {
                             settle(&mut outcomes, index, Ok(outcome));
                         }
@@ -177,11 +177,11 @@ impl Client {
 }
 
 /// Puts of small blocks, which share requests when many are asked for at once.
-static SMALL_PUTS: Kind<Client, Block, Result<PutOutcome, PutError>> = Kind {
+static SMALL_PUTS: BatchedWriteKind<Client, Block, Result<PutOutcome, PutError>> = BatchedWriteKind {
     gathering: |client| &client.pool.small_puts,
     name: |block| *block.multihash(),
     write: |client, blocks, deadline| {
-        async move { client.put_batch(blocks, OnUnknown::Resolve, deadline).await }.boxed()
+        async move { client.put_batch(blocks, OnUnknownOutcome::Resolve, deadline).await }.boxed()
     },
     overtime: LAST_ANSWER_PATIENCE.saturating_add(SETTLEMENT_TIME),
     unknown: |client| Err(PutError::Unknown { node: client.pool.current() }),

@@ -1,7 +1,7 @@
 //! Requests with the types of their answers.
 
 use blockraft_protocol::client::{
-    Answer, GraphAnswer, GraphOperation, GraphRequest, GraphResponse, Operation, Refusal, Request, Response,
+    OperationResult, DagResult, DagOperation, DagRequest, DagResponse, Operation, Refusal, Request, Response,
     UnverifiedBlock,
 };
 use blockraft_types::Position;
@@ -10,8 +10,8 @@ use blockraft_types::frames::frame::Frame;
 use bytes::Bytes;
 
 /// A request that a node answers with an `Answer`.
-pub(crate) trait Question: Sync {
-    type Answer: Send;
+pub(crate) trait TypedRequest: Sync {
+    type Output: Send;
 
     fn encode(&self, position: Position) -> Result<Frame, EncodeError>;
 
@@ -35,7 +35,7 @@ pub(crate) trait Question: Sync {
     }
 
     /// Reads a response; `None` if the response doesn't match the request.
-    fn read(&self, head: Bytes, tail: Bytes) -> Option<Reply<Self::Answer>>;
+    fn read(&self, head: Bytes, tail: Bytes) -> Option<DecodedResponse<Self::Output>>;
 
     /// Whether the client requests the answer in the background, too.
     fn is_status(&self) -> bool;
@@ -43,13 +43,13 @@ pub(crate) trait Question: Sync {
 
 /// A response of a node.
 #[derive(Debug)]
-pub(crate) enum Reply<A> {
+pub(crate) enum DecodedResponse<A> {
     Answered { position: Position, answer: A },
     Refused(Refusal),
 }
 
-impl Question for Operation {
-    type Answer = Answer;
+impl TypedRequest for Operation {
+    type Output = OperationResult;
 
     fn encode(&self, position: Position) -> Result<Frame, EncodeError> {
         Request { position, operation: self.clone() }.encode()
@@ -81,12 +81,12 @@ impl Question for Operation {
         }
     }
 
-    fn read(&self, head: Bytes, tail: Bytes) -> Option<Reply<Answer>> {
+    fn read(&self, head: Bytes, tail: Bytes) -> Option<DecodedResponse<OperationResult>> {
         match Response::decode_parts(head, tail) {
             Ok(Response::Answered { position, answer }) if fits(self, &answer) => {
-                Some(Reply::Answered { position, answer })
+                Some(DecodedResponse::Answered { position, answer })
             }
-            Ok(Response::Refused(refusal)) => Some(Reply::Refused(refusal)),
+            Ok(Response::Refused(refusal)) => Some(DecodedResponse::Refused(refusal)),
             Ok(Response::Answered { .. }) | Err(_) => None,
         }
     }
@@ -96,11 +96,11 @@ impl Question for Operation {
     }
 }
 
-impl Question for GraphOperation {
-    type Answer = GraphAnswer;
+impl TypedRequest for DagOperation {
+    type Output = DagResult;
 
     fn encode(&self, position: Position) -> Result<Frame, EncodeError> {
-        GraphRequest { position, operation: self.clone() }.encode()
+        DagRequest { position, operation: self.clone() }.encode()
     }
 
     fn answer_bytes(&self) -> u64 {
@@ -112,10 +112,10 @@ impl Question for GraphOperation {
         true
     }
 
-    fn read(&self, head: Bytes, tail: Bytes) -> Option<Reply<GraphAnswer>> {
-        match GraphResponse::decode_parts(head, tail).ok()? {
-            GraphResponse::Answered { position, answer } => Some(Reply::Answered { position, answer }),
-            GraphResponse::Refused(refusal) => Some(Reply::Refused(refusal)),
+    fn read(&self, head: Bytes, tail: Bytes) -> Option<DecodedResponse<DagResult>> {
+        match DagResponse::decode_parts(head, tail).ok()? {
+            DagResponse::Answered { position, answer } => Some(DecodedResponse::Answered { position, answer }),
+            DagResponse::Refused(refusal) => Some(DecodedResponse::Refused(refusal)),
         }
     }
 
@@ -125,24 +125,24 @@ impl Question for GraphOperation {
 }
 
 /// Whether the answer matches the request: the same kind, with an outcome for each block.
-fn fits(operation: &Operation, answer: &Answer) -> bool {
+fn fits(operation: &Operation, answer: &OperationResult) -> bool {
     match (operation, answer) {
-        (Operation::Put { blocks } | Operation::PutInSession { blocks, .. }, Answer::Put { outcomes }) => {
+        (Operation::Put { blocks } | Operation::PutInSession { blocks, .. }, OperationResult::Put { outcomes }) => {
             blocks.len() == outcomes.len()
         }
-        (Operation::Get { multihashes, .. }, Answer::Get { blocks }) => multihashes.len() == blocks.len(),
-        (Operation::Stat { multihashes, .. }, Answer::Stat { presences }) => multihashes.len() == presences.len(),
+        (Operation::Get { multihashes, .. }, OperationResult::Get { blocks }) => multihashes.len() == blocks.len(),
+        (Operation::Stat { multihashes, .. }, OperationResult::Stat { presences }) => multihashes.len() == presences.len(),
         (
             Operation::Delete { multihashes } | Operation::DeleteInSession { multihashes, .. },
-            Answer::Delete { outcomes },
+            OperationResult::Delete { outcomes },
         ) => multihashes.len() == outcomes.len(),
-        (Operation::List { cursor, .. }, Answer::List { next, .. }) => {
+        (Operation::List { cursor, .. }, OperationResult::List { next, .. }) => {
             // A listing that doesn't advance would never end.
             !matches!((cursor, next), (Some(from), Some(next)) if next.after <= from.after)
         }
-        (Operation::Status, Answer::Status(_))
-        | (Operation::ChangeMembers(_) | Operation::ChangeMembersAcceptingDataLoss(_), Answer::ChangeMembers { .. })
-        | (Operation::OpenSession, Answer::SessionOpened { .. }) => true,
+        (Operation::Status, OperationResult::Status(_))
+        | (Operation::ChangeMembers(_) | Operation::ChangeMembersAcceptingDataLoss(_), OperationResult::ChangeMembers { .. })
+        | (Operation::OpenSession, OperationResult::SessionOpened { .. }) => true,
         (
             Operation::Put { .. }
             | Operation::Get { .. }
@@ -177,22 +177,22 @@ const ANSWER_BYTES: u64 = 8 << 20;
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::{HashCode, Multihash};
-    use blockraft_protocol::client::{Answer, DeleteOutcome, Operation, Response};
+    use blockraft_protocol::client::{OperationResult, DeleteOutcome, Operation, Response};
     use blockraft_test_inputs::check_parser;
     use blockraft_types::Position;
     use bytes::Bytes;
 
-    use super::{Question, Reply};
+    use super::{TypedRequest, DecodedResponse};
 
     #[test]
     fn mutated_responses_are_taken_only_with_an_outcome_for_each_block() {
         let request = Operation::Delete { multihashes: vec![Multihash::of(HashCode::Sha2_256, b"a"); 2] };
-        let answer = Answer::Delete { outcomes: vec![DeleteOutcome::Deleted, DeleteOutcome::Absent] };
+        let answer = OperationResult::Delete { outcomes: vec![DeleteOutcome::Deleted, DeleteOutcome::Absent] };
         let sample = Response::Answered { position: Position::ZERO, answer }.encode().unwrap().into_contiguous();
         check_parser(&[sample], |bytes| {
             let reply = request.read(Bytes::copy_from_slice(bytes), Bytes::new());
-            let Some(Reply::Answered { answer, .. }) = reply else { return false };
-            assert!(matches!(&answer, Answer::Delete { outcomes } if outcomes.len() == 2), "{answer:?}");
+            let Some(DecodedResponse::Answered { answer, .. }) = reply else { return false };
+            assert!(matches!(&answer, OperationResult::Delete { outcomes } if outcomes.len() == 2), "{answer:?}");
             true
         });
     }

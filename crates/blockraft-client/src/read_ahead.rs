@@ -25,11 +25,11 @@ struct ReadAhead {
     access: ClientAccess,
     /// Asked at the first announcement, so a short file costs no further request.
     is_cold: Arc<OnceCell<bool>>,
-    groups: Mutex<Vec<Weak<Group>>>,
+    groups: Mutex<Vec<Weak<PrefetchGroup>>>,
 }
 
 /// Announced blocks. Their request ends with the group.
-struct Group {
+struct PrefetchGroup {
     names: Vec<Multihash>,
     /// Without the blocks that weren't found or read.
     blocks: Shared<BoxFuture<'static, Arc<[Block]>>>,
@@ -42,7 +42,7 @@ impl BlockAccess for ReadAhead {
     }
 
     async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
-        let groups: Vec<Arc<Group>> = self.groups.lock().iter().filter_map(Weak::upgrade).collect();
+        let groups: Vec<Arc<PrefetchGroup>> = self.groups.lock().iter().filter_map(Weak::upgrade).collect();
         let (mut found, mut missing) = (Vec::new(), Vec::new());
         for name in names {
             let early = match groups.iter().find(|group| group.names.contains(name)) {
@@ -69,7 +69,7 @@ impl BlockAccess for ReadAhead {
         }
         let (task, blocks) = get_early(self.access.clone(), Arc::clone(&self.is_cold), names.to_vec()).remote_handle();
         tokio::spawn(task);
-        let group = Arc::new(Group { names: names.to_vec(), blocks: blocks.boxed().shared() });
+        let group = Arc::new(PrefetchGroup { names: names.to_vec(), blocks: blocks.boxed().shared() });
         groups.push(Arc::downgrade(&group));
         Some(Box::new(group))
     }

@@ -3,22 +3,22 @@
 use std::time::Duration;
 
 use blockraft_blocks::Multihash;
-use blockraft_protocol::client::{Inspection, InspectionAnswer};
+use blockraft_protocol::client::{InspectionRequest, InspectionResult};
 use tokio::time::timeout;
 
-use crate::slot::Slot;
-use crate::unavailable::Trouble;
+use crate::slot::MemberHandle;
+use crate::unavailable::MemberFailureKind;
 
 /// The failure of the bucket behind an unreadable block, or else behind a refusal. `None` for another cause, and if the
 /// node doesn't tell.
-pub(crate) async fn of_bucket(slot: &Slot, block: Option<Multihash>) -> Option<Trouble> {
-    let (head, tail) = Inspection::BucketFailure(block).encode().ok()?.into_parts();
+pub(crate) async fn of_bucket(slot: &MemberHandle, block: Option<Multihash>) -> Option<MemberFailureKind> {
+    let (head, tail) = InspectionRequest::BucketFailure(block).encode().ok()?.into_parts();
     let asking = async { slot.link(PATIENCE).await.ok()?.request(head, tail).await.ok() };
     let (head, tail) = timeout(PATIENCE, asking).await.ok()??;
-    match InspectionAnswer::decode_parts(head, tail).ok()? {
-        InspectionAnswer::BucketFailure(cause) if !cause.is_empty() => {
+    match InspectionResult::decode_parts(head, tail).ok()? {
+        InspectionResult::BucketFailure(cause) if !cause.is_empty() => {
             // The text goes to terminals, and may come from the bucket's server.
-            Some(Trouble::Bucket { cause: cause.replace(char::is_control, " ").into() })
+            Some(MemberFailureKind::Bucket { cause: cause.replace(char::is_control, " ").into() })
         }
         _ => None,
     }

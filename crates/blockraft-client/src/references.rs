@@ -1,11 +1,11 @@
 //! Named references to CIDs.
 
 use blockraft_protocol::client::reference::{ListedReference, NAME_BYTES_MAX, Reference, ReferenceChange};
-use blockraft_protocol::client::{Consistency, GraphAnswer, GraphChange, GraphOperation};
+use blockraft_protocol::client::{Consistency, DagResult, DagChange, DagOperation};
 
 use crate::client::Client;
-use crate::pins::GraphError;
-use crate::pool::Answered;
+use crate::pins::DagError;
+use crate::pool::MemberResponse;
 
 /// Part of a listing of references.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,12 +22,12 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
-    pub async fn reference(&self, name: &str, consistency: Consistency) -> Result<Option<Reference>, GraphError> {
+    /// [`DagError`].
+    pub async fn reference(&self, name: &str, consistency: Consistency) -> Result<Option<Reference>, DagError> {
         check(name)?;
-        match self.ask_graph(GraphOperation::Reference { name: name.to_owned(), consistency }).await? {
-            Answered { answer: GraphAnswer::Reference { reference }, .. } => Ok(reference),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+        match self.ask_graph(DagOperation::Reference { name: name.to_owned(), consistency }).await? {
+            MemberResponse { answer: DagResult::Reference { reference }, .. } => Ok(reference),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 
@@ -38,24 +38,24 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`].
+    /// [`DagError`].
     pub async fn references(
         &self,
         prefix: &str,
         after: Option<&str>,
         limit: u32,
         consistency: Consistency,
-    ) -> Result<ReferencePage, GraphError> {
+    ) -> Result<ReferencePage, DagError> {
         check(prefix)?;
         check(after.unwrap_or_default())?;
         let (prefix, from) = (prefix.to_owned(), after.map(str::to_owned));
-        match self.ask_graph(GraphOperation::References { prefix, after: from, limit, consistency }).await? {
-            Answered { answer: GraphAnswer::References { references, next }, node } => {
+        match self.ask_graph(DagOperation::References { prefix, after: from, limit, consistency }).await? {
+            MemberResponse { answer: DagResult::References { references, next }, node } => {
                 // A listing that doesn't advance would never end.
                 let advances = next.as_deref().is_none_or(|next| after.is_none_or(|after| after < next));
-                advances.then_some(ReferencePage { references, next }).ok_or(GraphError::Unexpected { node })
+                advances.then_some(ReferencePage { references, next }).ok_or(DagError::Unexpected { node })
             }
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 
@@ -66,21 +66,21 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`GraphError`]. After [`ReferenceDiffers`](GraphError::ReferenceDiffers) the reference is as before. After
-    /// [`Unknown`](GraphError::Unknown) the change may have been made, or may be yet: read the reference before another
+    /// [`DagError`]. After [`ReferenceDiffers`](DagError::ReferenceDiffers) the reference is as before. After
+    /// [`Unknown`](DagError::Unknown) the change may have been made, or may be yet: read the reference before another
     /// attempt.
-    pub async fn change_reference(&self, change: ReferenceChange) -> Result<(), GraphError> {
+    pub async fn change_reference(&self, change: ReferenceChange) -> Result<(), DagError> {
         check(&change.name)?;
-        match self.change(GraphChange::ChangeReference(change)).await? {
-            Answered { answer: GraphAnswer::ReferenceChanged, .. } => Ok(()),
-            Answered { answer: GraphAnswer::ReferenceDiffers, .. } => Err(GraphError::ReferenceDiffers),
-            Answered { answer: GraphAnswer::PinRefused { reason }, .. } => Err(GraphError::Impossible { reason }),
-            Answered { node, .. } => Err(GraphError::Unexpected { node }),
+        match self.change(DagChange::ChangeReference(change)).await? {
+            MemberResponse { answer: DagResult::ReferenceChanged, .. } => Ok(()),
+            MemberResponse { answer: DagResult::ReferenceDiffers, .. } => Err(DagError::ReferenceDiffers),
+            MemberResponse { answer: DagResult::PinRefused { reason }, .. } => Err(DagError::Impossible { reason }),
+            MemberResponse { node, .. } => Err(DagError::Unexpected { node }),
         }
     }
 }
 
 /// Nodes refuse a longer name as they refuse a request of a later release.
-pub(crate) const fn check(name: &str) -> Result<(), GraphError> {
-    if NAME_BYTES_MAX < name.len() { Err(GraphError::NameTooLong { bytes: name.len() }) } else { Ok(()) }
+pub(crate) const fn check(name: &str) -> Result<(), DagError> {
+    if NAME_BYTES_MAX < name.len() { Err(DagError::NameTooLong { bytes: name.len() }) } else { Ok(()) }
 }

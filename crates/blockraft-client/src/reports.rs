@@ -3,33 +3,33 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use blockraft_protocol::client::{Consistency, GroupStatus, MemberReport, NodeStatus};
-use blockraft_protocol::health::{ClockOffset, NoReport, Observation, Observations};
+use blockraft_protocol::health::{ClockOffset, NoReport, NodeObservation, ClusterObservations};
 use blockraft_types::{NodeId, Role};
 use futures::future::join_all;
 use tokio::time::timeout;
 
 use crate::client::Client;
-use crate::config::Member;
+use crate::config::MemberAddress;
 use crate::status::StatusError;
-use crate::unavailable::Trouble;
+use crate::unavailable::MemberFailureKind;
 
 /// A member with its response.
-pub type Asked = (Member, Result<NodeStatus, StatusError>);
+pub type QueriedMember = (MemberAddress, Result<NodeStatus, StatusError>);
 
 /// Asks for the reports of the nodes that told their status.
-pub async fn reports(client: &Client, nodes: &[Asked]) -> Observations {
-    let observe = async |(member, status): &Asked| {
+pub async fn reports(client: &Client, nodes: &[QueriedMember]) -> ClusterObservations {
+    let observe = async |(member, status): &QueriedMember| {
         let observation = match status {
             Ok(status) => report_of(client, member.node, status).await,
-            Err(error) => Observation::new(member.node, Err(why_silent(error))),
+            Err(error) => NodeObservation::new(member.node, Err(why_silent(error))),
         };
-        Observation { address: Some(member.address.to_string()), ..observation }
+        NodeObservation { address: Some(member.address.to_string()), ..observation }
     };
-    Observations { members: join_all(nodes.iter().map(&observe)).await, has_read_failed: false }
+    ClusterObservations { members: join_all(nodes.iter().map(&observe)).await, has_read_failed: false }
 }
 
 /// As [`reports`], and tries a linearizable read if the verdict needs one.
-pub async fn observe(client: &Client, nodes: &[Asked]) -> Observations {
+pub async fn observe(client: &Client, nodes: &[QueriedMember]) -> ClusterObservations {
     let mut seen = reports(client, nodes).await;
     if seen.needs_read() {
         let read = timeout(READ_TIMEOUT, client.list(None, 1, Consistency::Linearizable)).await;
@@ -38,16 +38,16 @@ pub async fn observe(client: &Client, nodes: &[Asked]) -> Observations {
     seen
 }
 
-async fn report_of(client: &Client, node: NodeId, status: &NodeStatus) -> Observation {
+async fn report_of(client: &Client, node: NodeId, status: &NodeStatus) -> NodeObservation {
     let now = || UNIX_EPOCH.elapsed().unwrap_or_default();
     let sent = now();
     match client.report_of(node).await {
         Ok(report) => {
-            Observation { clock: ClockOffset::of(&report, sent, now()), ..Observation::new(node, Ok(report)) }
+            NodeObservation { clock: ClockOffset::of(&report, sent, now()), ..NodeObservation::new(node, Ok(report)) }
         }
         Err(error) => {
             let report = MemberReport::new(status.clone());
-            Observation { incomplete: Some(error.to_string()), ..Observation::new(node, Ok(report)) }
+            NodeObservation { incomplete: Some(error.to_string()), ..NodeObservation::new(node, Ok(report)) }
         }
     }
 }
@@ -55,16 +55,16 @@ async fn report_of(client: &Client, node: NodeId, status: &NodeStatus) -> Observ
 fn why_silent(error: &StatusError) -> NoReport {
     let StatusError::Unreachable(unreachable) = error else { return NoReport::Unreachable(None) };
     match &unreachable.trouble {
-        Trouble::OtherNode { found: NodeId(0) } => NoReport::NotAdmitted,
+        MemberFailureKind::OtherNode { found: NodeId(0) } => NoReport::NotAdmitted,
         // The other members may know more.
-        Trouble::Connecting | Trouble::NoAnswer => NoReport::Unreachable(None),
+        MemberFailureKind::Connecting | MemberFailureKind::NoAnswer => NoReport::Unreachable(None),
         trouble => NoReport::Unreachable(Some(trouble.to_string())),
     }
 }
 
 /// The status of one node, if the node answered.
 #[must_use]
-pub fn of_node(nodes: &[Asked], node: NodeId) -> Option<&GroupStatus> {
+pub fn of_node(nodes: &[QueriedMember], node: NodeId) -> Option<&GroupStatus> {
     group(nodes.iter().find(|(member, _)| member.node == node)?.1.as_ref().ok()?)
 }
 
@@ -76,7 +76,7 @@ pub fn leads(status: &Result<NodeStatus, StatusError>) -> bool {
 
 /// The leader's status; if several nodes claim to lead, that of the latest term.
 #[must_use]
-pub fn of_leader(nodes: &[Asked]) -> Option<&GroupStatus> {
+pub fn of_leader(nodes: &[QueriedMember]) -> Option<&GroupStatus> {
     let leading = nodes.iter().filter(|(_, status)| leads(status));
     leading.filter_map(|(_, status)| group(status.as_ref().ok()?)).max_by_key(|group| group.term)
 }

@@ -13,47 +13,47 @@ use blockraft_types::{LogIndex, NodeId};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::config::{Member, Others};
+use crate::config::{MemberAddress, UnlistedMembers};
 use crate::dial::Dialer;
-use crate::slot::Slot;
+use crate::slot::MemberHandle;
 
 /// The members that a client may ask.
 #[derive(Debug)]
-pub(crate) struct Roster {
+pub(crate) struct KnownMembers {
     dialer: Arc<dyn Dialer>,
-    others: Others,
+    others: UnlistedMembers,
     configured: usize,
-    state: Mutex<State>,
+    state: Mutex<MemberListState>,
 }
 
 #[derive(Debug)]
-struct State {
+struct MemberListState {
     /// The configured members come first.
-    slots: Arc<[Arc<Slot>]>,
+    slots: Arc<[Arc<MemberHandle>]>,
     /// The commit index of the newest report of members; older reports are ignored.
     as_of: LogIndex,
     asked_at: Instant,
 }
 
-impl Roster {
-    pub(crate) fn new(dialer: Arc<dyn Dialer>, members: Vec<Member>, others: Others) -> Self {
-        let slots: Arc<[_]> = members.into_iter().map(|member| Arc::new(Slot::new(member, dialer.clone()))).collect();
+impl KnownMembers {
+    pub(crate) fn new(dialer: Arc<dyn Dialer>, members: Vec<MemberAddress>, others: UnlistedMembers) -> Self {
+        let slots: Arc<[_]> = members.into_iter().map(|member| Arc::new(MemberHandle::new(member, dialer.clone()))).collect();
         let configured = slots.len();
-        let state = State { slots, as_of: LogIndex::ZERO, asked_at: Instant::now() };
+        let state = MemberListState { slots, as_of: LogIndex::ZERO, asked_at: Instant::now() };
         Self { dialer, others, configured, state: Mutex::new(state) }
     }
 
-    pub(crate) fn slots(&self) -> Arc<[Arc<Slot>]> {
+    pub(crate) fn slots(&self) -> Arc<[Arc<MemberHandle>]> {
         Arc::clone(&self.state.lock().slots)
     }
 
-    pub(crate) fn slot(&self, node: NodeId) -> Option<Arc<Slot>> {
+    pub(crate) fn slot(&self, node: NodeId) -> Option<Arc<MemberHandle>> {
         self.state.lock().slots.iter().find(|slot| slot.member.node == node).map(Arc::clone)
     }
 
     /// Takes over the members that a node reports, unless a node with a higher commit index has reported before.
     pub(crate) fn learn(&self, status: &NodeStatus) {
-        let Some(group) = status.groups.first().filter(|_| self.others == Others::Learn) else { return };
+        let Some(group) = status.groups.first().filter(|_| self.others == UnlistedMembers::Learn) else { return };
         let mut state = self.state.lock();
         if group.commit_index < state.as_of {
             return;
@@ -62,7 +62,7 @@ impl Roster {
         let names = |node: NodeId| group.members.iter().any(|member| member.node == node);
         let (configured, learnt) = state.slots.split_at(self.configured.min(state.slots.len()));
         let kept = learnt.iter().filter(|slot| names(slot.member.node));
-        let mut slots: Vec<Arc<Slot>> = configured.iter().chain(kept).map(Arc::clone).collect();
+        let mut slots: Vec<Arc<MemberHandle>> = configured.iter().chain(kept).map(Arc::clone).collect();
         for member in &group.members {
             // A member without a usable address can't be asked, and an address known before stays.
             let told = member.address.filter(|address| !address.ip().is_unspecified());
@@ -72,8 +72,8 @@ impl Roster {
                 continue;
             }
             tracing::debug!(node = %member.node, %address, "learnt_of_member");
-            let member = Member { node: member.node, address };
-            slots.push(Arc::new(Slot::new(member, Arc::clone(&self.dialer))));
+            let member = MemberAddress { node: member.node, address };
+            slots.push(Arc::new(MemberHandle::new(member, Arc::clone(&self.dialer))));
         }
         state.slots = slots.into();
     }
@@ -81,7 +81,7 @@ impl Roster {
     /// Whether `interval` has passed since a member was asked for the current members. If so, the interval begins again.
     pub(crate) fn is_due(&self, interval: Duration) -> bool {
         let mut state = self.state.lock();
-        let is_due = self.others == Others::Learn && interval <= state.asked_at.elapsed();
+        let is_due = self.others == UnlistedMembers::Learn && interval <= state.asked_at.elapsed();
         if is_due {
             state.asked_at = Instant::now();
         }

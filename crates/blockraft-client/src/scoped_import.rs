@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use crate::client::Client;
 use crate::import::Import;
-use crate::pins::GraphError;
+use crate::pins::DagError;
 use crate::pool::END_PATIENCE;
 
 /// An import that the client ends when the value is dropped. [`Client::close`] waits for that end.
@@ -21,7 +21,7 @@ pub struct ScopedImport {
 
 impl ScopedImport {
     /// A task opens the import, so that the import also ends if the caller leaves before the import is open.
-    pub(crate) async fn open(client: Client) -> Result<Self, GraphError> {
+    pub(crate) async fn open(client: Client) -> Result<Self, DagError> {
         let ((tell, opened), (in_use, unused)) = (oneshot::channel(), oneshot::channel());
         let (node, counted) = (client.pool.current(), client.pool.scoped_imports.subscribe());
         let task = tokio::spawn(async move {
@@ -33,11 +33,11 @@ impl ScopedImport {
             let _dropped = unused.await;
             match client.end_import(import).await {
                 // A publication ends the import, too.
-                Ok(()) | Err(GraphError::ImportExpired) => {}
+                Ok(()) | Err(DagError::ImportExpired) => {}
                 Err(error) => tracing::info!(%import, error = &error as &dyn std::error::Error, "import_not_ended"),
             }
         });
-        Ok(Self { import: opened.await.map_err(|_| GraphError::Unknown { node })??, in_use, task })
+        Ok(Self { import: opened.await.map_err(|_| DagError::Unknown { node })??, in_use, task })
     }
 
     pub(crate) async fn end(self) {

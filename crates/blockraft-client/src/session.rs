@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{Sequence, SessionId, Turn, Turns};
+use blockraft_types::{Sequence, SessionId, RequestId, RequestSequencer};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -14,15 +14,15 @@ pub(crate) struct CurrentSession(pub(crate) tokio::sync::Mutex<Option<Arc<Sessio
 /// A session of the client. New writes wait while too many are unanswered.
 #[derive(Debug)]
 pub(crate) struct Session {
-    turns: Mutex<Turns>,
+    turns: Mutex<RequestSequencer>,
     /// Abandoned commands that may still be carried out.
-    given_up: Mutex<Vec<GivenUp>>,
+    given_up: Mutex<Vec<AbandonedCommands>>,
     ended: Notify,
 }
 
 /// Commands that no caller waits for any more.
 #[derive(Debug)]
-struct GivenUp {
+struct AbandonedCommands {
     last: Sequence,
     names: Vec<Multihash>,
 }
@@ -30,7 +30,7 @@ struct GivenUp {
 /// Commands of a session whose outcomes are awaited. Dropping the value, also by cancellation, abandons the commands:
 /// if they are not carried out before a later command, they never will be.
 #[derive(Debug)]
-pub(crate) struct Begun {
+pub(crate) struct PendingCommands {
     session: Arc<Session>,
     first: Sequence,
     /// The block of each command.
@@ -40,21 +40,21 @@ pub(crate) struct Begun {
 
 impl Session {
     pub(crate) fn new(id: SessionId) -> Self {
-        Self { turns: Mutex::new(Turns::new(id)), given_up: Mutex::default(), ended: Notify::new() }
+        Self { turns: Mutex::new(RequestSequencer::new(id)), given_up: Mutex::default(), ended: Notify::new() }
     }
 
     /// Begins a command for each block. Waits while too many commands are unanswered.
     ///
     /// If an abandoned command concerns one of the blocks, also waits for all commands before the abandoned one: only
     /// then does the new turn rule the abandoned command out.
-    pub(crate) async fn begin(self: &Arc<Self>, names: Vec<Multihash>) -> Begun {
+    pub(crate) async fn begin(self: &Arc<Self>, names: Vec<Multihash>) -> PendingCommands {
         loop {
             let mut ended = std::pin::pin!(self.ended.notified());
             // Enabled before the check, so that no end is missed.
             ended.as_mut().enable();
             let first = if self.must_wait(&names) { None } else { self.turns.lock().begin(names.len() as u64) };
             if let Some(first) = first {
-                return Begun { session: Arc::clone(self), first, names, is_answered: false };
+                return PendingCommands { session: Arc::clone(self), first, names, is_answered: false };
             }
             ended.await;
         }
@@ -63,7 +63,7 @@ impl Session {
     fn must_wait(&self, names: &[Multihash]) -> bool {
         // No command has this number: the turn tells the first unanswered command of all.
         let first_unanswered = self.turns.lock().turn(Sequence(u64::MAX)).first_unanswered;
-        let is_ours = |given_up: &GivenUp| given_up.names.iter().any(|name| names.contains(name));
+        let is_ours = |given_up: &AbandonedCommands| given_up.names.iter().any(|name| names.contains(name));
         self.given_up.lock().iter().any(|given_up| first_unanswered <= given_up.last && is_ours(given_up))
     }
 
@@ -73,25 +73,25 @@ impl Session {
     }
 }
 
-impl Begun {
+impl PendingCommands {
     /// The turn of the first command, with the first unanswered command as of now.
-    pub(crate) fn turn(&self) -> Turn {
+    pub(crate) fn turn(&self) -> RequestId {
         self.session.turns.lock().turn(self.first)
     }
 
     /// The commands were answered in `turn`: abandoned commands before its first unanswered command are over.
-    pub(crate) fn answered(mut self, turn: Turn) {
+    pub(crate) fn answered(mut self, turn: RequestId) {
         self.is_answered = true;
         self.session.given_up.lock().retain(|given_up| turn.first_unanswered <= given_up.last);
     }
 }
 
-impl Drop for Begun {
+impl Drop for PendingCommands {
     fn drop(&mut self) {
         if !self.is_answered {
             let last = Sequence(self.first.0 + (self.names.len() as u64).saturating_sub(1));
             let names = core::mem::take(&mut self.names);
-            self.session.given_up.lock().push(GivenUp { last, names });
+            self.session.given_up.lock().push(AbandonedCommands { last, names });
         }
         self.session.turns.lock().end(self.first);
         self.session.ended.notify_waiters();

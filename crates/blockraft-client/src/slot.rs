@@ -14,50 +14,50 @@ use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::config::Member;
-use crate::dial::{Dialer, Link, Pulse};
-use crate::unavailable::Trouble;
+use crate::config::MemberAddress;
+use crate::dial::{Dialer, MemberConnection, Liveness};
+use crate::unavailable::MemberFailureKind;
 
-type Dialing = Shared<BoxFuture<'static, Result<Arc<dyn Link>, Trouble>>>;
+type SharedDial = Shared<BoxFuture<'static, Result<Arc<dyn MemberConnection>, MemberFailureKind>>>;
 
 /// A client's view of a member.
 #[derive(Debug)]
-pub(crate) struct Slot {
-    pub(crate) member: Member,
+pub(crate) struct MemberHandle {
+    pub(crate) member: MemberAddress,
     /// The address that last worked, and alternatives.
-    places: Arc<Mutex<Places>>,
+    places: Arc<Mutex<MemberAddresses>>,
     /// When and why the last dial failed, unless it succeeded.
-    dial_failure: Arc<Mutex<Option<(Instant, Trouble)>>>,
+    dial_failure: Arc<Mutex<Option<(Instant, MemberFailureKind)>>>,
     dialer: Arc<dyn Dialer>,
-    state: Mutex<State>,
+    state: Mutex<ConnectionState>,
     /// The longest expected round trip in microseconds: the duration of the last dial, or of a faster answer since.
     trip_micros: Arc<AtomicU64>,
     /// Begin, end and result of the last liveness check. Many requests fall silent at once, and share a single check.
-    pulse: tokio::sync::Mutex<Option<(Instant, Instant, Pulse)>>,
+    pulse: tokio::sync::Mutex<Option<(Instant, Instant, Liveness)>>,
 }
 
 #[derive(Debug)]
-struct Places {
+struct MemberAddresses {
     /// Initially, and mostly for ever, the configured address.
-    reached: Member,
+    reached: MemberAddress,
     /// The address that the cluster reports. If it differs from `reached`, the member has moved, or has another address
     /// for the client.
-    told: Option<Member>,
+    told: Option<MemberAddress>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct ConnectionState {
     /// The connection, or the dial in progress.
-    dialing: Option<Dialing>,
+    dialing: Option<SharedDial>,
     /// Until then, other members are asked first.
     avoided_until: Option<Instant>,
     /// When the member answered last.
     heard_at: Option<Instant>,
 }
 
-impl Slot {
-    pub(crate) fn new(member: Member, dialer: Arc<dyn Dialer>) -> Self {
-        let places = Places { reached: member.clone(), told: None };
+impl MemberHandle {
+    pub(crate) fn new(member: MemberAddress, dialer: Arc<dyn Dialer>) -> Self {
+        let places = MemberAddresses { reached: member.clone(), told: None };
         Self {
             member,
             places: Arc::new(Mutex::new(places)),
@@ -70,13 +70,13 @@ impl Slot {
     }
 
     /// Where the member was reached last; before the first connection, where it is dialled first.
-    pub(crate) fn place(&self) -> Member {
+    pub(crate) fn place(&self) -> MemberAddress {
         self.places.lock().reached.clone()
     }
 
     /// Records the address that the cluster reports.
     pub(crate) fn learn(&self, address: PeerAddress) {
-        self.places.lock().told = Some(Member { node: self.member.node, address });
+        self.places.lock().told = Some(MemberAddress { node: self.member.node, address });
     }
 
     /// Whether the member has more than one possible address.
@@ -86,7 +86,7 @@ impl Slot {
 
     /// The connection, dialled if necessary. When the caller's patience ends, the dial goes on in the background, so
     /// that a distant member is reached in the end.
-    pub(crate) async fn link(&self, patience: Duration) -> Result<Arc<dyn Link>, Trouble> {
+    pub(crate) async fn link(&self, patience: Duration) -> Result<Arc<dyn MemberConnection>, MemberFailureKind> {
         let dialing = self.dialing();
         match timeout(patience, dialing).await {
             Ok(Ok(link)) => Ok(link),
@@ -96,13 +96,13 @@ impl Slot {
             }
             Err(_elapsed) => {
                 self.avoid();
-                Err(Trouble::Connecting)
+                Err(MemberFailureKind::Connecting)
             }
         }
     }
 
     /// Why the last dial failed, if it ended at or after `then`. A slow dial often fails while no caller waits for it.
-    pub(crate) fn dial_failure_since(&self, then: Instant) -> Option<Trouble> {
+    pub(crate) fn dial_failure_since(&self, then: Instant) -> Option<MemberFailureKind> {
         self.dial_failure.lock().clone().and_then(|(ended, trouble)| (then <= ended).then_some(trouble))
     }
 
@@ -147,7 +147,7 @@ impl Slot {
 
     /// Makes sure that the member is alive, with a question if it wasn't heard for `silence_min`. A request sent to a
     /// dead member would be lost, and its outcome unknown.
-    pub(crate) async fn prove(&self, link: &Arc<dyn Link>, silence_min: Duration) -> Result<(), Trouble> {
+    pub(crate) async fn prove(&self, link: &Arc<dyn MemberConnection>, silence_min: Duration) -> Result<(), MemberFailureKind> {
         if self.state.lock().heard_at.is_some_and(|heard| heard.elapsed() < silence_min) {
             return Ok(());
         }
@@ -167,7 +167,7 @@ impl Slot {
     }
 
     /// Drops the connection, unless it has been replaced, and lets others be asked first.
-    pub(crate) fn forget(&self, link: &Arc<dyn Link>) {
+    pub(crate) fn forget(&self, link: &Arc<dyn MemberConnection>) {
         let mut state = self.state.lock();
         let same = state
             .dialing
@@ -186,7 +186,7 @@ impl Slot {
     /// of a long request: on a saturated line, the member couldn't answer in time. The longer bytes have arrived, the
     /// longer a silence may be: lost packets stall a line for several round trips, and a new attempt starts from the
     /// beginning.
-    pub(crate) async fn until_dead(&self, link: &dyn Link, wait: Duration, silence: Duration) {
+    pub(crate) async fn until_dead(&self, link: &dyn MemberConnection, wait: Duration, silence: Duration) {
         let since = Instant::now();
         sleep(wait / 2).await;
         let mut received = link.bytes_received();
@@ -201,12 +201,12 @@ impl Slot {
                 continue;
             }
             match self.pulse().await {
-                (_, Pulse::Gone) => return,
-                (_, Pulse::Alive) => {
+                (_, Liveness::Gone) => return,
+                (_, Liveness::Alive) => {
                     silent_since = None;
                     sleep(KNOCK_INTERVAL).await;
                 }
-                (begun, Pulse::Silent) => {
+                (begun, Liveness::Silent) => {
                     let patience = silence.max((busy / 2).min(PACE_INTERVAL));
                     if patience <= silent_since.get_or_insert(begun).elapsed() && link.bytes_received() <= received {
                         return;
@@ -222,7 +222,7 @@ impl Slot {
     ///
     /// Blocks may occupy a narrow line for longer than expected, and a new attempt would start from the beginning.
     /// `link` is the request's own connection, which another request may have made the slot forget.
-    pub(crate) async fn until_overdue(link: &dyn Link, deadline: Instant, bytes: u64) {
+    pub(crate) async fn until_overdue(link: &dyn MemberConnection, deadline: Instant, bytes: u64) {
         let last = deadline + PACE_INTERVAL.mul_f64(bytes as f64 / PACE_BYTES as f64);
         sleep_until(deadline.checked_sub(PACE_INTERVAL).unwrap_or(deadline)).await;
         let mut moved = link.bytes_moved();
@@ -246,7 +246,7 @@ impl Slot {
         self.open_link()?.key_fingerprint()
     }
 
-    fn open_link(&self) -> Option<Arc<dyn Link>> {
+    fn open_link(&self) -> Option<Arc<dyn MemberConnection>> {
         self.state.lock().dialing.as_ref()?.peek()?.as_ref().ok().map(Arc::clone)
     }
 
@@ -259,7 +259,7 @@ impl Slot {
     }
 
     /// Whether the member is alive, and when the check began.
-    async fn pulse(&self) -> (Instant, Pulse) {
+    async fn pulse(&self) -> (Instant, Liveness) {
         let mut last = self.pulse.lock().await;
         if let Some((begun, ended, pulse)) = *last
             && ended.elapsed() < PULSE_FRESH_FOR
@@ -268,7 +268,7 @@ impl Slot {
         }
         let begun = Instant::now();
         let pulse = self.take_pulse().await;
-        if pulse == Pulse::Alive {
+        if pulse == Liveness::Alive {
             self.answered_within(begun.elapsed());
         }
         *last = Some((begun, Instant::now(), pulse));
@@ -278,7 +278,7 @@ impl Slot {
     /// Asks over the existing connection first, at almost no cost. If no answer comes soon, the question may be stuck
     /// behind other requests, and a new connection is tried as well. The new connection comes second because a
     /// handshake costs both ends time, which an overloaded node lacks.
-    async fn take_pulse(&self) -> Pulse {
+    async fn take_pulse(&self) -> Liveness {
         let (patience, mut place) = (self.knock_patience(), self.place());
         let link = self.open_link().filter(|link| link.is_open());
         let Some(link) = link else { return self.dialer.knock(&place, patience).await };
@@ -295,17 +295,17 @@ impl Slot {
         let knock = async {
             tokio::select! {
                 () = sleep(patience / 3) => self.dialer.knock(&place, patience - patience / 3).await,
-                () = self.dialer.until_gone(&place) => Pulse::Gone,
+                () = self.dialer.until_gone(&place) => Liveness::Gone,
             }
         };
         tokio::select! {
             biased;
-            () = proven => Pulse::Alive,
+            () = proven => Liveness::Alive,
             pulse = knock => pulse,
         }
     }
 
-    fn dialing(&self) -> Dialing {
+    fn dialing(&self) -> SharedDial {
         let mut state = self.state.lock();
         if let Some(dialing) = &state.dialing {
             let usable = match dialing.peek() {
@@ -338,7 +338,7 @@ impl Slot {
     }
 
     /// The addresses to dial: first the one that last worked, then all alternatives.
-    fn candidates(&self) -> Vec<Member> {
+    fn candidates(&self) -> Vec<MemberAddress> {
         let places = self.places.lock();
         let mut candidates = vec![places.reached.clone()];
         for place in [Some(&self.member), places.told.as_ref()].into_iter().flatten() {
@@ -353,9 +353,9 @@ impl Slot {
 /// Dials all addresses, each a little after the one before, and keeps the first connection or else the last failure.
 async fn dial_one_of(
     dialer: &dyn Dialer,
-    places: Vec<Member>,
-    configured: &Member,
-) -> Result<(Arc<dyn Link>, Member), Trouble> {
+    places: Vec<MemberAddress>,
+    configured: &MemberAddress,
+) -> Result<(Arc<dyn MemberConnection>, MemberAddress), MemberFailureKind> {
     let dial = |(turn, place)| async move {
         if 0 < turn {
             sleep(HEAD_START * turn).await;
@@ -363,12 +363,12 @@ async fn dial_one_of(
         (dialer.dial(&place).await, place)
     };
     let mut dials: FuturesUnordered<_> = (0..).zip(places).map(dial).collect();
-    let mut failure = Trouble::Connecting;
+    let mut failure = MemberFailureKind::Connecting;
     while let Some((outcome, place)) = dials.next().await {
         match outcome {
             Ok(link) => return Ok((link, place)),
             // A stopped container's IP address goes to the next container, whose state says nothing about this member.
-            Err(Trouble::OtherNode { .. }) if place != *configured => {}
+            Err(MemberFailureKind::OtherNode { .. }) if place != *configured => {}
             Err(trouble) => failure = trouble,
         }
     }

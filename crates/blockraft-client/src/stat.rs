@@ -1,15 +1,15 @@
 //! Asking for the presence and length of blocks.
 
 use blockraft_blocks::{CidTarget, Multihash};
-use blockraft_protocol::client::{Answer, Consistency, GiveUpReason, Operation, Presence};
+use blockraft_protocol::client::{OperationResult, Consistency, GiveUpReason, Operation, BlockPresence};
 use blockraft_types::NodeId;
 use futures::{StreamExt, stream};
 use thiserror::Error;
 
-use crate::batches::{self, Weight};
+use crate::batches::{self, RequestWeight};
 use crate::client::Client;
 use crate::pool::{AskError, RequestKind};
-use crate::target::Target;
+use crate::target::BlockKey;
 use crate::unavailable::Unavailable;
 
 /// Why the presence of a block is unknown.
@@ -35,7 +35,7 @@ impl Client {
     /// # Errors
     ///
     /// [`StatError`].
-    pub async fn has(&self, target: impl Into<Target>, consistency: Consistency) -> Result<bool, StatError> {
+    pub async fn has(&self, target: impl Into<BlockKey>, consistency: Consistency) -> Result<bool, StatError> {
         Ok(self.stat(target, consistency).await?.is_some())
     }
 
@@ -44,7 +44,7 @@ impl Client {
     /// # Errors
     ///
     /// [`StatError`].
-    pub async fn stat(&self, target: impl Into<Target>, consistency: Consistency) -> Result<Option<u32>, StatError> {
+    pub async fn stat(&self, target: impl Into<BlockKey>, consistency: Consistency) -> Result<Option<u32>, StatError> {
         match target.into().0 {
             CidTarget::Inline(bytes) => Ok(u32::try_from(bytes.len()).ok()),
             CidTarget::Stored(multihash) => {
@@ -74,7 +74,7 @@ impl Client {
         let operation = Operation::Stat { multihashes, consistency };
         let answered = self.pool.ask(&operation, RequestKind::Read, &mut self.pool.attempts()).await;
         match answered.map(|answered| answered.answer) {
-            Ok(Answer::Stat { presences }) => presences.into_iter().map(|presence| Ok(length(presence))).collect(),
+            Ok(OperationResult::Stat { presences }) => presences.into_iter().map(|presence| Ok(length(presence))).collect(),
             Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
             Err(error) => vec![Err(stat_error(error)); count],
         }
@@ -83,16 +83,16 @@ impl Client {
 
 /// Batches of names without bytes.
 pub(crate) fn of_names(multihashes: &[Multihash]) -> Vec<Vec<Multihash>> {
-    let weight = |multihash: &Multihash| Weight { header_bytes: multihash.as_bytes().len(), body_bytes: 0 };
+    let weight = |multihash: &Multihash| RequestWeight { header_bytes: multihash.as_bytes().len(), body_bytes: 0 };
     let weights: Vec<_> = multihashes.iter().map(weight).collect();
     let batches = batches::cut(&weights, usize::MAX).into_iter();
     batches.map(|range| multihashes.get(range).unwrap_or_default().to_vec()).collect()
 }
 
-fn length(presence: Presence) -> Option<u32> {
+fn length(presence: BlockPresence) -> Option<u32> {
     match presence {
-        Presence::Present { length } => Some(length),
-        Presence::Absent => None,
+        BlockPresence::Present { length } => Some(length),
+        BlockPresence::Absent => None,
     }
 }
 

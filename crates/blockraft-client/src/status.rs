@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use blockraft_protocol::client::{
-    Answer, GiveUpReason, NodeStatus, Operation, PutTimes, PutTimesRequest, Refusal, Response,
+    OperationResult, GiveUpReason, NodeStatus, Operation, PutTimes, PutTimesRequest, Refusal, Response,
 };
 use blockraft_transport_quic::KeyFingerprint;
 use blockraft_transport_quic::pki::authority::Validity;
@@ -14,10 +14,10 @@ use thiserror::Error;
 use tokio::time::{Instant, timeout};
 
 use crate::client::Client;
-use crate::config::{Member, Others};
+use crate::config::{MemberAddress, UnlistedMembers};
 use crate::pool::{AttemptError, RequestKind};
-use crate::slot::Slot;
-use crate::unavailable::{MemberTrouble, Trouble};
+use crate::slot::MemberHandle;
+use crate::unavailable::{MemberFailure, MemberFailureKind};
 
 /// Why a node's status isn't known.
 #[derive(Clone, Debug, Error)]
@@ -31,13 +31,13 @@ pub enum StatusError {
     },
     /// The node doesn't answer.
     #[error("node {} at {}: {}", .0.node, .0.address, .0.trouble)]
-    Unreachable(MemberTrouble),
+    Unreachable(MemberFailure),
 }
 
 /// The status of the node that is furthest ahead: among nodes that know a leader, the highest term, then the highest
 /// commit index.
 #[must_use]
-pub fn furthest(asked: &[(Member, Result<NodeStatus, StatusError>)]) -> Option<&NodeStatus> {
+pub fn furthest(asked: &[(MemberAddress, Result<NodeStatus, StatusError>)]) -> Option<&NodeStatus> {
     let said = asked.iter().filter_map(|(_, status)| status.as_ref().ok());
     said.max_by_key(|status| {
         status.groups.first().map(|group| (group.leader.is_some(), group.term, group.commit_index))
@@ -63,18 +63,18 @@ impl Client {
     pub async fn put_times_of(&self, node: NodeId) -> Result<Option<PutTimes>, StatusError> {
         let slot = self.pool.roster.slot(node).ok_or(StatusError::UnknownNode { node })?;
         let asking = timeout(self.pool.options.connect_time_max, put_times(&slot, self.pool.options.connect_time_max));
-        asking.await.unwrap_or(Err(Trouble::NoAnswer)).map_err(|trouble| {
+        asking.await.unwrap_or(Err(MemberFailureKind::NoAnswer)).map_err(|trouble| {
             let (node, address) = (slot.member.node, slot.member.address.clone());
-            StatusError::Unreachable(MemberTrouble { node, address, trouble })
+            StatusError::Unreachable(MemberFailure { node, address, trouble })
         })
     }
 
     /// The status of all nodes, each in its own view: nodes that the client knows, and nodes that their answers name.
     ///
     /// A node without an answer is left out if the [furthest] node doesn't name it as a member.
-    pub async fn status_all(&self) -> Vec<(Member, Result<NodeStatus, StatusError>)> {
-        let mut asked: Vec<(Member, Result<NodeStatus, StatusError>)> = Vec::new();
-        let ask = async |slot: &Slot| {
+    pub async fn status_all(&self) -> Vec<(MemberAddress, Result<NodeStatus, StatusError>)> {
+        let mut asked: Vec<(MemberAddress, Result<NodeStatus, StatusError>)> = Vec::new();
+        let ask = async |slot: &MemberHandle| {
             let status = self.status(slot).await;
             (slot.place(), status)
         };
@@ -95,7 +95,7 @@ impl Client {
             }
         }
         asked.sort_by_key(|(member, _)| member.node);
-        if self.pool.options.others == Others::Learn
+        if self.pool.options.others == UnlistedMembers::Learn
             && let Some(newest) = furthest(&asked).and_then(|status| status.groups.first())
         {
             let named: BTreeSet<NodeId> = newest.members.iter().map(|member| member.node).collect();
@@ -116,39 +116,39 @@ impl Client {
         self.pool.roster.slot(node)?.key_fingerprint()
     }
 
-    fn status<'a>(&'a self, slot: &'a Slot) -> BoxFuture<'a, Result<NodeStatus, StatusError>> {
+    fn status<'a>(&'a self, slot: &'a MemberHandle) -> BoxFuture<'a, Result<NodeStatus, StatusError>> {
         Box::pin(async move {
             let deadline = Instant::now() + self.pool.options.connect_time_max;
             loop {
                 let trouble = match self.pool.attempt(slot, &Operation::Status, RequestKind::Read, deadline).await {
-                    Ok(Answer::Status(status)) => return Ok(status),
+                    Ok(OperationResult::Status(status)) => return Ok(status),
                     Ok(_) => unreachable!("the pool passes on answers of the operation's own kind only"),
                     // The dial goes on.
-                    Err(AttemptError::Elsewhere(Trouble::Connecting)) if Instant::now() < deadline => continue,
+                    Err(AttemptError::Elsewhere(MemberFailureKind::Connecting)) if Instant::now() < deadline => continue,
                     Err(
                         AttemptError::Elsewhere(trouble)
                         | AttemptError::Later(trouble)
                         | AttemptError::Unknown(trouble),
                     ) => trouble,
-                    Err(AttemptError::Refused(_) | AttemptError::TooLarge(_)) => Trouble::Malformed,
+                    Err(AttemptError::Refused(_) | AttemptError::TooLarge(_)) => MemberFailureKind::Malformed,
                 };
-                let Member { node, address } = slot.place();
-                return Err(StatusError::Unreachable(MemberTrouble { node, address, trouble }));
+                let MemberAddress { node, address } = slot.place();
+                return Err(StatusError::Unreachable(MemberFailure { node, address, trouble }));
             }
         })
     }
 }
 
-async fn put_times(slot: &Slot, patience: Duration) -> Result<Option<PutTimes>, Trouble> {
+async fn put_times(slot: &MemberHandle, patience: Duration) -> Result<Option<PutTimes>, MemberFailureKind> {
     let link = slot.link(patience).await?;
-    let (head, tail) = PutTimesRequest.encode().map_err(|_| Trouble::Malformed)?.into_parts();
+    let (head, tail) = PutTimesRequest.encode().map_err(|_| MemberFailureKind::Malformed)?.into_parts();
     let (head, tail) = link.request(head, tail).await.map_err(|_| link.silence())?;
     match PutTimes::decode_parts(head.clone(), tail.clone()) {
         Ok(times) => Ok(Some(times)),
         Err(_) => match Response::decode_parts(head, tail) {
             Ok(Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Malformed })) => Ok(None),
-            Ok(Response::Refused(refusal)) => Err(Trouble::Refused(refusal)),
-            Ok(Response::Answered { .. }) | Err(_) => Err(Trouble::Malformed),
+            Ok(Response::Refused(refusal)) => Err(MemberFailureKind::Refused(refusal)),
+            Ok(Response::Answered { .. }) | Err(_) => Err(MemberFailureKind::Malformed),
         },
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use blockraft_protocol::client::swarm::{FetchStatus, SwarmAnswer, SwarmFault, SwarmOperation};
+use blockraft_protocol::client::swarm::{FetchStatus, SwarmResult, SwarmFailureKind, SwarmOperation};
 use blockraft_protocol::client::{GiveUpReason, Response};
 use blockraft_types::frames::EncodeError;
 use blockraft_types::frames::frame::Frame;
@@ -12,12 +12,12 @@ use bytes::Bytes;
 use thiserror::Error;
 use tokio::time::Instant;
 
-use crate::attempts::Attempts;
+use crate::attempts::RetryState;
 use crate::client::Client;
-use crate::pins::{GraphError, failure};
-use crate::pool::{Answered, AskError, AttemptError, RequestKind};
-use crate::question::{Question, Reply};
-use crate::unavailable::{Trouble, Unavailable};
+use crate::pins::{DagError, failure};
+use crate::pool::{MemberResponse, AskError, AttemptError, RequestKind};
+use crate::question::{TypedRequest, DecodedResponse};
+use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// Why a request about fetches, IPNS keys or names failed.
 #[derive(Clone, Debug, Error)]
@@ -25,14 +25,14 @@ use crate::unavailable::{Trouble, Unavailable};
 pub enum SwarmError {
     /// The cluster didn't answer, refuses, or runs an older release; or the pin can't be set.
     #[error(transparent)]
-    Cluster(#[from] GraphError),
+    Cluster(#[from] DagError),
     /// The member that has to do it can't be asked.
     #[error("node {node} is away: {trouble}")]
     Away {
         /// The member.
         node: NodeId,
         /// What happened.
-        trouble: Trouble,
+        trouble: MemberFailureKind,
     },
     /// Each member is down, or lacks a setting.
     #[error("no member can do this ({})", reasons.join("; "))]
@@ -46,7 +46,7 @@ pub enum SwarmError {
         /// The member.
         node: NodeId,
         /// What the caller can do.
-        fault: SwarmFault,
+        fault: SwarmFailureKind,
         /// The reason, in the node's words.
         cause: String,
     },
@@ -102,26 +102,26 @@ impl Client {
         let name = ["/ipns/", "ipns://"].iter().find_map(|prefix| name.strip_prefix(prefix)).unwrap_or(name);
         let (name, below) = name.split_at(name.find('/').unwrap_or(name.len()));
         match self.ask_any(&SwarmOperation::Resolve { name: name.to_owned(), may_be_cached }).await? {
-            Answered { answer: SwarmAnswer::Resolved { path, ttl_seconds }, .. } => {
+            MemberResponse { answer: SwarmResult::Resolved { path, ttl_seconds }, .. } => {
                 let start = if below.is_empty() { &path } else { path.trim_end_matches('/') };
                 Ok(ResolvedName { path: format!("{start}{below}"), ttl: Duration::from_secs(ttl_seconds) })
             }
-            Answered { node, .. } => Err(unexpected(node)),
+            MemberResponse { node, .. } => Err(unexpected(node)),
         }
     }
 
     /// Asks one member after the other, until the settings of one allow the request.
-    pub(crate) async fn ask_any(&self, operation: &SwarmOperation) -> Result<Answered<SwarmAnswer>, SwarmError> {
+    pub(crate) async fn ask_any(&self, operation: &SwarmOperation) -> Result<MemberResponse<SwarmResult>, SwarmError> {
         let (kind, time_max) = self.manner(operation);
-        let (mut attempts, mut declined, begun) = (Attempts::new(time_max), BTreeSet::new(), Instant::now());
+        let (mut attempts, mut declined, begun) = (RetryState::new(time_max), BTreeSet::new(), Instant::now());
         loop {
             let (node, cause) = match self.pool.ask(operation, kind, &mut attempts).await {
-                Ok(Answered { node, answer: SwarmAnswer::Failed(SwarmFault::Off, cause) }) => (node, cause),
-                Ok(Answered { node, answer }) => return Ok(Answered { node, answer: succeeded(node, answer)? }),
+                Ok(MemberResponse { node, answer: SwarmResult::Failed(SwarmFailureKind::Off, cause) }) => (node, cause),
+                Ok(MemberResponse { node, answer }) => return Ok(MemberResponse { node, answer: succeeded(node, answer)? }),
                 Err(AskError::TooLarge(error)) => return Err(SwarmError::Invalid { reason: error.to_string() }),
                 Err(error) => return Err(failure(error).into()),
             };
-            attempts.failed(node, Trouble::Declined { cause: cause.into() });
+            attempts.failed(node, MemberFailureKind::Declined { cause: cause.into() });
             if declined.insert(node) {
                 // The member that fetches may be missing in the configuration.
                 self.status_of(node).await.iter().for_each(|status| self.pool.learn(status));
@@ -131,9 +131,9 @@ impl Client {
             let mut others = attempts.unavailable(&self.pool.roster.slots()).members;
             let reasons = others.iter().map(|member| format!("node {}: {}", member.node, member.trouble));
             let reasons = reasons.collect();
-            others.retain(|member| !matches!(member.trouble, Trouble::Declined { .. }));
+            others.retain(|member| !matches!(member.trouble, MemberFailureKind::Declined { .. }));
             let is_dialled = begun.elapsed() < self.pool.options.connect_time_max
-                && others.iter().any(|member| matches!(member.trouble, Trouble::Connecting));
+                && others.iter().any(|member| matches!(member.trouble, MemberFailureKind::Connecting));
             if !is_dialled && (Unavailable { members: others }).is_unreachable() {
                 return Err(SwarmError::NoMember { reasons });
             }
@@ -141,21 +141,21 @@ impl Client {
     }
 
     /// Asks one member, once.
-    pub(crate) async fn ask_member(&self, node: NodeId, operation: &SwarmOperation) -> Result<SwarmAnswer, SwarmError> {
-        let slot = self.pool.roster.slot(node).ok_or(SwarmError::Away { node, trouble: Trouble::NoAnswer })?;
+    pub(crate) async fn ask_member(&self, node: NodeId, operation: &SwarmOperation) -> Result<SwarmResult, SwarmError> {
+        let slot = self.pool.roster.slot(node).ok_or(SwarmError::Away { node, trouble: MemberFailureKind::NoAnswer })?;
         let ((kind, time_max), begun) = (self.manner(operation), Instant::now());
         loop {
             return Err(match self.pool.attempt(&slot, operation, kind, begun + time_max).await {
                 Ok(answer) => return succeeded(node, answer),
                 // The dial goes on.
-                Err(AttemptError::Elsewhere(Trouble::Connecting))
+                Err(AttemptError::Elsewhere(MemberFailureKind::Connecting))
                     if begun.elapsed() < self.pool.options.connect_time_max.min(time_max) =>
                 {
                     continue;
                 }
-                Err(AttemptError::Refused(GiveUpReason::Malformed)) => GraphError::TooOld { node }.into(),
-                Err(AttemptError::Refused(reason)) => GraphError::Refused { node, reason }.into(),
-                Err(AttemptError::Unknown(_)) if kind != RequestKind::Read => GraphError::Unknown { node }.into(),
+                Err(AttemptError::Refused(GiveUpReason::Malformed)) => DagError::TooOld { node }.into(),
+                Err(AttemptError::Refused(reason)) => DagError::Refused { node, reason }.into(),
+                Err(AttemptError::Unknown(_)) if kind != RequestKind::Read => DagError::Unknown { node }.into(),
                 Err(
                     AttemptError::Elsewhere(trouble) | AttemptError::Later(trouble) | AttemptError::Unknown(trouble),
                 ) => SwarmError::Away { node, trouble },
@@ -182,18 +182,18 @@ impl Client {
 }
 
 pub(crate) const fn unexpected(node: NodeId) -> SwarmError {
-    SwarmError::Cluster(GraphError::Unexpected { node })
+    SwarmError::Cluster(DagError::Unexpected { node })
 }
 
-fn succeeded(node: NodeId, answer: SwarmAnswer) -> Result<SwarmAnswer, SwarmError> {
+fn succeeded(node: NodeId, answer: SwarmResult) -> Result<SwarmResult, SwarmError> {
     match answer {
-        SwarmAnswer::Failed(fault, cause) => Err(SwarmError::Failed { node, fault, cause }),
+        SwarmResult::Failed(fault, cause) => Err(SwarmError::Failed { node, fault, cause }),
         answer => Ok(answer),
     }
 }
 
-impl Question for SwarmOperation {
-    type Answer = SwarmAnswer;
+impl TypedRequest for SwarmOperation {
+    type Output = SwarmResult;
 
     fn encode(&self, _position: Position) -> Result<Frame, EncodeError> {
         self.encode()
@@ -203,12 +203,12 @@ impl Question for SwarmOperation {
         0
     }
 
-    fn read(&self, head: Bytes, tail: Bytes) -> Option<Reply<SwarmAnswer>> {
-        if let Ok((position, answer)) = SwarmAnswer::decode_parts(head.clone(), tail.clone()) {
-            return Some(Reply::Answered { position, answer });
+    fn read(&self, head: Bytes, tail: Bytes) -> Option<DecodedResponse<SwarmResult>> {
+        if let Ok((position, answer)) = SwarmResult::decode_parts(head.clone(), tail.clone()) {
+            return Some(DecodedResponse::Answered { position, answer });
         }
         let Response::Refused(refusal) = Response::decode_parts(head, tail).ok()? else { return None };
-        Some(Reply::Refused(refusal))
+        Some(DecodedResponse::Refused(refusal))
     }
 
     /// Most answers have no position.

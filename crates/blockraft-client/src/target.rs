@@ -4,27 +4,27 @@ use blockraft_blocks::{Cid, CidTarget, Multihash};
 
 /// A block to look for. Made from a [`Cid`] or a [`Multihash`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Target(pub CidTarget);
+pub struct BlockKey(pub CidTarget);
 
-impl From<Cid> for Target {
+impl From<Cid> for BlockKey {
     fn from(cid: Cid) -> Self {
         Self(cid.target().clone())
     }
 }
 
-impl From<&Cid> for Target {
+impl From<&Cid> for BlockKey {
     fn from(cid: &Cid) -> Self {
         Self(cid.target().clone())
     }
 }
 
-impl From<Multihash> for Target {
+impl From<Multihash> for BlockKey {
     fn from(multihash: Multihash) -> Self {
         Self(CidTarget::Stored(multihash))
     }
 }
 
-impl From<&Multihash> for Target {
+impl From<&Multihash> for BlockKey {
     fn from(multihash: &Multihash) -> Self {
         (*multihash).into()
     }

@@ -8,11 +8,11 @@ pub use blockraft_blocks::convert::DigestTooLong;
 pub use blockraft_blocks::hash::UnsupportedHash;
 pub use blockraft_blocks::multihash::ParseMultihashError;
 pub use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode, Multihash};
-pub use blockraft_files::{AccessError, BlockAccess, Keeper};
-pub use blockraft_protocol::client::graph::{Note, Vertex};
+pub use blockraft_files::{AccessError, BlockAccess, PinTarget};
+pub use blockraft_protocol::client::graph::{PinNote, DagNodeId};
 pub use blockraft_protocol::client::{
-    Connection, DumpAnswer, DumpOperation, GiveUpReason, GroupStatus, LeaderHint, MemberKind, MemberStatus, Refusal,
-    Reserve, RetryElsewhereReason, RetryLaterReason,
+    Connection, DumpResult, DumpOperation, GiveUpReason, GroupStatus, LeaderHint, MemberKind, MemberStatus, Refusal,
+    QuorumReserve, RetryElsewhereReason, RetryLaterReason,
 };
 pub use blockraft_transport::PeerAddress;
 pub use blockraft_transport::address::ParseAddressError;

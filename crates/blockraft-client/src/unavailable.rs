@@ -13,24 +13,24 @@ use thiserror::Error;
 #[derive(Clone, Debug)]
 pub struct Unavailable {
     /// The most informative failure of each member tried, in the order of the configuration.
-    pub members: Vec<MemberTrouble>,
+    pub members: Vec<MemberFailure>,
 }
 
 /// The failure of a member.
 #[derive(Clone, Debug)]
-pub struct MemberTrouble {
+pub struct MemberFailure {
     /// The member.
     pub node: NodeId,
     /// The member's address.
     pub address: PeerAddress,
     /// The kind of failure.
-    pub trouble: Trouble,
+    pub trouble: MemberFailureKind,
 }
 
 /// The kinds of failures of a member.
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
-pub enum Trouble {
+pub enum MemberFailureKind {
     /// No process listens at the address.
     #[error("nobody listens there")]
     NobodyListens,
@@ -81,7 +81,7 @@ pub enum Trouble {
     },
 }
 
-impl Trouble {
+impl MemberFailureKind {
     pub(crate) const fn may_lack_space(&self) -> bool {
         matches!(
             self,
@@ -113,19 +113,19 @@ impl Unavailable {
     #[must_use]
     pub fn is_unreachable(&self) -> bool {
         self.members.iter().all(|member| match member.trouble {
-            Trouble::NobodyListens
-            | Trouble::Connect(_)
-            | Trouble::Connecting
-            | Trouble::OtherNode { .. }
-            | Trouble::LostKey => true,
-            Trouble::NoAnswer
-            | Trouble::Busy
-            | Trouble::Refused(_)
-            | Trouble::Unreadable
-            | Trouble::Bucket { .. }
-            | Trouble::Declined { .. }
-            | Trouble::WrongBytes
-            | Trouble::Malformed => false,
+            MemberFailureKind::NobodyListens
+            | MemberFailureKind::Connect(_)
+            | MemberFailureKind::Connecting
+            | MemberFailureKind::OtherNode { .. }
+            | MemberFailureKind::LostKey => true,
+            MemberFailureKind::NoAnswer
+            | MemberFailureKind::Busy
+            | MemberFailureKind::Refused(_)
+            | MemberFailureKind::Unreadable
+            | MemberFailureKind::Bucket { .. }
+            | MemberFailureKind::Declined { .. }
+            | MemberFailureKind::WrongBytes
+            | MemberFailureKind::Malformed => false,
         })
     }
 }
@@ -135,18 +135,18 @@ impl Unavailable {
     #[must_use]
     pub fn is_silent(&self) -> bool {
         self.members.iter().all(|member| match &member.trouble {
-            Trouble::NobodyListens | Trouble::Connecting => true,
-            Trouble::Connect(error) => matches!(**error, ConnectError::Dial { .. } | ConnectError::TimedOut { .. }),
-            Trouble::OtherNode { .. }
-            | Trouble::LostKey
-            | Trouble::NoAnswer
-            | Trouble::Busy
-            | Trouble::Refused(_)
-            | Trouble::Unreadable
-            | Trouble::Bucket { .. }
-            | Trouble::Declined { .. }
-            | Trouble::WrongBytes
-            | Trouble::Malformed => false,
+            MemberFailureKind::NobodyListens | MemberFailureKind::Connecting => true,
+            MemberFailureKind::Connect(error) => matches!(**error, ConnectError::Dial { .. } | ConnectError::TimedOut { .. }),
+            MemberFailureKind::OtherNode { .. }
+            | MemberFailureKind::LostKey
+            | MemberFailureKind::NoAnswer
+            | MemberFailureKind::Busy
+            | MemberFailureKind::Refused(_)
+            | MemberFailureKind::Unreadable
+            | MemberFailureKind::Bucket { .. }
+            | MemberFailureKind::Declined { .. }
+            | MemberFailureKind::WrongBytes
+            | MemberFailureKind::Malformed => false,
         })
     }
 

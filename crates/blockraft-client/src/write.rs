@@ -3,35 +3,35 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_protocol::client::{Answer, GiveUpReason, Operation};
-use blockraft_types::Turn;
+use blockraft_protocol::client::{OperationResult, GiveUpReason, Operation};
+use blockraft_types::RequestId;
 use tokio::time::timeout_at;
 
-use crate::attempts::Attempts;
-use crate::pool::{Answered, AskError, Pool, RequestKind};
-use crate::question::Question;
-use crate::session::{Begun, Session};
+use crate::attempts::RetryState;
+use crate::pool::{MemberResponse, AskError, MemberPool, RequestKind};
+use crate::question::TypedRequest;
+use crate::session::{PendingCommands, Session};
 
-impl Pool {
+impl MemberPool {
     /// Has one command per block, or one command without blocks, carried out, once. `operation` builds the request from the turn of the first command.
     ///
     /// If the session expired before any command was carried out, the write is repeated in a new session.
-    pub(crate) async fn write<Q: Question>(
+    pub(crate) async fn write<Q: TypedRequest>(
         self: &Arc<Self>,
         names: &[Multihash],
-        operation: impl Fn(Turn) -> Q,
-        attempts: &mut Attempts,
-    ) -> Result<Answered<Q::Answer>, AskError> {
+        operation: impl Fn(RequestId) -> Q,
+        attempts: &mut RetryState,
+    ) -> Result<MemberResponse<Q::Output>, AskError> {
         self.write_keeping_turns(names, operation, attempts).await.map_err(|(error, _)| error)
     }
 
     /// Like [`write`](Self::write). After an error, the caller may ask about the turns until it drops them.
-    pub(crate) async fn write_keeping_turns<Q: Question>(
+    pub(crate) async fn write_keeping_turns<Q: TypedRequest>(
         self: &Arc<Self>,
         names: &[Multihash],
-        operation: impl Fn(Turn) -> Q,
-        attempts: &mut Attempts,
-    ) -> Result<Answered<Q::Answer>, (AskError, Option<Begun>)> {
+        operation: impl Fn(RequestId) -> Q,
+        attempts: &mut RetryState,
+    ) -> Result<MemberResponse<Q::Output>, (AskError, Option<PendingCommands>)> {
         loop {
             let session = self.session(attempts).await.map_err(|error| (error, None))?;
             let begun = timeout_at(attempts.deadline(), session.begin(names.to_vec())).await;
@@ -52,7 +52,7 @@ impl Pool {
     }
 
     /// The current session, opened if necessary.
-    async fn session(self: &Arc<Self>, attempts: &mut Attempts) -> Result<Arc<Session>, AskError> {
+    async fn session(self: &Arc<Self>, attempts: &mut RetryState) -> Result<Arc<Session>, AskError> {
         let Ok(mut current) = timeout_at(attempts.deadline(), self.session.0.lock()).await else {
             return Err(AskError::Unavailable(self.too_late(attempts)));
         };
@@ -61,7 +61,7 @@ impl Pool {
         }
         // A retry may open a second session; the unused session expires.
         match self.ask(&Operation::OpenSession, RequestKind::Read, attempts).await?.answer {
-            Answer::SessionOpened { session } => {
+            OperationResult::SessionOpened { session } => {
                 tracing::debug!(%session, "session_opened");
                 let session = Arc::new(Session::new(session));
                 *current = Some(Arc::clone(&session));

@@ -11,10 +11,10 @@ use blockraft_driver::RaftConfig;
 use blockraft_log::LogStore;
 use blockraft_node::internal::{ConsensusLoop, start_with_fence};
 use blockraft_node::{BucketOpener, ColdPolicy, Identity, Node, NodeConfig, Origin, Parts, StartError, WIRE_VERSIONS};
-use blockraft_peers::guarded::Guarded;
+use blockraft_peers::guarded::GuardedTransport;
 use blockraft_peers::known_members::{KnownMembers, membership_at_start};
 use blockraft_peers::{RemovalFence, witness_file};
-use blockraft_table_rocksdb::Health;
+use blockraft_table_rocksdb::DatabaseHealth;
 use blockraft_transport::{IdentityRefusal, Peer, Transport};
 use blockraft_transport_quic::{ClientListener, KeyFingerprint, QuicConfig, QuicLimits, QuicTransport};
 use blockraft_types::{BootNonce, ChainDigest, LogIndex, Membership, NodeId};
@@ -30,17 +30,17 @@ use crate::error::{ErrorKind, OrKind, Removed, ServerError};
 use crate::history::second_cluster::ObservedPolicy;
 use crate::parts::custom::{CustomParts, TransportContext};
 use crate::parts::file_watch::FileWatch;
-use crate::parts::stores::{Room, Stores};
+use crate::parts::stores::{StoreLimits, OpenedStores};
 use crate::rebuild::watch::demand_rebuild;
 use crate::rehearsal::{self, ReadOnly};
 use crate::scrub_file::ScrubFile;
 use crate::settings::{INLINE_BYTES_MAX, Settings};
 use crate::stored_fence::StoredFence;
-use crate::whereabouts::Whereabouts;
+use crate::whereabouts::MemberAddresses;
 use crate::{lost_keys, whereabouts};
 
 /// A started node and its surroundings.
-pub(crate) struct Assembled {
+pub(crate) struct AssembledNode {
     pub(crate) node: Node,
     pub(crate) policy: Arc<KnownMembers>,
     /// The highest id among the peers that have connected.
@@ -58,7 +58,7 @@ pub(crate) struct Assembled {
     pub(crate) file_watch: Arc<FileWatch>,
     /// Without threads if the program has an opener of its own.
     pub(crate) default_opener: DefaultOpener,
-    pub(crate) catalog_health: Option<Arc<Health>>,
+    pub(crate) catalog_health: Option<Arc<DatabaseHealth>>,
     pub(crate) is_rehearsal: bool,
 }
 
@@ -71,12 +71,12 @@ pub(crate) async fn assemble(
     cache_bytes: Option<u64>,
     default_opener: DefaultOpener,
     custom: CustomParts,
-) -> Result<(Assembled, ClientListener), ServerError> {
+) -> Result<(AssembledNode, ClientListener), ServerError> {
     let file = &directory.identity;
     let config = node_config(directory, settings, raft)?;
     let Identity { cluster, node, incarnation, boot } = config.identity;
     let stored_fence = StoredFence::read(directory).or_kind(ErrorKind::Storage)?;
-    let room = Room { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes, cache_bytes };
+    let room = StoreLimits { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes, cache_bytes };
     let reserve_bytes = if custom.stores.blocks.is_some() { 0 } else { room.reserve_or_default() };
     let mut opener: Arc<dyn BucketOpener> = custom.bucket_opener.unwrap_or_else(|| Arc::new(default_opener.clone()));
     let is_rehearsal = rehearsal::is_marked(directory).or_kind(ErrorKind::Storage)?;
@@ -84,8 +84,8 @@ pub(crate) async fn assemble(
         warn!("serving_rehearsal");
         opener = Arc::new(ReadOnly(opener));
     }
-    let Stores { log, blocks, table, file_watch, record, damage, catalog_health } =
-        Stores::open(directory, custom.stores, &config, room).await?;
+    let OpenedStores { log, blocks, table, file_watch, record, damage, catalog_health } =
+        OpenedStores::open(directory, custom.stores, &config, room).await?;
     let (scrub_file, mut checkpoint) = ScrubFile::open(directory.path());
     // The node finds missing blocks by itself, but only hashing finds wrong bytes near the damage.
     checkpoint.note_report(damage.as_deref());
@@ -97,7 +97,7 @@ pub(crate) async fn assemble(
     // For a member with a host name, `node.toml` has only the port.
     let reached = file.members.iter().filter(|member| !member.address.ip().is_unspecified());
     let addresses: BTreeMap<NodeId, SocketAddr> = reached.map(|member| (member.node, member.address)).collect();
-    let mut peers: Whereabouts = addresses.iter().map(|(node, address)| (*node, (*address).into())).collect();
+    let mut peers: MemberAddresses = addresses.iter().map(|(node, address)| (*node, (*address).into())).collect();
     peers.extend(whereabouts::read(directory.path()).or_kind(ErrorKind::Storage)?);
     let membership = stored_membership(&config, log.as_ref(), &table).unwrap_or_else(|| file.genesis());
     peers.retain(|peer, _| *peer != node && !membership.is_removed(*peer));
@@ -130,7 +130,7 @@ pub(crate) async fn assemble(
             let inner =
                 open(TransportContext { cluster, peer, address, credentials }).await.or_kind(ErrorKind::Network)?;
             info!("opened_custom_transport");
-            transport = Arc::new(Guarded::new(inner, Arc::<ObservedPolicy>::clone(&observed), WIRE_VERSIONS));
+            transport = Arc::new(GuardedTransport::new(inner, Arc::<ObservedPolicy>::clone(&observed), WIRE_VERSIONS));
         }
         for (node, address) in peers {
             transport.set_peer(node, Some(address));
@@ -167,7 +167,7 @@ pub(crate) async fn assemble(
             node.set_file_check(Arc::<FileWatch>::clone(&file_watch));
             node.check_free_space(reserve_bytes).await;
             Ok((
-                Assembled {
+                AssembledNode {
                     node,
                     policy,
                     highest_peer: observed.highest_peer(),

@@ -13,10 +13,10 @@ mod source;
 mod unfinished;
 
 pub use left_out_keys::last_backup_lacks_keys;
-pub use new_bucket::Takeover;
+pub use new_bucket::BucketTakeover;
 #[cfg(test)]
 pub(crate) use restore::restore_through;
-pub use restore::{RestoreOptions, Restored, restore};
+pub use restore::{RestoreOptions, RestoreOutcome, restore};
 pub use root::{RestoredPin, RootRestore, RootRestoreError};
 pub use source::ClusterSource;
 

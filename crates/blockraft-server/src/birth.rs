@@ -15,7 +15,7 @@ use crate::file_access::with_owner;
 /// A cluster at its formation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Birth {
+pub struct BootstrapRecord {
     /// The version of the file format.
     pub format: u32,
     /// The cluster id, in hexadecimal digits.
@@ -31,7 +31,7 @@ pub struct Birth {
 /// Why `cluster.toml` can't be read.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum BirthError {
+pub enum BootstrapRecordError {
     /// The file system failed.
     #[error("reading {}", path.display())]
     Io {
@@ -50,16 +50,16 @@ pub enum BirthError {
     },
 }
 
-impl Birth {
+impl BootstrapRecord {
     /// Reads `cluster.toml` in the folder that `init` made.
     ///
     /// # Errors
-    /// See [`BirthError`].
-    pub fn read(dir: &Path) -> Result<Self, BirthError> {
+    /// See [`BootstrapRecordError`].
+    pub fn read(dir: &Path) -> Result<Self, BootstrapRecordError> {
         let path = dir.join("cluster.toml");
         let text = fs::read_to_string(&path)
-            .map_err(|source| BirthError::Io { path: path.clone(), source: with_owner(&path, source) })?;
-        toml::from_str(&text).map_err(|source| BirthError::Malformed { path, source: Box::new(source) })
+            .map_err(|source| BootstrapRecordError::Io { path: path.clone(), source: with_owner(&path, source) })?;
+        toml::from_str(&text).map_err(|source| BootstrapRecordError::Malformed { path, source: Box::new(source) })
     }
 
     pub(crate) fn to_text(&self) -> String {

@@ -22,10 +22,10 @@ use tracing::{info, warn};
 use crate::assembly::assemble;
 use crate::bucket::key_file::KeyFile;
 use crate::bucket::opener::DefaultOpener;
-use crate::certificates::{ADMIN_FOLDER, AuthorityFolder};
+use crate::certificates::{ADMIN_FOLDER, CaDirectory};
 use crate::client_records::replicate;
-use crate::cluster_settings::follower::{Follower, Known};
-use crate::cluster_settings::reporter::Listeners;
+use crate::cluster_settings::follower::{SettingsFollower, KnownSettings};
+use crate::cluster_settings::reporter::ListenerProblems;
 use crate::data_dir::{DataDir, DataDirError, NodeFile};
 use crate::denylist_file::DenylistFile;
 use crate::error::{ErrorKind, OrKind, ServerError, blocking};
@@ -33,17 +33,17 @@ use crate::file_access::{check_owner, is_absent, is_directory};
 use crate::formation::name_records;
 use crate::formation::plan::ClusterPlan;
 use crate::formation::vetoes;
-use crate::formation::volume::Volume;
+use crate::formation::volume::MemberVolume;
 use crate::formation::waiting;
-use crate::history::undone_recovery::{Files, RecoveryGuard};
+use crate::history::undone_recovery::{ConnectionFiles, RecoveryGuard};
 use crate::http_server::KUBO_ADDRESSES;
 use crate::location::{self, LONE_ADDRESS};
-use crate::parts::custom::{CustomParts, PartError, Rebuild, StoreContext, TransportContext, opener};
+use crate::parts::custom::{CustomParts, PartError, RebuildTiming, StoreContext, TransportContext, opener};
 use crate::server::Server;
-use crate::settings::shared::Shared;
-use crate::settings::sources::{Loaded, Overrides};
+use crate::settings::shared::EffectiveSettings;
+use crate::settings::sources::{LoadedSettings, SettingOverrides};
 use crate::settings::swarm::SwarmSettings;
-use crate::settings::{Beside, Report, Settings};
+use crate::settings::{ServiceSettings, Report, Settings};
 use crate::supervisor::Supervisor;
 use crate::swarm::CheckedSwarm;
 use crate::{address, http_server, rollback_verdict};
@@ -56,7 +56,7 @@ pub struct ServerBuilder {
     has_standard_ports: bool,
     plan: Option<ClusterPlan>,
     settings_file: Option<PathBuf>,
-    overrides: Overrides,
+    overrides: SettingOverrides,
     custom: CustomParts,
     swarm_opener: Option<Arc<dyn SwarmOpener>>,
 }
@@ -70,7 +70,7 @@ impl Server {
             has_standard_ports: false,
             plan: None,
             settings_file: None,
-            overrides: Overrides::default(),
+            overrides: SettingOverrides::default(),
             custom: CustomParts::default(),
             swarm_opener: None,
         }
@@ -106,7 +106,7 @@ impl ServerBuilder {
     /// The server then ends with [`ErrorKind::CatalogDamaged`]: start it again. By default the start rebuilds at once,
     /// which costs the leader if a majority does so.
     pub const fn rebuild_in_turn(mut self) -> Self {
-        self.custom.stores.rebuild = Rebuild::InTurn;
+        self.custom.stores.rebuild = RebuildTiming::InTurn;
         self
     }
 
@@ -208,7 +208,7 @@ impl ServerBuilder {
         known_answers::check().or_kind(ErrorKind::Failed)?;
         let (found, loaded) = self.load()?;
         let swarm = self.check(found.as_deref(), &loaded)?;
-        let Loaded { settings, beside, report } = loaded;
+        let LoadedSettings { settings, beside, report } = loaded;
         info!(file = ?report.file.as_deref().unwrap_or(Path::new("none")), "read_settings");
         let path = match (found, &self.plan) {
             (Some(path), _) => path,
@@ -242,20 +242,20 @@ impl ServerBuilder {
         let (found, mut loaded) = self.load()?;
         self.check(found.as_deref(), &loaded)?;
         if let Some((path, plan)) = found.as_ref().zip(self.plan.as_ref()) {
-            Volume::check(path, plan)?;
+            MemberVolume::check(path, plan)?;
         }
         // A node starts without these files, and reads them when it needs them.
         let (dir, warnings) = (found.as_ref().unwrap_or(&self.dir), &mut loaded.report.warnings);
         let (key_file, second) = KeyFile::find(dir, |name| std::env::var(name).ok());
         warnings.extend(second.into_iter().chain(KeyFile::read(&key_file).err()));
-        if let Some(Err(error)) = loaded.beside.renew_from.as_deref().map(AuthorityFolder::open) {
+        if let Some(Err(error)) = loaded.beside.renew_from.as_deref().map(CaDirectory::open) {
             warnings.push(format!("renew_from can't be used: {:#}", anyhow!(error)));
         }
         self.report(found.as_deref(), loaded)
     }
 
     /// Finds the data directory, unless the start is to create one, and reads the settings.
-    fn load(&self) -> Result<(Option<PathBuf>, Loaded), ServerError> {
+    fn load(&self) -> Result<(Option<PathBuf>, LoadedSettings), ServerError> {
         let found = location::find(&self.dir).map_err(|error| {
             let kind = if error.is::<io::Error>() { ErrorKind::Storage } else { ErrorKind::Configuration };
             kind.because(error)
@@ -264,7 +264,7 @@ impl ServerBuilder {
             Some(file) => Some(file.clone()),
             None => location::settings_file(found.as_ref().unwrap_or(&self.dir)).or_kind(ErrorKind::Configuration)?,
         };
-        let has_defaults = |settings: &Settings, beside: &Beside| {
+        let has_defaults = |settings: &Settings, beside: &ServiceSettings| {
             let address = self.listen_address(found.as_deref(), settings).ok().flatten();
             self.is_standard_single_node(found.as_deref())
                 && address.is_some_and(|it| leaves_kubo_addresses(beside, it))
@@ -298,7 +298,7 @@ impl ServerBuilder {
     fn check(
         &self,
         data_dir: Option<&Path>,
-        Loaded { settings, beside, report }: &Loaded,
+        LoadedSettings { settings, beside, report }: &LoadedSettings,
     ) -> Result<Option<CheckedSwarm>, ServerError> {
         let check = || {
             if self.custom.stores.blocks.is_some() && settings.disk_reserve_bytes.is_some() {
@@ -320,8 +320,8 @@ impl ServerBuilder {
     }
 
     /// Completes the report with the default addresses.
-    fn report(&self, data_dir: Option<&Path>, loaded: Loaded) -> Result<Report, ServerError> {
-        let Loaded { settings, beside, mut report } = loaded;
+    fn report(&self, data_dir: Option<&Path>, loaded: LoadedSettings) -> Result<Report, ServerError> {
+        let LoadedSettings { settings, beside, mut report } = loaded;
         let Some(address) = self.listen_address(data_dir, &settings)? else { return Ok(report) };
         report.set_default("listen", address);
         if self.is_standard_single_node(data_dir) {
@@ -352,7 +352,7 @@ impl ServerBuilder {
         self,
         path: PathBuf,
         settings: Settings,
-        beside: Beside,
+        beside: ServiceSettings,
         swarm: Option<CheckedSwarm>,
     ) -> Result<Server, ServerError> {
         let started = Instant::now();
@@ -367,8 +367,8 @@ impl ServerBuilder {
         let dir = path.clone();
         let used = move || denylist_file.map(|file| file.used_in(&dir)).transpose().or_kind(ErrorKind::Configuration);
         let denylist_file = blocking(used).await?;
-        let (own, dir) = (Shared::of(&beside), path.clone());
-        let known = blocking(move || Ok(Known::read(&dir, own))).await?;
+        let (own, dir) = (EffectiveSettings::of(&beside), path.clone());
+        let known = blocking(move || Ok(KnownSettings::read(&dir, own))).await?;
         let default_opener = DefaultOpener::new(&path);
         let (raft, cache) = (self.overrides.raft, beside.database_cache_bytes);
         let assembled = assemble(&directory, &settings, raft, known.cold(), cache, default_opener, self.custom).await;
@@ -376,7 +376,7 @@ impl ServerBuilder {
             assembled.inspect_err(|error| rollback_verdict::keep(&directory.rollback_verdict(), error.causes()))?;
         let (node, address) = (assembled.node.clone(), assembled.quic.local_address());
         let swarm = swarm.filter(|_| !assembled.is_rehearsal);
-        let follower = Follower::start(&node, known, denylist.clone()).await;
+        let follower = SettingsFollower::start(&node, known, denylist.clone()).await;
         let (hosts, listeners) = (follower.hosts(), follower.listeners());
         node.memory_budget().set_total(beside.memory_budget_bytes());
         node.set_scrub_policy(beside.scrub);
@@ -385,7 +385,7 @@ impl ServerBuilder {
         let file = directory.identity.clone();
         let (cluster, id) = (file.cluster, file.node);
         let renew_from = beside.renew_from.clone().or_else(|| volume.as_ref().map(|volume| volume.path().to_owned()));
-        let files = Files { data_dir: path.clone(), identity: file.clone(), authority: renew_from.clone() };
+        let files = ConnectionFiles { data_dir: path.clone(), identity: file.clone(), authority: renew_from.clone() };
         let recovery_guard = (!assembled.is_rehearsal).then(|| RecoveryGuard { node: node.clone(), files });
         let mut supervisor = Supervisor::new(directory, assembled, renew_from, started);
         if let Some(guard) = recovery_guard {
@@ -417,7 +417,7 @@ impl ServerBuilder {
             let http = http.or_kind(ErrorKind::Network)?;
             (supervisor.http, supervisor.http_drain) = (http.threads, http.drain);
             supervisor.tasks.spawn("member names", name_records::keep(node.clone(), path.clone(), http.names));
-            listeners.send_replace(Listeners { lacks_gateway: http.gateway.is_none() });
+            listeners.send_replace(ListenerProblems { lacks_gateway: http.gateway.is_none() });
             Ok((http.api, http.gateway))
         };
         let listening: Result<_, ServerError> = listening.await;
@@ -439,12 +439,12 @@ impl ServerBuilder {
 }
 
 /// Whether the settings leave a lone node at `address` its default addresses for HTTP.
-fn leaves_kubo_addresses(beside: &Beside, address: SocketAddr) -> bool {
+fn leaves_kubo_addresses(beside: &ServiceSettings, address: SocketAddr) -> bool {
     !beside.names_http && address == LONE_ADDRESS
 }
 
 /// A warning for each default HTTP address that a single node at `address` loses because of another HTTP setting.
-fn disabled_kubo_addresses(beside: &Beside, address: SocketAddr) -> impl Iterator<Item = String> {
+fn disabled_kubo_addresses(beside: &ServiceSettings, address: SocketAddr) -> impl Iterator<Item = String> {
     let defaults = [("http_api", KUBO_ADDRESSES.api), ("http_gateway", KUBO_ADDRESSES.gateway)].into_iter();
     let is_affected = beside.names_http && address == LONE_ADDRESS;
     defaults.filter(move |(key, _)| is_affected && beside.unset_http_addresses.contains(key)).map(|(key, default)| {
@@ -453,7 +453,7 @@ fn disabled_kubo_addresses(beside: &Beside, address: SocketAddr) -> impl Iterato
 }
 
 /// Locks a data directory that may be served, and brings the volume around it up to date with the plan.
-fn open(path: &Path, plan: Option<&ClusterPlan>) -> Result<(DataDir, Option<Volume>), ServerError> {
+fn open(path: &Path, plan: Option<&ClusterPlan>) -> Result<(DataDir, Option<MemberVolume>), ServerError> {
     let mut directory = DataDir::open(path).or_kind(ErrorKind::Storage)?;
     // Only a warning: in a container, root may be the only user that ever runs the node.
     if let Err(error) = check_owner(path) {
@@ -464,7 +464,7 @@ fn open(path: &Path, plan: Option<&ClusterPlan>) -> Result<(DataDir, Option<Volu
     if let Some(kept) = kept.or_kind(ErrorKind::Storage)? {
         return Err(ErrorKind::RolledBack.because(kept));
     }
-    let volume = plan.map(|plan| Volume::around(&mut directory, plan)).transpose()?;
+    let volume = plan.map(|plan| MemberVolume::around(&mut directory, plan)).transpose()?;
     plan.map(vetoes::record_host).transpose().or_kind(ErrorKind::Storage)?;
     Ok((directory, volume))
 }

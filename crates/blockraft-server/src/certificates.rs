@@ -8,7 +8,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use blockraft_client::{ClientConfig, LoadError, Member, SaveError};
+use blockraft_client::{ClientConfig, LoadError, MemberAddress, SaveError};
 use blockraft_input::text;
 use blockraft_transport_quic::pki::authority::{IssueError, Validity};
 use blockraft_transport_quic::pki::credentials::CredentialsError;
@@ -17,18 +17,18 @@ use blockraft_transport_quic::{Authority, ClientName, Credentials, KeyFingerprin
 use blockraft_types::{ClusterId, NodeId};
 use thiserror::Error;
 
-use crate::birth::{Birth, BirthError};
+use crate::birth::{BootstrapRecord, BootstrapRecordError};
 use crate::client_records::record::{COPY, CopiedRecord, KeyRecord, decode_copy};
 use crate::data_dir::{DataDirError, NODE_CERTIFICATE, NODE_KEY, NodeFile};
 use crate::{durable_file, file_access, whereabouts};
 
 /// The folder that `init` made, with the authority's key.
 #[derive(Debug)]
-pub struct AuthorityFolder {
+pub struct CaDirectory {
     path: PathBuf,
     authority: Authority,
     /// The cluster at its formation.
-    pub birth: Birth,
+    pub birth: BootstrapRecord,
 }
 
 /// A client with a certificate.
@@ -39,12 +39,12 @@ pub struct IssuedClient {
     /// The validity period of the client's newest certificate.
     pub validity: Validity,
     /// The authority that signed the newest certificate.
-    pub signer: Signer,
+    pub signer: SigningAuthority,
 }
 
 /// The authority that signed a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Signer {
+pub enum SigningAuthority {
     /// The current authority.
     Authority,
     /// The previous authority: the certificate is valid until the predecessor is dropped.
@@ -59,7 +59,7 @@ pub enum Signer {
 pub enum CertificateError {
     /// The folder was not made by `init`.
     #[error("finding the certificate authority")]
-    Birth(#[from] BirthError),
+    Birth(#[from] BootstrapRecordError),
     /// The authority's certificate or key can't be read.
     #[error("reading the certificate authority")]
     Authority(#[from] ReadSecretError),
@@ -127,13 +127,13 @@ pub enum CertificateError {
     },
 }
 
-impl AuthorityFolder {
+impl CaDirectory {
     /// Reads the folder that `init` made.
     ///
     /// # Errors
     /// `init` didn't make the folder, or the authority's key can't be read.
     pub fn open(path: &Path) -> Result<Self, CertificateError> {
-        let birth = Birth::read(path)?;
+        let birth = BootstrapRecord::read(path)?;
         let certificate_path = path.join(AUTHORITY_CERTIFICATE);
         let certificate = read_text(&certificate_path);
         let certificate = certificate.map_err(|source| ReadSecretError::Io { path: certificate_path, source })?;
@@ -205,7 +205,7 @@ impl AuthorityFolder {
         if !self.authority.has_predecessor() {
             return Err(CertificateError::NoPredecessor);
         }
-        let still = |client: &IssuedClient| client.signer == Signer::Predecessor && 0 <= client.validity.days_left();
+        let still = |client: &IssuedClient| client.signer == SigningAuthority::Predecessor && 0 <= client.validity.days_left();
         let clients: Vec<_> = self.unrevoked_clients()?.into_iter().filter(still).map(|client| client.name).collect();
         if clients.is_empty() { Ok(()) } else { Err(CertificateError::StillInUse { clients }) }
     }
@@ -255,7 +255,7 @@ impl AuthorityFolder {
         let credentials = self.authority.issue(&subject)?;
         self.note(name, &credentials, &config.credentials.certificate_pem)?;
         replace_credentials(path, (CLIENT_KEY, CLIENT_CERTIFICATE), &credentials)?;
-        Ok(IssuedClient { name: name.clone(), validity: credentials.validity()?, signer: Signer::Authority })
+        Ok(IssuedClient { name: name.clone(), validity: credentials.validity()?, signer: SigningAuthority::Authority })
     }
 
     /// Makes the folder of a new client at `path`.
@@ -274,7 +274,7 @@ impl AuthorityFolder {
         let born = || {
             self.birth.members.iter().map(|member| {
                 let address = named.get(&member.node).cloned().unwrap_or_else(|| member.address.into());
-                Member { node: member.node, address }
+                MemberAddress { node: member.node, address }
             })
         };
         let members = match ClientConfig::load(&self.path.join(ADMIN_FOLDER)) {
@@ -287,7 +287,7 @@ impl AuthorityFolder {
             let _nobody_has_it = fs::remove_file(self.noted(name));
             return Err(error.into());
         }
-        Ok(IssuedClient { name: name.clone(), validity: credentials.validity()?, signer: Signer::Authority })
+        Ok(IssuedClient { name: name.clone(), validity: credentials.validity()?, signer: SigningAuthority::Authority })
     }
 
     /// All clients with a certificate, sorted by name.
@@ -339,8 +339,8 @@ impl AuthorityFolder {
         }
         let (mut newest, current) = (BTreeMap::<ClientName, IssuedClient>::new(), self.authority.key_fingerprint());
         for KeyRecord { name, key, validity, issuer } in records.into_iter().chain(copied) {
-            let signer = if issuer == Some(current) { Signer::Authority } else { Signer::Predecessor };
-            let rank = |client: &IssuedClient| (client.validity.until, client.signer == Signer::Authority);
+            let signer = if issuer == Some(current) { SigningAuthority::Authority } else { SigningAuthority::Predecessor };
+            let rank = |client: &IssuedClient| (client.validity.until, client.signer == SigningAuthority::Authority);
             let found = IssuedClient { name: name.clone(), validity, signer };
             if !ignored.contains(&key) && newest.get(&name).is_none_or(|kept| rank(kept) < rank(&found)) {
                 newest.insert(name, found);

@@ -19,20 +19,20 @@ use std::thread;
 use std::time::Instant;
 
 use blockraft_client::status::furthest;
-use blockraft_client::{Client, Consistency, GraphError};
+use blockraft_client::{Client, Consistency, DagError};
 use blockraft_transport_quic::{ClientName, KeyFingerprint};
 use blockraft_types::NodeId;
 
-use crate::certificates::AuthorityFolder;
+use crate::certificates::CaDirectory;
 use crate::client_records::record::{ADMIN, IN_USE, KEYS, KeyRecord};
-use crate::formation::volume::Volume;
+use crate::formation::volume::MemberVolume;
 use crate::own_references::list_through;
 
 /// The unexpired keys that any member has issued under `name`, except the `admin` keys that members' volumes hold now.
 ///
 /// # Errors
 /// The cluster has no quorum, or can't be reached.
-pub async fn keys_to_revoke(client: &Client, name: &ClientName) -> Result<Vec<KeyFingerprint>, GraphError> {
+pub async fn keys_to_revoke(client: &Client, name: &ClientName) -> Result<Vec<KeyFingerprint>, DagError> {
     let listing = list_through(client, &format!("{KEYS}{name}/"), Consistency::Linearizable).await?;
     // Read second: a member marks its key as in use before it records the key.
     let in_use = list_through(client, IN_USE, Consistency::Linearizable).await?;
@@ -48,7 +48,7 @@ pub async fn keys_to_revoke(client: &Client, name: &ClientName) -> Result<Vec<Ke
 ///
 /// # Errors
 /// The cluster has no quorum, or can't be reached.
-pub async fn members_without_records(client: &Client) -> Result<Vec<NodeId>, GraphError> {
+pub async fn members_without_records(client: &Client) -> Result<Vec<NodeId>, DagError> {
     let in_use = list_through(client, IN_USE, Consistency::Linearizable).await?;
     if in_use.is_empty() {
         return Ok(Vec::new());
@@ -62,8 +62,8 @@ pub async fn members_without_records(client: &Client) -> Result<Vec<NodeId>, Gra
 ///
 /// Returns false if that is still pending. There is nothing to wait for unless `folder` is a member's volume.
 #[must_use]
-pub fn await_replication(folder: &AuthorityFolder, name: &ClientName) -> bool {
-    if name.as_str() == ADMIN || !Volume::at(folder.path()).has_plan() {
+pub fn await_replication(folder: &CaDirectory, name: &ClientName) -> bool {
+    if name.as_str() == ADMIN || !MemberVolume::at(folder.path()).has_plan() {
         return true;
     }
     let (newest, begun) = (folder.keys_of(name).ok().and_then(|keys| keys.first().copied()), Instant::now());

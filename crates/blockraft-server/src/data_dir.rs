@@ -478,7 +478,7 @@ fn read_identity(path: &Path) -> Result<NodeFile, DataDirError> {
         }
     };
     // The format version is checked first: this release may be unable to parse the other fields of a newer format.
-    let version: Version =
+    let version: FormatHeader =
         toml::from_str(&text).map_err(|source| DataDirError::Malformed { path: file.clone(), source })?;
     if FORMAT < version.format {
         return Err(DataDirError::Newer { path: file, found: version.format });
@@ -507,7 +507,7 @@ pub(crate) fn read_credentials(path: &Path) -> Result<Credentials, DataDirError>
 }
 
 #[derive(Deserialize)]
-struct Version {
+struct FormatHeader {
     format: u32,
 }
 

@@ -22,9 +22,9 @@ const MARKER_FILE: &str = "had-denylist";
 pub(crate) struct DenylistFile {
     path: PathBuf,
     /// The version that was read last, with or without success.
-    read: Option<Version>,
+    read: Option<FileVersion>,
     /// The version at the last look.
-    seen: Option<Version>,
+    seen: Option<FileVersion>,
     /// Whether the file has been blank since the start.
     is_blank: bool,
     /// A file that tells later starts that the list wasn't always blank.
@@ -33,7 +33,7 @@ pub(crate) struct DenylistFile {
 
 /// What differs after a write, and after a replacement by another file. Lists can be too long to compare.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Version {
+struct FileVersion {
     inode: u64,
     bytes: u64,
     changed: (i64, i64),
@@ -42,7 +42,7 @@ struct Version {
 impl DenylistFile {
     /// Reads the file for the first time.
     pub(crate) fn open(path: &Path) -> Result<(Self, Denylist), anyhow::Error> {
-        let version = Version::of(path);
+        let version = FileVersion::of(path);
         let list = read(path)?;
         let file = Self { path: path.to_owned(), read: version, seen: version, is_blank: list.is_none(), marker: None };
         Ok((file, list.unwrap_or_default()))
@@ -102,18 +102,18 @@ impl DenylistFile {
 
     /// Reads a new version once it has stayed the same between two looks. A half-written list would deny too little.
     fn look(&mut self) -> Option<Result<Denylist, anyhow::Error>> {
-        let version = Version::of(&self.path);
+        let version = FileVersion::of(&self.path);
         if core::mem::replace(&mut self.seen, version) != version || self.read == version {
             return None;
         }
         // A failed download leaves a blank file.
         let list = read(&self.path).and_then(|list| list.with_context(|| self.blank_message()));
         self.read = version;
-        (Version::of(&self.path) == version).then_some(list)
+        (FileVersion::of(&self.path) == version).then_some(list)
     }
 }
 
-impl Version {
+impl FileVersion {
     /// `None` for a missing file.
     fn of(path: &Path) -> Option<Self> {
         let file = fs::metadata(path).ok()?;

@@ -7,25 +7,25 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use blockraft_catalog::batch::decode;
-use blockraft_catalog::settings_records::{Head, PIN_EXPIRY_PAUSED, SETTINGS, Stored, cid_of};
+use blockraft_catalog::settings_records::{KeyRecord, PIN_EXPIRY_PAUSED, SETTINGS, StoredChunk, cid_of};
 use blockraft_catalog::{
-    AnyCommand, BatchBuilder, BatchLimits, Catalog, GraphCommand, Label, ReferenceChange, RequestCommand, Table, Target,
+    AnyCommand, BatchBuilder, BatchLimits, Catalog, DagCommand, Label, ReferenceChange, RequestCommand, Table, ReferenceTarget,
 };
 use blockraft_driver::forced_recovery::TERMS_AHEAD;
 use blockraft_log::{Anchor, Batch, LogStore};
-use blockraft_node::forced_recovery::Stopped;
+use blockraft_node::forced_recovery::StoppedMember;
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, PersistNumber, PersistTicket, Position};
 
 /// Pauses expiry in a restored catalog that has no log yet, if any pin expires.
 pub(crate) fn after_restore(catalog: &mut Catalog<Arc<dyn Table>>) -> Result<(), anyhow::Error> {
-    if let Some(entry) = Pause::of(catalog)?.entry()? {
+    if let Some(entry) = ExpiryPauseState::of(catalog)?.entry()? {
         catalog.apply(&[entry], |_| None)?;
     }
     Ok(())
 }
 
 /// Appends the pause to a log that ends with a forced recovery, if any pin may expire. Safe to repeat.
-pub(crate) fn after_recovery(stopped: &Stopped<'_>, log: &mut dyn LogStore) -> Result<(), anyhow::Error> {
+pub(crate) fn after_recovery(stopped: &StoppedMember<'_>, log: &mut dyn LogStore) -> Result<(), anyhow::Error> {
     let group = stopped.group;
     let state = log.load(group)?.context("the log is empty")?;
     let last = state.last.position;
@@ -34,7 +34,7 @@ pub(crate) fn after_recovery(stopped: &Stopped<'_>, log: &mut dyn LogStore) -> R
         return Ok(());
     }
     let genesis = ChainDigest::genesis(stopped.cluster, group, stopped.genesis);
-    let mut pause = Pause::of(&Catalog::open(Arc::clone(&stopped.table), group, genesis)?)?;
+    let mut pause = ExpiryPauseState::of(&Catalog::open(Arc::clone(&stopped.table), group, genesis)?)?;
     loop {
         let entries = log.reader().entries(group, pause.after.position.index.next(), last.index, READ_BYTES)?;
         if entries.is_empty() {
@@ -49,16 +49,16 @@ pub(crate) fn after_recovery(stopped: &Stopped<'_>, log: &mut dyn LogStore) -> R
 }
 
 /// What the entry depends on, from the catalog and from the entries that it hasn't applied yet.
-struct Pause {
+struct ExpiryPauseState {
     after: Anchor,
     is_needed: bool,
     /// The reference of the setting.
     name: Label,
     /// The targets that the reference may have. An unapplied change can fail, so the entry tries each of them.
-    heads: VecDeque<Option<Target>>,
+    heads: VecDeque<Option<ReferenceTarget>>,
 }
 
-impl Pause {
+impl ExpiryPauseState {
     fn of(catalog: &Catalog<Arc<dyn Table>>) -> Result<Self, anyhow::Error> {
         let (rows, state) = (catalog.reader(), catalog.state());
         let name = Label::new(format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"))?;
@@ -76,7 +76,7 @@ impl Pause {
             return Ok(());
         }
         for request in decode(&entry.body)? {
-            let AnyCommand::Graph(GraphCommand::Request(command)) = request.command else { continue };
+            let AnyCommand::Graph(DagCommand::Request(command)) = request.command else { continue };
             let (author, command) = command.split_author();
             self.is_needed |= author.is_some_and(|author| author.expires.is_some());
             if let RequestCommand::ChangeReference(change) = command
@@ -91,13 +91,13 @@ impl Pause {
 
     fn entry(self) -> Result<Option<Entry>, anyhow::Error> {
         let Self { after, is_needed: true, name, heads } = self else { return Ok(None) };
-        let run = Stored { generation: after.position.index.0, bytes: VALUE.len() };
-        let head = cid_of(&Head { claimed: run.generation, value: Some(vec![run]) });
+        let run = StoredChunk { generation: after.position.index.0, bytes: VALUE.len() };
+        let head = cid_of(&KeyRecord { claimed: run.generation, value: Some(vec![run]) });
         let part = (Label::new(run.part_name(PIN_EXPIRY_PAUSED, 0))?, None, cid_of(&VALUE));
         let heads = heads.into_iter().map(|expected| (name.clone(), expected, head.clone()));
         let changes = [part].into_iter().chain(heads);
         let changes =
-            changes.map(|(name, expected, target)| ReferenceChange { name, expected, target: Some(Target(target)) });
+            changes.map(|(name, expected, target)| ReferenceChange { name, expected, target: Some(ReferenceTarget(target)) });
         reference_entry(after, changes).map(Some)
     }
 }
@@ -109,7 +109,7 @@ pub(crate) fn reference_entry(
 ) -> Result<Entry, anyhow::Error> {
     let mut batch = BatchBuilder::new(BatchLimits::default());
     for change in changes {
-        batch.push(GraphCommand::Request(RequestCommand::ChangeReference(change)))?;
+        batch.push(DagCommand::Request(RequestCommand::ChangeReference(change)))?;
     }
     entry_after(after, batch)
 }

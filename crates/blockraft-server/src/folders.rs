@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use blockraft_blocks::Cid;
-use blockraft_files::disk::{AddPathError, Existing, RestoreError, Restored, add_path, restore};
+use blockraft_files::disk::{AddPathError, Existing, RestoreError, RestoreSummary, add_path, restore};
 use blockraft_files::{TreeOptions, keep};
 use blockraft_http::NodeAccess;
 use blockraft_node::{Consistency, PinError, PinOptions};
@@ -49,7 +49,7 @@ impl Server {
     /// # Errors
     ///
     /// See [`RestoreError`].
-    pub async fn restore(&self, root: &Cid, target: impl AsRef<Path>) -> Result<Restored, RestoreError> {
+    pub async fn restore(&self, root: &Cid, target: impl AsRef<Path>) -> Result<RestoreSummary, RestoreError> {
         restore(&self.access(), root.clone(), target.as_ref(), Existing::Kept, &|_| {}).await
     }
 }

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context, bail};
-use blockraft_http::{ActiveDenylist, Drain, Hosts, HttpConfig, Server, Tls};
+use blockraft_http::{ActiveDenylist, ConnectionDrain, VirtualHosts, HttpConfig, Server, TlsCertificate};
 use blockraft_input::text;
 use blockraft_node::Node;
 use blockraft_transport_quic::pki::files::read_secret;
@@ -18,15 +18,15 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::settings::Beside;
+use crate::settings::ServiceSettings;
 use crate::side_threads::SideThreads;
 
 /// The running HTTP server, which has threads if it has an address.
-pub(crate) struct Http {
+pub(crate) struct HttpService {
     pub(crate) api: Option<SocketAddr>,
     pub(crate) gateway: Option<SocketAddr>,
     pub(crate) threads: Option<SideThreads>,
-    pub(crate) drain: Drain,
+    pub(crate) drain: ConnectionDrain,
     /// The members' names that the console shows.
     pub(crate) names: watch::Sender<BTreeMap<NodeId, String>>,
 }
@@ -34,11 +34,11 @@ pub(crate) struct Http {
 /// Serves HTTP as the settings say, or at those of Kubo's addresses that no other program has.
 pub(crate) async fn start(
     node: &Node,
-    beside: &Beside,
+    beside: &ServiceSettings,
     denylist: ActiveDenylist,
-    hosts: watch::Receiver<Arc<Hosts>>,
+    hosts: watch::Receiver<Arc<VirtualHosts>>,
     at_kubo_addresses: bool,
-) -> Result<Http, anyhow::Error> {
+) -> Result<HttpService, anyhow::Error> {
     let (server, certificate) = match at_kubo_addresses {
         true => (bind_free(node, KUBO_ADDRESSES, without_addresses(beside), &denylist).await?, None),
         false => bind(node, beside, denylist).await?,
@@ -50,28 +50,28 @@ pub(crate) async fn start(
     if api.or(gateway).is_none() {
         // The other members may still name a gateway of an earlier start. The server corrects that, and ends with the node.
         tokio::spawn(serving);
-        return Ok(Http { api, gateway, threads: None, drain, names });
+        return Ok(HttpService { api, gateway, threads: None, drain, names });
     }
     let threads = SideThreads::run(serving).context("starting the threads for HTTP")?;
     if let Some(certificate) = certificate {
         threads.handle().spawn(node.task_watch().endless("http certificate", certificate.keep()));
     }
-    Ok(Http { api, gateway, threads: Some(threads), drain, names })
+    Ok(HttpService { api, gateway, threads: Some(threads), drain, names })
 }
 
 /// Checks the settings for HTTP, and the files that they name.
-pub(crate) fn check_settings(beside: &Beside) -> Result<(), anyhow::Error> {
-    check(beside, Certificate::of(beside)?.is_some())
+pub(crate) fn check_settings(beside: &ServiceSettings) -> Result<(), anyhow::Error> {
+    check(beside, HttpsCertificate::of(beside)?.is_some())
 }
 
 /// Binds the addresses for HTTP that the settings name.
 async fn bind(
     node: &Node,
-    beside: &Beside,
+    beside: &ServiceSettings,
     denylist: ActiveDenylist,
-) -> Result<(Server, Option<Certificate>), anyhow::Error> {
+) -> Result<(Server, Option<HttpsCertificate>), anyhow::Error> {
     let mut config = without_addresses(beside);
-    let certificate = Certificate::of(beside)?;
+    let certificate = HttpsCertificate::of(beside)?;
     (config.api, config.gateway) = (beside.http_api, beside.http_gateway);
     config.tls = certificate.as_ref().map(|certificate| certificate.tls.clone());
     let server = Server::bind_sharing(node.clone(), config, denylist).await;
@@ -89,7 +89,7 @@ async fn bind(
 }
 
 /// The configuration, apart from the addresses and the certificate.
-fn without_addresses(beside: &Beside) -> HttpConfig {
+fn without_addresses(beside: &ServiceSettings) -> HttpConfig {
     let mut config = HttpConfig::new(beside.http_kubo_version.as_deref().unwrap_or(KUBO_VERSION));
     config.release_for_kubo = beside.http_kubo_version.is_none().then(|| VERSION_FOR_KUBO.to_owned());
     (config.public_reads, config.insecure) = (beside.http_public_reads, beside.http_insecure);
@@ -107,14 +107,14 @@ fn without_addresses(beside: &Beside) -> HttpConfig {
 
 /// The addresses of a server.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Addresses {
+pub(crate) struct HttpAddresses {
     pub(crate) api: SocketAddr,
     pub(crate) gateway: SocketAddr,
 }
 
 async fn bind_free(
     node: &Node,
-    Addresses { api, gateway }: Addresses,
+    HttpAddresses { api, gateway }: HttpAddresses,
     mut config: HttpConfig,
     denylist: &ActiveDenylist,
 ) -> Result<Server, anyhow::Error> {
@@ -139,7 +139,7 @@ async fn bind_free(
     Ok(server)
 }
 
-fn check(beside: &Beside, has_certificate: bool) -> Result<(), anyhow::Error> {
+fn check(beside: &ServiceSettings, has_certificate: bool) -> Result<(), anyhow::Error> {
     if let Some(address) = beside.http_api.filter(|api| api.port() != 0 && beside.http_gateway == Some(*api)) {
         bail!("http_api and http_gateway are both {address}: give each a port of its own");
     }
@@ -161,34 +161,34 @@ fn check(beside: &Beside, has_certificate: bool) -> Result<(), anyhow::Error> {
 
 /// The certificate for HTTPS, with its files.
 #[derive(Debug)]
-struct Certificate {
-    files: Files,
-    shown: Texts,
-    tls: Tls,
+struct HttpsCertificate {
+    files: CertificateFiles,
+    shown: CertificatePem,
+    tls: TlsCertificate,
 }
 
 #[derive(Clone, Debug)]
-struct Files {
+struct CertificateFiles {
     certificate: PathBuf,
     key: PathBuf,
 }
 
 /// Certificate and key as PEM.
 #[derive(PartialEq, Eq)]
-struct Texts {
+struct CertificatePem {
     certificate: String,
     key: String,
 }
 
-impl Certificate {
-    fn of(beside: &Beside) -> Result<Option<Self>, anyhow::Error> {
+impl HttpsCertificate {
+    fn of(beside: &ServiceSettings) -> Result<Option<Self>, anyhow::Error> {
         let files = match (&beside.http_certificate, &beside.http_key) {
-            (Some(certificate), Some(key)) => Files { certificate: certificate.clone(), key: key.clone() },
+            (Some(certificate), Some(key)) => CertificateFiles { certificate: certificate.clone(), key: key.clone() },
             (None, None) => return Ok(None),
             _ => bail!("http_certificate and http_key need each other"),
         };
         let shown = files.read()?;
-        let tls = Tls::new(&shown.certificate, &shown.key);
+        let tls = TlsCertificate::new(&shown.certificate, &shown.key);
         let tls = tls.context("reading http_certificate and http_key")?;
         Ok(Some(Self { files, shown, tls }))
     }
@@ -213,7 +213,7 @@ impl Certificate {
         }
     }
 
-    fn show(&mut self, found: Texts) -> Result<(), anyhow::Error> {
+    fn show(&mut self, found: CertificatePem) -> Result<(), anyhow::Error> {
         if found != self.shown {
             self.tls.renew(&found.certificate, &found.key)?;
             self.shown = found;
@@ -223,23 +223,23 @@ impl Certificate {
     }
 }
 
-impl Files {
-    fn read(&self) -> Result<Texts, anyhow::Error> {
+impl CertificateFiles {
+    fn read(&self) -> Result<CertificatePem, anyhow::Error> {
         let certificate = File::open(&self.certificate).and_then(|file| text::read(file, text::BYTES_MAX));
         let certificate = certificate.with_context(|| format!("reading {}", self.certificate.display()))?;
-        Ok(Texts { certificate, key: read_secret(&self.key).context("reading http_key")? })
+        Ok(CertificatePem { certificate, key: read_secret(&self.key).context("reading http_key")? })
     }
 }
 
 /// Without the key.
-impl core::fmt::Debug for Texts {
+impl core::fmt::Debug for CertificatePem {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.debug_struct("Texts").finish_non_exhaustive()
     }
 }
 
 /// The addresses of Kubo, which clients try first.
-pub(crate) const KUBO_ADDRESSES: Addresses = Addresses {
+pub(crate) const KUBO_ADDRESSES: HttpAddresses = HttpAddresses {
     api: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 5001),
     gateway: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8080),
 };

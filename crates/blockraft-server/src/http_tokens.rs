@@ -1,9 +1,9 @@
 //! Makes, lists and removes the tokens for HTTP. Changes need the client `admin`.
 
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_catalog::{Owner, Reserved, Target};
-use blockraft_client::{Client, Consistency, GraphError, ListedReference, OwnerUpdate, ReferenceChange};
-use blockraft_node::token::{Scope, TOKENS, Token, TokenName};
+use blockraft_catalog::{Owner, Reserved, ReferenceTarget};
+use blockraft_client::{Client, Consistency, DagError, ListedReference, OwnerUpdate, ReferenceChange};
+use blockraft_node::token::{TokenScope, TOKENS, Token, TokenName};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use rand::random;
@@ -12,9 +12,9 @@ use thiserror::Error;
 /// The rights of a new token.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
-pub struct Grant {
+pub struct TokenGrant {
     /// The permissions.
-    pub scope: Scope,
+    pub scope: TokenScope,
     /// The limit for the bytes stored with the token in all.
     pub quota: Option<u64>,
     /// The end in seconds since 1970.
@@ -45,16 +45,16 @@ pub enum HttpTokenError {
     Foreign(String),
     /// A request failed.
     #[error(transparent)]
-    Cluster(#[from] GraphError),
+    Cluster(#[from] DagError),
     /// Owners can't administer the cluster.
     #[error("the token of an owner can't have the scope admin: use read, write or pin")]
     OwnedAdmin,
 }
 
-impl Grant {
+impl TokenGrant {
     /// Rights without a quota and without an end.
     #[must_use]
-    pub const fn new(scope: Scope) -> Self {
+    pub const fn new(scope: TokenScope) -> Self {
         Self { scope, quota: None, end: None }
     }
 }
@@ -65,7 +65,7 @@ impl Grant {
 ///
 /// # Errors
 /// See [`HttpTokenError`]. After an unknown outcome, remove the token and make it again.
-pub async fn add(client: &Client, name: &TokenName, grant: Grant) -> Result<String, HttpTokenError> {
+pub async fn add(client: &Client, name: &TokenName, grant: TokenGrant) -> Result<String, HttpTokenError> {
     store(client, name, Token::issue(name, random(), grant.scope, grant.quota, grant.end)).await
 }
 
@@ -77,11 +77,11 @@ pub async fn add(client: &Client, name: &TokenName, grant: Grant) -> Result<Stri
 pub async fn add_for(
     client: &Client,
     name: &TokenName,
-    grant: Grant,
+    grant: TokenGrant,
     owner: Owner,
     mut update: OwnerUpdate,
 ) -> Result<String, HttpTokenError> {
-    if grant.scope == Scope::Admin {
+    if grant.scope == TokenScope::Admin {
         return Err(HttpTokenError::OwnedAdmin);
     }
     if client.reference(name.token_label().as_str(), Consistency::Linearizable).await?.is_some() {
@@ -97,20 +97,20 @@ async fn store(client: &Client, name: &TokenName, (token, text): (Token, String)
     let change = ReferenceChange { name: name.token_label().into(), expected: None, target: Some(token.to_target().0) };
     match client.change_reference(change).await {
         Ok(()) => Ok(text),
-        Err(GraphError::ReferenceDiffers) => Err(HttpTokenError::Exists(name.clone())),
+        Err(DagError::ReferenceDiffers) => Err(HttpTokenError::Exists(name.clone())),
         Err(error) => Err(error.into()),
     }
 }
 
 /// Sets the marker that keeps loopback closed after the last token is revoked.
-async fn require_tokens(client: &Client) -> Result<(), GraphError> {
+async fn require_tokens(client: &Client) -> Result<(), DagError> {
     let name = Reserved::TokensRequired.prefix();
     if client.reference(name, Consistency::Linearizable).await?.is_some() {
         return Ok(());
     }
     let change = ReferenceChange { name: name.to_owned(), expected: None, target: Some(cid_of(&())) };
     match client.change_reference(change).await {
-        Ok(()) | Err(GraphError::ReferenceDiffers) => Ok(()),
+        Ok(()) | Err(DagError::ReferenceDiffers) => Ok(()),
         Err(error) => Err(error),
     }
 }
@@ -137,23 +137,23 @@ pub async fn remove(client: &Client, name: &TokenName) -> Result<bool, HttpToken
 
 async fn read(client: &Client, listed: ListedReference) -> Result<ListedToken, HttpTokenError> {
     let name: Option<TokenName> = listed.name.strip_prefix(TOKENS).and_then(|name| name.parse().ok());
-    let (Some(name), Ok(token)) = (name, Token::from_target(&Target(listed.current.target))) else {
+    let (Some(name), Ok(token)) = (name, Token::from_target(&ReferenceTarget(listed.current.target))) else {
         return Err(HttpTokenError::Foreign(listed.name));
     };
     let usage = client.reference(name.usage_label().as_str(), Consistency::Linearizable).await?;
-    let usage = usage.map(|usage| Target(usage.current.target));
+    let usage = usage.map(|usage| ReferenceTarget(usage.current.target));
     let used = token.quota.and_then(|_| token.used(usage.as_ref()).ok());
     Ok(ListedToken { name, token, used })
 }
 
 /// Deletes a reference. Returns whether the reference existed.
-async fn clear(client: &Client, name: &str) -> Result<bool, GraphError> {
+async fn clear(client: &Client, name: &str) -> Result<bool, DagError> {
     loop {
         let Some(found) = client.reference(name, Consistency::Linearizable).await? else { return Ok(false) };
         let change = ReferenceChange { name: name.to_owned(), expected: Some(found.current.target), target: None };
         match client.change_reference(change).await {
             // A write with the token was faster.
-            Err(GraphError::ReferenceDiffers) => {}
+            Err(DagError::ReferenceDiffers) => {}
             changed => return changed.map(|()| true),
         }
     }

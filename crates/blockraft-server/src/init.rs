@@ -15,10 +15,10 @@ use rand::random;
 use thiserror::Error;
 
 use crate::address::{ip_of, is_one_host, listening_for};
-use crate::birth::Birth;
+use crate::birth::BootstrapRecord;
 use crate::data_dir::{DataDir, DataDirError, FORMAT, MemberEntry, NodeFile, make_new};
 use crate::file_access::is_present;
-use crate::whereabouts::{self, Whereabouts};
+use crate::whereabouts::{self, MemberAddresses};
 
 /// The options of `init`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,18 +33,18 @@ pub struct InitOptions {
 
 /// The cluster that `init` formed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Formed {
+pub struct InitializedCluster {
     /// The new cluster.
     pub cluster: ClusterId,
     /// The members.
-    pub members: Vec<FormedMember>,
+    pub members: Vec<InitializedMember>,
     /// The folder for clients.
     pub client_dir: PathBuf,
 }
 
 /// A member that `init` made.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FormedMember {
+pub struct InitializedMember {
     /// The node id.
     pub node: NodeId,
     /// The listen address.
@@ -101,21 +101,21 @@ pub enum InitError {
 ///
 /// # Errors
 /// See [`InitError`].
-pub fn run(options: InitOptions) -> Result<Formed, InitError> {
+pub fn run(options: InitOptions) -> Result<InitializedCluster, InitError> {
     let InitOptions { dir, addresses } = options;
     form(dir, &addresses.into_iter().map(PeerAddress::from).collect::<Vec<_>>())
 }
 
 /// Forms a cluster like [`run`], of members with host names or IP addresses.
 ///
-/// A member with a host name listens on all addresses of its machine; [`FormedMember::address`] is then 0.0.0.0.
+/// A member with a host name listens on all addresses of its machine; [`InitializedMember::address`] is then 0.0.0.0.
 ///
 /// # Errors
 /// See [`InitError`].
 ///
 /// # Panics
 /// Never: the name of the first client is valid.
-pub fn form(dir: PathBuf, addresses: &[PeerAddress]) -> Result<Formed, InitError> {
+pub fn form(dir: PathBuf, addresses: &[PeerAddress]) -> Result<InitializedCluster, InitError> {
     form_with(dir, addresses, make_new)
 }
 
@@ -124,9 +124,9 @@ pub(crate) fn form_with(
     dir: PathBuf,
     addresses: &[PeerAddress],
     prepare: impl FnOnce(&Path) -> Result<(), DataDirError>,
-) -> Result<Formed, InitError> {
+) -> Result<InitializedCluster, InitError> {
     check(addresses)?;
-    let told: Whereabouts = (1..).map(NodeId).zip(addresses.iter().cloned()).collect();
+    let told: MemberAddresses = (1..).map(NodeId).zip(addresses.iter().cloned()).collect();
     let has_names = addresses.iter().any(|address| ip_of(address).is_none());
     let cluster = ClusterId::from_bytes(random());
     let numbered = addresses.iter().zip(1..);
@@ -151,7 +151,7 @@ pub(crate) fn form_with(
     secret(dir.join("ca.pem"), authority.certificate_pem().as_bytes())?;
     secret(dir.join("ca.key"), authority.key_pem().as_bytes())?;
 
-    let birth = Birth { format: FORMAT, cluster, members: members.clone() };
+    let birth = BootstrapRecord { format: FORMAT, cluster, members: members.clone() };
     secret(dir.join("cluster.toml"), birth.to_text().as_bytes())?;
     if has_names {
         whereabouts::write(&dir, &told)?;
@@ -167,7 +167,7 @@ pub(crate) fn form_with(
         if has_names {
             whereabouts::write(&data_dir, &told)?;
         }
-        formed.push(FormedMember { node, address, data_dir });
+        formed.push(InitializedMember { node, address, data_dir });
     }
 
     let client_dir = dir.join("client");
@@ -178,7 +178,7 @@ pub(crate) fn form_with(
     secret(client_dir.join("client.pem"), credentials.certificate_pem.as_bytes())?;
     secret(client_dir.join("client.key"), credentials.key_pem.as_bytes())?;
     secret(client_dir.join("client.toml"), client_file(cluster, &told).as_bytes())?;
-    Ok(Formed { cluster, members: formed, client_dir })
+    Ok(InitializedCluster { cluster, members: formed, client_dir })
 }
 
 /// The validity of a member's first certificate. The ends are 30 days apart, so that a missed renewal stops a single
@@ -225,7 +225,7 @@ fn check(addresses: &[PeerAddress]) -> Result<(), InitError> {
 }
 
 /// The contents of `client.toml`, as read by `ClientConfig::load` of `blockraft-client`.
-fn client_file(cluster: ClusterId, members: &Whereabouts) -> String {
+fn client_file(cluster: ClusterId, members: &MemberAddresses) -> String {
     let mut text = format!("format = 1\ncluster = \"{cluster}\"\n");
     for (node, address) in members {
         write!(text, "\n[[member]]\nnode = {node}\naddress = \"{address}\"\n").expect("a string takes any text");

@@ -5,7 +5,7 @@ pub use crate::cluster_settings::denylists::{appended_rules, denylist_blocks};
 pub use crate::cure::cure_for;
 pub use crate::formation::name_records::recorded_names;
 pub use crate::formation::names::MemberNames;
-pub use crate::native::{About, Answering, Service};
+pub use crate::native::{NodeInfo, OutgoingResponse, Service};
 pub use crate::rebuild::replacement::request_rebuild;
 pub use crate::recover::{bucket_prefix, fenced_by, is_rehearsal, starts_with_secret};
 pub use crate::settings::sources::unknown_variables;

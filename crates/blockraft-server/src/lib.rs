@@ -116,7 +116,7 @@ pub use blockraft_types as types;
 pub use builder::ServerBuilder;
 pub use error::{ErrorKind, Removed, ServerError};
 pub use folders::AddError;
-pub use formation::admission::{AdmitError, Admitted, admit};
+pub use formation::admission::{AdmitError, AdmittedMember, admit};
 pub use formation::plan::{ClusterPlan, PlanError};
 pub use formation::secret::{ClusterSecret, SecretError};
 pub use parts::custom::{PartError, StoreContext, TransportContext};

@@ -23,7 +23,7 @@ use crate::durable_file;
 
 /// The record of a lost key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LostKey {
+pub struct RevokedKeyRecord {
     /// The holder, such as `client laptop` or `node 3`; empty if only the fingerprint was known.
     pub holder: String,
     /// When the key was reported, in seconds since 1970.

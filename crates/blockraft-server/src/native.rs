@@ -39,8 +39,8 @@ mod service;
 mod status;
 mod swarm;
 
-pub use served::About;
-pub use service::{Answering, Service};
+pub use served::NodeInfo;
+pub use service::{OutgoingResponse, Service};
 
 #[cfg(test)]
 mod tests;

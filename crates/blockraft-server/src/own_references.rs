@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::{Label, ReferenceChange, Target};
-use blockraft_client::{Client, GraphError};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
+use blockraft_client::{Client, DagError};
 use blockraft_node::{Consistency, Node, ReadError, ReferenceError};
 use blockraft_types::NodeId;
 
 /// The targets of references, by their names without the prefix.
-pub(crate) type Listing = BTreeMap<String, Target>;
+pub(crate) type ReferenceListing = BTreeMap<String, ReferenceTarget>;
 
-pub(crate) async fn list(node: &Node, prefix: &str, consistency: Consistency) -> Result<Listing, ReadError> {
-    let (mut listing, mut after) = (Listing::new(), None);
+pub(crate) async fn list(node: &Node, prefix: &str, consistency: Consistency) -> Result<ReferenceListing, ReadError> {
+    let (mut listing, mut after) = (ReferenceListing::new(), None);
     loop {
         let page = node.references(prefix.to_owned(), after, usize::MAX, consistency).await?.value;
         for (name, reference) in page.references {
@@ -28,12 +28,12 @@ pub(crate) async fn list_through(
     client: &Client,
     prefix: &str,
     consistency: blockraft_client::Consistency,
-) -> Result<Listing, GraphError> {
-    let (mut listing, mut after) = (Listing::new(), None);
+) -> Result<ReferenceListing, DagError> {
+    let (mut listing, mut after) = (ReferenceListing::new(), None);
     loop {
         let page = client.references(prefix, after.as_deref(), u32::MAX, consistency).await?;
         for listed in page.references {
-            listing.extend(listed.name.strip_prefix(prefix).map(|key| (key.to_owned(), Target(listed.current.target))));
+            listing.extend(listed.name.strip_prefix(prefix).map(|key| (key.to_owned(), ReferenceTarget(listed.current.target))));
         }
         after = page.next;
         if after.is_none() || LISTED_MAX <= listing.len() {
@@ -46,9 +46,9 @@ pub(crate) async fn list_through(
 pub(crate) async fn set(
     node: &Node,
     prefix: &str,
-    listing: &Listing,
+    listing: &ReferenceListing,
     key: &str,
-    target: Option<Target>,
+    target: Option<ReferenceTarget>,
 ) -> Result<(), anyhow::Error> {
     let expected = listing.get(key).cloned();
     if expected == target {
@@ -62,7 +62,7 @@ pub(crate) async fn set(
 }
 
 /// On the leader, deletes the references that are named after the id of a removed member.
-pub(crate) async fn delete_those_of_removed(node: &Node, prefix: &str, listing: &Listing) -> Result<(), anyhow::Error> {
+pub(crate) async fn delete_those_of_removed(node: &Node, prefix: &str, listing: &ReferenceListing) -> Result<(), anyhow::Error> {
     let membership = node.memberships().borrow().membership.clone();
     let is_removed = |id| membership.incarnation(id).is_none() && Some(id) <= membership.removed_through;
     for key in listing.keys() {

@@ -12,23 +12,23 @@ use anyhow::{Context, anyhow, bail};
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
 use blockraft_catalog::Catalog;
-use blockraft_catalog::cold::Tier;
+use blockraft_catalog::cold::BucketTier;
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
-use blockraft_driver::Remnant;
-use blockraft_driver::forced_recovery::Plan;
+use blockraft_driver::SurvivorState;
+use blockraft_driver::forced_recovery::RecoveryPlan;
 use blockraft_log::{Cause, LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_node::BucketOpener;
-use blockraft_node::forced_recovery::Stopped;
-use blockraft_node_core::tiering::Folder;
+use blockraft_node::forced_recovery::StoppedMember;
+use blockraft_node_core::tiering::BucketPrefix;
 use blockraft_table::KeyRange;
 use blockraft_types::{ChainDigest, ClusterId, GroupId, Membership, NodeId, Position};
 
-use crate::backup::repository::{Backup, Repository, Search};
+use crate::backup::repository::{BackupManifest, Repository, IntactSearchOptions};
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
 use crate::file_access::is_present;
-use crate::formation::volume::Volume;
+use crate::formation::volume::MemberVolume;
 use crate::history::former_members;
 use crate::rebuild::kept;
 use crate::stored_fence::{self, StoredFence};
@@ -36,20 +36,20 @@ use crate::{durable_file, expiry_pause, location, rehearsal, rollback_verdict};
 
 /// The part of a cluster's state that a data directory holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Survey {
+pub struct DataDirSurvey {
     /// The cluster.
     pub cluster: ClusterId,
     /// The remaining state.
-    pub remnant: Remnant,
+    pub remnant: SurvivorState,
 }
 
 /// The result of a recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Recovered {
+pub struct RecoveryOutcome {
     /// The state of the directory before the recovery.
-    pub before: Remnant,
+    pub before: SurvivorState,
     /// The executed plan.
-    pub plan: Plan,
+    pub plan: RecoveryPlan,
 }
 
 /// The data directory on the volume `folder`, or else `folder` itself.
@@ -66,7 +66,7 @@ pub fn data_dir_in(folder: &Path) -> Result<PathBuf, anyhow::Error> {
 #[must_use]
 pub fn starts_with_secret(data_dir: &Path) -> bool {
     // Only such a volume has a member list, readable or not.
-    !Volume::listed_around(data_dir).is_ok_and(|listed| listed.is_empty())
+    !MemberVolume::listed_around(data_dir).is_ok_and(|listed| listed.is_empty())
 }
 
 /// Examines the data directory of a stopped node.
@@ -77,14 +77,14 @@ pub fn starts_with_secret(data_dir: &Path) -> bool {
 /// # Errors
 ///
 /// The path is no data directory, a process serves the directory, or the log or catalog can't be read.
-pub fn survey(path: &Path) -> Result<Survey, anyhow::Error> {
+pub fn survey(path: &Path) -> Result<DataDirSurvey, anyhow::Error> {
     let directory = DataDir::open_as_owner(path)?;
     let genesis = directory.identity.genesis();
     let Ok(Some((stopped, log))) = before_rebuild(&directory, &genesis) else {
         return survey_present(&directory, &genesis);
     };
     let log = log.load(GROUP)?.context("the kept log is empty")?;
-    Ok(Survey { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
+    Ok(DataDirSurvey { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
 }
 
 /// The [newest intact](Repository::newest_intact) checkpoint or restore point in the bucket of a stopped node, if it is
@@ -93,10 +93,10 @@ pub fn survey(path: &Path) -> Result<Survey, anyhow::Error> {
 /// # Errors
 ///
 /// As for [`survey`], or the bucket can't be read with the node's keys.
-pub async fn further_checkpoint(path: &Path, reach: Position) -> Result<Option<(Backup, String)>, anyhow::Error> {
+pub async fn further_checkpoint(path: &Path, reach: Position) -> Result<Option<(BackupManifest, String)>, anyhow::Error> {
     let Some(folder) = bucket_prefix(path)? else { return Ok(None) };
     let opener = DefaultOpener::new(path);
-    let mut search = Search::default();
+    let mut search = IntactSearchOptions::default();
     search.beyond = Some(reach);
     let finding = async { Repository::new(opener.open(&folder).await?).newest_intact(&search).await };
     let found = finding.await;
@@ -116,21 +116,21 @@ pub fn bucket_prefix(path: &Path) -> Result<Option<String>, anyhow::Error> {
 
 fn bucket_folder(directory: &DataDir) -> Result<Option<String>, anyhow::Error> {
     let genesis = directory.identity.genesis();
-    let Stopped { cluster, table, .. } = match before_rebuild(directory, &genesis)? {
+    let StoppedMember { cluster, table, .. } = match before_rebuild(directory, &genesis)? {
         Some((stopped, _)) => stopped,
         None => stopped(directory, &directory.catalog(), &genesis)?,
     };
     let tier = Catalog::open(table, GROUP, ChainDigest::genesis(cluster, GROUP, &genesis))?.reader().tier()?.value;
     Ok(tier
-        .filter(Tier::is_in_use)
-        .map(|tier| format!("{}/{}", tier.address.as_str().trim_end_matches('/'), Folder::name_of(cluster, &tier))))
+        .filter(BucketTier::is_in_use)
+        .map(|tier| format!("{}/{}", tier.address.as_str().trim_end_matches('/'), BucketPrefix::name_of(cluster, &tier))))
 }
 
 /// The kept catalog and log, if the node has dropped its log for a rebuild and hasn't got the entries back.
 fn before_rebuild<'a>(
     directory: &DataDir,
     genesis: &'a Membership,
-) -> Result<Option<(Stopped<'a>, RocksLog)>, anyhow::Error> {
+) -> Result<Option<(StoppedMember<'a>, RocksLog)>, anyhow::Error> {
     kept::finish_return(directory).context("finishing a recovery")?;
     let aside = kept::aside(directory.path());
     if !aside.try_exists()? || survey_present(directory, genesis)?.remnant.lost_tail.is_none() {
@@ -152,7 +152,7 @@ fn before_rebuild<'a>(
     )
 }
 
-fn survey_present(directory: &DataDir, genesis: &Membership) -> Result<Survey, anyhow::Error> {
+fn survey_present(directory: &DataDir, genesis: &Membership) -> Result<DataDirSurvey, anyhow::Error> {
     let stopped = stopped(directory, &directory.catalog(), genesis)?;
     let mut bereft = None;
     let mut look = |_, left: &LogState| {
@@ -164,7 +164,7 @@ fn survey_present(directory: &DataDir, genesis: &Membership) -> Result<Survey, a
         Some(left) => left,
         None => log?.log.load(GROUP)?.ok_or_else(|| anyhow!("the node has never run"))?,
     };
-    Ok(Survey { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
+    Ok(DataDirSurvey { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
 }
 
 /// Whether an earlier start found the data directory rolled back: another member has seen the node further ahead.
@@ -185,7 +185,7 @@ pub fn is_rolled_back(path: &Path) -> Result<bool, anyhow::Error> {
 /// # Errors
 ///
 /// As for [`survey`]. The recovery can also fail, or be refused, which leaves everything unchanged.
-pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, anyhow::Error> {
+pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<RecoveryOutcome, anyhow::Error> {
     let directory = DataDir::open_as_owner(path)?;
     let verdict = directory.rollback_verdict();
     let kept = rollback_verdict::read(&verdict).with_context(|| format!("reading {}", verdict.display()))?;
@@ -226,7 +226,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<Recovered, 
     }
     durable_file::remove(&verdict).context("clearing the data directory's rollback marker")?;
     stored_fence::lift(&directory)?;
-    Ok(Recovered { before, plan })
+    Ok(RecoveryOutcome { before, plan })
 }
 
 /// Marks a copy of a data directory as a rehearsal, durably. Call this before [`recover`].
@@ -277,13 +277,13 @@ pub fn lift_fence(path: &Path) -> Result<bool, anyhow::Error> {
 /// The log of a stopped node; for a damaged log, a new log beside it with the salvaged entries.
 struct LogOfRecovery {
     log: RocksLog,
-    salvaged: Option<Salvaged>,
+    salvaged: Option<SalvagedLog>,
 }
 
 /// The directory of a salvaged log before it replaces the damaged log; removed on drop.
-struct Salvaged(PathBuf);
+struct SalvagedLog(PathBuf);
 
-impl Drop for Salvaged {
+impl Drop for SalvagedLog {
     fn drop(&mut self) {
         let _removed_at_the_next_attempt = fs::remove_dir_all(&self.0);
     }
@@ -292,7 +292,7 @@ impl Drop for Salvaged {
 impl LogOfRecovery {
     fn open(
         directory: &DataDir,
-        stopped: &Stopped<'_>,
+        stopped: &StoppedMember<'_>,
         may_go_on: &mut dyn FnMut(GroupId, &LogState) -> Result<(), Cause>,
     ) -> Result<Self, anyhow::Error> {
         let (place, recovered) = (directory.log(), recovered(directory));
@@ -302,7 +302,7 @@ impl LogOfRecovery {
             Err(error) if error.is_damage() => error,
             opened => return Ok(Self { log: opened.context("opening the log")?, salvaged: None }),
         };
-        let salvaged = Salvaged(directory.log().with_extension("salvaging"));
+        let salvaged = SalvagedLog(directory.log().with_extension("salvaging"));
         if is_present(&salvaged.0)? {
             fs::remove_dir_all(&salvaged.0).with_context(|| format!("removing {}", salvaged.0.display()))?;
         }
@@ -346,11 +346,11 @@ fn recovered(directory: &DataDir) -> PathBuf {
     directory.log().with_extension("recovered")
 }
 
-fn stopped<'a>(directory: &DataDir, catalog: &Path, genesis: &'a Membership) -> Result<Stopped<'a>, anyhow::Error> {
+fn stopped<'a>(directory: &DataDir, catalog: &Path, genesis: &'a Membership) -> Result<StoppedMember<'a>, anyhow::Error> {
     let file = &directory.identity;
     let table = RocksTable::open(catalog, &RocksTableOptions::default()).context("opening the catalog")?;
     let (cluster, node, incarnation, table) = (file.cluster, file.node, file.incarnation, Arc::new(table));
-    Ok(Stopped { cluster, node, incarnation, group: GROUP, genesis, table })
+    Ok(StoppedMember { cluster, node, incarnation, group: GROUP, genesis, table })
 }
 
 /// The Raft group of every node that this program serves.

@@ -15,7 +15,7 @@ use blockraft_types::{Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::certificates::{AuthorityFolder, CertificateError, leads_back, replace_credentials};
+use crate::certificates::{CaDirectory, CertificateError, leads_back, replace_credentials};
 use crate::data_dir::{NODE_CERTIFICATE, NODE_KEY, NodeFile, read_credentials};
 use crate::token::since_1970;
 
@@ -70,7 +70,7 @@ impl RenewalToken {
     /// # Errors
     /// The authority can't issue the certificate.
     pub fn issue(
-        folder: &AuthorityFolder,
+        folder: &CaDirectory,
         node: NodeId,
         incarnation: Incarnation,
         lifetime: Duration,

@@ -20,7 +20,7 @@ use crate::durable_file;
 /// An earlier process found that the data directory was rolled back.
 #[derive(Debug, Error)]
 #[error("{said} (detected at an earlier start and recorded in {})", path.display())]
-pub(crate) struct KeptVerdict {
+pub(crate) struct StoredVerdict {
     /// The member that has seen the node further ahead, unless the file is damaged.
     pub(crate) remembered_by: Option<NodeId>,
     said: String,
@@ -29,29 +29,29 @@ pub(crate) struct KeptVerdict {
 
 /// The contents of the file.
 #[derive(Serialize, Deserialize)]
-struct Verdict {
+struct RollbackVerdict {
     remembered_by: NodeId,
     said: String,
 }
 
 /// Reads the verdict at `path`, if the file exists. A damaged file counts as a verdict too.
-pub(crate) fn read(path: &Path) -> io::Result<Option<KeptVerdict>> {
+pub(crate) fn read(path: &Path) -> io::Result<Option<StoredVerdict>> {
     let text = match fs::read(path) {
         Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
     };
     let (remembered_by, said) = match toml::from_str(&text) {
-        Ok(Verdict { remembered_by, said }) => (Some(remembered_by), said),
+        Ok(RollbackVerdict { remembered_by, said }) => (Some(remembered_by), said),
         Err(_) => (None, "the data directory is behind its own past".to_owned()),
     };
-    Ok(Some(KeptVerdict { remembered_by, said, path: path.to_owned() }))
+    Ok(Some(StoredVerdict { remembered_by, said, path: path.to_owned() }))
 }
 
 /// Writes the reason to `path` if the node ended because its data directory was rolled back.
 pub(crate) fn keep(path: &Path, ended: &anyhow::Error) {
     let Some(found) = ended.chain().find_map(found_now) else { return };
-    let verdict = Verdict { remembered_by: found.by, said: found.to_string() };
+    let verdict = RollbackVerdict { remembered_by: found.by, said: found.to_string() };
     let text = toml::to_string(&verdict).unwrap_or(verdict.said);
     if let Err(error) = durable_file::replace(path, text.as_bytes()) {
         warn!(path = %path.display(), error = &error as &dyn Error, "rollback_not_written_down");
@@ -60,7 +60,7 @@ pub(crate) fn keep(path: &Path, ended: &anyhow::Error) {
 
 /// Whether `error` says that a data directory was rolled back, found now or earlier.
 pub(crate) fn is_in(error: &anyhow::Error) -> bool {
-    error.chain().any(|cause| cause.is::<KeptVerdict>() || found_now(cause).is_some())
+    error.chain().any(|cause| cause.is::<StoredVerdict>() || found_now(cause).is_some())
 }
 
 fn found_now<'a>(cause: &'a (dyn Error + 'static)) -> Option<&'a RolledBack> {

@@ -15,10 +15,10 @@ pub(crate) mod sources;
 mod stored_amount;
 pub(crate) mod swarm;
 
-pub(crate) use beside::Beside;
+pub(crate) use beside::ServiceSettings;
 pub(crate) use node::INLINE_BYTES_MAX;
 pub use node::{Settings, SettingsError};
-pub use report::{Report, Setting, Source};
+pub use report::{Report, ReportedSetting, SettingSource};
 
 #[cfg(test)]
 mod tests;

@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use crate::certificates::{AuthorityFolder, WARNING_DAYS, leads_back};
+use crate::certificates::{CaDirectory, WARNING_DAYS, leads_back};
 use crate::data_dir::read_credentials;
 
 /// Reloads, renews and checks the certificate until the node ends.
@@ -71,7 +71,7 @@ async fn renew_if_due(shown: &Credentials, renew_from: Option<PathBuf>, data_dir
     let is_needed = ends_soon || is_from_the_future(shown);
     let (Some(folder), shown) = (renew_from, shown.clone()) else { return false };
     let renewing = move || {
-        let folder = AuthorityFolder::open(&folder)?;
+        let folder = CaDirectory::open(&folder)?;
         let is_due = is_needed || folder.authority().certificate_pem() != shown.authority_pem;
         let is_behind = leads_back(&shown, folder.authority().certificate_pem())?;
         if is_due && is_behind {

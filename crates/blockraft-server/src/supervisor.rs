@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::anyhow;
-use blockraft_http::Drain;
-use blockraft_node::{Node, Standing, StopReason};
-use blockraft_peers::known_members::{Disowned, KnownMembers};
+use blockraft_http::ConnectionDrain;
+use blockraft_node::{Node, MembershipStatus, StopReason};
+use blockraft_peers::known_members::{ExitReason, KnownMembers};
 use blockraft_peers::witness_file::keep_marks;
 use blockraft_transport::Transport;
 use blockraft_transport_quic::ClientListener;
@@ -19,44 +19,44 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use crate::assembly::{Assembled, refused_as_copy};
+use crate::assembly::{AssembledNode, refused_as_copy};
 use crate::data_dir::DataDir;
 use crate::error::{CatalogDamage, ErrorKind, Removed, ServerError};
 use crate::formation::{inquiry, newcomer};
 use crate::history::second_cluster;
-use crate::native::{About, Service};
+use crate::native::{NodeInfo, Service};
 use crate::rebuild::watch::{demand_rebuild, follow, rebuild_is_due, scan};
 use crate::side_threads::SideThreads;
 use crate::swarm::RunningSwarm;
-use crate::tasks::Tasks;
-use crate::whereabouts::{Newcomer, Whereabouts};
+use crate::tasks::BackgroundTasks;
+use crate::whereabouts::{AddressReporter, MemberAddresses};
 use crate::{durable_file, lost_keys, rollback_verdict, shown_certificate, whereabouts};
 
 /// The owner of a running node.
 pub(crate) struct Supervisor {
-    assembled: Assembled,
+    assembled: AssembledNode,
     pub(crate) service: Service,
-    pub(crate) tasks: Tasks,
+    pub(crate) tasks: BackgroundTasks,
     pub(crate) http: Option<SideThreads>,
-    pub(crate) http_drain: Drain,
+    pub(crate) http_drain: ConnectionDrain,
     pub(crate) swarm: Option<RunningSwarm>,
     directory: Arc<DataDir>,
-    pending_addresses: watch::Receiver<Whereabouts>,
+    pending_addresses: watch::Receiver<MemberAddresses>,
 }
 
 impl Supervisor {
     /// Starts the tasks that every server has.
     pub(crate) fn new(
         directory: Arc<DataDir>,
-        assembled: Assembled,
+        assembled: AssembledNode,
         renew_from: Option<PathBuf>,
         started: Instant,
     ) -> Self {
-        let Assembled { node, quic, transport, addresses, refused_keys, .. } = &assembled;
+        let AssembledNode { node, quic, transport, addresses, refused_keys, .. } = &assembled;
         let (path, file) = (directory.path(), &directory.identity);
-        let about = About { release: env!("CARGO_PKG_VERSION").to_owned(), started, addresses: addresses.clone() };
+        let about = NodeInfo { release: env!("CARGO_PKG_VERSION").to_owned(), started, addresses: addresses.clone() };
         let service = Service::new(node.clone(), about);
-        let mut tasks = Tasks::of(node);
+        let mut tasks = BackgroundTasks::of(node);
         tasks.spawn("scrub file", assembled.scrub_file.clone().keep(node.clone()));
         tasks.spawn("membership file", follow(node.clone(), path.to_owned()));
         tasks.spawn("witness file", keep_witness(node.clone(), directory.witness()));
@@ -64,7 +64,7 @@ impl Supervisor {
         let (pending, pending_addresses) = watch::channel(whereabouts::read(path).unwrap_or_default());
         tasks.spawn_finite(
             "own address",
-            whereabouts::spread(Newcomer {
+            whereabouts::spread(AddressReporter {
                 path: path.to_owned(),
                 node: node.clone(),
                 ourselves: (file.node, file.incarnation),
@@ -86,7 +86,7 @@ impl Supervisor {
             service,
             tasks,
             http: None,
-            http_drain: Drain::default(),
+            http_drain: ConnectionDrain::default(),
             swarm: None,
             directory,
             pending_addresses,
@@ -95,7 +95,7 @@ impl Supervisor {
 
     /// Watches for members of an earlier cluster with the same secret, if this node took part in the bootstrap.
     pub(crate) fn guard_against_second_cluster(&mut self) {
-        let Assembled { node, highest_peer, .. } = &self.assembled;
+        let AssembledNode { node, highest_peer, .. } = &self.assembled;
         let file = &self.directory.identity;
         if file.joined.is_none() {
             let guard = second_cluster::guard(node.clone(), file.genesis(), highest_peer.clone());
@@ -171,7 +171,7 @@ impl Supervisor {
     }
 
     async fn serve(&self, drained: impl Future<Output = ()>) -> Result<(), ServerError> {
-        let Assembled { node, policy, quic, catalog_health, .. } = &self.assembled;
+        let AssembledNode { node, policy, quic, catalog_health, .. } = &self.assembled;
         let id = self.directory.identity.node;
         let damaged = async {
             rebuild_is_due(node, catalog_health.as_ref()?).await;
@@ -210,7 +210,7 @@ impl Supervisor {
 
     /// Closes the stores after their last user, and then unlocks the data directory. Stops waiting for that in time.
     async fn close_stores(self) {
-        let Self { assembled: Assembled { node, blocks, table, .. }, service, directory, .. } = self;
+        let Self { assembled: AssembledNode { node, blocks, table, .. }, service, directory, .. } = self;
         drop((node, service));
         let closing = tokio::spawn(async move {
             while 1 < Arc::strong_count(&blocks) || 1 < Arc::strong_count(&table) {
@@ -240,16 +240,16 @@ async fn keep_witness(node: Node, path: PathBuf) {
     keep_marks(|| node.witness(), write).await;
 }
 
-fn ended_by_others(node: NodeId, why: Disowned) -> ServerError {
+fn ended_by_others(node: NodeId, why: ExitReason) -> ServerError {
     match why {
-        Disowned::Removed { by } => ErrorKind::Removed.because(Removed::AsPeerSays { node, by }),
-        Disowned::PerhapsRemoved { by } => ErrorKind::Failed.because(anyhow!(
+        ExitReason::Removed { by } => ErrorKind::Removed.because(Removed::AsPeerSays { node, by }),
+        ExitReason::PerhapsRemoved { by } => ErrorKind::Failed.because(anyhow!(
             "node {by} says that node {node} was removed from the cluster, and node {node} has heard no leader for 15 seconds. \
              If `blockraft recover` was run by mistake while a majority was alive, see `blockraft recover --help`. Before you \
              delete its data directory, check that `blockraft members list` no longer names the node and that the \
              cluster has your data"
         )),
-        Disowned::Superseded { by } => refused_as_copy(node, by),
+        ExitReason::Superseded { by } => refused_as_copy(node, by),
     }
 }
 
@@ -261,7 +261,7 @@ async fn follow_members(node: &Node, ourselves: NodeId, policy: &KnownMembers) -
     loop {
         let in_force = memberships.borrow_and_update().clone();
         policy.learn(&in_force);
-        if in_force.standing == Standing::Committed && in_force.membership.is_removed(ourselves) {
+        if in_force.standing == MembershipStatus::Committed && in_force.membership.is_removed(ourselves) {
             return Some(in_force.index);
         }
         memberships.changed().await.ok()?;

@@ -3,12 +3,12 @@
 use blockraft_node::{Node, TaskWatch};
 use tokio::task::JoinSet;
 
-pub(crate) struct Tasks {
+pub(crate) struct BackgroundTasks {
     watch: TaskWatch,
     running: JoinSet<()>,
 }
 
-impl Tasks {
+impl BackgroundTasks {
     pub(crate) fn of(node: &Node) -> Self {
         Self { watch: node.task_watch(), running: JoinSet::new() }
     }

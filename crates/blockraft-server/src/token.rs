@@ -17,14 +17,14 @@ use rand::random;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::birth::Birth;
+use crate::birth::BootstrapRecord;
 use crate::data_dir::{DataDir, DataDirError, FORMAT, MemberEntry, NodeFile, hex};
 use crate::init::draw_reset_key;
 
 /// The identity and the cluster of a node that is to join.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Token {
+pub struct JoinToken {
     /// The version of the token format.
     format: u32,
     #[serde(with = "hex")]
@@ -75,7 +75,7 @@ pub enum JoinError {
     Format(#[from] DataDirError),
 }
 
-impl Token {
+impl JoinToken {
     /// Makes an identity for `node` and a token for it, valid for `lifetime`.
     ///
     /// The caller must make sure that the id is never given to another node.
@@ -84,7 +84,7 @@ impl Token {
     /// The authority can't issue the certificate.
     pub fn issue(
         authority: &Authority,
-        birth: &Birth,
+        birth: &BootstrapRecord,
         node: NodeId,
         address: SocketAddr,
         lifetime: Duration,
@@ -146,7 +146,7 @@ impl Token {
     }
 }
 
-impl core::fmt::Debug for Token {
+impl core::fmt::Debug for JoinToken {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.debug_struct("Token").field("node", &self.node).field("address", &self.address).finish_non_exhaustive()
     }

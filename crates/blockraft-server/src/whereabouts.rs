@@ -25,13 +25,13 @@ use crate::data_dir::{DataDirError, NodeFile};
 use crate::durable_file;
 
 /// The addresses of members.
-pub type Whereabouts = BTreeMap<NodeId, PeerAddress>;
+pub type MemberAddresses = BTreeMap<NodeId, PeerAddress>;
 
 /// Writes new addresses of members, including the node itself, into the data directory of a stopped node at `path`.
 ///
 /// # Errors
 /// See [`DataDirError`]. The call is safe to repeat.
-pub fn tell(path: &Path, moved: &Whereabouts) -> Result<(), DataDirError> {
+pub fn tell(path: &Path, moved: &MemberAddresses) -> Result<(), DataDirError> {
     let mut file = NodeFile::read(path)?;
     let mut told = read(path)?;
     told.extend(moved.iter().map(|(node, address)| (*node, address.clone())));
@@ -48,20 +48,20 @@ pub fn tell(path: &Path, moved: &Whereabouts) -> Result<(), DataDirError> {
 }
 
 /// Reads the addresses in the data directory at `path` that the cluster didn't know.
-pub(crate) fn read(path: &Path) -> Result<Whereabouts, DataDirError> {
+pub(crate) fn read(path: &Path) -> Result<MemberAddresses, DataDirError> {
     read_file(path.join(FILE))
 }
 
 /// Reads a file in the format of `addresses.toml`. A missing file is empty.
-pub(crate) fn read_file(path: PathBuf) -> Result<Whereabouts, DataDirError> {
+pub(crate) fn read_file(path: PathBuf) -> Result<MemberAddresses, DataDirError> {
     let text = match fs::read_to_string(&path) {
         Ok(text) => text,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Whereabouts::new()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(MemberAddresses::new()),
         Err(source) => return Err(DataDirError::Io { attempt: "reading", path, source }),
     };
     let file: AddressesToml =
         toml::from_str(&text).map_err(|source| DataDirError::Malformed { path: path.clone(), source })?;
-    let mut told = Whereabouts::new();
+    let mut told = MemberAddresses::new();
     for MemberToml { node, address } in file.member {
         let what = "expected addresses such as node-1.example:4001, 10.0.0.1:4001 or [::1]:4001, each node once";
         let address = address.parse().ok().filter(|_| !told.contains_key(&node));
@@ -71,28 +71,28 @@ pub(crate) fn read_file(path: PathBuf) -> Result<Whereabouts, DataDirError> {
 }
 
 /// The address of each member of `membership`, as far as the data directory at `path` and the configuration know them.
-pub(crate) fn of_members(path: &Path, file: &NodeFile, membership: &Membership) -> Whereabouts {
+pub(crate) fn of_members(path: &Path, file: &NodeFile, membership: &Membership) -> MemberAddresses {
     // An unreadable file stops the start, and is reported there.
     of_members_with(read(path).unwrap_or_default(), file, membership)
 }
 
 /// As [`of_members`], with the contents of the file in `pending`.
-pub(crate) fn of_members_with(pending: Whereabouts, file: &NodeFile, membership: &Membership) -> Whereabouts {
+pub(crate) fn of_members_with(pending: MemberAddresses, file: &NodeFile, membership: &Membership) -> MemberAddresses {
     let formatted = file.members.iter().cloned().chain(file.itself());
     let formatted = formatted.filter(|member| !member.address.ip().is_unspecified());
-    let mut known: Whereabouts = formatted.map(|member| (member.node, member.address.into())).collect();
+    let mut known: MemberAddresses = formatted.map(|member| (member.node, member.address.into())).collect();
     known.extend(membership.addresses.iter().filter_map(|(node, address)| Some((*node, address.parse().ok()?))));
     known.extend(pending);
     known.retain(|node, _| membership.incarnation(*node).is_some());
     known
 }
 
-pub(crate) fn write(path: &Path, told: &Whereabouts) -> Result<(), DataDirError> {
+pub(crate) fn write(path: &Path, told: &MemberAddresses) -> Result<(), DataDirError> {
     write_file(path.join(FILE), told)
 }
 
 /// Replaces a file in the format of `addresses.toml`, or deletes it if there are no addresses.
-pub(crate) fn write_file(path: PathBuf, told: &Whereabouts) -> Result<(), DataDirError> {
+pub(crate) fn write_file(path: PathBuf, told: &MemberAddresses) -> Result<(), DataDirError> {
     let member = |(node, address): (&NodeId, &PeerAddress)| MemberToml { node: *node, address: address.to_string() };
     let file = AddressesToml { member: told.iter().map(member).collect() };
     let written = match toml::to_string(&file) {
@@ -105,19 +105,19 @@ pub(crate) fn write_file(path: PathBuf, told: &Whereabouts) -> Result<(), DataDi
 
 /// A started node, and the means to report new addresses to its cluster.
 #[derive(Debug)]
-pub(crate) struct Newcomer {
+pub(crate) struct AddressReporter {
     pub(crate) path: PathBuf,
     pub(crate) node: Node,
     pub(crate) ourselves: (NodeId, Incarnation),
     pub(crate) transport: Weak<dyn Transport>,
     /// The contents of the file, for tasks that must not wait for the disk.
-    pub(crate) pending: watch::Sender<Whereabouts>,
+    pub(crate) pending: watch::Sender<MemberAddresses>,
 }
 
 /// Connects to members at the addresses in the file, and reports this node's address to the cluster, until the file has
 /// no entries left.
-pub(crate) async fn spread(newcomer: Newcomer) {
-    let Newcomer { path, node, ourselves: (ourselves, incarnation), transport, pending } = newcomer;
+pub(crate) async fn spread(newcomer: AddressReporter) {
+    let AddressReporter { path, node, ourselves: (ourselves, incarnation), transport, pending } = newcomer;
     let memberships = node.memberships();
     let before = memberships.borrow().membership.clone();
     for round in 0_u32.. {
@@ -153,7 +153,7 @@ fn strike_out(
     ourselves: NodeId,
     before: &Membership,
     known: &Membership,
-) -> Result<Whereabouts, DataDirError> {
+) -> Result<MemberAddresses, DataDirError> {
     // The file is read again in every round: `members move` may have written a newer address of this node.
     let mut told = read(path)?;
     let count = told.len();

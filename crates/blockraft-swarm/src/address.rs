@@ -57,7 +57,7 @@ pub(crate) fn parse_own(text: &str) -> Result<Multiaddr, String> {
     match text.trim().parse::<SocketAddr>() {
         Ok(socket) => Ok(Multiaddr::from(socket.ip()).with(Protocol::Tcp(socket.port()))),
         Err(_) => {
-            let is_tcp = |address: &Multiaddr| Route::of(address).is_some_and(|route| route.websocket.is_none());
+            let is_tcp = |address: &Multiaddr| AddressParts::of(address).is_some_and(|route| route.websocket.is_none());
             parse_any(text).filter(|address| is_tcp(address) || is_list(address)).ok_or_else(|| unsupported(text))
         }
     }
@@ -89,7 +89,7 @@ fn unsupported(text: &str) -> String {
 }
 
 pub(crate) fn is_supported(address: &Multiaddr) -> bool {
-    is_list(address) || Route::of(address).is_some()
+    is_list(address) || AddressParts::of(address).is_some()
 }
 
 fn is_list(address: &Multiaddr) -> bool {
@@ -98,7 +98,7 @@ fn is_list(address: &Multiaddr) -> bool {
 
 /// The parts of an address of TCP or WebSocket.
 #[derive(Clone, Debug)]
-pub(crate) struct Route {
+pub(crate) struct AddressParts {
     pub(crate) host: Protocol<'static>,
     pub(crate) port: u16,
     pub(crate) websocket: Option<WebSocket>,
@@ -106,13 +106,13 @@ pub(crate) struct Route {
 
 #[derive(Clone, Debug)]
 pub(crate) struct WebSocket {
-    /// The value of the header `Host`.
+    /// The value of the header `SwarmHost`.
     pub(crate) authority: String,
     /// `None` without TLS.
     pub(crate) tls_name: Option<ServerName<'static>>,
 }
 
-impl Route {
+impl AddressParts {
     pub(crate) fn of(address: &Multiaddr) -> Option<Self> {
         use Protocol::{Dns, Dns4, Dns6, Ip4, Ip6, Sni, Tcp, Tls, Ws, Wss};
         let parts: Vec<_> = address.iter().collect();

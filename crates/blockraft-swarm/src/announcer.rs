@@ -12,7 +12,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{Cid, Codec, Multihash};
-use blockraft_catalog::Vertex;
+use blockraft_catalog::DagNodeId;
 use blockraft_files::dag::links::{LinksLimits, links, stored};
 use blockraft_files::dag::node::UnixFsNode;
 use blockraft_files::dag::unixfs::UnixFsKind;
@@ -22,56 +22,56 @@ use parking_lot::Mutex;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-use crate::backlog::{Backlog, Key, Rank};
-use crate::counters::Counters;
-use crate::dht::atlas::Atlas;
-use crate::dht::space::{Point, point_of};
-use crate::dht::sweep::Sweep;
+use crate::backlog::{AnnounceBacklog, BacklogKey, AnnouncePriority};
+use crate::counters::SwarmCounters;
+use crate::dht::atlas::KeyspaceMap;
+use crate::dht::space::{KeyspacePoint, point_of};
+use crate::dht::sweep::ProvideSweep;
 use crate::filter::DialFilter;
-use crate::host::Host;
-use crate::position::{FILE, Position, wall_clock};
-use crate::receipts::Receipts;
-use crate::round::Round;
-use crate::share::Share;
+use crate::host::SwarmHost;
+use crate::position::{FILE, RoundPosition, wall_clock};
+use crate::receipts::AnnounceReceipts;
+use crate::round::AnnounceRound;
+use crate::share::SharePolicy;
 
 #[derive(Clone)]
 pub(crate) struct Announcer {
-    pub(crate) host: Host,
-    pub(crate) share: Share,
-    pub(crate) counters: Arc<Counters>,
-    /// See [`Plan::network`](crate::plan::Plan::network).
+    pub(crate) host: SwarmHost,
+    pub(crate) share: SharePolicy,
+    pub(crate) counters: Arc<SwarmCounters>,
+    /// See [`SwarmPlan::network`](crate::plan::SwarmPlan::network).
     pub(crate) network: String,
     pub(crate) has_public_dht: bool,
 }
 
 /// The keys that have left the backlog, and aren't announced yet.
 #[derive(Default)]
-pub(crate) struct Work {
+pub(crate) struct PendingAnnouncements {
     /// Tasks, since futures that wait unpolled would keep the places for reads that the listing needs.
-    tasks: JoinSet<Outcome>,
-    checking: Vec<Key>,
+    tasks: JoinSet<AnnounceOutcome>,
+    checking: Vec<BacklogKey>,
     /// By [`track_of`], so that new roots never wait for a sweep of other keys. The rest take one new root each.
-    pub(crate) tracks: [Track; 2 + OVERTAKING_MAX],
+    pub(crate) tracks: [SweepQueue; 2 + OVERTAKING_MAX],
     /// What recent sweeps have learned about the DHT.
-    atlas: Arc<Mutex<Atlas>>,
+    atlas: Arc<Mutex<KeyspaceMap>>,
     /// Keys that this round announced before a restart. Each is skipped once.
-    earlier: HashSet<Point>,
+    earlier: HashSet<KeyspacePoint>,
     /// Announced keys that the file of receipts lacks.
-    unsaved: Arc<Mutex<Vec<Point>>>,
+    unsaved: Arc<Mutex<Vec<KeyspacePoint>>>,
 }
 
 #[derive(Default)]
-pub(crate) struct Track {
+pub(crate) struct SweepQueue {
     /// The next batch.
-    pub(crate) checked: Vec<Key>,
-    pub(crate) sweeping: Vec<Key>,
+    pub(crate) checked: Vec<BacklogKey>,
+    pub(crate) sweeping: Vec<BacklogKey>,
     /// How many keys of `sweeping` are left.
     unswept: Arc<AtomicUsize>,
 }
 
-enum Outcome {
+enum AnnounceOutcome {
     /// The keys below a key; `None` if it isn't shared.
-    Checked(Key, Result<Option<Vec<Key>>, ReadError>),
+    Checked(BacklogKey, Result<Option<Vec<BacklogKey>>, ReadError>),
     /// A track, and its keys that no peer took.
     Swept(usize, HashSet<Multihash>),
 }
@@ -95,15 +95,15 @@ impl Announcer {
         self.counters.note("reading pins", read.err().map(|error| format!("announcing: reading the pins: {error}")));
     }
 
-    async fn begin(&self, may_resume: bool) -> Result<(Round, Vec<Multiaddr>), ReadError> {
+    async fn begin(&self, may_resume: bool) -> Result<(AnnounceRound, Vec<Multiaddr>), ReadError> {
         self.share.node.until_settings_hold().await?;
         let (terms, addresses) = self.terms().await;
         let (path, wanted) = (self.share.config.folder.join(FILE), terms.clone());
-        let saved = spawn_blocking(move || Position::read(&path, &wanted, wall_clock())).await.unwrap_or_default();
-        Ok((Round::begin(self.share.clone(), terms, saved.filter(|_| may_resume)).await?, addresses))
+        let saved = spawn_blocking(move || RoundPosition::read(&path, &wanted, wall_clock())).await.unwrap_or_default();
+        Ok((AnnounceRound::begin(self.share.clone(), terms, saved.filter(|_| may_resume)).await?, addresses))
     }
 
-    /// The [terms](Position::terms) of a round, and this node's addresses.
+    /// The [terms](RoundPosition::terms) of a round, and this node's addresses.
     async fn terms(&self) -> (String, Vec<Multiaddr>) {
         let addresses = self.host.with(|driver| driver.swarm.external_addresses().cloned().collect::<Vec<_>>());
         let (mut addresses, config) = (addresses.await.unwrap_or_default(), &self.share.config);
@@ -113,11 +113,11 @@ impl Announcer {
     }
 
     /// Returns when the round is over, or its terms have changed.
-    async fn work_through(&self, mut round: Round, addresses: Vec<Multiaddr>) -> Position {
+    async fn work_through(&self, mut round: AnnounceRound, addresses: Vec<Multiaddr>) -> RoundPosition {
         let receipts = self.receipts(&round.position);
         let earlier = spawn_blocking(move || receipts.read()).await.unwrap_or_default();
-        let mut work = Work { earlier, ..Work::default() };
-        let (mut looks, mut saved) = (interval(LOOK_PERIOD), Position::default());
+        let mut work = PendingAnnouncements { earlier, ..PendingAnnouncements::default() };
+        let (mut looks, mut saved) = (interval(LOOK_PERIOD), RoundPosition::default());
         let (mut resume, mut looked, mut may_list) = (Instant::now(), Instant::now(), true);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         self.counters.note(SUBJECT, None);
@@ -128,7 +128,7 @@ impl Announcer {
             // Older roots come before the blocks below others.
             let lists = may_list && round.needs_old();
             if resume <= Instant::now() && !addresses.is_empty() {
-                self.start_checks(&mut work, &mut round.backlog, |rank| !lists || rank == Rank::NewRoot);
+                self.start_checks(&mut work, &mut round.backlog, |rank| !lists || rank == AnnouncePriority::NewRoot);
             }
             if work.checking.is_empty() && !lists {
                 self.start_sweeps(&mut work, &addresses);
@@ -174,13 +174,13 @@ impl Announcer {
     }
 
     /// With room for the blocks below roots, and for a batch of each track.
-    fn receipts(&self, position: &Position) -> Receipts {
+    fn receipts(&self, position: &RoundPosition) -> AnnounceReceipts {
         let config = &self.share.config;
-        Receipts::new(&config.folder, position.salt, config.announce_blocks.saturating_add(2 * BATCH_MAX))
+        AnnounceReceipts::new(&config.folder, position.salt, config.announce_blocks.saturating_add(2 * BATCH_MAX))
     }
 
-    async fn save(&self, position: &Position, announced: Vec<Point>, saved: &mut Position) {
-        let has_moved = *saved != Position { clock: saved.clock, age: saved.age, ..position.clone() };
+    async fn save(&self, position: &RoundPosition, announced: Vec<KeyspacePoint>, saved: &mut RoundPosition) {
+        let has_moved = *saved != RoundPosition { clock: saved.clock, age: saved.age, ..position.clone() };
         if has_moved || !announced.is_empty() || SAVE_PERIOD <= position.age.saturating_sub(saved.age) {
             saved.clone_from(position);
             let (receipts, position, folder) =
@@ -193,17 +193,17 @@ impl Announcer {
         }
     }
 
-    fn start_checks(&self, work: &mut Work, backlog: &mut Backlog, is_due: impl Fn(Rank) -> bool) {
+    fn start_checks(&self, work: &mut PendingAnnouncements, backlog: &mut AnnounceBacklog, is_due: impl Fn(AnnouncePriority) -> bool) {
         while work.checking.len() < CHECKS_MAX
             && let Some(key) = backlog.pop(|rank| is_due(rank) && work.tracks[track_of(rank)].checked.len() < BATCH_MAX)
         {
-            let (announcer, has_graph) = (self.clone(), key.has_graph && backlog.has_room(Rank::Entry));
+            let (announcer, has_graph) = (self.clone(), key.has_graph && backlog.has_room(AnnouncePriority::Entry));
             work.checking.push(key);
-            work.tasks.spawn(async move { Outcome::Checked(key, announcer.check(Key { has_graph, ..key }).await) });
+            work.tasks.spawn(async move { AnnounceOutcome::Checked(key, announcer.check(BacklogKey { has_graph, ..key }).await) });
         }
     }
 
-    fn start_sweeps(&self, work: &mut Work, addresses: &[Multiaddr]) {
+    fn start_sweeps(&self, work: &mut PendingAnnouncements, addresses: &[Multiaddr]) {
         for (number, track) in work.tracks.iter_mut().enumerate() {
             if !track.sweeping.is_empty() || track.checked.is_empty() {
                 continue;
@@ -213,7 +213,7 @@ impl Announcer {
             let names = track.sweeping.iter().map(|key| key.vertex.multihash).collect();
             let (counters, unswept) = (Arc::clone(&self.counters), Arc::clone(&track.unswept));
             let unsaved = Arc::clone(&work.unsaved);
-            let count = move |keys: Vec<Point>| {
+            let count = move |keys: Vec<KeyspacePoint>| {
                 counters.note(SUBJECT, None);
                 counters.change(|status| status.announced += keys.len() as u64);
                 unswept.fetch_sub(keys.len(), Ordering::Relaxed);
@@ -223,12 +223,12 @@ impl Announcer {
             if !work.atlas.lock().is_reusable(table_peers) {
                 work.atlas = Arc::default();
             }
-            let sweep = Sweep::new(self.host.clone(), addresses, Arc::clone(&work.atlas));
-            work.tasks.spawn(async move { Outcome::Swept(number, sweep.run(names, count).await) });
+            let sweep = ProvideSweep::new(self.host.clone(), addresses, Arc::clone(&work.atlas));
+            work.tasks.spawn(async move { AnnounceOutcome::Swept(number, sweep.run(names, count).await) });
         }
     }
 
-    async fn check(&self, key: Key) -> Result<Option<Vec<Key>>, ReadError> {
+    async fn check(&self, key: BacklogKey) -> Result<Option<Vec<BacklogKey>>, ReadError> {
         let descends = key.has_graph && !key.vertex.is_raw();
         if (key.is_announced && !descends) || self.share.length(key.vertex.multihash).await?.is_none() {
             return Ok(None);
@@ -236,23 +236,23 @@ impl Announcer {
         Ok(Some(if descends { self.below(key).await.unwrap_or_default() } else { Vec::new() }))
     }
 
-    async fn below(&self, above: Key) -> Option<Vec<Key>> {
-        let Vertex { multihash, codec } = above.vertex;
+    async fn below(&self, above: BacklogKey) -> Option<Vec<BacklogKey>> {
+        let DagNodeId { multihash, codec } = above.vertex;
         let block = self.share.node.get(multihash, Consistency::Local).await.ok()?.value?;
         let node = (codec == Codec::DAG_PB).then(|| UnixFsNode::read(&Cid::v1(codec, multihash), block.bytes()).ok());
         let is_folder = node.flatten().is_some_and(|node| FOLDERS.contains(&node.message.kind));
-        let rank = if is_folder { Rank::Entry } else { Rank::Other };
+        let rank = if is_folder { AnnouncePriority::Entry } else { AnnouncePriority::Other };
         let cids = stored(links(codec, block.bytes(), LinksLimits::WIDE).ok()?, LinksLimits::WIDE).ok()?;
         Some(
             cids.iter()
-                .filter_map(Vertex::of)
-                .map(|vertex| Key { vertex, rank, is_announced: false, ..above })
+                .filter_map(DagNodeId::of)
+                .map(|vertex| BacklogKey { vertex, rank, is_announced: false, ..above })
                 .collect(),
         )
     }
 }
 
-impl Work {
+impl PendingAnnouncements {
     /// Lets the newest roots pass a running batch, which can take minutes in a large DHT.
     pub(crate) fn overtake(&mut self) {
         let [new_roots, _, singles @ ..] = &mut self.tracks;
@@ -264,9 +264,9 @@ impl Work {
     }
 
     /// The keys of a failure return to the backlog, so that they are checked again.
-    fn take(&mut self, outcome: Outcome, backlog: &mut Backlog) -> Result<(), &'static str> {
+    fn take(&mut self, outcome: AnnounceOutcome, backlog: &mut AnnounceBacklog) -> Result<(), &'static str> {
         match outcome {
-            Outcome::Checked(key, checked) => {
+            AnnounceOutcome::Checked(key, checked) => {
                 if let Some(place) = self.checking.iter().position(|other| *other == key) {
                     self.checking.swap_remove(place);
                 }
@@ -276,11 +276,11 @@ impl Work {
                 };
                 let is_announced = key.is_announced || self.earlier.remove(&point_of(key.vertex.multihash.as_bytes()));
                 if shared.is_some() && !is_announced {
-                    self.tracks[track_of(key.rank)].checked.push(Key { has_graph: false, ..key });
+                    self.tracks[track_of(key.rank)].checked.push(BacklogKey { has_graph: false, ..key });
                 }
                 shared.into_iter().flatten().for_each(|below| backlog.push(below));
             }
-            Outcome::Swept(number, left) => {
+            AnnounceOutcome::Swept(number, left) => {
                 let track = &mut self.tracks[number];
                 let swept = take(&mut track.sweeping);
                 track.unswept.store(0, Ordering::Relaxed);
@@ -296,7 +296,7 @@ impl Work {
         Ok(())
     }
 
-    fn keys(&self) -> impl Iterator<Item = &Key> {
+    fn keys(&self) -> impl Iterator<Item = &BacklogKey> {
         self.tracks.iter().flat_map(|track| track.checked.iter().chain(&track.sweeping)).chain(&self.checking)
     }
 
@@ -306,8 +306,8 @@ impl Work {
     }
 }
 
-fn track_of(rank: Rank) -> usize {
-    usize::from(rank != Rank::NewRoot)
+fn track_of(rank: AnnouncePriority) -> usize {
+    usize::from(rank != AnnouncePriority::NewRoot)
 }
 
 /// Peers refuse a record without an address.

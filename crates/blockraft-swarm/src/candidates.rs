@@ -6,40 +6,40 @@ use tokio::sync::Semaphore;
 
 use crate::address::PeerAddress;
 use crate::filter::DialFilter;
-use crate::gateways::Gateways;
-use crate::host::Host;
-use crate::plan::Plan;
-use crate::routers::Router;
+use crate::gateways::GatewayPool;
+use crate::host::SwarmHost;
+use crate::plan::SwarmPlan;
+use crate::routers::DelegatedRouter;
 
 #[derive(Debug)]
-pub(crate) struct Candidates {
-    pub(crate) host: Host,
+pub(crate) struct SupplierCandidates {
+    pub(crate) host: SwarmHost,
     pub(crate) named: Vec<PeerAddress>,
-    pub(crate) gateways: Arc<Gateways>,
-    pub(crate) finders: Vec<Finder>,
+    pub(crate) gateways: Arc<GatewayPool>,
+    pub(crate) finders: Vec<ProviderFinder>,
     pub(crate) filter: DialFilter,
     pub(crate) asks_connected: bool,
 }
 
 /// A way to find providers. Each has places of its own, so that a silent one delays no other.
 #[derive(Debug)]
-pub(crate) struct Finder {
+pub(crate) struct ProviderFinder {
     /// `None` for the DHT.
-    pub(crate) router: Option<Arc<Router>>,
+    pub(crate) router: Option<Arc<DelegatedRouter>>,
     /// Places for look-ups, which fetches that find nothing can't take.
     pub(crate) first_lookups: Arc<Semaphore>,
     pub(crate) later_lookups: Arc<Semaphore>,
 }
 
-impl Candidates {
+impl SupplierCandidates {
     pub(crate) fn new(
-        host: Host,
+        host: SwarmHost,
         named: Vec<PeerAddress>,
-        gateways: Arc<Gateways>,
-        routers: Vec<Arc<Router>>,
-        plan: &Plan,
+        gateways: Arc<GatewayPool>,
+        routers: Vec<Arc<DelegatedRouter>>,
+        plan: &SwarmPlan,
     ) -> Arc<Self> {
-        let finders = plan.dht.iter().map(|_| None).chain(routers.into_iter().map(Some)).map(|router| Finder {
+        let finders = plan.dht.iter().map(|_| None).chain(routers.into_iter().map(Some)).map(|router| ProviderFinder {
             router,
             first_lookups: Arc::new(Semaphore::new(FIRST_LOOKUPS_MAX)),
             later_lookups: Arc::new(Semaphore::new(LATER_LOOKUPS_MAX)),
@@ -49,7 +49,7 @@ impl Candidates {
     }
 }
 
-impl Finder {
+impl ProviderFinder {
     pub(crate) fn name(&self) -> String {
         self.router.as_ref().map_or_else(|| "the DHT".to_owned(), |router| router.name())
     }

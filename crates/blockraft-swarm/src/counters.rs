@@ -7,13 +7,13 @@ use parking_lot::Mutex;
 use tracing::warn;
 
 #[derive(Debug, Default)]
-pub(crate) struct Counters {
+pub(crate) struct SwarmCounters {
     status: Mutex<SwarmStatus>,
     /// By their subject: a part of the swarm, a configured peer or a published key.
     troubles: Mutex<BTreeMap<String, String>>,
 }
 
-impl Counters {
+impl SwarmCounters {
     pub(crate) fn change(&self, change: impl FnOnce(&mut SwarmStatus)) {
         change(&mut self.status.lock());
     }

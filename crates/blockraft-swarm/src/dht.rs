@@ -29,25 +29,25 @@ use libp2p::{Multiaddr, PeerId};
 use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::bitswap::peer::Peer;
+use crate::bitswap::peer::BitswapPeer;
 use crate::dht::lookup::PATIENCE_MIN;
-use crate::dht::message::{Answer, FIND_NODE, GET_PROVIDERS, GET_VALUE, Message, PUT_VALUE, Record};
-use crate::dht::space::{Contact, REPLICAS};
-use crate::host::Host;
+use crate::dht::message::{DhtResponse, FIND_NODE, GET_PROVIDERS, GET_VALUE, DhtMessage, PUT_VALUE, DhtRecord};
+use crate::dht::space::{DhtContact, REPLICAS};
+use crate::host::SwarmHost;
 use crate::providers::Provider;
 
 /// No peer of the DHT has answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Unanswered;
+pub(crate) struct NoDhtResponse;
 
-impl Host {
+impl SwarmHost {
     /// The providers in each response of a lookup.
     pub(crate) fn providers(&self, name: Multihash) -> BoxStream<'static, Vec<Provider>> {
-        self.answers(Message::new(GET_PROVIDERS, name.as_bytes()), |answer| Some(answer.providers))
+        self.answers(DhtMessage::new(GET_PROVIDERS, name.as_bytes()), |answer| Some(answer.providers))
     }
 
     /// Dials a peer. The DHT is asked for other addresses if the given ones fail or stay silent.
-    pub(crate) async fn reach(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> Result<Arc<Peer>, String> {
+    pub(crate) async fn reach(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> Result<Arc<BitswapPeer>, String> {
         let (has_address, mut dials) = (!addresses.is_empty(), FuturesUnordered::new());
         dials.push(self.dial(peer, addresses));
         let mut failure = match timeout(PATIENCE_MIN, dials.select_next_some()).await {
@@ -57,8 +57,8 @@ impl Host {
         };
         let searching = async {
             let mut place = self.peer_lookups.acquire().await.ok();
-            let sought = move |answer: Answer| answer.closer.into_iter().find(|named| named.id == peer);
-            let mut found = self.answers(Message::new(FIND_NODE, &peer.to_bytes()), sought);
+            let sought = move |answer: DhtResponse| answer.closer.into_iter().find(|named| named.id == peer);
+            let mut found = self.answers(DhtMessage::new(FIND_NODE, &peer.to_bytes()), sought);
             loop {
                 tokio::select! {
                     named = found.next(), if place.is_some() => match named {
@@ -79,9 +79,9 @@ impl Host {
 
     /// Offers a record to the closest peers. Their answers prove nothing: some silently keep a better record.
     pub(crate) async fn put(&self, key: Vec<u8>, value: Vec<u8>) {
-        let Some(closest) = self.look_up(Message::new(FIND_NODE, &key), Vec::new(), drop).await else { return };
-        let request = Message { record: Some(Record { key: key.clone(), value }), ..Message::new(PUT_VALUE, &key) };
-        let offer = |peers: Vec<Contact>| {
+        let Some(closest) = self.look_up(DhtMessage::new(FIND_NODE, &key), Vec::new(), drop).await else { return };
+        let request = DhtMessage { record: Some(DhtRecord { key: key.clone(), value }), ..DhtMessage::new(PUT_VALUE, &key) };
+        let offer = |peers: Vec<DhtContact>| {
             peers.into_iter().map(|peer| self.clone().request(peer, request.clone())).collect::<FuturesUnordered<_>>()
         };
         self.leave_running(offer(closest.late));
@@ -89,8 +89,8 @@ impl Host {
     }
 
     /// The records under a key that pass `check`, from [`RECORDS_MAX`] peers at most.
-    pub(crate) async fn get<T>(&self, key: Vec<u8>, check: impl Fn(&[u8]) -> Option<T>) -> Result<Vec<T>, Unanswered> {
-        let mut values = self.answers(Message::new(GET_VALUE, &key), |answer| Some(answer.value));
+    pub(crate) async fn get<T>(&self, key: Vec<u8>, check: impl Fn(&[u8]) -> Option<T>) -> Result<Vec<T>, NoDhtResponse> {
+        let mut values = self.answers(DhtMessage::new(GET_VALUE, &key), |answer| Some(answer.value));
         let (mut records, mut is_answered) = (Vec::new(), false);
         while records.len() < RECORDS_MAX
             && let Some(value) = values.next().await
@@ -98,7 +98,7 @@ impl Host {
             is_answered = true;
             records.extend(value.and_then(|value| check(&value)));
         }
-        if is_answered { Ok(records) } else { Err(Unanswered) }
+        if is_answered { Ok(records) } else { Err(NoDhtResponse) }
     }
 
     /// Fills the table, and stays connected to the peers closest to this node. Readers ask those for the address that a
@@ -107,8 +107,8 @@ impl Host {
         let mut pause = REFRESH_PAUSE_MIN;
         loop {
             let chosen = self.exchange.peers().into_iter().filter(|peer| peer.is_chosen.load(Ordering::Relaxed));
-            let hints = chosen.map(|peer| Contact::new(peer.id, Vec::new())).collect();
-            let closest = self.look_up(Message::new(FIND_NODE, &self.id.to_bytes()), hints, drop).await;
+            let hints = chosen.map(|peer| DhtContact::new(peer.id, Vec::new())).collect();
+            let closest = self.look_up(DhtMessage::new(FIND_NODE, &self.id.to_bytes()), hints, drop).await;
             let is_large = closest.is_some_and(|closest| REPLICAS <= closest.live.len());
             sleep(if is_large { REFRESH_PAUSE_LARGE } else { pause }).await;
             pause = (2 * pause).min(REFRESH_PAUSE_SMALL);
@@ -118,8 +118,8 @@ impl Host {
     /// Parts of a look-up's answers. A task runs the look-up until the stream is dropped, so a busy reader makes no peer late.
     fn answers<T: Send + 'static>(
         &self,
-        request: Message,
-        part: impl Fn(Answer) -> Option<T> + Send + 'static,
+        request: DhtMessage,
+        part: impl Fn(DhtResponse) -> Option<T> + Send + 'static,
     ) -> BoxStream<'static, T> {
         let (host, (mut sender, parts)) = (self.clone(), mpsc::channel(UNREAD_MAX));
         let see = move |answer| drop(part(answer).map(|part| sender.try_send(part)));

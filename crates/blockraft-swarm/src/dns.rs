@@ -17,14 +17,14 @@ use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, PeerId};
 use tracing::info;
 
-use crate::address::{PeerAddress, Route, id_of, parse_list, without_id};
+use crate::address::{PeerAddress, AddressParts, id_of, parse_list, without_id};
 use crate::dial_failure::DialFailure;
 
 /// Opens sockets only for look-ups.
 #[derive(Clone, Debug)]
-pub(crate) struct Dns(TokioResolver);
+pub(crate) struct DnsResolver(TokioResolver);
 
-impl Dns {
+impl DnsResolver {
     /// Asks `server`, or the servers of the system.
     pub(crate) fn new(server: Option<SocketAddr>) -> Result<Self, NetError> {
         let with = |servers| (ResolverConfig::from_parts(None, Vec::new(), servers), ResolverOpts::default());
@@ -62,9 +62,9 @@ impl Dns {
     }
 
     /// The IP addresses behind a multiaddress, as the answers arrive.
-    pub(crate) fn routes(&self, address: &Multiaddr) -> BoxStream<'_, Result<(IpAddr, Route), DialFailure>> {
+    pub(crate) fn routes(&self, address: &Multiaddr) -> BoxStream<'_, Result<(IpAddr, AddressParts), DialFailure>> {
         let found = self.entries(address).take(ENTRIES_MAX).map(move |(_, address)| async move {
-            let Some(route) = Route::of(&address) else { return vec![Err(DialFailure::Unsupported)] };
+            let Some(route) = AddressParts::of(&address) else { return vec![Err(DialFailure::Unsupported)] };
             let found: Vec<_> = self.ips(&route.host).await.into_iter().map(|ip| Ok((ip, route.clone()))).collect();
             if found.is_empty() { vec![Err(DialFailure::NotResolved)] } else { found }
         });
@@ -75,14 +75,14 @@ impl Dns {
     pub(crate) fn peers(&self, list: Multiaddr) -> BoxStream<'_, PeerAddress> {
         let mut seen = HashSet::new();
         let peers = self.entries(&list).filter_map(move |(peer, address)| {
-            let peer = peer.filter(|peer| Route::of(&address).is_some() && seen.insert(*peer));
+            let peer = peer.filter(|peer| AddressParts::of(&address).is_some() && seen.insert(*peer));
             future::ready(peer.map(|peer| PeerAddress { peer, address: Some(list.clone()) }))
         });
         peers.take(PEERS_MAX).boxed()
     }
 
     /// The address itself, or the entries of its nested lists.
-    fn entries(&self, address: &Multiaddr) -> BoxStream<'_, Entry> {
+    fn entries(&self, address: &Multiaddr) -> BoxStream<'_, DnsaddrEntry> {
         let mut open = VecDeque::from([(id_of(address), without_id(address))]);
         let (mut asked, mut lookups) = (HashSet::new(), FuturesUnordered::new());
         Box::pin(stream::poll_fn(move |context| {
@@ -101,7 +101,7 @@ impl Dns {
         }))
     }
 
-    async fn listed(&self, name: String, wanted: Option<PeerId>) -> Vec<Entry> {
+    async fn listed(&self, name: String, wanted: Option<PeerId>) -> Vec<DnsaddrEntry> {
         let texts = self.texts(&name, "dnsaddr=").await.map(|(texts, _)| texts).unwrap_or_default();
         let entries = texts.iter().filter_map(|text| match PeerAddress::parse(text) {
             Ok(listed) => Some((Some(listed.peer), listed.address.unwrap_or_else(Multiaddr::empty))),
@@ -124,7 +124,7 @@ impl Dns {
 }
 
 /// The address is empty if its transport isn't supported.
-type Entry = (Option<PeerId>, Multiaddr);
+type DnsaddrEntry = (Option<PeerId>, Multiaddr);
 
 /// The lists that are read for one address, and its hosts that are looked up at once.
 const LOOKUPS_MAX: usize = 16;

@@ -24,40 +24,40 @@ use tokio::sync::{AcquireError, Semaphore, SemaphorePermit, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::bitswap::asking::Miss;
-use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, Inbox};
-use crate::bitswap::intake::Intake;
-use crate::bitswap::pulse::Pulse;
-use crate::bitswap::wants::{Received, Wanted};
-use crate::read_ahead::{File, ReadAhead};
-use crate::tasks::Tasks;
-use crate::web::{NamedBy, SILENT, Web, name_of, reason, refusal};
+use crate::bitswap::asking::FetchFailure;
+use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, BitswapInbox};
+use crate::bitswap::intake::ReceiveBudget;
+use crate::bitswap::pulse::SenderLiveness;
+use crate::bitswap::wants::{ReceivedBlock, WantType};
+use crate::read_ahead::{CarDownload, ReadAhead};
+use crate::tasks::SwarmTasks;
+use crate::web::{NamedBy, SILENT, WebClient, name_of, reason, refusal};
 
 /// What the gateways of all fetches share.
 #[derive(Debug)]
-pub(crate) struct Gateways {
-    web: Arc<Web>,
+pub(crate) struct GatewayPool {
+    web: Arc<WebClient>,
     named: Vec<Url>,
     block_bytes_max: usize,
-    intake: Arc<Intake>,
+    intake: Arc<ReceiveBudget>,
     room: Arc<Semaphore>,
-    tasks: Tasks,
+    tasks: SwarmTasks,
     /// The places of each named gateway, and of each stranger by scheme, host and port.
-    servers: Mutex<HashMap<String, Weak<Places>>>,
+    servers: Mutex<HashMap<String, Weak<GatewaySlots>>>,
     /// The places of all strangers together.
-    strangers: Places,
+    strangers: GatewaySlots,
 }
 
 /// One fetch's use of one gateway.
 #[derive(Debug)]
-pub(crate) struct Gateway {
-    all: Arc<Gateways>,
+pub(crate) struct GatewaySupplier {
+    all: Arc<GatewayPool>,
     url: Url,
     named_by: NamedBy,
-    server: Arc<Places>,
+    server: Arc<GatewaySlots>,
     /// This fetch's places, so that blocks which the gateway searches in vain hold up no other fetch.
-    own: Places,
-    pulse: Pulse,
+    own: GatewaySlots,
+    pulse: SenderLiveness,
     /// The last failure, which ends the wants that wait for a place.
     failure: watch::Sender<String>,
     ahead: Arc<ReadAhead>,
@@ -65,30 +65,30 @@ pub(crate) struct Gateway {
 }
 
 #[derive(Debug)]
-struct Places {
+struct GatewaySlots {
     /// For the first requests of fetches. A gateway may search long for a block that nobody has.
-    searches: Pool,
+    searches: SlotPool,
     /// For the requests of fetches that the gateway has served.
-    requests: Pool,
+    requests: SlotPool,
     /// For CAR files. Nobody waits for these.
     files: Arc<Semaphore>,
 }
 
 #[derive(Debug)]
-struct Pool {
+struct SlotPool {
     places: Semaphore,
     /// A request to a stranger needs its server's pass, or one of the passes of all strangers. So a few silent servers
     /// can't take all places.
     passes: Semaphore,
 }
 
-impl Gateways {
+impl GatewayPool {
     pub(crate) fn new(
-        web: &Arc<Web>,
+        web: &Arc<WebClient>,
         named: &[Url],
         block_bytes_max: usize,
-        inbox: &Inbox,
-        tasks: &Tasks,
+        inbox: &BitswapInbox,
+        tasks: &SwarmTasks,
     ) -> Arc<Self> {
         Arc::new(Self {
             web: Arc::clone(web),
@@ -98,7 +98,7 @@ impl Gateways {
             room: Arc::clone(&inbox.blocks_room),
             tasks: tasks.clone(),
             servers: Mutex::default(),
-            strangers: Places::new(OF_ALL_STRANGERS),
+            strangers: GatewaySlots::new(OF_ALL_STRANGERS),
         })
     }
 
@@ -107,7 +107,7 @@ impl Gateways {
     }
 
     /// A source for one fetch. `url` ends with a slash.
-    pub(crate) fn open(self: &Arc<Self>, url: &Url) -> Arc<Gateway> {
+    pub(crate) fn open(self: &Arc<Self>, url: &Url) -> Arc<GatewaySupplier> {
         let (named_by, name, limits) = if self.named.contains(url) {
             (NamedBy::Operator, url.to_string(), OF_NAMED)
         } else {
@@ -115,18 +115,18 @@ impl Gateways {
         };
         let mut servers = self.servers.lock();
         let server = servers.get(&name).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let server = Arc::new(Places::new(limits));
+            let server = Arc::new(GatewaySlots::new(limits));
             servers.retain(|_, known| 0 < known.strong_count());
             servers.insert(name, Arc::downgrade(&server));
             server
         });
-        Arc::new(Gateway {
+        Arc::new(GatewaySupplier {
             all: Arc::clone(self),
             url: url.clone(),
             named_by,
             server,
-            own: Places::new(OF_FETCH),
-            pulse: Pulse::default(),
+            own: GatewaySlots::new(OF_FETCH),
+            pulse: SenderLiveness::default(),
             failure: watch::Sender::default(),
             ahead: Arc::new(ReadAhead::new(Arc::clone(&self.room))),
             end: CancellationToken::new(),
@@ -134,19 +134,19 @@ impl Gateways {
     }
 }
 
-impl Gateway {
+impl GatewaySupplier {
     pub(crate) fn name(&self) -> String {
         name_of(&self.url)
     }
 
-    pub(crate) async fn ask(&self, cid: &Cid, wanted: Wanted) -> Result<Received, Miss> {
+    pub(crate) async fn ask(&self, cid: &Cid, wanted: WantType) -> Result<ReceivedBlock, FetchFailure> {
         self.ahead.get(cid, |file| self.begin(file), self.ask_alone(cid, wanted).boxed()).await
     }
 
     /// Takes places from the narrowest to the widest, so that a request which waits holds no place that more others need.
-    pub(crate) async fn admit(&self, wanted: Wanted) -> Result<Vec<SemaphorePermit<'_>>, AcquireError> {
+    pub(crate) async fn admit(&self, wanted: WantType) -> Result<Vec<SemaphorePermit<'_>>, AcquireError> {
         let [own, server, strangers] = [&self.own, &*self.server, &self.all.strangers]
-            .map(|places| if wanted == Wanted::Block { &places.requests } else { &places.searches });
+            .map(|places| if wanted == WantType::Block { &places.requests } else { &places.searches });
         let mut held = vec![own.places.acquire().await?, server.places.acquire().await?];
         if self.named_by == NamedBy::Stranger {
             held.push(tokio::select! {
@@ -159,22 +159,22 @@ impl Gateway {
         Ok(held)
     }
 
-    async fn ask_alone(&self, cid: &Cid, wanted: Wanted) -> Result<Received, Miss> {
+    async fn ask_alone(&self, cid: &Cid, wanted: WantType) -> Result<ReceivedBlock, FetchFailure> {
         let mut failure = self.failure.subscribe();
         let _places = tokio::select! {
             biased;
-            _ = failure.changed(), if wanted == Wanted::Block => return Err(Miss::Failed(self.failure.borrow().clone())),
+            _ = failure.changed(), if wanted == WantType::Block => return Err(FetchFailure::Failed(self.failure.borrow().clone())),
             places = self.admit(wanted) => places,
         };
         let received = Box::pin(self.request(cid)).await;
-        if let (Err(reason), Wanted::Block) = (&received, wanted) {
+        if let (Err(reason), WantType::Block) = (&received, wanted) {
             self.failure.send_replace(reason.clone());
         }
-        received.map_err(Miss::Failed)?.ok_or(Miss::Absent)
+        received.map_err(FetchFailure::Failed)?.ok_or(FetchFailure::Absent)
     }
 
-    async fn request(&self, cid: &Cid) -> Result<Option<Received>, String> {
-        let Gateways { web, intake, block_bytes_max, .. } = &*self.all;
+    async fn request(&self, cid: &Cid) -> Result<Option<ReceivedBlock>, String> {
+        let GatewayPool { web, intake, block_bytes_max, .. } = &*self.all;
         let url = format!("{}ipfs/{cid}?format=raw", self.url);
         let answer =
             timeout(SEARCH_TIME_MAX, web.request(&url, self.named_by, RAW, None)).await.map_err(|_| SILENT)??;
@@ -193,11 +193,11 @@ impl Gateway {
             return Err(TOO_LONG.to_owned());
         }
         let block = Block::for_cid(cid, bytes).map_err(|_| "sent wrong bytes")?;
-        Ok(Some(Received { block, room: Some(Arc::new(room)) }))
+        Ok(Some(ReceivedBlock { block, room: Some(Arc::new(room)) }))
     }
 
     /// Begins to read a CAR file, if places are free.
-    fn begin(&self, file: Arc<File>) -> bool {
+    fn begin(&self, file: Arc<CarDownload>) -> bool {
         let strangers = (self.named_by == NamedBy::Stranger).then_some(&self.all.strangers);
         let places = [&self.own, &*self.server].into_iter().chain(strangers);
         let places = places.map(|places| Arc::clone(&places.files).try_acquire_owned());
@@ -217,20 +217,20 @@ impl Gateway {
     }
 }
 
-impl Drop for Gateway {
+impl Drop for GatewaySupplier {
     fn drop(&mut self) {
         self.end.cancel();
     }
 }
 
-impl Places {
-    fn new(Limits { requests, passes, files }: Limits) -> Self {
-        let pool = || Pool { places: Semaphore::new(requests), passes: Semaphore::new(passes) };
+impl GatewaySlots {
+    fn new(GatewayLimits { requests, passes, files }: GatewayLimits) -> Self {
+        let pool = || SlotPool { places: Semaphore::new(requests), passes: Semaphore::new(passes) };
         Self { searches: pool(), requests: pool(), files: Arc::new(Semaphore::new(files)) }
     }
 }
 
-struct Limits {
+struct GatewayLimits {
     requests: usize,
     passes: usize,
     files: usize,
@@ -254,10 +254,10 @@ const TOO_LONG: &str = "sent more than block_bytes_max";
 /// The time until an answer begins.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
 
-const OF_FETCH: Limits = Limits { requests: 8, passes: 0, files: 8 };
+const OF_FETCH: GatewayLimits = GatewayLimits { requests: 8, passes: 0, files: 8 };
 
-const OF_NAMED: Limits = Limits { requests: 128, passes: 0, files: 16 };
+const OF_NAMED: GatewayLimits = GatewayLimits { requests: 128, passes: 0, files: 16 };
 
-const OF_STRANGER: Limits = Limits { requests: 32, passes: 1, files: 8 };
+const OF_STRANGER: GatewayLimits = GatewayLimits { requests: 32, passes: 1, files: 8 };
 
-const OF_ALL_STRANGERS: Limits = Limits { requests: 512, passes: 256, files: 32 };
+const OF_ALL_STRANGERS: GatewayLimits = GatewayLimits { requests: 512, passes: 256, files: 32 };

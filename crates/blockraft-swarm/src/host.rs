@@ -24,57 +24,57 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::interval;
 
 use crate::address::socket_of;
-use crate::bitswap::exchange::Exchange;
-use crate::bitswap::peer::Peer;
+use crate::bitswap::exchange::BitswapExchange;
+use crate::bitswap::peer::BitswapPeer;
 use crate::bitswap::places::{INCOMING_MAX, surplus};
 use crate::bitswap::protocol::Bitswap;
-use crate::counters::Counters;
-use crate::dht::streams::Streams;
-use crate::dht::table::Table;
+use crate::counters::SwarmCounters;
+use crate::dht::streams::DhtStreams;
+use crate::dht::table::RoutingTable;
 use crate::dial_failure::reason;
-use crate::plan::Plan;
-use crate::tasks::Tasks;
+use crate::plan::SwarmPlan;
+use crate::tasks::SwarmTasks;
 
 /// A handle to the task.
 #[derive(Clone, Debug)]
-pub(crate) struct Host {
+pub(crate) struct SwarmHost {
     pub(crate) id: PeerId,
-    pub(crate) exchange: Arc<Exchange>,
+    pub(crate) exchange: Arc<BitswapExchange>,
     /// Places for look-ups of addresses.
     pub(crate) peer_lookups: Arc<Semaphore>,
     /// Places for requests to the DHT for which nobody waits.
     pub(crate) unawaited: Arc<Semaphore>,
-    pub(crate) table: Arc<Mutex<Table>>,
+    pub(crate) table: Arc<Mutex<RoutingTable>>,
     /// `None` without a DHT.
-    pub(crate) streams: Option<Streams>,
-    pub(crate) tasks: Tasks,
-    orders: mpsc::Sender<Order>,
+    pub(crate) streams: Option<DhtStreams>,
+    pub(crate) tasks: SwarmTasks,
+    orders: mpsc::Sender<HostCommand>,
 }
 
-type Order = Box<dyn FnOnce(&mut Driver) + Send>;
+type HostCommand = Box<dyn FnOnce(&mut HostDriver) + Send>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum DialPurpose {
     Blocks,
     Dht,
 }
 
-pub(crate) struct Driver {
+pub(crate) struct HostDriver {
     pub(crate) swarm: Swarm<Behaviours>,
-    plan: Plan,
-    counters: Arc<Counters>,
-    orders: mpsc::Receiver<Order>,
-    dials: HashMap<PeerId, Vec<Dial>>,
-    table: Arc<Mutex<Table>>,
+    plan: SwarmPlan,
+    counters: Arc<SwarmCounters>,
+    orders: mpsc::Receiver<HostCommand>,
+    dials: HashMap<PeerId, Vec<PendingDial>>,
+    table: Arc<Mutex<RoutingTable>>,
 }
 
-struct Dial {
+struct PendingDial {
     id: ConnectionId,
     addresses: Vec<Multiaddr>,
-    waiting: Vec<Waiter>,
+    waiting: Vec<DialWaiter>,
 }
 
-type Waiter = oneshot::Sender<Result<(), String>>;
+type DialWaiter = oneshot::Sender<Result<(), String>>;
 
 /// The limits come first, so that no other behaviour sees a refused connection.
 #[derive(NetworkBehaviour)]
@@ -82,15 +82,15 @@ pub(crate) struct Behaviours {
     limits: connection_limits::Behaviour,
     identify: identify::Behaviour,
     ping: ping::Behaviour,
-    dht: Toggle<Streams>,
+    dht: Toggle<DhtStreams>,
     bitswap: Bitswap,
 }
 
-impl Host {
+impl SwarmHost {
     /// Runs `act` in the task; `None` after the swarm's end.
     pub(crate) async fn with<T: Send + 'static>(
         &self,
-        act: impl FnOnce(&mut Driver) -> T + Send + 'static,
+        act: impl FnOnce(&mut HostDriver) -> T + Send + 'static,
     ) -> Option<T> {
         let (done, result) = oneshot::channel();
         self.orders.send(Box::new(|driver| drop(done.send(act(driver))))).await.ok()?;
@@ -98,16 +98,16 @@ impl Host {
     }
 
     /// The peer, dialled if necessary. The error is short, for a line of a fetch's report.
-    pub(crate) async fn dial(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> Result<Arc<Peer>, String> {
-        self.dial_for(Purpose::Blocks, peer, addresses).await
+    pub(crate) async fn dial(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> Result<Arc<BitswapPeer>, String> {
+        self.dial_for(DialPurpose::Blocks, peer, addresses).await
     }
 
     pub(crate) async fn dial_for(
         &self,
-        purpose: Purpose,
+        purpose: DialPurpose,
         peer: PeerId,
         addresses: Vec<Multiaddr>,
-    ) -> Result<Arc<Peer>, String> {
+    ) -> Result<Arc<BitswapPeer>, String> {
         if let Some(connected) = self.exchange.peer(peer) {
             return Ok(connected);
         }
@@ -118,22 +118,22 @@ impl Host {
     }
 }
 
-impl Driver {
+impl HostDriver {
     pub(crate) fn new(
         key: &Keypair,
         transport: Boxed<(PeerId, StreamMuxerBox)>,
-        plan: Plan,
-        exchange: Arc<Exchange>,
-        counters: Arc<Counters>,
-        tasks: Tasks,
-    ) -> (Self, Host) {
+        plan: SwarmPlan,
+        exchange: Arc<BitswapExchange>,
+        counters: Arc<SwarmCounters>,
+        tasks: SwarmTasks,
+    ) -> (Self, SwarmHost) {
         let id = key.public().to_peer_id();
         let mut limits = connection_limits::Behaviour::new(limits());
         plan.peers.iter().for_each(|named| limits.bypass_peer_id(&named.peer));
         let identify = identify::Config::new("ipfs/0.1.0".to_owned(), key.public())
             .with_agent_version(AGENT.to_owned())
             .with_hide_listen_addrs(true);
-        let (streams, table) = (plan.dht.clone().map(Streams::new), Arc::new(Mutex::new(Table::new(id))));
+        let (streams, table) = (plan.dht.clone().map(DhtStreams::new), Arc::new(Mutex::new(RoutingTable::new(id))));
         let behaviours = Behaviours {
             limits,
             identify: identify::Behaviour::new(identify),
@@ -151,7 +151,7 @@ impl Driver {
         }
         driver.tell_addresses();
         let [peer_lookups, unawaited] = [PEER_LOOKUPS_MAX, UNAWAITED_MAX].map(Semaphore::new).map(Arc::new);
-        (driver, Host { id, exchange, peer_lookups, unawaited, table, streams, tasks, orders: sender })
+        (driver, SwarmHost { id, exchange, peer_lookups, unawaited, table, streams, tasks, orders: sender })
     }
 
     /// Opens the listening sockets, and waits until each has told an address.
@@ -195,20 +195,20 @@ impl Driver {
     }
 
     /// Joins a running dial only if that has all the addresses, so that a silent address holds up no other.
-    fn dial(&mut self, purpose: Purpose, peer: PeerId, addresses: Vec<Multiaddr>, done: Waiter) {
-        if purpose == Purpose::Blocks && self.swarm.network_info().num_peers() + self.dials.len() < BYPASS_BELOW {
+    fn dial(&mut self, purpose: DialPurpose, peer: PeerId, addresses: Vec<Multiaddr>, done: DialWaiter) {
+        if purpose == DialPurpose::Blocks && self.swarm.network_info().num_peers() + self.dials.len() < BYPASS_BELOW {
             self.swarm.behaviour_mut().limits.bypass_peer_id(&peer);
         }
         let dials = self.dials.entry(peer).or_default();
         let is_full = DIALS_MAX <= dials.len();
-        let covers = |dial: &&mut Dial| is_full || addresses.iter().all(|address| dial.addresses.contains(address));
+        let covers = |dial: &&mut PendingDial| is_full || addresses.iter().all(|address| dial.addresses.contains(address));
         if let Some(running) = dials.iter_mut().find(covers) {
             return running.waiting.push(done);
         }
         let options = DialOpts::peer_id(peer).addresses(addresses.clone()).extend_addresses_through_behaviour();
         let options = options.condition(PeerCondition::Disconnected).build();
         let id = options.connection_id();
-        dials.push(Dial { id, addresses, waiting: vec![done] });
+        dials.push(PendingDial { id, addresses, waiting: vec![done] });
         match self.swarm.dial(options) {
             Ok(()) => {}
             Err(DialError::DialPeerConditionFalse(_)) => self.dialled(peer, id, &Ok(())),
@@ -289,7 +289,7 @@ impl Driver {
 
 /// The dialled peers that make way for new dials, the longest idle first. A peer's stream of wants keeps its connection
 /// open, so the servers that a sweep has met would take all places.
-pub(crate) fn dialled_surplus(peers: &[Arc<Peer>], is_asked: impl Fn(PeerId) -> bool) -> Vec<PeerId> {
+pub(crate) fn dialled_surplus(peers: &[Arc<BitswapPeer>], is_asked: impl Fn(PeerId) -> bool) -> Vec<PeerId> {
     let mut dialled: Vec<_> = peers.iter().filter(|peer| !peer.is_inbound).collect();
     let Some(excess) = dialled.len().checked_sub(DIALLED_KEPT_MAX) else { return Vec::new() };
     dialled.retain(|peer| IDLE_TIME_MAX <= peer.idle_time() && !peer.is_kept() && !is_asked(peer.id));

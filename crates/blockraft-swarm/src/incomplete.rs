@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use blockraft_catalog::PinId;
 
 #[derive(Debug, Default)]
-pub(crate) struct Incomplete {
+pub(crate) struct IncompletePins {
     pins: BTreeSet<PinId>,
     /// Where the next look goes on; `None` for the oldest pin.
     after: Option<PinId>,
 }
 
-impl Incomplete {
+impl IncompletePins {
     /// Beyond [`PINS_MAX`], the oldest pin is left to the next round: its fetch has probably failed.
     pub(crate) fn insert(&mut self, pin: PinId) {
         self.pins.insert(pin);

@@ -5,12 +5,12 @@
 //!
 //! ```no_run
 //! use blockraft_node::Node;
-//! use blockraft_node::swarm::{Sharing, SwarmConfig, SwarmError, SwarmOpener};
+//! use blockraft_node::swarm::{SharingPolicy, SwarmConfig, SwarmError, SwarmOpener};
 //! use blockraft_swarm::Libp2p;
 //!
 //! async fn share(node: Node) -> Result<(), SwarmError> {
 //!     let mut config = SwarmConfig::new("swarm");
-//!     config.share = Sharing::Marked;
+//!     config.share = SharingPolicy::Marked;
 //!     config.listen = vec!["/ip4/127.0.0.1/tcp/4002".to_owned()];
 //!     let _swarm = Libp2p.open(node.clone(), config).await?;
 //!     node.stopped().await;

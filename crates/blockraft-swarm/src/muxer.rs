@@ -18,7 +18,7 @@ use yamux::{Config, Connection, ConnectionError, DEFAULT_CREDIT, Mode, Stream};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Yamux;
 
-pub(crate) struct Muxer<C> {
+pub(crate) struct YamuxMuxer<C> {
     connection: Connection<C>,
     /// Inbound streams, until libp2p asks for a stream.
     inbound: VecDeque<Stream>,
@@ -34,26 +34,26 @@ impl UpgradeInfo for Yamux {
 }
 
 impl<C: AsyncRead + AsyncWrite + Unpin> InboundConnectionUpgrade<C> for Yamux {
-    type Output = Muxer<C>;
+    type Output = YamuxMuxer<C>;
     type Error = Infallible;
-    type Future = Ready<Result<Muxer<C>, Infallible>>;
+    type Future = Ready<Result<YamuxMuxer<C>, Infallible>>;
 
     fn upgrade_inbound(self, socket: C, _: &'static str) -> Self::Future {
-        ready(Ok(Muxer::new(socket, Mode::Server)))
+        ready(Ok(YamuxMuxer::new(socket, Mode::Server)))
     }
 }
 
 impl<C: AsyncRead + AsyncWrite + Unpin> OutboundConnectionUpgrade<C> for Yamux {
-    type Output = Muxer<C>;
+    type Output = YamuxMuxer<C>;
     type Error = Infallible;
-    type Future = Ready<Result<Muxer<C>, Infallible>>;
+    type Future = Ready<Result<YamuxMuxer<C>, Infallible>>;
 
     fn upgrade_outbound(self, socket: C, _: &'static str) -> Self::Future {
-        ready(Ok(Muxer::new(socket, Mode::Client)))
+        ready(Ok(YamuxMuxer::new(socket, Mode::Client)))
     }
 }
 
-impl<C: AsyncRead + AsyncWrite + Unpin> Muxer<C> {
+impl<C: AsyncRead + AsyncWrite + Unpin> YamuxMuxer<C> {
     fn new(socket: C, mode: Mode) -> Self {
         let mut config = Config::default();
         config.set_max_num_streams(STREAMS_MAX).set_split_send_size(FRAME_BYTES);
@@ -74,7 +74,7 @@ impl<C: AsyncRead + AsyncWrite + Unpin> Muxer<C> {
     }
 }
 
-impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for Muxer<C> {
+impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for YamuxMuxer<C> {
     type Substream = Stream;
     type Error = ConnectionError;
 

@@ -10,12 +10,12 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use crate::address::PeerAddress;
-use crate::counters::Counters;
-use crate::host::Host;
-use crate::plan::Plan;
+use crate::counters::SwarmCounters;
+use crate::host::SwarmHost;
+use crate::plan::SwarmPlan;
 
 /// Keeps a peer of `swarm_peers` connected.
-pub(crate) async fn keep_connected(host: Host, counters: Arc<Counters>, named: PeerAddress) {
+pub(crate) async fn keep_connected(host: SwarmHost, counters: Arc<SwarmCounters>, named: PeerAddress) {
     let (subject, mut pause) = (named.to_string(), PAUSE_MIN);
     loop {
         match host.dial(named.peer, named.address.clone().into_iter().collect()).await {
@@ -34,13 +34,13 @@ pub(crate) async fn keep_connected(host: Host, counters: Arc<Counters>, named: P
 
 /// The file of remembered peers. The first line has the settings of the DHT, so that the peers of one DHT never lead
 /// into another.
-pub(crate) struct Remembered {
+pub(crate) struct PeerCacheFile {
     path: PathBuf,
     heading: String,
 }
 
-impl Remembered {
-    pub(crate) fn new(folder: &Path, plan: &Plan) -> Self {
+impl PeerCacheFile {
+    pub(crate) fn new(folder: &Path, plan: &SwarmPlan) -> Self {
         Self { path: folder.join("peers"), heading: plan.network() }
     }
 
@@ -52,7 +52,7 @@ impl Remembered {
     }
 
     /// Records the answering peers of the DHT.
-    pub(crate) async fn keep(self, host: Host) {
+    pub(crate) async fn keep(self, host: SwarmHost) {
         let mut pause = FIRST_RECORD_AFTER;
         loop {
             sleep(core::mem::replace(&mut pause, RECORD_PERIOD)).await;

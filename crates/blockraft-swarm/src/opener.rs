@@ -12,28 +12,28 @@ use tokio::task::spawn_blocking;
 use tracing::{info, warn};
 
 use crate::announcer::Announcer;
-use crate::bitswap::exchange::Exchange;
+use crate::bitswap::exchange::BitswapExchange;
 use crate::bitswap::protocol::PROTOCOL;
-use crate::candidates::Candidates;
-use crate::counters::Counters;
-use crate::dns::Dns;
-use crate::gateways::Gateways;
-use crate::host::{Driver, Host};
-use crate::names::keys::Keys;
-use crate::names::publisher::Publisher;
-use crate::names::replication::Replication;
-use crate::names::resolver::Resolver;
-use crate::names::routing::Routing;
-use crate::neighbours::{Remembered, keep_connected};
+use crate::candidates::SupplierCandidates;
+use crate::counters::SwarmCounters;
+use crate::dns::DnsResolver;
+use crate::gateways::GatewayPool;
+use crate::host::{HostDriver, SwarmHost};
+use crate::names::keys::KeyStore;
+use crate::names::publisher::NamePublisher;
+use crate::names::replication::KeyReplication;
+use crate::names::resolver::NameResolver;
+use crate::names::routing::RecordRouting;
+use crate::neighbours::{PeerCacheFile, keep_connected};
 use crate::peer_list::PeerList;
-use crate::plan::Plan;
-use crate::routers::Router;
-use crate::running::Running;
-use crate::share::Share;
-use crate::tasks::Tasks;
+use crate::plan::SwarmPlan;
+use crate::routers::DelegatedRouter;
+use crate::running::Libp2pSwarm;
+use crate::share::SharePolicy;
+use crate::tasks::SwarmTasks;
 use crate::transport::filtered;
-use crate::transport::layers::Layers;
-use crate::web::Web;
+use crate::transport::layers::ConnectionLayers;
+use crate::web::WebClient;
 
 /// Opens swarms that speak libp2p over TCP, and dial WebSocket too.
 ///
@@ -44,11 +44,11 @@ pub struct Libp2p;
 #[async_trait]
 impl SwarmOpener for Libp2p {
     fn check(&self, config: &SwarmConfig) -> Result<(), SwarmError> {
-        Plan::of(config).map(drop).map_err(|reason| Invalid.because(reason))
+        SwarmPlan::of(config).map(drop).map_err(|reason| Invalid.because(reason))
     }
 
     async fn open(&self, node: Node, config: SwarmConfig) -> Result<Arc<dyn Swarm>, SwarmError> {
-        let running = assemble(Share::new(node.clone(), config.clone())).await?;
+        let running = assemble(SharePolicy::new(node.clone(), config.clone())).await?;
         let tasks = running.tasks.clone();
         let swarm: Arc<dyn Swarm> = Arc::new(running);
         let (fetches, end) = (node.attach_swarm(&swarm, &config), tasks.end.clone());
@@ -63,29 +63,29 @@ impl SwarmOpener for Libp2p {
     }
 }
 
-async fn assemble(share: Share) -> Result<Running, SwarmError> {
-    let Share { node, config, .. } = share.clone();
-    let plan = Plan::of(&config).map_err(|reason| Invalid.because(reason))?;
-    let (tasks, counters) = (Tasks::new(), Arc::<Counters>::default());
+async fn assemble(share: SharePolicy) -> Result<Libp2pSwarm, SwarmError> {
+    let SharePolicy { node, config, .. } = share.clone();
+    let plan = SwarmPlan::of(&config).map_err(|reason| Invalid.because(reason))?;
+    let (tasks, counters) = (SwarmTasks::new(), Arc::<SwarmCounters>::default());
     let _ends_tasks = tasks.end.clone().drop_guard();
     let (folder, server) = (config.folder.clone(), config.dns_server);
     let files = spawn_blocking(move || {
-        Ok::<_, SwarmError>((Keys::open(&folder)?, Dns::new(server).map_err(|error| Failed.from_error(&error))?))
+        Ok::<_, SwarmError>((KeyStore::open(&folder)?, DnsResolver::new(server).map_err(|error| Failed.from_error(&error))?))
     });
     let ((keys, key), dns) = files.await.map_err(|error| Failed.from_error(&error))??;
     let host = start_host(&key, &plan, &dns, &share, &counters, &tasks).await?;
     let (has_dht, block_bytes_max) = (plan.dht.is_some(), node.block_limits().block_bytes_max() as usize);
-    let web = Web::new(plan.key.is_none().then(|| plan.filter.clone()), dns.clone());
+    let web = WebClient::new(plan.key.is_none().then(|| plan.filter.clone()), dns.clone());
     for (setting, urls) in [("swarm_gateways", &plan.gateways), ("swarm_routers", &plan.routers)] {
         web.check(urls).await.map_err(|reason| Failed.because(format!("{setting}: {reason}")))?;
     }
-    let gateways = Gateways::new(&web, &plan.gateways, block_bytes_max, &host.exchange.inbox, &tasks);
-    let routers = Router::all(&web, &plan.routers);
+    let gateways = GatewayPool::new(&web, &plan.gateways, block_bytes_max, &host.exchange.inbox, &tasks);
+    let routers = DelegatedRouter::all(&web, &plan.routers);
     let keys = Arc::new(keys);
-    let replication = Arc::new(Replication::new(node.clone(), Arc::clone(&keys), Arc::clone(&counters)));
-    let publisher = Publisher {
+    let replication = Arc::new(KeyReplication::new(node.clone(), Arc::clone(&keys), Arc::clone(&counters)));
+    let publisher = NamePublisher {
         node: node.clone(),
-        routings: Routing::all(has_dht.then_some(&host), &routers),
+        routings: RecordRouting::all(has_dht.then_some(&host), &routers),
         keys,
         replication: Arc::clone(&replication),
         counters: Arc::clone(&counters),
@@ -106,29 +106,29 @@ async fn assemble(share: Share) -> Result<Running, SwarmError> {
     for named in &peers {
         tasks.spawn(watch.endless("swarm peer", keep_connected(host.clone(), Arc::clone(&counters), named.clone())));
     }
-    let candidates = Candidates::new(host.clone(), peers, gateways, routers, &plan);
-    let resolver = Arc::new(Resolver::new(&publisher, config.dnslink.then(|| dns.clone())));
-    Ok(Running { host, dns, share, counters, candidates, publisher, resolver, tasks, _ends_tasks })
+    let candidates = SupplierCandidates::new(host.clone(), peers, gateways, routers, &plan);
+    let resolver = Arc::new(NameResolver::new(&publisher, config.dnslink.then(|| dns.clone())));
+    Ok(Libp2pSwarm { host, dns, share, counters, candidates, publisher, resolver, tasks, _ends_tasks })
 }
 
 async fn start_host(
     key: &Keypair,
-    plan: &Plan,
-    dns: &Dns,
-    share: &Share,
-    counters: &Arc<Counters>,
-    tasks: &Tasks,
-) -> Result<Host, SwarmError> {
+    plan: &SwarmPlan,
+    dns: &DnsResolver,
+    share: &SharePolicy,
+    counters: &Arc<SwarmCounters>,
+    tasks: &SwarmTasks,
+) -> Result<SwarmHost, SwarmError> {
     for (setting, address) in &plan.skipped {
         warn!(setting, address, "skipped_swarm_address");
     }
     if let Some(key) = plan.key {
         info!(fingerprint = key.fingerprint(), "swarm_is_closed");
     }
-    let layers = Layers::new(key, plan.key).map_err(|error| Failed.from_error(&error))?;
+    let layers = ConnectionLayers::new(key, plan.key).map_err(|error| Failed.from_error(&error))?;
     let transport = filtered(layers, plan.filter.clone(), dns.clone());
-    let exchange = Exchange::new(share.clone(), counters, tasks.clone());
-    let (mut driver, host) = Driver::new(key, transport, plan.clone(), exchange, Arc::clone(counters), tasks.clone());
+    let exchange = BitswapExchange::new(share.clone(), counters, tasks.clone());
+    let (mut driver, host) = HostDriver::new(key, transport, plan.clone(), exchange, Arc::clone(counters), tasks.clone());
     counters.change(|status| {
         let protocols = [PROTOCOL, identify::PROTOCOL_NAME, identify::PUSH_PROTOCOL_NAME, ping::PROTOCOL_NAME];
         status.protocols = protocols.iter().map(ToString::to_string).collect();
@@ -137,7 +137,7 @@ async fn start_host(
     driver.listen().await.map_err(|reason| Failed.because(reason))?;
     let watch = share.node.task_watch();
     if plan.dht.is_some() {
-        let remembered = Remembered::new(&share.config.folder, plan);
+        let remembered = PeerCacheFile::new(&share.config.folder, plan);
         host.table.lock().seed(&[remembered.read(), plan.bootstrap.clone()].concat());
         tasks.spawn(watch.endless("swarm table", host.clone().stay_known()));
         tasks.spawn(watch.endless("swarm neighbours", remembered.keep(host.clone())));

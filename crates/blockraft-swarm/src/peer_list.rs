@@ -14,18 +14,18 @@ use libp2p::{Multiaddr, PeerId};
 use tokio::time::{sleep, timeout};
 
 use crate::address::PeerAddress;
-use crate::counters::Counters;
-use crate::dns::Dns;
-use crate::host::Host;
+use crate::counters::SwarmCounters;
+use crate::dns::DnsResolver;
+use crate::host::SwarmHost;
 
 pub(crate) struct PeerList {
-    pub(crate) dns: Dns,
+    pub(crate) dns: DnsResolver,
     pub(crate) address: Multiaddr,
 }
 
 impl PeerList {
     /// Connects to the peer that answers first.
-    pub(crate) async fn connect(self, host: Host) -> Result<PeerId, String> {
+    pub(crate) async fn connect(self, host: SwarmHost) -> Result<PeerId, String> {
         let dials =
             self.dns.peers(self.address.clone()).map(|listed| host.dial(listed.peer, Vec::from_iter(listed.address)));
         let (mut dials, mut reason) = (dials.buffer_unordered(usize::MAX).boxed(), EMPTY.to_owned());
@@ -45,7 +45,7 @@ impl PeerList {
     pub(crate) async fn follow<F: Future<Output = ()>>(
         self,
         own: PeerId,
-        counters: Arc<Counters>,
+        counters: Arc<SwarmCounters>,
         keep: impl Fn(PeerAddress) -> F,
     ) {
         let (subject, mut former) = (self.address.to_string(), Vec::new());

@@ -1,6 +1,6 @@
 //! The settings of a swarm, parsed and checked.
 
-use blockraft_node::swarm::{Sharing, SwarmConfig};
+use blockraft_node::swarm::{SharingPolicy, SwarmConfig};
 use libp2p::{Multiaddr, StreamProtocol};
 use reqwest::Url;
 
@@ -10,7 +10,7 @@ use crate::network_key::NetworkKey;
 use crate::web_address::{http_url, ip_of};
 
 #[derive(Clone, Debug)]
-pub(crate) struct Plan {
+pub(crate) struct SwarmPlan {
     pub(crate) filter: DialFilter,
     pub(crate) listen: Vec<Multiaddr>,
     pub(crate) addresses: Vec<Multiaddr>,
@@ -33,11 +33,11 @@ pub(crate) struct Plan {
     pub(crate) ask_connected: bool,
 }
 
-impl Plan {
+impl SwarmPlan {
     pub(crate) fn of(config: &SwarmConfig) -> Result<Self, String> {
         let filter = DialFilter::new(&config.allow).map_err(|error| format!("swarm_allow: {error}"))?;
-        let peers = Named::of("swarm_peers", &config.peers, &filter)?;
-        let bootstrap = Named::of("swarm_bootstrap", &config.bootstrap, &filter)?;
+        let peers = ConfiguredPeers::of("swarm_peers", &config.peers, &filter)?;
+        let bootstrap = ConfiguredPeers::of("swarm_bootstrap", &config.bootstrap, &filter)?;
         let protocol = protocol(&config.dht)?;
         let told = each("swarm_addresses", &config.addresses, told_address)?;
         let (gateway_addresses, addresses) = told.into_iter().partition(|told| http_url(&told.to_string()).is_some());
@@ -57,7 +57,7 @@ impl Plan {
             ask_connected: config.ask_connected,
             filter,
         };
-        let (shares, listens) = (config.share != Sharing::Off, !plan.listen.is_empty());
+        let (shares, listens) = (config.share != SharingPolicy::Off, !plan.listen.is_empty());
         let lack = if shares && !listens && config.peers.is_empty() {
             "swarm_share needs swarm_listen or swarm_peers, for example swarm_listen = \"0.0.0.0:4002\""
         } else if config.announce && !(shares && listens && plan.dht.is_some()) {
@@ -85,13 +85,13 @@ impl Plan {
 }
 
 /// The items of a setting that names peers.
-struct Named {
+struct ConfiguredPeers {
     peers: Vec<PeerAddress>,
     lists: Vec<Multiaddr>,
     skipped: Vec<(&'static str, String)>,
 }
 
-impl Named {
+impl ConfiguredPeers {
     fn of(setting: &'static str, texts: &[String], filter: &DialFilter) -> Result<Self, String> {
         let has_usable = !texts.iter().all(|text| is_foreign(text));
         let is_peer = |text: &str| parse_list(text).is_none() && !(has_usable && is_foreign(text));

@@ -20,7 +20,7 @@ use blockraft_node::PinInfo;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Position {
+pub(crate) struct RoundPosition {
     /// All that the records depend on, apart from the pins.
     pub(crate) terms: String,
     /// Tells the receipts of this round from those of others.
@@ -29,15 +29,15 @@ pub(crate) struct Position {
     pub(crate) clock: Duration,
     /// The round's age at that time.
     pub(crate) age: Duration,
-    pub(crate) stage: Stage,
+    pub(crate) stage: RoundStage,
     /// The newest pins that were looked at, sorted. The position holds up to the last of them that the catalog has.
-    pub(crate) landmarks: Vec<Landmark>,
+    pub(crate) landmarks: Vec<PinFingerprint>,
     /// The pins that are exempt from `stage`, sorted. With [`WAITING_MAX`] of them, all later pins are too.
     pub(crate) waiting: Vec<PinId>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Stage {
+pub(crate) enum RoundStage {
     #[default]
     Begin,
     /// The roots before this one are announced.
@@ -49,13 +49,13 @@ pub(crate) enum Stage {
 
 /// Tells a pin from another with its id, in a catalog that was restored or replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Landmark {
+pub(crate) struct PinFingerprint {
     pub(crate) id: PinId,
     root: Multihash,
     created: Option<u64>,
 }
 
-impl Position {
+impl RoundPosition {
     /// The position at the time `clock`. A damaged file, other terms and a clock that went back leave none.
     pub(crate) fn read(path: &Path, terms: &str, clock: Duration) -> Option<Self> {
         let saved: Self = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
@@ -78,11 +78,11 @@ impl Position {
 
     /// A round doesn't end before the last root. Otherwise the same roots would always be left out.
     pub(crate) fn is_over(&self) -> bool {
-        ROUND_TIME <= self.age && Stage::Blocks <= self.stage
+        ROUND_TIME <= self.age && RoundStage::Blocks <= self.stage
     }
 
     pub(crate) fn pass(&mut self, pin: &PinInfo) {
-        if let Some(landmark) = Landmark::of(pin)
+        if let Some(landmark) = PinFingerprint::of(pin)
             && let Err(place) = self.landmarks.binary_search_by_key(&landmark.id, |known| known.id)
         {
             self.landmarks.insert(place, landmark);
@@ -97,7 +97,7 @@ impl Position {
     }
 }
 
-impl Landmark {
+impl PinFingerprint {
     pub(crate) fn of(pin: &PinInfo) -> Option<Self> {
         Some(Self { id: pin.id?, root: pin.root.vertex().multihash, created: pin.created })
     }

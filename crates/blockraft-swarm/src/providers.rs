@@ -20,7 +20,7 @@ pub(crate) enum Provider {
 
 /// The providers taken from one lookup. Those without a usable address have their own limit, so they displace no others.
 #[derive(Debug, Default)]
-pub(crate) struct Selection {
+pub(crate) struct ProviderSelection {
     dialable: HashSet<Provider>,
     others: HashSet<Provider>,
 }
@@ -43,7 +43,7 @@ impl Provider {
     }
 }
 
-impl Selection {
+impl ProviderSelection {
     /// A provider that was admitted is admitted again, since it may come with new addresses.
     pub(crate) fn admit(&mut self, provider: &Provider, filter: &DialFilter) -> bool {
         let (taken, limit) = if provider.is_dialable(filter) {

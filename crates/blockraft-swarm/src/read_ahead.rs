@@ -23,12 +23,12 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore, oneshot};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::bitswap::wants::Received;
+use crate::bitswap::wants::ReceivedBlock;
 
 #[derive(Debug)]
 pub(crate) struct ReadAhead {
     /// The file of each linked block that the fetch has yet to get.
-    expected: Mutex<HashMap<Key, Arc<File>>>,
+    expected: Mutex<HashMap<BlockFingerprint, Arc<CarDownload>>>,
     keys: RandomState,
     /// The bytes that files may still bring in vain, as they do for stored blocks and those of other sources.
     credit: AtomicI64,
@@ -36,23 +36,23 @@ pub(crate) struct ReadAhead {
 }
 
 /// A secret hash of a multihash, at a fraction of the size.
-type Key = u64;
+type BlockFingerprint = u64;
 
 #[derive(Debug)]
-pub(crate) struct File {
+pub(crate) struct CarDownload {
     pub(crate) root: Cid,
-    state: Mutex<State>,
+    state: Mutex<DownloadState>,
     taken: Notify,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct DownloadState {
     has_begun: bool,
     /// The last progress, while the file is being read.
     moved: Option<Instant>,
-    wants: HashMap<Key, oneshot::Sender<Received>>,
+    wants: HashMap<BlockFingerprint, oneshot::Sender<ReceivedBlock>>,
     /// The blocks that came before their wants, and their [weight].
-    early: HashMap<Key, Block>,
+    early: HashMap<BlockFingerprint, Block>,
     early_bytes: usize,
 }
 
@@ -65,13 +65,13 @@ impl ReadAhead {
     pub(crate) async fn get<E>(
         &self,
         cid: &Cid,
-        begin: impl FnOnce(Arc<File>) -> bool,
-        alone: impl Future<Output = Result<Received, E>>,
-    ) -> Result<Received, E> {
+        begin: impl FnOnce(Arc<CarDownload>) -> bool,
+        alone: impl Future<Output = Result<ReceivedBlock, E>>,
+    ) -> Result<ReceivedBlock, E> {
         let key = self.key(cid);
         let alone = async {
             let received = alone.await?;
-            let file = File { root: cid.clone(), state: Mutex::default(), taken: Notify::new() };
+            let file = CarDownload { root: cid.clone(), state: Mutex::default(), taken: Notify::new() };
             self.expect_links(cid, &received.block, &Arc::new(file));
             Ok(received)
         };
@@ -92,7 +92,7 @@ impl ReadAhead {
     }
 
     /// Reads a file until its end or first fault, and keeps its blocks while the fetch takes some.
-    pub(crate) async fn read(&self, file: &Arc<File>, body: impl Stream<Item = Bytes> + Unpin) {
+    pub(crate) async fn read(&self, file: &Arc<CarDownload>, body: impl Stream<Item = Bytes> + Unpin) {
         let mut blocks = 0;
         self.decode(file, body, &mut blocks).await;
         if blocks == 0 {
@@ -100,12 +100,12 @@ impl ReadAhead {
         }
         file.state.lock().moved = None;
         file.drained_below(1).await;
-        *file.state.lock() = State { has_begun: true, ..State::default() };
+        *file.state.lock() = DownloadState { has_begun: true, ..DownloadState::default() };
     }
 
     async fn decode(
         &self,
-        file: &Arc<File>,
+        file: &Arc<CarDownload>,
         mut body: impl Stream<Item = Bytes> + Unpin,
         blocks: &mut u64,
     ) -> Option<()> {
@@ -137,7 +137,7 @@ impl ReadAhead {
         None
     }
 
-    fn expect_links(&self, cid: &Cid, block: &Block, file: &Arc<File>) {
+    fn expect_links(&self, cid: &Cid, block: &Block, file: &Arc<CarDownload>) {
         let limits = LinksLimits::default();
         let links = links(cid.codec(), block.bytes(), limits).and_then(|links| stored(links, limits));
         let mut expected = self.expected.lock();
@@ -153,25 +153,25 @@ impl ReadAhead {
         }
     }
 
-    async fn with_room(&self, block: Block) -> Received {
+    async fn with_room(&self, block: Block) -> ReceivedBlock {
         let room = Arc::clone(&self.room).acquire_many_owned(block.bytes().len() as u32).await; // about 1 MiB at most
-        Received { block, room: room.ok().map(Arc::new) }
+        ReceivedBlock { block, room: room.ok().map(Arc::new) }
     }
 
     /// A wanted block pays for itself, and for half as much in vain.
-    fn credited(&self, received: Received) -> Received {
+    fn credited(&self, received: ReceivedBlock) -> ReceivedBlock {
         self.credit.fetch_add(weight(&received.block) as i64 * 3 / 2, Ordering::Relaxed);
         received
     }
 
-    fn key(&self, cid: &Cid) -> Key {
+    fn key(&self, cid: &Cid) -> BlockFingerprint {
         self.keys.hash_one(cid.multihash())
     }
 }
 
-impl File {
+impl CarDownload {
     /// Takes an early block, or leaves a want.
-    fn want(&self, key: Key, want: oneshot::Sender<Received>, begin: impl FnOnce() -> bool) -> Option<Block> {
+    fn want(&self, key: BlockFingerprint, want: oneshot::Sender<ReceivedBlock>, begin: impl FnOnce() -> bool) -> Option<Block> {
         let mut state = self.state.lock();
         if !state.has_begun && begin() {
             (state.has_begun, state.moved) = (true, Some(Instant::now()));
@@ -187,7 +187,7 @@ impl File {
     }
 
     /// Whether the block is early, and stays here.
-    fn deliver(&self, key: Key, received: Received) -> bool {
+    fn deliver(&self, key: BlockFingerprint, received: ReceivedBlock) -> bool {
         let mut state = self.state.lock();
         if let Some(want) = state.wants.remove(&key) {
             let _came_from_elsewhere = want.send(received);
@@ -198,7 +198,7 @@ impl File {
         true
     }
 
-    fn brings(&self, key: Key) -> bool {
+    fn brings(&self, key: BlockFingerprint) -> bool {
         let state = self.state.lock();
         state.moved.is_some() || state.early.contains_key(&key)
     }

@@ -7,29 +7,29 @@ use std::fs::{self, File};
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
-use crate::dht::space::Point;
+use crate::dht::space::KeyspacePoint;
 
 /// A file of points, each XORed with the salt of its round. So an old or damaged entry matches no key, and nothing is synced.
 #[derive(Clone)]
-pub(crate) struct Receipts {
+pub(crate) struct AnnounceReceipts {
     path: PathBuf,
     salt: u64,
     /// The file grows to twice this length, and then loses its older half.
     kept_bytes: usize,
 }
 
-impl Receipts {
+impl AnnounceReceipts {
     pub(crate) fn new(folder: &Path, salt: u64, kept: usize) -> Self {
         Self { path: folder.join("receipts"), salt, kept_bytes: kept.saturating_mul(ENTRY_BYTES) }
     }
 
-    pub(crate) fn read(&self) -> HashSet<Point> {
+    pub(crate) fn read(&self) -> HashSet<KeyspacePoint> {
         let bytes = fs::read(&self.path).unwrap_or_default();
         bytes.as_chunks().0.iter().map(|entry| u64::from_be_bytes(*entry) ^ self.salt).collect()
     }
 
     /// Overwrites a torn entry at the end.
-    pub(crate) fn append(&self, points: &[Point]) -> io::Result<()> {
+    pub(crate) fn append(&self, points: &[KeyspacePoint]) -> io::Result<()> {
         let mut file = File::options().create(true).truncate(false).write(true).open(&self.path)?;
         let length = file.metadata()?.len();
         file.seek(SeekFrom::Start(length - length % ENTRY_BYTES as u64))?;
@@ -42,4 +42,4 @@ impl Receipts {
     }
 }
 
-const ENTRY_BYTES: usize = size_of::<Point>();
+const ENTRY_BYTES: usize = size_of::<KeyspacePoint>();

@@ -4,20 +4,20 @@ use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{PinId, Vertex};
+use blockraft_catalog::{PinId, DagNodeId};
 use blockraft_node::{Consistency, PinExtent, PinInfo, ReadError};
 
-use crate::backlog::{Backlog, Key, Rank};
-use crate::incomplete::Incomplete;
-use crate::position::{Landmark, Position, Stage, WAITING_MAX, wall_clock};
-use crate::share::Share;
+use crate::backlog::{AnnounceBacklog, BacklogKey, AnnouncePriority};
+use crate::incomplete::IncompletePins;
+use crate::position::{PinFingerprint, RoundPosition, RoundStage, WAITING_MAX, wall_clock};
+use crate::share::SharePolicy;
 
-pub(crate) struct Round {
-    share: Share,
-    pub(crate) backlog: Backlog,
-    pub(crate) position: Position,
+pub(crate) struct AnnounceRound {
+    share: SharePolicy,
+    pub(crate) backlog: AnnounceBacklog,
+    pub(crate) position: RoundPosition,
     /// The stage that was reached before a restart.
-    resumed: Stage,
+    resumed: RoundStage,
     /// Where the listing of the older pins goes on; `None` after the end.
     listing: Option<Option<Multihash>>,
     /// About the shared roots that the listing has yet to reach.
@@ -26,15 +26,15 @@ pub(crate) struct Round {
     newest_old: Option<PinId>,
     /// The newest pin that was looked at.
     newest: Option<PinId>,
-    incomplete: Incomplete,
+    incomplete: IncompletePins,
 }
 
-impl Round {
+impl AnnounceRound {
     /// Goes on at a saved position if it fits the catalog, and counts the shared pins.
-    pub(crate) async fn begin(share: Share, terms: String, saved: Option<Position>) -> Result<Self, ReadError> {
+    pub(crate) async fn begin(share: SharePolicy, terms: String, saved: Option<RoundPosition>) -> Result<Self, ReadError> {
         let (node, mut position) = (share.node.clone(), saved.unwrap_or_default());
         while let Some(last) = position.landmarks.last().copied()
-            && node.pin_set().get(last.id, Consistency::Local).await?.as_ref().and_then(Landmark::of) != Some(last)
+            && node.pin_set().get(last.id, Consistency::Local).await?.as_ref().and_then(PinFingerprint::of) != Some(last)
         {
             position.landmarks.pop();
         }
@@ -42,7 +42,7 @@ impl Round {
         position.landmarks.retain(|landmark| Some(landmark.id) <= known);
         if known.is_none() {
             position =
-                Position { terms, salt: RandomState::new().hash_one(0), clock: wall_clock(), ..Position::default() };
+                RoundPosition { terms, salt: RandomState::new().hash_one(0), clock: wall_clock(), ..RoundPosition::default() };
         }
         let (mut unlisted, mut listing) = (0, Some(None));
         while let Some(after) = listing {
@@ -53,14 +53,14 @@ impl Round {
             }
             listing = page.next.map(Some);
         }
-        let (backlog, mut incomplete) = (Backlog::new(share.config.announce_blocks), Incomplete::default());
+        let (backlog, mut incomplete) = (AnnounceBacklog::new(share.config.announce_blocks), IncompletePins::default());
         position.waiting.iter().filter(|pin| Some(**pin) <= known).for_each(|pin| incomplete.insert(*pin));
         let (newest, resumed, listing) = (position.newest(), position.stage, Some(None));
         Ok(Self { share, backlog, position, resumed, listing, unlisted, newest_old: newest, newest, incomplete })
     }
 
     pub(crate) fn needs_old(&mut self) -> bool {
-        self.listing.is_some() && self.backlog.queue(Rank::OldRoot).is_empty()
+        self.listing.is_some() && self.backlog.queue(AnnouncePriority::OldRoot).is_empty()
     }
 
     /// Takes a page of the older pins.
@@ -70,7 +70,7 @@ impl Round {
         for pin in &page.items {
             if pin.id <= self.newest_old && self.share.includes(pin) {
                 self.unlisted = self.unlisted.saturating_sub(1);
-                self.take(pin, Rank::OldRoot);
+                self.take(pin, AnnouncePriority::OldRoot);
             }
         }
         self.listing = page.next.map(Some);
@@ -83,15 +83,15 @@ impl Round {
             let pin = self.share.node.pin_set().get(id, Consistency::Local).await?;
             self.incomplete.remove(id);
             if let Some(pin) = pin {
-                self.take(&pin, Rank::NewRoot);
+                self.take(&pin, AnnouncePriority::NewRoot);
             }
         }
-        while self.backlog.queue(Rank::NewRoot).len() < NEW_ROOTS_MAX {
+        while self.backlog.queue(AnnouncePriority::NewRoot).len() < NEW_ROOTS_MAX {
             let page = self.share.node.pin_set().list_by_id(self.newest, PAGE, Consistency::Local).await?.value;
             for pin in &page.items {
                 self.position.pass(pin);
                 if pin.id.is_some() && self.share.includes(pin) {
-                    self.take(pin, Rank::NewRoot);
+                    self.take(pin, AnnouncePriority::NewRoot);
                 }
             }
             self.newest = page.items.iter().map(|pin| pin.id).fold(self.newest.max(page.next), Option::max);
@@ -103,14 +103,14 @@ impl Round {
     }
 
     /// Moves the position up to the keys that wait in the backlog or are `under_way`.
-    pub(crate) fn advance<'a>(&'a mut self, under_way: impl Iterator<Item = &'a Key>) {
-        let mut stage = self.listing.map_or(Stage::Done, |after| after.map_or(Stage::Begin, Stage::Root));
+    pub(crate) fn advance<'a>(&'a mut self, under_way: impl Iterator<Item = &'a BacklogKey>) {
+        let mut stage = self.listing.map_or(RoundStage::Done, |after| after.map_or(RoundStage::Begin, RoundStage::Root));
         let mut waiting: BTreeSet<PinId> = self.incomplete.oldest_first().take(WAITING_MAX).collect();
         for key in self.backlog.keys().chain(under_way) {
             match key.new_pin {
                 Some(pin) => drop(waiting.insert(pin)),
-                None if key.rank == Rank::OldRoot => stage = stage.min(Stage::Root(key.vertex.multihash)),
-                None => stage = stage.min(Stage::Blocks),
+                None if key.rank == AnnouncePriority::OldRoot => stage = stage.min(RoundStage::Root(key.vertex.multihash)),
+                None => stage = stage.min(RoundStage::Blocks),
             }
         }
         self.position.stage = stage.max(self.resumed);
@@ -118,17 +118,17 @@ impl Round {
     }
 
     /// Takes a shared pin. An identity CID has no key, and a pin without an id may be of any age.
-    fn take(&mut self, pin: &PinInfo, rank: Rank) {
+    fn take(&mut self, pin: &PinInfo, rank: AnnouncePriority) {
         if !pin.is_complete {
             if let Some(id) = pin.id {
                 self.incomplete.insert(id);
             }
-        } else if let Some(vertex) = Vertex::of(&pin.cid) {
-            let (has_graph, new_pin) = (pin.extent == PinExtent::Recursive, pin.id.filter(|_| rank == Rank::NewRoot));
+        } else if let Some(vertex) = DagNodeId::of(&pin.cid) {
+            let (has_graph, new_pin) = (pin.extent == PinExtent::Recursive, pin.id.filter(|_| rank == AnnouncePriority::NewRoot));
             let is_announced =
-                rank == Rank::OldRoot && pin.id.is_some() && Stage::Root(vertex.multihash) < self.resumed;
-            if !is_announced || self.resumed < Stage::Done {
-                self.backlog.push(Key { vertex, rank, has_graph, new_pin, is_announced });
+                rank == AnnouncePriority::OldRoot && pin.id.is_some() && RoundStage::Root(vertex.multihash) < self.resumed;
+            if !is_announced || self.resumed < RoundStage::Done {
+                self.backlog.push(BacklogKey { vertex, rank, has_graph, new_pin, is_announced });
             }
         }
     }

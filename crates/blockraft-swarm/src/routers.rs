@@ -20,21 +20,21 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::address::{ipns_name, is_supported, parse_id, without_id};
 use crate::providers::Provider;
-use crate::web::{NamedBy, SILENT, Web, has_media, name_of, reason, refusal};
+use crate::web::{NamedBy, SILENT, WebClient, has_media, name_of, reason, refusal};
 use crate::web_address::http_url;
 
 /// A server of `swarm_routers`. It shares no places with others, and callers ask all routers side by side.
 #[derive(Debug)]
-pub(crate) struct Router {
-    web: Arc<Web>,
+pub(crate) struct DelegatedRouter {
+    web: Arc<WebClient>,
     url: Url,
     lookups: Semaphore,
     /// Places for IPNS records, which look-ups of unknown blocks can't take.
     names: Semaphore,
 }
 
-impl Router {
-    pub(crate) fn all(web: &Arc<Web>, urls: &[Url]) -> Vec<Arc<Self>> {
+impl DelegatedRouter {
+    pub(crate) fn all(web: &Arc<WebClient>, urls: &[Url]) -> Vec<Arc<Self>> {
         let places = || Semaphore::new(REQUESTS_MAX);
         let router = |url: &Url| Self { web: Arc::clone(web), url: url.clone(), lookups: places(), names: places() };
         urls.iter().map(router).map(Arc::new).collect()
@@ -84,17 +84,17 @@ impl Router {
         }
     }
 
-    fn records(&self, path: String) -> BoxStream<'_, Result<Record, String>> {
+    fn records(&self, path: String) -> BoxStream<'_, Result<PeerRecord, String>> {
         let records = async move {
             let mut answer = self.request(&self.lookups, &path, LISTS, None).await?;
             if !answer.is_found()? {
                 return Ok(stream::empty().boxed());
             }
             if has_media(&answer.response, NDJSON) {
-                return Ok(stream::try_unfold(answer, Answer::next_record).boxed());
+                return Ok(stream::try_unfold(answer, RouterResponse::next_record).boxed());
             }
             while answer.read(LIST_BYTES_MAX).await? {}
-            let list: List = serde_json::from_slice(&answer.unread).map_err(|_| NO_LIST.to_owned())?;
+            let list: RecordList = serde_json::from_slice(&answer.unread).map_err(|_| NO_LIST.to_owned())?;
             let records = list.records.into_iter().flatten().filter_map(|record| serde_json::from_value(record).ok());
             Ok(stream::iter(records.take(RECORDS_MAX).map(Ok).collect::<Vec<_>>()).boxed())
         };
@@ -107,17 +107,17 @@ impl Router {
         path: &str,
         media: &str,
         body: Option<&[u8]>,
-    ) -> Result<Answer<'a>, String> {
+    ) -> Result<RouterResponse<'a>, String> {
         let (url, end) = (format!("{}routing/v1/{path}", self.url), Instant::now() + ANSWER_TIME_MAX);
         let _place = timeout_at(end, places.acquire()).await.map_err(|_| SILENT)?.ok();
         let request = Box::pin(self.web.request(&url, NamedBy::Operator, media, body));
         let response = timeout_at(end, request).await.map_err(|_| SILENT)??;
-        Ok(Answer { response, end, length: 0, unread: BytesMut::new(), _place })
+        Ok(RouterResponse { response, end, length: 0, unread: BytesMut::new(), _place })
     }
 }
 
 /// A body with limits of time and length.
-struct Answer<'a> {
+struct RouterResponse<'a> {
     response: Response,
     end: Instant,
     length: usize,
@@ -125,7 +125,7 @@ struct Answer<'a> {
     _place: Option<SemaphorePermit<'a>>,
 }
 
-impl Answer<'_> {
+impl RouterResponse<'_> {
     fn is_found(&self) -> Result<bool, String> {
         match self.response.status() {
             StatusCode::OK => Ok(true),
@@ -147,7 +147,7 @@ impl Answer<'_> {
     }
 
     /// Skips the lines that are no record of a known form.
-    async fn next_record(mut self) -> Result<Option<(Record, Self)>, String> {
+    async fn next_record(mut self) -> Result<Option<(PeerRecord, Self)>, String> {
         let mut searched = 0;
         loop {
             let length = match self.unread.iter().skip(searched).position(|byte| *byte == b'\n') {
@@ -172,7 +172,7 @@ impl Answer<'_> {
 }
 
 #[derive(Deserialize)]
-struct List {
+struct RecordList {
     #[serde(rename = "Providers", alias = "Peers")]
     records: Option<Vec<Value>>,
 }
@@ -180,7 +180,7 @@ struct List {
 /// A record of the schema `peer`, or of an older schema with a single protocol.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Record {
+struct PeerRecord {
     #[serde(rename = "ID")]
     id: Option<String>,
     addrs: Option<Vec<String>>,
@@ -188,7 +188,7 @@ struct Record {
     protocol: Option<String>,
 }
 
-impl Record {
+impl PeerRecord {
     fn providers(&self) -> Vec<Provider> {
         let urls = self.addrs.iter().flatten().filter(|_| self.may_speak(GATEWAY)).filter_map(|text| http_url(text));
         Provider::all(self.peer().filter(|_| self.may_speak(BITSWAP)), self.addresses(), urls)
@@ -246,7 +246,7 @@ mod tests {
     use blockraft_test_inputs::check_parser;
     use serde_json::json;
 
-    use super::{ADDRESSES_MAX, BITSWAP, GATEWAY, Record};
+    use super::{ADDRESSES_MAX, BITSWAP, GATEWAY, PeerRecord};
     use crate::address::is_supported;
     use crate::providers::Provider;
 
@@ -260,7 +260,7 @@ mod tests {
         ];
         check_parser(&samples.map(|sample| sample.to_string()), |bytes| {
             let providers =
-                serde_json::from_slice::<Record>(bytes).map(|record| record.providers()).unwrap_or_default();
+                serde_json::from_slice::<PeerRecord>(bytes).map(|record| record.providers()).unwrap_or_default();
             assert!(providers.len() <= 5);
             assert!(providers.iter().all(|provider| match provider {
                 Provider::Peer(_, addresses) => addresses.len() <= ADDRESSES_MAX && addresses.iter().all(is_supported),

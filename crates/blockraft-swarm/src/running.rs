@@ -7,40 +7,40 @@ use async_trait::async_trait;
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_node::Consistency;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed, Invalid, Unreachable};
-use blockraft_node::swarm::{BlockSource, Publishing, Resolved, Swarm, SwarmError, SwarmKey, SwarmPeer, SwarmStatus};
+use blockraft_node::swarm::{BlockSource, Publishing, ResolvedIpnsName, Swarm, SwarmError, SwarmKey, SwarmPeer, SwarmStatus};
 use tokio_util::sync::DropGuard;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::address::{PeerAddress, parse_id, parse_list};
-use crate::candidates::Candidates;
-use crate::counters::Counters;
-use crate::dns::Dns;
-use crate::host::Host;
-use crate::names::binding::Bound;
+use crate::candidates::SupplierCandidates;
+use crate::counters::SwarmCounters;
+use crate::dns::DnsResolver;
+use crate::host::SwarmHost;
+use crate::names::binding::IndexedBinding;
 use crate::names::keys::OWN;
-use crate::names::publisher::{Publisher, describe};
-use crate::names::resolver::Resolver;
+use crate::names::publisher::{NamePublisher, describe};
+use crate::names::resolver::NameResolver;
 use crate::peer_list::PeerList;
-use crate::share::Share;
-use crate::source::Source;
-use crate::tasks::Tasks;
+use crate::share::SharePolicy;
+use crate::source::FetchSource;
+use crate::tasks::SwarmTasks;
 use crate::web_address::http_url;
 
 #[derive(Debug)]
-pub(crate) struct Running {
-    pub(crate) host: Host,
-    pub(crate) dns: Dns,
-    pub(crate) share: Share,
-    pub(crate) counters: Arc<Counters>,
-    pub(crate) candidates: Arc<Candidates>,
-    pub(crate) publisher: Publisher,
-    pub(crate) resolver: Arc<Resolver>,
-    pub(crate) tasks: Tasks,
+pub(crate) struct Libp2pSwarm {
+    pub(crate) host: SwarmHost,
+    pub(crate) dns: DnsResolver,
+    pub(crate) share: SharePolicy,
+    pub(crate) counters: Arc<SwarmCounters>,
+    pub(crate) candidates: Arc<SupplierCandidates>,
+    pub(crate) publisher: NamePublisher,
+    pub(crate) resolver: Arc<NameResolver>,
+    pub(crate) tasks: SwarmTasks,
     pub(crate) _ends_tasks: DropGuard,
 }
 
 #[async_trait]
-impl Swarm for Running {
+impl Swarm for Libp2pSwarm {
     fn status(&self) -> SwarmStatus {
         let mut status = self.counters.status();
         status.peers = self.host.exchange.peers().len() as u64;
@@ -94,7 +94,7 @@ impl Swarm for Running {
     }
 
     fn source(&self, root: &Cid) -> Box<dyn BlockSource> {
-        Box::new(Source::new(Arc::clone(&self.candidates), root, &self.tasks))
+        Box::new(FetchSource::new(Arc::clone(&self.candidates), root, &self.tasks))
     }
 
     async fn keys(&self) -> Result<Vec<SwarmKey>, SwarmError> {
@@ -109,7 +109,7 @@ impl Swarm for Running {
         self.publisher.stored(OWN, self.publisher.replication.set_own(key).await?).await
     }
 
-    async fn record(&self, name: &str) -> Result<(Resolved, Vec<u8>), SwarmError> {
+    async fn record(&self, name: &str) -> Result<(ResolvedIpnsName, Vec<u8>), SwarmError> {
         self.resolver.record(name).await
     }
 
@@ -142,15 +142,15 @@ impl Swarm for Running {
         }
     }
 
-    async fn resolve_offline(&self, name: &str) -> Result<Resolved, SwarmError> {
+    async fn resolve_offline(&self, name: &str) -> Result<ResolvedIpnsName, SwarmError> {
         let invalid = || Invalid.because(format!("only IPNS names such as k51… resolve offline, not {name:?}"));
         let absent = || Absent.because(format!("could not resolve name: this cluster doesn't publish {name}"));
         let (node, id) = (&self.share.node, parse_id(name).ok_or_else(invalid)?);
-        let bound = Bound::read(node, id, Consistency::Linearizable).await?.ok_or_else(absent)?;
-        Ok(Resolved::new(bound.current(node).await?.value, bound.binding.ttl()))
+        let bound = IndexedBinding::read(node, id, Consistency::Linearizable).await?.ok_or_else(absent)?;
+        Ok(ResolvedIpnsName::new(bound.current(node).await?.value, bound.binding.ttl()))
     }
 
-    async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<Resolved, SwarmError> {
+    async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<ResolvedIpnsName, SwarmError> {
         // The tasks and sockets of DNS belong to the runtime of the caller.
         let (resolver, name) = (Arc::clone(&self.resolver), name.to_owned());
         let task =

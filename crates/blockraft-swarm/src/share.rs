@@ -6,18 +6,18 @@
 //! from other responses.
 
 use blockraft_blocks::Multihash;
-use blockraft_node::swarm::{SHARED_PREFIX, Sharing, SwarmConfig};
+use blockraft_node::swarm::{SHARED_PREFIX, SharingPolicy, SwarmConfig};
 use blockraft_node::{Consistency, Node, PinInfo, ReadError};
 
 use crate::bitswap::message::BLOCK_BYTES_MAX;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Share {
+pub(crate) struct SharePolicy {
     pub(crate) node: Node,
     pub(crate) config: SwarmConfig,
 }
 
-impl Share {
+impl SharePolicy {
     pub(crate) const fn new(node: Node, config: SwarmConfig) -> Self {
         Self { node, config }
     }
@@ -26,25 +26,25 @@ impl Share {
     pub(crate) async fn length(&self, name: Multihash) -> Result<Option<usize>, ReadError> {
         self.node.until_settings_hold().await?;
         let sharing = self.sharing();
-        if sharing == Sharing::Off || (self.config.is_denied)(&name) {
+        if sharing == SharingPolicy::Off || (self.config.is_denied)(&name) {
             return Ok(None);
         }
         let length = self.node.stat(name, Consistency::Local).await?.value.map(|row| row.length as usize);
         let Some(length) = length.filter(|length| *length <= BLOCK_BYTES_MAX) else { return Ok(None) };
         let is_shared = match sharing {
-            Sharing::Marked => self.node.is_marked_shared(name).await?,
-            Sharing::Pinned => self.node.is_pinned_shared(name).await?,
-            other => other == Sharing::All,
+            SharingPolicy::Marked => self.node.is_marked_shared(name).await?,
+            SharingPolicy::Pinned => self.node.is_pinned_shared(name).await?,
+            other => other == SharingPolicy::All,
         };
         Ok(is_shared.then_some(length))
     }
 
-    pub(crate) fn sharing(&self) -> Sharing {
+    pub(crate) fn sharing(&self) -> SharingPolicy {
         self.node.cluster_sharing().unwrap_or(self.config.share)
     }
 
     /// Whether a pin's blocks may be shared. [`length`](Self::length) decides, and knows the rights of owners.
     pub(crate) fn includes(&self, pin: &PinInfo) -> bool {
-        matches!(self.sharing(), Sharing::All | Sharing::Pinned) || pin.name.as_str().starts_with(SHARED_PREFIX)
+        matches!(self.sharing(), SharingPolicy::All | SharingPolicy::Pinned) || pin.name.as_str().starts_with(SHARED_PREFIX)
     }
 }

@@ -11,30 +11,30 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::Cid;
-use blockraft_node::swarm::{BlockSource, Fetched};
+use blockraft_node::swarm::{BlockSource, FetchedBlock};
 use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::address::PeerAddress;
-use crate::bitswap::wants::Received;
-use crate::candidates::Candidates;
-use crate::source::schedule::Standing;
-use crate::source::search::Search;
-use crate::tasks::Tasks;
+use crate::bitswap::wants::ReceivedBlock;
+use crate::candidates::SupplierCandidates;
+use crate::source::schedule::SupplierRetention;
+use crate::source::search::SupplierSearch;
+use crate::tasks::SwarmTasks;
 use crate::web_address::http_url;
 
 #[derive(Debug)]
-pub(crate) struct Source {
-    search: Arc<Search>,
+pub(crate) struct FetchSource {
+    search: Arc<SupplierSearch>,
     origins: Mutex<HashSet<String>>,
     /// The last report, until a block comes. A fetch that has failed reads it after its calls of `get` have ended.
     reported: Mutex<Option<(Cid, Vec<String>)>>,
     _task: AbortOnDropHandle<Option<()>>,
 }
 
-impl Source {
-    pub(crate) fn new(candidates: Arc<Candidates>, root: &Cid, tasks: &Tasks) -> Self {
-        let search = Arc::new(Search::new(candidates, root.clone()));
+impl FetchSource {
+    pub(crate) fn new(candidates: Arc<SupplierCandidates>, root: &Cid, tasks: &SwarmTasks) -> Self {
+        let search = Arc::new(SupplierSearch::new(candidates, root.clone()));
         let running = Arc::clone(&search);
         let _task = AbortOnDropHandle::new(tasks.spawn(async move { running.run().await }));
         Self { search, origins: Mutex::default(), reported: Mutex::default(), _task }
@@ -53,21 +53,21 @@ impl Source {
 }
 
 #[async_trait]
-impl BlockSource for Source {
+impl BlockSource for FetchSource {
     fn add_origins(&self, origins: &[String]) {
         let mut known = self.origins.lock();
         let new: Vec<_> =
             origins.iter().filter(|origin| known.len() < ORIGINS_MAX && known.insert((*origin).clone())).collect();
         for url in new.iter().filter_map(|origin| http_url(origin)) {
-            self.search.add_site(url, Standing::Kept);
+            self.search.add_site(url, SupplierRetention::Kept);
         }
         self.search.add_named(&new.iter().filter_map(|origin| PeerAddress::parse(origin).ok()).collect::<Vec<_>>());
     }
 
-    async fn get(&self, cid: &Cid) -> Fetched {
-        let Received { block, room } = self.search.dispatch.get(cid).await;
+    async fn get(&self, cid: &Cid) -> FetchedBlock {
+        let ReceivedBlock { block, room } = self.search.dispatch.get(cid).await;
         *self.reported.lock() = None;
-        Fetched::new(block, room)
+        FetchedBlock::new(block, room)
     }
 
     fn asked(&self) -> Vec<String> {

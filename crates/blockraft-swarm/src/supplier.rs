@@ -8,13 +8,13 @@ use async_trait::async_trait;
 use blockraft_blocks::Cid;
 use reqwest::Url;
 
-use crate::bitswap::asking::Miss;
-use crate::bitswap::wants::{Received, Wanted};
-use crate::gateways::Gateway;
+use crate::bitswap::asking::FetchFailure;
+use crate::bitswap::wants::{ReceivedBlock, WantType};
+use crate::gateways::GatewaySupplier;
 
 /// A peer or a gateway.
 #[async_trait]
-pub(crate) trait Supplier: Debug + Send + Sync {
+pub(crate) trait BlockSupplier: Debug + Send + Sync {
     /// The name in reports.
     fn name(&self) -> String;
 
@@ -27,12 +27,12 @@ pub(crate) trait Supplier: Debug + Send + Sync {
     fn wants_max(&self) -> usize;
 
     /// Connects. The time doesn't count toward the supplier's speed.
-    async fn reach(&self) -> Result<(), Miss> {
+    async fn reach(&self) -> Result<(), FetchFailure> {
         Ok(())
     }
 
-    /// Asks for a block: with [`Wanted::Presence`] if the supplier may well lack it. Fails if the supplier is silent.
-    async fn ask(&self, cid: &Cid, first: Wanted) -> Result<Received, Miss>;
+    /// Asks for a block: with [`WantType::Presence`] if the supplier may well lack it. Fails if the supplier is silent.
+    async fn ask(&self, cid: &Cid, first: WantType) -> Result<ReceivedBlock, FetchFailure>;
 
     /// Resolves at a sign that a failed supplier is back.
     async fn returned(&self) {
@@ -42,13 +42,13 @@ pub(crate) trait Supplier: Debug + Send + Sync {
 
 /// A gateway or an HTTP provider.
 #[derive(Debug)]
-pub(crate) struct Site {
+pub(crate) struct HttpSupplier {
     pub(crate) url: Url,
-    pub(crate) gateway: Arc<Gateway>,
+    pub(crate) gateway: Arc<GatewaySupplier>,
 }
 
 #[async_trait]
-impl Supplier for Site {
+impl BlockSupplier for HttpSupplier {
     fn name(&self) -> String {
         self.gateway.name()
     }
@@ -61,7 +61,7 @@ impl Supplier for Site {
         SITE_WANTS_MAX
     }
 
-    async fn ask(&self, cid: &Cid, first: Wanted) -> Result<Received, Miss> {
+    async fn ask(&self, cid: &Cid, first: WantType) -> Result<ReceivedBlock, FetchFailure> {
         self.gateway.ask(cid, first).await
     }
 }

@@ -5,12 +5,12 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Tasks {
+pub(crate) struct SwarmTasks {
     runtime: Handle,
     pub(crate) end: CancellationToken,
 }
 
-impl Tasks {
+impl SwarmTasks {
     /// Tasks on the current runtime.
     pub(crate) fn new() -> Self {
         Self { runtime: Handle::current(), end: CancellationToken::new() }

@@ -19,16 +19,16 @@ use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, Transport, TransportError};
 use tokio::time::{sleep, timeout};
 
-use crate::address::{Route, id_of, is_supported, socket_of, without_id};
+use crate::address::{AddressParts, id_of, is_supported, socket_of, without_id};
 use crate::dial_failure::DialFailure;
-use crate::dns::Dns;
+use crate::dns::DnsResolver;
 use crate::filter::DialFilter;
-use crate::transport::arrivals::Arrivals;
-use crate::transport::layers::{Connection, Layers};
+use crate::transport::arrivals::PendingHandshakes;
+use crate::transport::layers::{MuxedConnection, ConnectionLayers};
 
-pub(crate) fn filtered(layers: Layers, filter: DialFilter, dns: Dns) -> Boxed<Connection> {
-    let (listening, arrivals) = (layers.stack(None), Arrivals::default());
-    Filtered { listening, arrivals, dialler: Arc::new(Dialler { layers, filter, dns }) }.boxed()
+pub(crate) fn filtered(layers: ConnectionLayers, filter: DialFilter, dns: DnsResolver) -> Boxed<MuxedConnection> {
+    let (listening, arrivals) = (layers.stack(None), PendingHandshakes::default());
+    FilteredTransport { listening, arrivals, dialler: Arc::new(FilteringDialler { layers, filter, dns }) }.boxed()
 }
 
 /// The transport of a peer in the open network.
@@ -36,22 +36,22 @@ pub(crate) fn filtered(layers: Layers, filter: DialFilter, dns: Dns) -> Boxed<Co
 pub(crate) fn transport(
     key: &libp2p::identity::Keypair,
     filter: DialFilter,
-    dns: Dns,
-) -> io::Result<Boxed<Connection>> {
-    Ok(filtered(Layers::new(key, None)?, filter, dns))
+    dns: DnsResolver,
+) -> io::Result<Boxed<MuxedConnection>> {
+    Ok(filtered(ConnectionLayers::new(key, None)?, filter, dns))
 }
 
-struct Filtered {
-    listening: Boxed<Connection>,
-    arrivals: Arrivals,
-    dialler: Arc<Dialler>,
+struct FilteredTransport {
+    listening: Boxed<MuxedConnection>,
+    arrivals: PendingHandshakes,
+    dialler: Arc<FilteringDialler>,
 }
 
-impl Transport for Filtered {
-    type Output = Connection;
+impl Transport for FilteredTransport {
+    type Output = MuxedConnection;
     type Error = io::Error;
-    type ListenerUpgrade = BoxFuture<'static, io::Result<Connection>>;
-    type Dial = BoxFuture<'static, io::Result<Connection>>;
+    type ListenerUpgrade = BoxFuture<'static, io::Result<MuxedConnection>>;
+    type Dial = BoxFuture<'static, io::Result<MuxedConnection>>;
 
     fn listen_on(&mut self, id: ListenerId, address: Multiaddr) -> Result<(), TransportError<io::Error>> {
         self.listening.listen_on(id, address)
@@ -90,22 +90,22 @@ impl Transport for Filtered {
 }
 
 /// Every dial passes here. Filter and dial see the same socket.
-struct Dialler {
-    layers: Layers,
+struct FilteringDialler {
+    layers: ConnectionLayers,
     filter: DialFilter,
-    dns: Dns,
+    dns: DnsResolver,
 }
 
-impl Dialler {
+impl FilteringDialler {
     /// Tries each socket behind the address as soon as DNS tells it. The first whole handshake wins.
-    async fn dial(self: Arc<Self>, address: Multiaddr, options: DialOpts) -> Result<Connection, DialFailure> {
+    async fn dial(self: Arc<Self>, address: Multiaddr, options: DialOpts) -> Result<MuxedConnection, DialFailure> {
         let (mut routes, mut attempts) = (self.dns.routes(&address).fuse(), FuturesUnordered::new());
         let (mut tried, mut failure, mut end) = (0, None, pin!(sleep(HANDSHAKE_TIME_MAX)));
         while !(routes.is_done() && attempts.is_empty()) {
             let failed = tokio::select! {
                 route = routes.next(), if !routes.is_done() => match route {
                     Some(Ok((ip, _))) if !self.filter.allows(ip) => DialFailure::NotAllowed,
-                    Some(Ok((ip, Route { port, websocket, .. }))) if tried < SOCKETS_MAX => {
+                    Some(Ok((ip, AddressParts { port, websocket, .. }))) if tried < SOCKETS_MAX => {
                         let delay = HEAD_START * (tried + u32::from(websocket.is_some()));
                         let socket = Multiaddr::from(ip).with(Protocol::Tcp(port));
                         attempts.push(attempt(self.layers.stack(websocket), socket, options, delay));
@@ -132,11 +132,11 @@ impl Dialler {
 }
 
 async fn attempt(
-    mut stack: Boxed<Connection>,
+    mut stack: Boxed<MuxedConnection>,
     socket: Multiaddr,
     options: DialOpts,
     delay: Duration,
-) -> io::Result<Connection> {
+) -> io::Result<MuxedConnection> {
     if !delay.is_zero() {
         sleep(delay).await;
     }

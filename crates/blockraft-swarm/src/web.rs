@@ -24,22 +24,22 @@ use tokio::sync::OnceCell;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-use crate::dns::Dns;
+use crate::dns::DnsResolver;
 use crate::filter::DialFilter;
 use crate::web_address::ip_of;
 
 #[derive(Debug)]
-pub(crate) struct Web {
+pub(crate) struct WebClient {
     /// `None` in a closed network, which dials no stranger.
-    guard: Option<Arc<Guard>>,
+    guard: Option<Arc<FilteringResolver>>,
     /// By [`NamedBy`], without and with TLS: plain HTTP must not depend on the system's certificates.
     clients: [[OnceCell<Client>; 2]; 2],
     /// When each overloaded server may be asked again, and its refusal. The operator's URLs may have credentials, so a
     /// limit that others run into doesn't pause them.
-    pauses: Mutex<HashMap<Server, (Instant, String)>>,
+    pauses: Mutex<HashMap<ServerKey, (Instant, String)>>,
 }
 
-type Server = (NamedBy, String);
+type ServerKey = (NamedBy, String);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum NamedBy {
@@ -48,10 +48,10 @@ pub(crate) enum NamedBy {
     Stranger,
 }
 
-impl Web {
-    pub(crate) fn new(filter: Option<DialFilter>, dns: Dns) -> Arc<Self> {
+impl WebClient {
+    pub(crate) fn new(filter: Option<DialFilter>, dns: DnsResolver) -> Arc<Self> {
         let (clients, pauses) = Default::default();
-        Arc::new(Self { guard: filter.map(|filter| Arc::new(Guard { filter, dns })), clients, pauses })
+        Arc::new(Self { guard: filter.map(|filter| Arc::new(FilteringResolver { filter, dns })), clients, pauses })
     }
 
     /// Fails if a URL of the settings needs certificates that the system lacks.
@@ -70,7 +70,7 @@ impl Web {
         media: &str,
         body: Option<&[u8]>,
     ) -> Result<Response, String> {
-        let mut hop = Hop { url: Url::parse(url).map_err(|error| error.to_string())?, named_by, host: None };
+        let mut hop = RedirectHop { url: Url::parse(url).map_err(|error| error.to_string())?, named_by, host: None };
         for _ in 0..=REDIRECTS_MAX {
             let client = self.client(&hop.url, hop.named_by).await?;
             let server = (hop.named_by, name_of(&hop.url));
@@ -95,7 +95,7 @@ impl Web {
         Err("redirects too often".to_owned())
     }
 
-    fn note_overload(&self, server: Server, answer: &Response) {
+    fn note_overload(&self, server: ServerKey, answer: &Response) {
         let Some(pause) = requested_pause(answer) else { return };
         let (mut pauses, now) = (self.pauses.lock(), Instant::now());
         pauses.retain(|_, (end, _)| now < *end);
@@ -147,14 +147,14 @@ fn requested_pause(answer: &Response) -> Option<Duration> {
 }
 
 /// One request in a chain of redirects.
-struct Hop {
+struct RedirectHop {
     url: Url,
     named_by: NamedBy,
-    /// The header `Host`, if it differs from the URL.
+    /// The header `SwarmHost`, if it differs from the URL.
     host: Option<String>,
 }
 
-impl Hop {
+impl RedirectHop {
     fn next(&self, location: &str) -> Option<Self> {
         let next = self.url.join(location).ok().filter(|next| matches!(next.scheme(), "http" | "https"))?;
         // At `localhost`, Kubo redirects to a subdomain, which not every resolver knows.
@@ -178,12 +178,12 @@ impl Hop {
 
 /// Resolves a name to the addresses that may be dialled, so that no second look-up lies between check and dial.
 #[derive(Clone, Debug)]
-struct Guard {
+struct FilteringResolver {
     filter: DialFilter,
-    dns: Dns,
+    dns: DnsResolver,
 }
 
-impl Guard {
+impl FilteringResolver {
     fn allowed(&self, mut ips: Vec<IpAddr>) -> Result<Vec<IpAddr>, &'static str> {
         let lack = if ips.is_empty() { "has no address in DNS" } else { FILTERED };
         ips.retain(|ip| self.filter.allows(*ip));
@@ -191,7 +191,7 @@ impl Guard {
     }
 }
 
-impl Resolve for Guard {
+impl Resolve for FilteringResolver {
     fn resolve(&self, name: Name) -> Resolving {
         let guard = self.clone();
         Box::pin(async move {
@@ -247,12 +247,12 @@ mod tests {
     use blockraft_test_inputs::check_parser;
     use reqwest::Url;
 
-    use super::{Hop, NamedBy};
+    use super::{RedirectHop, NamedBy};
 
     #[test]
     fn mutated_redirect_locations_pass_trust_and_password_only_to_the_same_server() {
         let url = Url::parse("http://me:secret@localhost:8080/ipfs/a").unwrap();
-        let first = Hop { url, named_by: NamedBy::Operator, host: None };
+        let first = RedirectHop { url, named_by: NamedBy::Operator, host: None };
         check_parser(
             &["../b?c=d", "http://a.ipfs.localhost:8080/", "//user@[::1]:8080/", "https://a.test/"],
             |bytes| {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_client::{AuditScope, Client, ClientConfig, Consistency, Others, OwnerUpdate, PutOutcome};
+use blockraft_client::{AuditScope, Client, ClientConfig, Consistency, UnlistedMembers, OwnerUpdate, PutOutcome};
 use blockraft_types::NodeId;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
@@ -182,7 +182,7 @@ impl Cluster {
         let connect = |member| async {
             let mut config = config.clone();
             config.members = vec![member];
-            config.options.others = Others::Never;
+            config.options.others = UnlistedMembers::Never;
             config.options.request_time_max = ELECTION_TIME_MAX;
             let patient = Client::connect(config.clone()).await.unwrap();
             patient.has(&known, Consistency::Linearizable).await.unwrap();

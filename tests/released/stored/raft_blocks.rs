@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_blocks::fault::{Faults, FaultyStore};
+use blockraft_blocks::fault::{FaultConfig, FaultyStore};
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
 use blockraft_log_redb::RedbLog;
 use blockraft_raft::{App, Builder, Network, NodeId, RaftConfig, RaftNode};
@@ -110,7 +110,7 @@ fn snapshots_with_blocks(archive: &Path) -> usize {
 }
 
 fn read_only(store: Arc<dyn BlockStore>) -> Arc<dyn BlockStore> {
-    Arc::new(FaultyStore::new(store, Faults { failed_writes: 1_000, ..Faults::default() }))
+    Arc::new(FaultyStore::new(store, FaultConfig { failed_writes: 1_000, ..FaultConfig::default() }))
 }
 
 fn released_blocks() -> Vec<Block> {

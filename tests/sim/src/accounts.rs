@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{Label, Owner, PinId, PinPhase, Row, Vertex};
+use blockraft_catalog::{Label, Owner, PinId, PinPhase, BlockRecord, DagNodeId};
 use blockraft_types::LogIndex;
 
 use crate::pins::Pins;
@@ -45,19 +45,19 @@ impl Accounts {
         self.charges.keys().map(|name| self.paid(owner, name)).sum()
     }
 
-    pub(crate) fn usage(&self, owner: &Owner, pins: &Pins, rows: &BTreeMap<Multihash, Row>) -> u64 {
+    pub(crate) fn usage(&self, owner: &Owner, pins: &Pins, rows: &BTreeMap<Multihash, BlockRecord>) -> u64 {
         pinned(owner, pins, None, |id| pins.bytes(id, rows)) + self.uploaded(owner)
     }
 
     /// `None` without a quota.
-    pub(crate) fn room(&self, owner: &Owner, pins: &Pins, rows: &BTreeMap<Multihash, Row>) -> Option<u64> {
+    pub(crate) fn room(&self, owner: &Owner, pins: &Pins, rows: &BTreeMap<Multihash, BlockRecord>) -> Option<u64> {
         Some(self.quota(Some(owner))?.saturating_sub(self.usage(owner, pins, rows)))
     }
 }
 
 /// The usage by an owner's pins, or by those of one root.
-pub(crate) fn pinned(owner: &Owner, pins: &Pins, root: Option<Vertex>, size: impl Fn(PinId) -> u64) -> u64 {
-    let mut sizes = BTreeMap::<Vertex, u64>::new();
+pub(crate) fn pinned(owner: &Owner, pins: &Pins, root: Option<DagNodeId>, size: impl Fn(PinId) -> u64) -> u64 {
+    let mut sizes = BTreeMap::<DagNodeId, u64>::new();
     for (id, pin) in pins.visible_to(Some(owner)) {
         let bytes = sizes.entry(pin.request.root.vertex()).or_default();
         if !pins.knows_hosting {

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use blockraft_types::{Membership, MembershipChange, NodeId};
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::fault::Fault;
-use crate::marks::Mark;
+use crate::marks::CoveragePoint;
 use crate::member::{Disks, Member};
 use crate::place::{incarnation, node_at, place_of};
 use crate::shadow::is_quorum;
-use crate::stage::Stage;
+use crate::stage::Environment;
 
 /// Adds, promotes, replaces and removes nodes, and wipes as many disks as every configuration can bear.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ impl Admin {
     }
 
     /// Whether the nodes with `holds` are a quorum of every configuration that is or may come into force on any node.
-    pub(crate) fn is_quorum(&self, stage: &Stage, members: &[Member], holds: impl Fn(usize) -> bool) -> bool {
+    pub(crate) fn is_quorum(&self, stage: &Environment, members: &[Member], holds: impl Fn(usize) -> bool) -> bool {
         let living = (0..members.len()).filter(|place| members[*place].is_living());
         let in_force = living.map(|place| stage.shadows.configuration(place));
         in_force.chain(&self.asked).all(|membership| is_quorum(membership, |node| holds(place_of(node))))
@@ -34,9 +34,9 @@ impl Admin {
     /// Asks `leader` for a drawn change that leaves a quorum without the nodes in `bad`.
     pub(crate) fn change(
         &mut self,
-        stage: &mut Stage,
+        stage: &mut Environment,
         members: &mut [Member],
-        (chance, leader): (&mut Chance, usize),
+        (chance, leader): (&mut SeededRng, usize),
         bad: &BTreeSet<usize>,
     ) {
         let current = stage.shadows.configuration(leader).clone();
@@ -60,19 +60,19 @@ impl Admin {
     }
 
     /// Wipes the disks of a member, if the other nodes without `bad` are a quorum.
-    pub(crate) fn wipe(&self, stage: &mut Stage, members: &mut [Member], node: usize, bad: &BTreeSet<usize>) {
+    pub(crate) fn wipe(&self, stage: &mut Environment, members: &mut [Member], node: usize, bad: &BTreeSet<usize>) {
         let is_left = |place: usize| place != node && !bad.contains(&place);
         if !members[node].is_living() || !self.is_quorum(stage, members, is_left) {
             return;
         }
         stage.strike(Fault::Wipe);
-        stage.meet(Mark::Wiped);
+        stage.meet(CoveragePoint::Wiped);
         members[node].wipe(stage);
     }
 }
 
 /// Draws a change for a group with the configuration `current`.
-fn draw(stage: &Stage, members: &[Member], chance: &mut Chance, current: &Membership) -> Option<MembershipChange> {
+fn draw(stage: &Environment, members: &[Member], chance: &mut SeededRng, current: &Membership) -> Option<MembershipChange> {
     let learners: Vec<NodeId> = current.learners.keys().copied().collect();
     let voters: Vec<NodeId> = current.voters.keys().copied().collect();
     // Voters with lost disks are replaced first.

@@ -7,9 +7,9 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_blocks::store::Listed;
+use blockraft_blocks::store::ListedBlock;
 use blockraft_blocks::{Block, BlockStore, DeleteOutcome, Lookup, Multihash, Page, PutOutcome, ReadError, WriteError};
-use blockraft_node_core::payloads::effect::Space;
+use blockraft_node_core::payloads::effect::WriteSpace;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
@@ -46,7 +46,7 @@ enum Condition {
 
 /// The store has no room.
 #[derive(Clone, core::marker::Copy, Debug, PartialEq, Eq)]
-pub(crate) struct NoRoom;
+pub(crate) struct NoSpace;
 
 impl BlockDisk {
     /// Limits the room, or removes the limit.
@@ -63,7 +63,7 @@ impl BlockDisk {
         Self { shelf: Arc::new(Mutex::new(Shelf { bytes_max: None, ..self.shelf.lock().clone() })) }
     }
 
-    pub(crate) fn write(&self, block: &Block, space: Space) -> Result<(), NoRoom> {
+    pub(crate) fn write(&self, block: &Block, space: WriteSpace) -> Result<(), NoSpace> {
         let shelf = &mut *self.shelf.lock();
         let length = block.bytes().len() as u64;
         if let Some(copy) = shelf.copies.get_mut(block.multihash()) {
@@ -73,11 +73,11 @@ impl BlockDisk {
             return Ok(());
         }
         let room = match space {
-            Space::Common => shelf.bytes_max,
-            Space::Reserve => shelf.bytes_max.map(|bytes| bytes + RESERVE_BYTES),
+            WriteSpace::Common => shelf.bytes_max,
+            WriteSpace::Reserve => shelf.bytes_max.map(|bytes| bytes + RESERVE_BYTES),
         };
         if room.is_some_and(|room| room < shelf.bytes + length) {
-            return Err(NoRoom);
+            return Err(NoSpace);
         }
         shelf.bytes += length;
         shelf.copies.insert(*block.multihash(), Copy { bytes: block.bytes().clone(), condition: Condition::Whole });
@@ -138,7 +138,7 @@ impl BlockDisk {
     pub(crate) fn page(&self, after: Option<Multihash>, limit: usize) -> Page {
         let shelf = self.shelf.lock();
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let listed = |(name, copy): (&Multihash, &Copy)| Listed { multihash: *name, length: copy.bytes.len() as u32 };
+        let listed = |(name, copy): (&Multihash, &Copy)| ListedBlock { multihash: *name, length: copy.bytes.len() as u32 };
         Page::cut(shelf.copies.range((from, Bound::Unbounded)).map(listed), limit)
     }
 }

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use crate::fault::Fault;
-use crate::law::Breach;
+use crate::law::Violation;
 use crate::limits::Limits;
-use crate::marks::{Mark, Marks};
-use crate::mistake::Planted;
+use crate::marks::{CoveragePoint, Coverage};
+use crate::mistake::ActiveMutation;
 use crate::run::{Report, run};
 use crate::trace::Lines;
 
@@ -28,7 +28,7 @@ pub struct Campaign {
     /// The limits of all seeds.
     pub limits: Limits,
     /// The mistake planted in all nodes.
-    pub planted: Planted,
+    pub planted: ActiveMutation,
     /// Whether every seed runs twice, to compare the hashes.
     pub times: Times,
 }
@@ -58,7 +58,7 @@ pub struct Sum {
     /// How often each fault struck, in the order of [`Fault::ALL`].
     pub struck: Vec<u64>,
     /// The situations met.
-    pub marks: Marks,
+    pub marks: Coverage,
     /// The hashes of all seeds, folded regardless of order.
     pub hash: u64,
     /// The first failures, by seed.
@@ -71,7 +71,7 @@ pub struct Sum {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
     /// A law was broken.
-    Broke(Breach),
+    Broke(Violation),
     /// Two runs of a seed had different hashes.
     Differs {
         /// The hashes of the two runs.
@@ -138,7 +138,7 @@ impl Sum {
             committed: 0,
             answered: 0,
             struck: vec![0; Fault::ALL.len()],
-            marks: Marks::default(),
+            marks: Coverage::default(),
             hash: 0,
             failures: Vec::new(),
             took: Duration::ZERO,
@@ -160,16 +160,16 @@ impl Sum {
     }
 
     /// Marks that weren't met.
-    pub fn missing(&self) -> impl Iterator<Item = Mark> + '_ {
+    pub fn missing(&self) -> impl Iterator<Item = CoveragePoint> + '_ {
         // A store is seldom full for long enough in these worlds: `tests/setbacks.rs` demands that mark.
-        Mark::ALL.iter().copied().filter(|mark| *mark != Mark::Shed && self.marks.count(*mark) == 0)
+        CoveragePoint::ALL.iter().copied().filter(|mark| *mark != CoveragePoint::Shed && self.marks.count(*mark) == 0)
     }
 }
 
 /// Shrinks a failure: fewer kinds of faults, fewer nodes and clients, and a shorter run, as long as the same law
 /// breaks.
 #[must_use]
-pub fn shrink(seed: u64, limits: Limits, planted: Planted, breach: &Breach) -> (Limits, Breach) {
+pub fn shrink(seed: u64, limits: Limits, planted: ActiveMutation, breach: &Violation) -> (Limits, Violation) {
     let still =
         |limits: &Limits| run(seed, limits, planted, Lines::Dropped).breach.filter(|found| found.law == breach.law);
     let mut best = (limits, breach.clone());

@@ -14,15 +14,15 @@ use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{LogIndex, MembershipChange, NodeId};
 use bytes::Bytes;
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::fault::Faults;
-use crate::law::{Breach, Law};
-use crate::marks::Mark;
+use crate::law::{Violation, Invariant};
+use crate::marks::CoveragePoint;
 use crate::place::incarnation;
 use crate::trace::Lines;
-use crate::wanted::Wanted;
-use crate::weather::{Mix, Span, Weather};
-use crate::world::World;
+use crate::wanted::ClientOperation;
+use crate::weather::{Mix, Span, RunParameters};
+use crate::world::Simulation;
 
 /// The size of the group's state, and the moment of the power cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,23 +56,23 @@ pub struct CaughtUp {
 /// and serves reads.
 ///
 /// # Errors
-/// The first breach of a law; [`Law::Progress`] if the catch-up takes more than ten times the time that its bandwidth
+/// The first breach of a law; [`Invariant::Progress`] if the catch-up takes more than ten times the time that its bandwidth
 /// needs.
-pub fn catch_up(backlog: Backlog, progress: impl Fn(u64)) -> Result<CaughtUp, Breach> {
+pub fn catch_up(backlog: Backlog, progress: impl Fn(u64)) -> Result<CaughtUp, Violation> {
     simulate(backlog, |world| world.members[NEW].blocks.bytes(), progress)
 }
 
 /// `bytes` gives the count that triggers the power cut.
-fn simulate(backlog: Backlog, bytes: ByteCount, progress: impl Fn(u64)) -> Result<CaughtUp, Breach> {
+fn simulate(backlog: Backlog, bytes: ByteCount, progress: impl Fn(u64)) -> Result<CaughtUp, Violation> {
     let mut weather = fair();
     // Puts share entries, and the log has to outgrow its limit nevertheless.
     (weather.replica.compaction.entries_max, weather.replica.compaction.entries_kept) = (20, 10);
-    World::simulate(1, weather, Lines::Dropped, |world| measure(world, backlog, bytes, progress))
+    Simulation::simulate(1, weather, Lines::Dropped, |world| measure(world, backlog, bytes, progress))
 }
 
-type ByteCount = fn(&World) -> u64;
+type ByteCount = fn(&Simulation) -> u64;
 
-fn measure(mut world: World, backlog: Backlog, bytes: ByteCount, progress: impl Fn(u64)) -> Result<CaughtUp, Breach> {
+fn measure(mut world: Simulation, backlog: Backlog, bytes: ByteCount, progress: impl Fn(u64)) -> Result<CaughtUp, Violation> {
     world.stage.load_factor = 1;
     let names = fill(&mut world, backlog, &progress)?;
     let state_bytes = backlog.blocks * u64::from(backlog.block_bytes);
@@ -80,7 +80,7 @@ fn measure(mut world: World, backlog: Backlog, bytes: ByteCount, progress: impl 
     join(&mut world)?;
 
     let mut held_bytes_max = 0;
-    let mut watch = |world: &World| {
+    let mut watch = |world: &Simulation| {
         if let Some((_, status)) = world.members[NEW].status() {
             let held = status.staged_bytes + status.gate_fetch_bytes + status.other_fetch_bytes;
             held_bytes_max = held.max(held_bytes_max);
@@ -97,7 +97,7 @@ fn measure(mut world: World, backlog: Backlog, bytes: ByteCount, progress: impl 
     if !is_cut {
         return Err(stuck(&world, "the new node gets nothing"));
     }
-    let World { stage, members, .. } = &mut world;
+    let Simulation { stage, members, .. } = &mut world;
     members[NEW].cut_power(stage);
 
     let has_all = world.run(limit, |world| {
@@ -106,7 +106,7 @@ fn measure(mut world: World, backlog: Backlog, bytes: ByteCount, progress: impl 
         let applied = world.members[NEW].applied();
         applied.is_some_and(|applied| world.stage.oracle.len() as u64 <= applied.0)
     })?;
-    if !has_all || world.stage.marks.count(Mark::Installed) == 0 {
+    if !has_all || world.stage.marks.count(CoveragePoint::Installed) == 0 {
         return Err(stuck(&world, "the new node didn't catch up by a snapshot"));
     }
     let micros = world.stage.now.0 - begun.0;
@@ -122,12 +122,12 @@ fn measure(mut world: World, backlog: Backlog, bytes: ByteCount, progress: impl 
     })
 }
 
-fn stuck(world: &World, what: &str) -> Breach {
-    Breach { law: Law::Progress, at: world.stage.now, what: what.to_owned() }
+fn stuck(world: &Simulation, what: &str) -> Violation {
+    Violation { law: Invariant::Progress, at: world.stage.now, what: what.to_owned() }
 }
 
 /// Puts all blocks, a few at a time.
-fn fill(world: &mut World, backlog: Backlog, progress: &impl Fn(u64)) -> Result<Vec<Multihash>, Breach> {
+fn fill(world: &mut Simulation, backlog: Backlog, progress: &impl Fn(u64)) -> Result<Vec<Multihash>, Violation> {
     let buffer = buffer(backlog);
     let mut names = Vec::new();
     while (names.len() as u64) < backlog.blocks {
@@ -138,7 +138,7 @@ fn fill(world: &mut World, backlog: Backlog, progress: &impl Fn(u64)) -> Result<
             let block = Block::hash(HashCode::Sha2_256, buffer.slice(begin..begin + backlog.block_bytes as usize));
             names.push(*block.multihash());
             let (id, client) = world.clients.probe();
-            world.members[leader].ask(&mut world.stage, id, client, Wanted::Put(block, None));
+            world.members[leader].ask(&mut world.stage, id, client, ClientOperation::Put(block, None));
         }
         let limit = world.stage.now + PUT_MICROS_MAX;
         if !world.run(limit, |world| {
@@ -153,22 +153,22 @@ fn fill(world: &mut World, backlog: Backlog, progress: &impl Fn(u64)) -> Result<
 
 /// A buffer with distinct windows.
 fn buffer(backlog: Backlog) -> Bytes {
-    let mut chance = Chance::new(1, 7);
+    let mut chance = SeededRng::new(1, 7);
     let length = backlog.blocks as usize * WINDOW_BYTES + backlog.block_bytes as usize;
     let words = (0..length.div_ceil(8)).flat_map(|_| chance.draw().to_le_bytes());
     words.collect::<Vec<u8>>().into()
 }
 
-pub(crate) fn leader(world: &mut World) -> Result<usize, Breach> {
+pub(crate) fn leader(world: &mut Simulation) -> Result<usize, Violation> {
     let limit = world.stage.now + PUT_MICROS_MAX;
     world.run(limit, |world| world.stage.leading.iter().any(Option::is_some))?;
     world.stage.leading.iter().position(Option::is_some).ok_or_else(|| stuck(world, "nobody leads"))
 }
 
 /// Starts the new node, and adds it as a learner.
-pub(crate) fn join(world: &mut World) -> Result<(), Breach> {
+pub(crate) fn join(world: &mut Simulation) -> Result<(), Violation> {
     let leader = leader(world)?;
-    let World { stage, members, .. } = world;
+    let Simulation { stage, members, .. } = world;
     members[NEW].format();
     members[NEW].start_after(stage, 1_000);
     let change = MembershipChange::AddLearner { node: NODE, incarnation: incarnation(NEW), address: None };
@@ -177,12 +177,12 @@ pub(crate) fn join(world: &mut World) -> Result<(), Breach> {
 }
 
 /// Promotes the new node to a voter.
-fn count(world: &mut World) -> Result<(), Breach> {
+fn count(world: &mut Simulation) -> Result<(), Violation> {
     let limit = world.stage.now + PUT_MICROS_MAX;
     while world.stage.now < limit {
         let leader = leader(world)?;
         let change = MembershipChange::Reconfigure { promote: [NODE].into(), remove: BTreeSet::new() };
-        let World { stage, members, .. } = world;
+        let Simulation { stage, members, .. } = world;
         members[leader].change(stage, change);
         let soon = world.stage.now + RETRY_MICROS;
         if world.run(soon, |world| world.stage.oracle.membership().voters.contains_key(&NODE))? {
@@ -193,11 +193,11 @@ fn count(world: &mut World) -> Result<(), Breach> {
 }
 
 /// Reads some of the blocks from the new node.
-fn serve(world: &mut World, names: &[Multihash]) -> Result<(), Breach> {
+fn serve(world: &mut Simulation, names: &[Multihash]) -> Result<(), Violation> {
     let step = (names.len() / READS).max(1);
     for name in names.iter().step_by(step) {
         let (id, client) = world.clients.probe();
-        world.members[NEW].ask(&mut world.stage, id, client, Wanted::Read(*name, Consistency::Linearizable));
+        world.members[NEW].ask(&mut world.stage, id, client, ClientOperation::Read(*name, Consistency::Linearizable));
         let limit = world.stage.now + PUT_MICROS_MAX;
         if world.run_until_heard(limit, client)?.is_none_or(|end| !end.is_answer()) {
             return Err(stuck(world, "the new node doesn't serve"));
@@ -207,9 +207,9 @@ fn serve(world: &mut World, names: &[Multihash]) -> Result<(), Breach> {
 }
 
 /// No faults and production's settings, except for a log too short to help the new node.
-pub(crate) fn fair() -> Weather {
+pub(crate) fn fair() -> RunParameters {
     let compaction = CompactionPolicy { entries_max: 200, entries_kept: 100, ..CompactionPolicy::default() };
-    Weather {
+    RunParameters {
         nodes: 3,
         spares: 1,
         faults: Faults::NONE,
@@ -220,7 +220,7 @@ pub(crate) fn fair() -> Weather {
         clock_permille: vec![1_000; 4],
         replica: ReplicaOptions { core: Config::default(), compaction, ..ReplicaOptions::default() },
         unknown_after_ticks: 60,
-        exchange: blockraft_node_core::payloads::Config::for_ticks_of((TICK_MICROS / 1_000) as u32),
+        exchange: blockraft_node_core::payloads::ExchangeConfig::for_ticks_of((TICK_MICROS / 1_000) as u32),
         latency: Span { min: 100, max: 500 },
         loss_permille: 0,
         duplication_permille: 0,

@@ -7,9 +7,9 @@ use rand_xoshiro::rand_core::{Rng, SeedableRng};
 ///
 /// Every part of a world has its own sequence, so an additional draw in a part doesn't shift the draws of others.
 #[derive(Clone, Debug)]
-pub struct Chance(SplitMix64);
+pub struct SeededRng(SplitMix64);
 
-impl Chance {
+impl SeededRng {
     /// The sequence of `seed` for a purpose.
     #[must_use]
     pub fn new(seed: u64, purpose: u64) -> Self {

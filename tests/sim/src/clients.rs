@@ -1,26 +1,26 @@
 //! The clients of a world, with at most one open request each.
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_catalog::{GraphOutcome, Outcome, Settled};
+use blockraft_catalog::{DagOutcome, Outcome, RecordedOutcome};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::write_course::Done;
+use blockraft_node_core::member::write_course::CompletedWrite;
 use blockraft_types::{Position, SessionId};
 
-use crate::chance::Chance;
-use crate::happening::What;
+use crate::chance::SeededRng;
+use crate::happening::EventKind;
 use crate::importer::Importer;
 use crate::law::Verdict;
-use crate::listing::{Course, Listing};
-use crate::marks::Mark;
+use crate::listing::{ListingProgress, Listing};
+use crate::marks::CoveragePoint;
 use crate::member::Member;
 use crate::oracle::Oracle;
 use crate::pinner::Pinner;
 use crate::place::place_of;
 use crate::requester::Requester;
 use crate::session::Session;
-use crate::stage::{End, Heard, Stage};
-use crate::wanted::Wanted;
-use crate::weather::Weather;
+use crate::stage::{End, Heard, Environment};
+use crate::wanted::ClientOperation;
+use crate::weather::RunParameters;
 
 /// All clients of a world.
 #[derive(Debug)]
@@ -29,11 +29,11 @@ pub(crate) struct Clients {
     /// All blocks that any client ever tried to put.
     blocks: Vec<Block>,
     newest_request: u64,
-    chance: Chance,
+    chance: SeededRng,
     /// Draws for requests about many blocks.
-    surveys: Chance,
+    surveys: SeededRng,
     /// Draws for importing clients.
-    importing: Chance,
+    importing: SeededRng,
     pub(crate) load: Load,
     /// How many requests were answered.
     pub(crate) answered: u64,
@@ -51,7 +51,7 @@ struct Client {
     is_busy: bool,
     /// Whether the client only reads, mostly without need of a quorum, so that nodes without a quorum are asked too.
     is_reader: bool,
-    habit: Habit,
+    habit: WritePattern,
     /// The listing under way, if any.
     listing: Option<Listing>,
     /// The state of an importing client.
@@ -64,7 +64,7 @@ struct Client {
 
 /// How a client writes.
 #[derive(Clone, Debug, Default)]
-enum Habit {
+enum WritePattern {
     /// Without a session: an unknown outcome stays unknown.
     #[default]
     Plain,
@@ -82,12 +82,12 @@ pub(crate) enum Load {
 impl Client {
     /// Whether the client is going to learn the outcome of a write.
     fn is_open(&self) -> bool {
-        matches!(&self.habit, Habit::InSession(Some(session)) if session.is_open())
+        matches!(&self.habit, WritePattern::InSession(Some(session)) if session.is_open())
     }
 }
 
 impl Clients {
-    pub(crate) fn new(stage: &mut Stage, chance: Chance, surveys: Chance, importing: Chance) -> Self {
+    pub(crate) fn new(stage: &mut Environment, chance: SeededRng, surveys: SeededRng, importing: SeededRng) -> Self {
         let count = stage.weather.clients;
         let mut clients = Self {
             clients: vec![Client::default(); count],
@@ -104,7 +104,7 @@ impl Clients {
         for client in 0..count {
             clients.clients[client].is_reader = 0 < client && clients.chance.permille(400);
             if !clients.clients[client].is_reader && clients.chance.permille(600) {
-                clients.clients[client].habit = Habit::InSession(None);
+                clients.clients[client].habit = WritePattern::InSession(None);
             }
             let imports = !clients.clients[client].is_reader && clients.importing.permille(350);
             clients.clients[client].importer = imports.then(Importer::default);
@@ -115,7 +115,7 @@ impl Clients {
 
     /// Adds a client of gradual pins to some worlds with clients. Pins keep blocks from deletes, which many mistakes
     /// need in order to show, so most worlds have no such client.
-    pub(crate) fn draw_pinner(&mut self, stage: &mut Stage, mut chance: Chance) {
+    pub(crate) fn draw_pinner(&mut self, stage: &mut Environment, mut chance: SeededRng) {
         let client = self.clients.len();
         if 0 < client && chance.permille(300) {
             self.clients.push(Client { pinner: Some(Pinner::new(chance)), ..Client::default() });
@@ -125,13 +125,13 @@ impl Clients {
 
     /// Adds clients that request the same pins to some worlds. The client of gradual pins releases any pin without a
     /// request, so its worlds get none.
-    pub(crate) fn draw_requesters(&mut self, stage: &mut Stage, mut chance: Chance) {
+    pub(crate) fn draw_requesters(&mut self, stage: &mut Environment, mut chance: SeededRng) {
         let first = self.clients.len();
         if first == 0 || self.has_pinner() || !chance.permille(200) {
             return;
         }
         for client in first..first + chance.between(2, 4) as usize {
-            let requester = Some(Requester::new(Chance::new(chance.draw(), 0)));
+            let requester = Some(Requester::new(SeededRng::new(chance.draw(), 0)));
             self.clients.push(Client { home: client % stage.weather.nodes, requester, ..Client::default() });
             self.think(stage, client);
         }
@@ -154,16 +154,16 @@ impl Clients {
         self.clients.iter().all(|client| !client.is_busy && !client.is_open())
     }
 
-    fn think(&mut self, stage: &mut Stage, client: usize) {
+    fn think(&mut self, stage: &mut Environment, client: usize) {
         let delay = stage.weather.think.draw(&mut self.chance);
         // A pin takes many requests.
         let delay = if self.is_pinner(client) { delay / 2 } else { delay };
         let delay = self.clients[client].requester.as_mut().map_or(delay, |requester| requester.delay(delay));
-        stage.after(delay, 0, None, What::Client { client });
+        stage.after(delay, 0, None, EventKind::Client { client });
     }
 
     /// Sends the next request of a client.
-    pub(crate) fn act(&mut self, stage: &mut Stage, members: &mut [Member], client: usize) {
+    pub(crate) fn act(&mut self, stage: &mut Environment, members: &mut [Member], client: usize) {
         let Some(Client { is_busy: false, .. }) = self.clients.get(client) else { return };
         if self.load == Load::Off && !self.clients[client].is_open() {
             return;
@@ -188,7 +188,7 @@ impl Clients {
         self.clients[client].is_busy = true;
         if !members[home].ask(stage, id, client, wanted) {
             self.clients[client].is_busy = false;
-            if let Habit::InSession(Some(session)) = &mut self.clients[client].habit {
+            if let WritePattern::InSession(Some(session)) = &mut self.clients[client].habit {
                 session.stand_by();
             }
             if let Some(importer) = &mut self.clients[client].importer {
@@ -201,19 +201,19 @@ impl Clients {
     }
 
     /// Passes ended requests to the clients.
-    pub(crate) fn hear(&mut self, stage: &mut Stage) {
+    pub(crate) fn hear(&mut self, stage: &mut Environment) {
         for Heard { client, end, page } in core::mem::take(&mut stage.heard) {
             if self.listener == Some(client) {
                 // Of several requests, a single answer is enough.
                 self.heard = self.heard.filter(|heard| heard.is_answer()).or(Some(end));
             }
-            if let End::Written(Done { settled, graph: Some(outcome), number }) = end {
+            if let End::Written(CompletedWrite { settled, graph: Some(outcome), number }) = end {
                 let verdict = stage.oracle.judge_graph_answer(settled.position, number, outcome);
                 stage.judge(verdict);
                 match outcome {
-                    GraphOutcome::ReferenceMoved => stage.meet(Mark::ReferenceMoved),
-                    GraphOutcome::ReferenceDiffers => stage.meet(Mark::ReferenceDiffers),
-                    GraphOutcome::Published if !self.is_pinner(client) => stage.meet(Mark::Published),
+                    DagOutcome::ReferenceMoved => stage.meet(CoveragePoint::ReferenceMoved),
+                    DagOutcome::ReferenceDiffers => stage.meet(CoveragePoint::ReferenceDiffers),
+                    DagOutcome::Published if !self.is_pinner(client) => stage.meet(CoveragePoint::Published),
                     _ => {}
                 }
             }
@@ -226,10 +226,10 @@ impl Clients {
             if let (Some(page), Some(position)) = (page, end.position()) {
                 let mut listing = listener.listing.take().unwrap_or_default();
                 match listing.take(page, position) {
-                    Course::GoesOn => listener.listing = Some(listing),
-                    course @ (Course::Over | Course::OverAmidChanges) => {
-                        if course == Course::OverAmidChanges {
-                            stage.meet(Mark::ListedAmidChanges);
+                    ListingProgress::GoesOn => listener.listing = Some(listing),
+                    course @ (ListingProgress::Over | ListingProgress::OverAmidChanges) => {
+                        if course == ListingProgress::OverAmidChanges {
+                            stage.meet(CoveragePoint::ListedAmidChanges);
                         }
                         let verdict = listing.judge(&stage.oracle);
                         stage.judge(verdict);
@@ -244,7 +244,7 @@ impl Clients {
             if let Some((import, blocks)) = listener.importer.as_ref().and_then(Importer::relies_on) {
                 blocks.iter().for_each(|block| stage.oracle.rely(import, *block.multihash()));
             }
-            if let Habit::InSession(session) = &mut listener.habit
+            if let WritePattern::InSession(session) = &mut listener.habit
                 && !was_import
             {
                 let writes_max = self.chance.between(1, 4) as usize;
@@ -273,7 +273,7 @@ impl Clients {
         self.heard
     }
 
-    fn choose(&mut self, stage: &Stage, client: usize) -> Wanted {
+    fn choose(&mut self, stage: &Environment, client: usize) -> ClientOperation {
         if let Some(requester) = &mut self.clients[client].requester {
             return requester.ask(&stage.oracle);
         }
@@ -293,7 +293,7 @@ impl Clients {
         }
         let wanted = self.choose_anything(stage, client);
         match (&wanted, &mut self.clients[client].habit) {
-            (Wanted::Put(..) | Wanted::Delete(..), Habit::InSession(Some(session))) if self.chance.permille(850) => {
+            (ClientOperation::Put(..) | ClientOperation::Delete(..), WritePattern::InSession(Some(session))) if self.chance.permille(850) => {
                 session.begin(wanted, stage.oracle.floor())
             }
             _ => wanted,
@@ -301,7 +301,7 @@ impl Clients {
     }
 
     /// Draws a request about many blocks, or for the next page of the client's listing. Readers begin only batches.
-    fn choose_survey(&mut self, stage: &Stage, client: usize) -> Option<Wanted> {
+    fn choose_survey(&mut self, stage: &Environment, client: usize) -> Option<ClientOperation> {
         let Client { seen, is_reader, ref listing, .. } = self.clients[client];
         let often = if listing.is_some() { 500 } else { stage.weather.mix.surveys };
         if self.load == Load::Off || self.blocks.is_empty() || !self.surveys.permille(often) {
@@ -317,19 +317,19 @@ impl Clients {
             // A listing's promise needs pages that never get older.
             let confirmed = Consistency::Confirmed { at_least };
             let consistency = if consistency == Consistency::Linearizable { consistency } else { confirmed };
-            return Some(Wanted::List { after, limit: self.surveys.between(1, 4) as usize, consistency });
+            return Some(ClientOperation::List { after, limit: self.surveys.between(1, 4) as usize, consistency });
         }
         if !is_reader && self.surveys.permille(300) {
-            return Some(Wanted::Count(consistency));
+            return Some(ClientOperation::Count(consistency));
         }
         let back = stage.weather.keys.min(self.blocks.len() as u64);
         let mut pick = || *self.blocks[self.blocks.len() - 1 - self.surveys.below(back) as usize].multihash();
         let names = (0..4).map(|_| pick()).collect();
-        Some(Wanted::Batch(names, consistency))
+        Some(ClientOperation::Batch(names, consistency))
     }
 
     /// Draws the next request of an importing client.
-    fn choose_in_import(&mut self, stage: &Stage, client: usize) -> Option<Wanted> {
+    fn choose_in_import(&mut self, stage: &Environment, client: usize) -> Option<ClientOperation> {
         let is_open = self.clients[client].is_open();
         if self.load == Load::Off || is_open || self.clients[client].importer.is_none() || !self.importing.permille(700)
         {
@@ -352,35 +352,35 @@ impl Clients {
 
     /// Draws a request about the session itself: to open a session, to learn a write's outcome, or to repeat an
     /// answered write.
-    fn choose_in_session(&mut self, client: usize) -> Option<Wanted> {
-        let Habit::InSession(session) = &mut self.clients[client].habit else { return None };
-        let Some(session) = session else { return Some(Wanted::OpenSession) };
+    fn choose_in_session(&mut self, client: usize) -> Option<ClientOperation> {
+        let WritePattern::InSession(session) = &mut self.clients[client].habit else { return None };
+        let Some(session) = session else { return Some(ClientOperation::OpenSession) };
         if self.chance.permille(60) {
             session.give_up();
         }
         (session.is_open() || self.chance.permille(150)).then(|| session.again(&mut self.chance)).flatten()
     }
 
-    fn choose_anything(&mut self, stage: &Stage, client: usize) -> Wanted {
+    fn choose_anything(&mut self, stage: &Environment, client: usize) -> ClientOperation {
         if self.clients[client].is_reader && !self.blocks.is_empty() {
             let name = *self.known(stage).multihash();
             let consistency = if self.chance.permille(150) { Consistency::Local } else { Consistency::default() };
-            return Wanted::Read(name, consistency);
+            return ClientOperation::Read(name, consistency);
         }
         let mix = stage.weather.mix;
         let drawn = self.chance.below(1_000);
         if self.blocks.is_empty() || drawn < mix.fresh_puts {
-            return Wanted::Put(self.make(stage), None);
+            return ClientOperation::Put(self.make(stage), None);
         }
         let block = self.known(stage);
         let name = *block.multihash();
         if drawn < mix.fresh_puts + mix.puts {
-            return Wanted::Put(block, None);
+            return ClientOperation::Put(block, None);
         }
         if drawn < mix.fresh_puts + mix.puts + mix.deletes {
-            return Wanted::Delete(name, None);
+            return ClientOperation::Delete(name, None);
         }
-        Wanted::Read(name, self.consistency(client))
+        ClientOperation::Read(name, self.consistency(client))
     }
 
     fn consistency(&mut self, client: usize) -> Consistency {
@@ -393,12 +393,12 @@ impl Clients {
     }
 
     /// Draws a recent block.
-    fn known(&mut self, stage: &Stage) -> Block {
+    fn known(&mut self, stage: &Environment) -> Block {
         let back = self.chance.below(stage.weather.keys.min(self.blocks.len() as u64)) as usize;
         self.blocks[self.blocks.len() - 1 - back].clone()
     }
 
-    fn make(&mut self, stage: &Stage) -> Block {
+    fn make(&mut self, stage: &Environment) -> Block {
         if self.chance.permille(stage.weather.mix.inline) {
             let length = self.chance.between(9, u64::from(stage.weather.inline_bytes_max));
             return self.make_of(length);
@@ -421,8 +421,8 @@ impl Clients {
     }
 
     /// A new block, too long to ride in the log.
-    pub(crate) fn fresh(&mut self, stage: &Stage) -> Block {
-        let Weather { inline_bytes_max, block_bytes_max, .. } = stage.weather;
+    pub(crate) fn fresh(&mut self, stage: &Environment) -> Block {
+        let RunParameters { inline_bytes_max, block_bytes_max, .. } = stage.weather;
         let length = self.chance.between(u64::from(inline_bytes_max) + 1, block_bytes_max);
         self.make_of(length)
     }
@@ -437,7 +437,7 @@ impl Clients {
 fn hear_in_session(session: &mut Option<Session>, end: End, oracle: &Oracle, writes_max: usize) -> Verdict {
     match (session.as_mut(), end) {
         (Some(session), _) => session.hear(end, oracle),
-        (None, End::Written(Done { settled: Settled { outcome: Outcome::SessionOpened, position }, number, .. })) => {
+        (None, End::Written(CompletedWrite { settled: RecordedOutcome { outcome: Outcome::SessionOpened, position }, number, .. })) => {
             *session = Some(Session::new(SessionId { opened: position.index, number }, writes_max));
             Ok(())
         }

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_catalog::bond::CODECS_MAX;
 use blockraft_catalog::{
-    Bond, CarriedBond, GraphOutcome, ImportLimits, Links, Outcome, PinId, PinLimits, PinMode, PinPhase, Row,
-    StepLimits, Vertex,
+    BlockRefs, SnapshotBlockRefs, DagOutcome, ImportLimits, DagLinks, Outcome, PinId, PinLimits, PinMode, PinPhase, BlockRecord,
+    StepLimits, DagNodeId,
 };
 use blockraft_types::{ImportId, LogIndex};
 
@@ -19,14 +19,14 @@ use crate::pins::Pins;
 #[derive(Clone, Debug)]
 pub(crate) struct Dag {
     imports: BTreeMap<ImportId, LogIndex>,
-    pub(crate) links: BTreeMap<Vertex, Links>,
-    pins: BTreeSet<(Vertex, PinMode)>,
+    pub(crate) links: BTreeMap<DagNodeId, DagLinks>,
+    pins: BTreeSet<(DagNodeId, PinMode)>,
     pub(crate) gradual: Pins,
     pub(crate) accounts: Accounts,
 }
 
 /// The present blocks.
-type Rows = BTreeMap<Multihash, Row>;
+type Rows = BTreeMap<Multihash, BlockRecord>;
 
 impl Dag {
     pub(crate) fn new(steps: StepLimits) -> Self {
@@ -69,7 +69,7 @@ impl Dag {
         }
     }
 
-    pub(crate) fn link(&mut self, rows: &Rows, parent: Vertex, links: &Links) -> Outcome {
+    pub(crate) fn link(&mut self, rows: &Rows, parent: DagNodeId, links: &DagLinks) -> Outcome {
         if !rows.contains_key(&parent.multihash) {
             return Outcome::Absent;
         }
@@ -83,7 +83,7 @@ impl Dag {
         Outcome::Linked
     }
 
-    pub(crate) fn pin(&mut self, rows: &Rows, root: Vertex, mode: PinMode) -> Outcome {
+    pub(crate) fn pin(&mut self, rows: &Rows, root: DagNodeId, mode: PinMode) -> Outcome {
         if self.pins.contains(&(root, mode)) {
             return Outcome::AlreadyPinned;
         }
@@ -91,7 +91,7 @@ impl Dag {
             return Outcome::TooManyCodecs;
         }
         let met = self.met(root, mode);
-        let is_known = |vertex: &Vertex| {
+        let is_known = |vertex: &DagNodeId| {
             let is_read = vertex.is_raw() || mode == PinMode::Direct || self.links.contains_key(vertex);
             is_read && rows.contains_key(&vertex.multihash)
         };
@@ -109,7 +109,7 @@ impl Dag {
     }
 
     /// Does a step of a gradual pin.
-    pub(crate) fn advance(&mut self, rows: &Rows, id: PinId) -> GraphOutcome {
+    pub(crate) fn advance(&mut self, rows: &Rows, id: PinId) -> DagOutcome {
         let Self { gradual, links, accounts, .. } = self;
         let mut payer = gradual.owner_of(id).and_then(|it| Some((it.clone(), accounts.room(it, gradual, rows)?)));
         if let Some((owner, room)) = &mut payer
@@ -118,11 +118,11 @@ impl Dag {
         {
             let paid = pinned(owner, gradual, Some(pin.request.root.vertex()), |id| gradual.bytes(id, rows));
             let Some(left) = (*room + paid).checked_sub(gradual.bytes(id, rows)) else {
-                return GraphOutcome::OverQuota;
+                return DagOutcome::OverQuota;
             };
             *room = left;
         }
-        let pays = |Vertex { multihash, .. }| {
+        let pays = |DagNodeId { multihash, .. }| {
             let Some((owner, room)) = &mut payer else { return true };
             let price = u64::from(rows[&multihash].length) - accounts.paid(owner, &multihash);
             room.checked_sub(price).map(|left| *room = left).is_some()
@@ -135,13 +135,13 @@ impl Dag {
     }
 
     /// Does a step of a pin's conversion to shared holds.
-    pub(crate) fn convert(&mut self, rows: &Rows, id: PinId) -> GraphOutcome {
+    pub(crate) fn convert(&mut self, rows: &Rows, id: PinId) -> DagOutcome {
         let Self { gradual, links, .. } = self;
         gradual.convert(id, |vertex| below(rows, links, vertex, PinMode::Recursive))
     }
 
     /// Whether a pin would miss the block or the links of a vertex.
-    pub(crate) fn lacks(&self, rows: &Rows, vertex: Vertex, mode: PinMode) -> bool {
+    pub(crate) fn lacks(&self, rows: &Rows, vertex: DagNodeId, mode: PinMode) -> bool {
         below(rows, &self.links, vertex, mode).is_none()
     }
 
@@ -152,11 +152,11 @@ impl Dag {
     }
 
     /// Whether an immediate pin exists.
-    pub(crate) fn has_pin(&self, root: Vertex, mode: PinMode) -> bool {
+    pub(crate) fn has_pin(&self, root: DagNodeId, mode: PinMode) -> bool {
         self.pins.contains(&(root, mode))
     }
 
-    pub(crate) fn unpin(&mut self, root: Vertex, mode: PinMode) -> Outcome {
+    pub(crate) fn unpin(&mut self, root: DagNodeId, mode: PinMode) -> Outcome {
         if self.pins.remove(&(root, mode)) { Outcome::Unpinned } else { Outcome::NotPinned }
     }
 
@@ -172,8 +172,8 @@ impl Dag {
     }
 
     /// All facts about blocks besides their rows.
-    pub(crate) fn bonds(&self) -> BTreeMap<Multihash, CarriedBond> {
-        let mut bonds: BTreeMap<Multihash, (Bond, Vec<Links>)> = BTreeMap::new();
+    pub(crate) fn bonds(&self) -> BTreeMap<Multihash, SnapshotBlockRefs> {
+        let mut bonds: BTreeMap<Multihash, (BlockRefs, Vec<DagLinks>)> = BTreeMap::new();
         for (vertex, known) in &self.links {
             let (bond, links) = bonds.entry(vertex.multihash).or_default();
             bond.linked.insert(vertex.codec);
@@ -185,21 +185,21 @@ impl Dag {
             covered.into_iter().for_each(|name| bonds.entry(name).or_default().0.holders += 1);
         }
         self.gradual.held().for_each(|name| bonds.entry(name).or_default().0.holders += 1);
-        bonds.into_iter().map(|(name, (bond, links))| (name, CarriedBond { bond, links })).collect()
+        bonds.into_iter().map(|(name, (bond, links))| (name, SnapshotBlockRefs { bond, links })).collect()
     }
 
     /// All vertices covered by a pin of `root`, along the known links.
-    fn met(&self, root: Vertex, mode: PinMode) -> BTreeSet<Vertex> {
+    fn met(&self, root: DagNodeId, mode: PinMode) -> BTreeSet<DagNodeId> {
         let (mut met, mut ahead) = (BTreeSet::from([root]), vec![root]);
         while let Some(vertex) = ahead.pop().filter(|_| mode == PinMode::Recursive) {
-            let links = self.links.get(&vertex).map(Links::as_slice).unwrap_or_default();
+            let links = self.links.get(&vertex).map(DagLinks::as_slice).unwrap_or_default();
             ahead.extend(links.iter().filter(|link| met.insert(**link)));
         }
         met
     }
 
-    fn has_room_for(&self, vertex: &Vertex) -> bool {
-        let of_block = |known: &&Vertex| known.multihash == vertex.multihash;
+    fn has_room_for(&self, vertex: &DagNodeId) -> bool {
+        let of_block = |known: &&DagNodeId| known.multihash == vertex.multihash;
         let linked = self.links.keys().filter(of_block);
         let pinned = self.pins.iter().map(|(root, _)| root).filter(of_block);
         let codecs: BTreeSet<Codec> = linked.chain(pinned).chain([vertex]).map(|vertex| vertex.codec).collect();
@@ -208,9 +208,9 @@ impl Dag {
 }
 
 /// The links that a pin follows from a vertex; `None` if the block or its links are missing.
-fn below(rows: &Rows, links: &BTreeMap<Vertex, Links>, vertex: Vertex, mode: PinMode) -> Option<Links> {
+fn below(rows: &Rows, links: &BTreeMap<DagNodeId, DagLinks>, vertex: DagNodeId, mode: PinMode) -> Option<DagLinks> {
     if !rows.contains_key(&vertex.multihash) {
         return None;
     }
-    if vertex.is_raw() || mode == PinMode::Direct { Some(Links::default()) } else { links.get(&vertex).cloned() }
+    if vertex.is_raw() || mode == PinMode::Direct { Some(DagLinks::default()) } else { links.get(&vertex).cloned() }
 }

@@ -1,37 +1,37 @@
 //! The end of a healed world with a bucket: the chores have to finish their work.
 
-use blockraft_catalog::cold::{Backfill, Phase, Stamp, Tier};
+use blockraft_catalog::cold::{BackfillProgress, TierPhase, CommandPosition, BucketTier};
 use blockraft_types::LogIndex;
 
 use crate::bucket::operation::Operation;
 use crate::bucket::truth::records;
-use crate::law::{Breach, Law};
+use crate::law::{Violation, Invariant};
 use crate::operator;
 use crate::place::place_of;
-use crate::world::World;
+use crate::world::Simulation;
 
 /// Demands that a detachment ends, or that the queue drains and a last purge ends.
-pub(crate) fn drain(world: &mut World, patience: u64) -> Result<(), Breach> {
-    let begun = Stamp::end_of(LogIndex(world.stage.oracle.len() as u64));
+pub(crate) fn drain(world: &mut Simulation, patience: u64) -> Result<(), Violation> {
+    let begun = CommandPosition::end_of(LogIndex(world.stage.oracle.len() as u64));
     let (deadline, mut asked_at) = (world.stage.now + patience, None);
     while let Some(tier) = world.stage.bucket.as_ref().and_then(|bucket| bucket.truth.tier.clone()) {
         let mut members = world.stage.oracle.membership().members();
         let operation = match tier.phase {
-            Phase::Probing | Phase::Detached => break,
+            TierPhase::Probing | TierPhase::Detached => break,
             // A detachment waits for every member.
-            Phase::Detaching => {
+            TierPhase::Detaching => {
                 members.any(|(node, _)| !world.members[place_of(node)].is_living()).then_some(Operation::Attach)
             }
-            Phase::Attached if tier.purge_wanted < begun => Some(Operation::Purge),
-            Phase::Attached if is_drained(&tier) => break,
-            Phase::Attached => None,
+            TierPhase::Attached if tier.purge_wanted < begun => Some(Operation::Purge),
+            TierPhase::Attached if is_drained(&tier) => break,
+            TierPhase::Attached => None,
         };
         drop(members);
         operator::discard_recovery(&mut world.stage);
         let now = world.stage.now;
         if deadline < now {
-            return Err(Breach {
-                law: Law::Progress,
+            return Err(Violation {
+                law: Invariant::Progress,
                 at: now,
                 what: format!("the work on the bucket stands at {tier:?}"),
             });
@@ -46,7 +46,7 @@ pub(crate) fn drain(world: &mut World, patience: u64) -> Result<(), Breach> {
 }
 
 /// Demands that a settled member has the committed records of the bucket.
-pub(crate) fn judge_records(world: &World, place: usize) -> Result<(), Breach> {
+pub(crate) fn judge_records(world: &Simulation, place: usize) -> Result<(), Violation> {
     let Some((bucket, rows)) = world.stage.bucket.as_ref().zip(world.members[place].rows()) else {
         return Ok(());
     };
@@ -56,11 +56,11 @@ pub(crate) fn judge_records(world: &World, place: usize) -> Result<(), Breach> {
         return Ok(());
     }
     let what = format!("node {} has {found:?}, and entries make {expected:?}", place + 1);
-    Err(Breach { law: Law::Convergence, at: world.stage.now, what })
+    Err(Violation { law: Invariant::Convergence, at: world.stage.now, what })
 }
 
-fn is_drained(tier: &Tier) -> bool {
-    let is_packed = tier.backfill == Backfill::Done && tier.queued.blocks == 0 && tier.damaged_packs == 0;
+fn is_drained(tier: &BucketTier) -> bool {
+    let is_packed = tier.backfill == BackfillProgress::Done && tier.queued.blocks == 0 && tier.damaged_packs == 0;
     is_packed && tier.purged == tier.purge_wanted && tier.published().next().is_some()
 }
 

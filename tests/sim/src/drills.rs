@@ -6,10 +6,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_catalog::cold::{Phase, Stamp};
-use blockraft_node::internal::simulation::{self, Process};
+use blockraft_catalog::cold::{TierPhase, CommandPosition};
+use blockraft_node::internal::simulation::{self, SimulatedProcess};
 use blockraft_node::{
-    BucketOperation, ColdPolicy, CollectionMode, CollectionPolicy, NodeConfig, Parts, WriteError, start,
+    BucketOperation, ColdPolicy, GcMode, GcPolicy, NodeConfig, Parts, WriteError, start,
 };
 use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_transport::Network;
@@ -19,26 +19,26 @@ use tokio::time::sleep;
 
 use crate::bucket::client::Opener;
 use crate::bucket::objects::is_probe;
-use crate::chance::Chance;
-use crate::law::{Breach, Law, Verdict, demand};
-use crate::marks::Mark;
+use crate::chance::SeededRng;
+use crate::law::{Violation, Invariant, Verdict, demand};
+use crate::marks::CoveragePoint;
 use crate::place::{node_at, place_of};
 use crate::real::host::Host;
-use crate::stage::Stage;
+use crate::stage::Environment;
 use crate::weather::Span;
-use crate::world::World;
+use crate::world::Simulation;
 
 /// Draws a drill for a healed cluster whose members all run. Both drills rely on the node's fixed timeouts, so its clock
 /// must run at normal speed.
-pub(crate) fn run(world: &mut World, timeout: u64) -> Result<(), Breach> {
+pub(crate) fn run(world: &mut Simulation, timeout: u64) -> Result<(), Violation> {
     let members = world.stage.oracle.membership().members();
     let hosts: Option<Vec<Host>> = members.map(|(node, _)| world.members[place_of(node)].host()).collect();
     let hosts = hosts.filter(|_| world.stage.speed() == 1);
     let Some((hosts, bucket)) = hosts.zip(world.stage.bucket.as_mut()) else { return Ok(()) };
-    if !bucket.truth.tier.as_ref().is_some_and(|tier| tier.phase == Phase::Attached && tier.history.is_some()) {
+    if !bucket.truth.tier.as_ref().is_some_and(|tier| tier.phase == TierPhase::Attached && tier.history.is_some()) {
         return Ok(());
     }
-    let (mut chance, policy) = (Chance::new(bucket.chance.draw(), 0), bucket.climate.policy);
+    let (mut chance, policy) = (SeededRng::new(bucket.chance.draw(), 0), bucket.climate.policy);
     match chance.below(4) {
         0 => {
             bucket.climate.latency = Span { min: 1_000, max: chance.between(10_000, 150_000) };
@@ -51,9 +51,9 @@ pub(crate) fn run(world: &mut World, timeout: u64) -> Result<(), Breach> {
 
 /// Stops all members at about the same time, amid puts and garbage collection. Each loses its power as soon as it has
 /// saved to the bucket, which must then have every acknowledged put.
-fn shut_down(world: &mut World, hosts: &[Host], chance: &mut Chance) -> Result<(), Breach> {
+fn shut_down(world: &mut Simulation, hosts: &[Host], chance: &mut SeededRng) -> Result<(), Violation> {
     let (acknowledged, mut stopping) = (Rc::<Cell<LogIndex>>::default(), Vec::new());
-    let policy = CollectionPolicy { mode: CollectionMode::Continuous, grace: Duration::ZERO, blocks_per_second: 1 };
+    let policy = GcPolicy { mode: GcMode::Continuous, grace: Duration::ZERO, blocks_per_second: 1 };
     for host in hosts {
         let (node, delay) = (host.node.clone(), Duration::from_millis(chance.between(500, 3_000)));
         node.set_collection_policy(policy);
@@ -81,15 +81,15 @@ fn shut_down(world: &mut World, hosts: &[Host], chance: &mut Chance) -> Result<(
     if 0 < warnings {
         return Ok(());
     }
-    world.stage.meet(Mark::SavedAtShutdown);
+    world.stage.meet(CoveragePoint::SavedAtShutdown);
     let (saved, last) = (saved(&world.stage), acknowledged.get());
     let what = || format!("a put was acknowledged at {last}, and the last restore point is at {saved}");
-    conclude(world, demand(last <= saved, Law::ShutdownSavesWrites, what))
+    conclude(world, demand(last <= saved, Invariant::ShutdownSavesWrites, what))
 }
 
 /// Copies the disks of all members, and lets the cluster save a newer state. Then a second cluster starts from those
 /// disks, with a copy of the bucket. No peer can detect this rollback; only the bucket shows it.
-fn start_from_old_disks(world: &mut World, hosts: &[Host], policy: ColdPolicy, timeout: u64) -> Result<(), Breach> {
+fn start_from_old_disks(world: &mut Simulation, hosts: &[Host], policy: ColdPolicy, timeout: u64) -> Result<(), Violation> {
     let network = Network::new();
     let disks: Vec<_> = hosts.iter().map(|host| world.members[host.boot.place].copy_disks(&network)).collect();
     for (config, parts) in &disks {
@@ -101,7 +101,7 @@ fn start_from_old_disks(world: &mut World, hosts: &[Host], policy: ColdPolicy, t
     let is_put = world.run(deadline, |_| LogIndex::ZERO < acknowledged.get())?;
     putting.abort();
     let is_saved = is_put && world.run(deadline, |world| acknowledged.get() <= saved(&world.stage))?;
-    conclude(world, demand(is_saved, Law::Progress, || "no restore point follows a put".to_owned()))?;
+    conclude(world, demand(is_saved, Invariant::Progress, || "no restore point follows a put".to_owned()))?;
 
     let (store, mut keys) = (MemoryObjects::new(), Vec::new());
     for (key, bytes) in world.stage.bucket.iter().flat_map(|bucket| bucket.objects.all()) {
@@ -109,7 +109,7 @@ fn start_from_old_disks(world: &mut World, hosts: &[Host], policy: ColdPolicy, t
         keys.push(key.clone());
     }
     let mut verdict = hosts[0].process.spawn(async move {
-        let process = Process::new(0);
+        let process = SimulatedProcess::new(0);
         let nodes = disks.into_iter().map(|disks| process.spawn(run_old_node(disks, policy, store.clone())));
         let mut verdict = Ok(());
         for node in nodes.collect::<Vec<_>>() {
@@ -118,11 +118,11 @@ fn start_from_old_disks(world: &mut World, hosts: &[Host], policy: ColdPolicy, t
         process.crash();
         for key in keys.iter().filter(|key| !is_probe(key)) {
             let what = || format!("a cluster on old disks deletes {key}");
-            demand(store.get(key, 0..1).await.is_ok(), Law::HistoriesKeepApart, what)?;
+            demand(store.get(key, 0..1).await.is_ok(), Invariant::HistoriesKeepApart, what)?;
         }
         verdict
     });
-    world.stage.meet(Mark::StartedFromOldDisks);
+    world.stage.meet(CoveragePoint::StartedFromOldDisks);
     loop {
         world.run(world.stage.now + POLL_MICROS, |_| false)?;
         if let Some(verdict) = (&mut verdict).now_or_never() {
@@ -135,7 +135,7 @@ fn start_from_old_disks(world: &mut World, hosts: &[Host], policy: ColdPolicy, t
 async fn run_old_node((mut config, parts): (NodeConfig, Parts), policy: ColdPolicy, store: MemoryObjects) -> Verdict {
     config.driver.tick = Duration::from_millis(10);
     let id = config.identity.node;
-    let node = start(config, parts).await.map_err(|error| (Law::Starts, format!("old disks of {id}: {error}")))?;
+    let node = start(config, parts).await.map_err(|error| (Invariant::Starts, format!("old disks of {id}: {error}")))?;
     node.set_cold_policy(policy);
     node.set_bucket_opener(Arc::new(Opener(Arc::new(store))));
     let mut is_refused = true;
@@ -146,7 +146,7 @@ async fn run_old_node((mut config, parts): (NodeConfig, Parts), policy: ColdPoli
     // The others need this node for their quorum.
     simulation::spawn(async move { node.stopped().await });
     sleep(policy.beat * OLD_BEATS).await;
-    demand(is_refused, Law::HistoriesKeepApart, || format!("node {id} acknowledges a put on old disks"))
+    demand(is_refused, Invariant::HistoriesKeepApart, || format!("node {id} acknowledges a put on old disks"))
 }
 
 async fn keep_putting(host: Host, acknowledged: Rc<Cell<LogIndex>>) {
@@ -161,12 +161,12 @@ async fn keep_putting(host: Host, acknowledged: Rc<Cell<LogIndex>>) {
 }
 
 /// The entry up to which the bucket has the state.
-fn saved(stage: &Stage) -> LogIndex {
-    stage.bucket.as_ref().and_then(|it| it.truth.tier.as_ref()).map_or(Stamp::ZERO, |tier| tier.saved()).index()
+fn saved(stage: &Environment) -> LogIndex {
+    stage.bucket.as_ref().and_then(|it| it.truth.tier.as_ref()).map_or(CommandPosition::ZERO, |tier| tier.saved()).index()
 }
 
-fn conclude(world: &World, verdict: Verdict) -> Result<(), Breach> {
-    verdict.map_err(|(law, what)| Breach { law, at: world.stage.now, what })
+fn conclude(world: &Simulation, verdict: Verdict) -> Result<(), Violation> {
+    verdict.map_err(|(law, what)| Violation { law, at: world.stage.now, what })
 }
 
 /// As in the server.

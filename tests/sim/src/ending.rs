@@ -1,23 +1,23 @@
 //! The end of a healed world: the keeper has to finish its work, and the catalogs have to pass production's audit.
 
-use blockraft_catalog::{Command, GradualPin, GraphCommand, OwnerChange, OwnerUpdate, PinId, PinPhase, RequestCommand};
-use blockraft_node_core::keeper::Rows;
+use blockraft_catalog::{Command, GradualPin, DagCommand, OwnerChange, OwnerUpdate, PinId, PinPhase, RequestCommand};
+use blockraft_node_core::keeper::KeeperCatalog;
 use blockraft_types::LogIndex;
 
-use crate::law::{Breach, Law, demand};
+use crate::law::{Violation, Invariant, demand};
 use crate::oracle::{Oracle, Presence};
 use crate::owner_audit::judge_owners;
 use crate::pins::Pin;
 use crate::place::place_of;
 use crate::upkeep::alarm::unresolved;
 use crate::upkeep::clocks::HORIZON;
-use crate::upkeep::library::Library;
+use crate::upkeep::library::WorkloadData;
 use crate::upkeep::setting_audit::judge_setting;
-use crate::wanted::Wanted;
-use crate::world::World;
+use crate::wanted::ClientOperation;
+use crate::world::Simulation;
 
 /// Demands that the keeper finishes all pins without a client's help, and that garbage is collected.
-pub(crate) fn finish_upkeep(world: &mut World, patience: u64) -> Result<(), Breach> {
+pub(crate) fn finish_upkeep(world: &mut Simulation, patience: u64) -> Result<(), Violation> {
     let Some(upkeep) = &world.stage.upkeep else { return Ok(()) };
     let (library, second) = (upkeep.library.clone(), 1_000_000 / u64::from(upkeep.speed));
     world.run(upkeep.users_end.max(world.stage.now), |_| false)?;
@@ -31,15 +31,15 @@ pub(crate) fn finish_upkeep(world: &mut World, patience: u64) -> Result<(), Brea
             rows.map_or_else(|| Some("no member is up to date".to_owned()), |rows| work(oracle, &rows, &library));
         let Some(what) = work else { return Ok(()) };
         if deadline < now {
-            return Err(Breach { law: Law::KeeperFinishes, at: now, what });
+            return Err(Violation { law: Invariant::KeeperFinishes, at: now, what });
         }
         if let Some(&place) = place {
             // Saves the wait until the imports of absent clients expire.
             let imports = oracle.catalog().imports.into_keys().take(IMPORTS_AT_ONCE);
-            let imports = imports.map(|import| Wanted::Command(Command::EndImport { import }));
+            let imports = imports.map(|import| ClientOperation::Command(Command::EndImport { import }));
             // No comparison ends an alarm while a member is lost.
             let alarm = unresolved(oracle).filter(|_| places.iter().any(|place| !world.members[*place].is_living()));
-            let alarm = alarm.map(|change| Wanted::Graph(GraphCommand::MoveReference(change)));
+            let alarm = alarm.map(|change| ClientOperation::Graph(DagCommand::MoveReference(change)));
             for wanted in imports.chain(ample_quotas(oracle)).chain(alarm) {
                 let (id, client) = world.clients.probe();
                 world.members[place].ask(&mut world.stage, id, client, wanted);
@@ -50,34 +50,34 @@ pub(crate) fn finish_upkeep(world: &mut World, patience: u64) -> Result<(), Brea
 }
 
 /// The operator's commands after which every stopped pin has to go on.
-fn ample_quotas(oracle: &Oracle) -> Vec<Wanted> {
+fn ample_quotas(oracle: &Oracle) -> Vec<ClientOperation> {
     let mut update = OwnerUpdate::default();
     update.quota = Some(Some(AMPLE_QUOTA));
     let tight = oracle.accounts().rights.iter().filter(|(_, it)| it.quota.is_some_and(|quota| quota < AMPLE_QUOTA));
     let commands = tight.map(|(owner, _)| RequestCommand::Owner(owner.clone(), OwnerChange::Set(update.clone())));
-    commands.map(|command| Wanted::Graph(GraphCommand::Request(command))).collect()
+    commands.map(|command| ClientOperation::Graph(DagCommand::Request(command))).collect()
 }
 
 /// Demands that settled members have one digest, and the holds that their pins and links give.
-pub(crate) fn audit_catalogs(world: &World, places: &[usize]) -> Result<(), Breach> {
+pub(crate) fn audit_catalogs(world: &Simulation, places: &[usize]) -> Result<(), Violation> {
     let mut first = None;
     for (place, rows) in places.iter().filter_map(|place| Some((*place, world.members[*place].rows()?))) {
-        let verdict = audit(&rows).map_err(|what| (Law::HoldsRecount, what)).and_then(|digest| {
+        let verdict = audit(&rows).map_err(|what| (Invariant::HoldsRecount, what)).and_then(|digest| {
             if let Some(upkeep) = world.stage.upkeep.as_ref().filter(|upkeep| upkeep.clocks.is_some()) {
                 judge_owners(&world.stage.oracle, &rows)?;
                 judge_setting(&upkeep.library, &rows)?;
             }
             let (place, expected) = *first.get_or_insert((place, digest));
-            demand(digest == expected, Law::Convergence, || format!("node {} has another digest", place + 1))
+            demand(digest == expected, Invariant::Convergence, || format!("node {} has another digest", place + 1))
         });
         let at = world.stage.now;
-        verdict.map_err(|(law, what)| Breach { law, at, what: format!("node {}: {what}", place + 1) })?;
+        verdict.map_err(|(law, what)| Violation { law, at, what: format!("node {}: {what}", place + 1) })?;
     }
     Ok(())
 }
 
 /// The digest of a catalog whose counts are right.
-fn audit(rows: &Rows) -> Result<[u8; 16], String> {
+fn audit(rows: &KeeperCatalog) -> Result<[u8; 16], String> {
     let export = rows.export().map_err(|error| error.to_string())?;
     let recount = export.recount(&|| true).map_err(|error| error.to_string())?;
     if 0 < recount.faults + rows.underflows() {
@@ -87,7 +87,7 @@ fn audit(rows: &Rows) -> Result<[u8; 16], String> {
 }
 
 /// Some work that is left. `rows` has applied all entries.
-fn work(oracle: &Oracle, rows: &Rows, library: &Library) -> Option<String> {
+fn work(oracle: &Oracle, rows: &KeeperCatalog, library: &WorkloadData) -> Option<String> {
     if let Some(change) = unresolved(oracle) {
         return Some(format!("{} stays", change.name));
     }

@@ -25,7 +25,7 @@ pub use law::Broken;
 pub use space::{STATES_MAX, Size, Space};
 pub use voter_space::VoterSpace;
 pub use voters::VoterCoverage;
-use world::{Action, Setting, World};
+use world::{Action, Setting, ExploredState};
 
 /// The result of an exploration.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -92,14 +92,14 @@ pub fn explore_voters(
 fn search(
     setting: &Setting,
     states_max: u64,
-    mut observe: impl FnMut(&World, &World),
+    mut observe: impl FnMut(&ExploredState, &ExploredState),
 ) -> Result<Census, Box<Counterexample>> {
     let order = setting.bounds.order;
     let counterexample = |broken, path: &[Frame], last: Option<String>, states| {
         let steps = path.iter().skip(1).map(|frame| frame.by.clone()).chain(last).collect();
         Box::new(Counterexample { broken, steps, states })
     };
-    let born = World::born(setting).map_err(|broken| counterexample(broken, &[], None, 0))?;
+    let born = ExploredState::born(setting).map_err(|broken| counterexample(broken, &[], None, 0))?;
     let mut seen: HashSet<u128> = HashSet::from([born.fingerprint(order)]);
     let mut census = Census { states: 1, closed: true, ..Census::default() };
     let mut path = vec![Frame::of(born, String::new(), setting)];
@@ -135,14 +135,14 @@ fn search(
 
 /// A state on the path from the beginning to the current state.
 struct Frame {
-    world: World,
+    world: ExploredState,
     /// The step that led to the state.
     by: String,
     untried: Vec<Action>,
 }
 
 impl Frame {
-    fn of(world: World, by: String, setting: &Setting) -> Self {
+    fn of(world: ExploredState, by: String, setting: &Setting) -> Self {
         let untried = world.actions(setting);
         Self { world, by, untried }
     }

@@ -11,21 +11,21 @@ use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::call::{Flight, Wake};
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::time::Time;
 
 /// An event for a node or the world; events for an earlier life of a node are dropped.
 #[derive(Debug)]
-pub(crate) struct Happening {
+pub(crate) struct ScheduledEvent {
     /// The node's place.
     pub(crate) node: usize,
     /// The node's life; `None` for events that concern any life of the node, or the world.
     pub(crate) boot: Option<u64>,
-    pub(crate) what: What,
+    pub(crate) what: EventKind,
 }
 
 #[derive(Debug)]
-pub(crate) enum What {
+pub(crate) enum EventKind {
     /// The node is inspected, and its high-water marks are saved.
     Tick,
     /// A frame arrives from a peer.
@@ -61,7 +61,7 @@ pub(crate) enum Frame {
 #[derive(Debug)]
 pub(crate) struct Queue {
     heap: BinaryHeap<Due>,
-    chance: Chance,
+    chance: SeededRng,
     count: u64,
 }
 
@@ -70,15 +70,15 @@ struct Due {
     at: Time,
     draw: u64,
     count: u64,
-    happening: Happening,
+    happening: ScheduledEvent,
 }
 
 impl Queue {
-    pub(crate) const fn new(chance: Chance) -> Self {
+    pub(crate) const fn new(chance: SeededRng) -> Self {
         Self { heap: BinaryHeap::new(), chance, count: 0 }
     }
 
-    pub(crate) fn push(&mut self, at: Time, happening: Happening) {
+    pub(crate) fn push(&mut self, at: Time, happening: ScheduledEvent) {
         self.count += 1;
         let (draw, count) = (self.chance.draw(), self.count);
         self.heap.push(Due { at, draw, count, happening });
@@ -89,7 +89,7 @@ impl Queue {
         self.heap.peek().map(|due| due.at)
     }
 
-    pub(crate) fn pop(&mut self) -> Option<(Time, Happening)> {
+    pub(crate) fn pop(&mut self) -> Option<(Time, ScheduledEvent)> {
         self.heap.pop().map(|due| (due.at, due.happening))
     }
 }
@@ -134,7 +134,7 @@ impl Frame {
     }
 }
 
-impl What {
+impl EventKind {
     /// A number for the trace.
     pub(crate) fn kind(&self) -> u64 {
         match self {

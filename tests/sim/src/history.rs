@@ -5,13 +5,13 @@ use blockraft_catalog::RowPage;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{LogIndex, Position};
 
-use crate::law::{Law, Verdict, demand};
+use crate::law::{Invariant, Verdict, demand};
 use crate::oracle::{Oracle, Presence};
 use crate::time::Time;
 
 /// An answer to a read, with the facts to judge it by.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ReadAnswer {
+pub(crate) struct ReadResponse {
     pub(crate) name: Multihash,
     pub(crate) consistency: Consistency,
     pub(crate) position: Position,
@@ -22,13 +22,13 @@ pub(crate) struct ReadAnswer {
     pub(crate) not_before: Time,
 }
 
-impl ReadAnswer {
+impl ReadResponse {
     pub(crate) fn judge(&self, oracle: &Oracle) -> Verdict {
         let Self { name, consistency, position, presence, floor, not_before } = *self;
         let there = oracle.presence_at(&name, position.index);
         let said = |what: &str| {
             (
-                Law::ReadsAreTrue,
+                Invariant::ReadsAreTrue,
                 format!("{consistency:?} read of {name} said {presence:?} as of {position}, but {what}"),
             )
         };
@@ -37,20 +37,20 @@ impl ReadAnswer {
         }
         match (consistency, presence) {
             (Consistency::Local, _) => Ok(()),
-            (Consistency::Linearizable, _) => demand(floor <= position.index, Law::ReadsAreTrue, || {
+            (Consistency::Linearizable, _) => demand(floor <= position.index, Invariant::ReadsAreTrue, || {
                 said(&format!("{floor} was acknowledged before")).1
             }),
             (Consistency::Confirmed { at_least }, Presence::Absent) => {
                 let floor = floor.max(at_least.index);
-                demand(floor <= position.index, Law::ReadsAreTrue, || {
+                demand(floor <= position.index, Invariant::ReadsAreTrue, || {
                     said(&format!("{floor} was acknowledged before")).1
                 })
             }
             (Consistency::Confirmed { at_least }, Presence::Present) => {
-                demand(at_least.index <= position.index, Law::ReadsAreTrue, || said("the client had seen more").1)?;
+                demand(at_least.index <= position.index, Invariant::ReadsAreTrue, || said("the client had seen more").1)?;
                 // Any answer may miss writes acknowledged after the request.
                 let known = oracle.acknowledged_before(not_before).min(floor);
-                demand(position.index >= known || oracle.was_present_since(&name, known), Law::ReadsAreTrue, || {
+                demand(position.index >= known || oracle.was_present_since(&name, known), Invariant::ReadsAreTrue, || {
                     said(&format!("its delete was acknowledged by {known}, long before")).1
                 })
             }
@@ -60,7 +60,7 @@ impl ReadAnswer {
 
 /// An answer about all blocks, with the facts to judge it by.
 #[derive(Clone, Debug)]
-pub(crate) struct SurveyAnswer {
+pub(crate) struct SurveyResponse {
     pub(crate) consistency: Consistency,
     pub(crate) position: Position,
     /// The highest index of any answer before the request.
@@ -75,7 +75,7 @@ pub(crate) enum Survey {
     Count { blocks: u64, bytes: u64 },
 }
 
-impl SurveyAnswer {
+impl SurveyResponse {
     pub(crate) fn judge(&self, oracle: &Oracle) -> Verdict {
         let Self { consistency, position, floor, survey } = self;
         let floor = match consistency {
@@ -83,19 +83,19 @@ impl SurveyAnswer {
             Consistency::Confirmed { at_least } => at_least.index.max(*floor),
             Consistency::Linearizable => *floor,
         };
-        demand(floor <= position.index, Law::ReadsAreTrue, || {
+        demand(floor <= position.index, Invariant::ReadsAreTrue, || {
             format!("{survey:?} was said as of {position}, but {floor} was acknowledged before")
         })?;
         match survey {
             Survey::Page { after, page } => {
                 let said = page.rows.iter().map(|(name, _)| *name);
-                demand(oracle.page(position.index, *after, page.next).eq(said), Law::ReadsAreTrue, || {
+                demand(oracle.page(position.index, *after, page.next).eq(said), Invariant::ReadsAreTrue, || {
                     format!("a page behind {after:?} was {page:?} as of {position}, and that isn't how it was")
                 })
             }
             Survey::Count { blocks, bytes } => {
                 let counted = oracle.count(position.index);
-                demand(counted == (*blocks, *bytes), Law::ReadsAreTrue, || {
+                demand(counted == (*blocks, *bytes), Invariant::ReadsAreTrue, || {
                     format!(
                         "{blocks} blocks of {bytes} bytes were counted as of {position}, and there were {counted:?}"
                     )

@@ -1,14 +1,14 @@
 //! A client that imports and pins graphs of blocks, and collects unpinned blocks.
 
 use blockraft_blocks::{Block, Codec, Multihash};
-use blockraft_catalog::{Command, GraphCommand, GraphOutcome, Links, Names, Outcome, PinMode, Vertex};
-use blockraft_node_core::member::write_course::Done;
+use blockraft_catalog::{Command, DagCommand, DagOutcome, DagLinks, Names, Outcome, PinMode, DagNodeId};
+use blockraft_node_core::member::write_course::CompletedWrite;
 use blockraft_types::{ImportId, LogIndex};
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::oracle::Oracle;
 use crate::stage::End;
-use crate::wanted::Wanted;
+use crate::wanted::ClientOperation;
 
 /// The state of an importing client, with a single open import at a time.
 #[derive(Clone, Debug, Default)]
@@ -20,11 +20,11 @@ pub(crate) struct Importer {
     /// The blocks of the import, with the root last.
     blocks: Vec<Block>,
     /// The links of the root.
-    leaves: Vec<Vertex>,
+    leaves: Vec<DagNodeId>,
     /// How often the current step failed.
     failures: u32,
     /// The pins acknowledged to the client.
-    pinned: Vec<Vertex>,
+    pinned: Vec<DagNodeId>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -47,12 +47,12 @@ impl Importer {
     }
 
     /// Sets the blocks of the next import; the root is new.
-    pub(crate) fn bring(&mut self, chance: &mut Chance, leaves: Vec<Block>, root: Block) {
+    pub(crate) fn bring(&mut self, chance: &mut SeededRng, leaves: Vec<Block>, root: Block) {
         let known = self.pinned.clone();
         let vertex = |block: &Block| {
             // A pinned root is linked as a root again, so that graphs get deeper.
             let as_root = known.iter().find(|root| root.multihash == *block.multihash());
-            as_root.copied().unwrap_or(Vertex { multihash: *block.multihash(), codec: Codec::RAW })
+            as_root.copied().unwrap_or(DagNodeId { multihash: *block.multihash(), codec: Codec::RAW })
         };
         self.leaves = leaves.iter().map(vertex).collect();
         if let Some(deeper) = chance.pick(&self.pinned).filter(|_| chance.permille(300)) {
@@ -63,14 +63,14 @@ impl Importer {
     }
 
     /// The next request. `known` is the name of a block put by any client.
-    pub(crate) fn ask(&mut self, chance: &mut Chance, oracle: &Oracle, known: Option<Multihash>) -> Wanted {
+    pub(crate) fn ask(&mut self, chance: &mut SeededRng, oracle: &Oracle, known: Option<Multihash>) -> ClientOperation {
         self.is_asking = true;
         if chance.permille(60) {
             // The client goes away and leaves its import open.
             self.reset();
         }
         if let Some(import) = self.import.filter(|_| chance.permille(100)) {
-            return Wanted::Command(Command::KeepImport { import });
+            return ClientOperation::Command(Command::KeepImport { import });
         }
         match self.step {
             Step::Begin | Step::Garden if self.blocks.is_empty() || chance.permille(500) => {
@@ -79,60 +79,60 @@ impl Importer {
             }
             Step::Begin | Step::Garden => {
                 self.step = Step::Begin;
-                Wanted::Command(Command::OpenImport)
+                ClientOperation::Command(Command::OpenImport)
             }
             Step::Put(place) => match self.blocks.get(place) {
-                Some(block) => Wanted::Put(block.clone(), None),
-                None => Wanted::Command(Command::Noop),
+                Some(block) => ClientOperation::Put(block.clone(), None),
+                None => ClientOperation::Command(Command::Noop),
             },
             Step::Link => {
-                let links = Links::new(self.leaves.iter().copied()).unwrap_or_default();
+                let links = DagLinks::new(self.leaves.iter().copied()).unwrap_or_default();
                 self.root()
-                    .map_or(Wanted::Command(Command::Noop), |parent| Wanted::Command(Command::Link { parent, links }))
+                    .map_or(ClientOperation::Command(Command::Noop), |parent| ClientOperation::Command(Command::Link { parent, links }))
             }
-            Step::Pin => self.root().map_or(Wanted::Command(Command::Noop), |root| {
-                Wanted::Command(Command::Pin { root, mode: PinMode::Recursive })
+            Step::Pin => self.root().map_or(ClientOperation::Command(Command::Noop), |root| {
+                ClientOperation::Command(Command::Pin { root, mode: PinMode::Recursive })
             }),
             Step::End => match (self.import, self.root()) {
-                (None, _) => Wanted::Command(Command::Noop),
+                (None, _) => ClientOperation::Command(Command::Noop),
                 (Some(import), Some(root)) if chance.permille(500) => {
                     let reference = Some(oracle.references.draw(chance, root.multihash));
-                    Wanted::Graph(GraphCommand::Publish { import: Some(import), pin: None, reference })
+                    ClientOperation::Graph(DagCommand::Publish { import: Some(import), pin: None, reference })
                 }
-                (Some(import), _) => Wanted::Command(Command::EndImport { import }),
+                (Some(import), _) => ClientOperation::Command(Command::EndImport { import }),
             },
         }
     }
 
     /// Draws a cleanup: unpin a root, expire an abandoned import, move a reference, or collect a block that may be
     /// unpinned.
-    fn garden(&mut self, chance: &mut Chance, oracle: &Oracle, known: Option<Multihash>) -> Wanted {
+    fn garden(&mut self, chance: &mut SeededRng, oracle: &Oracle, known: Option<Multihash>) -> ClientOperation {
         if (PINS_MAX < self.pinned.len() || chance.permille(150))
             && let Some(root) = chance.pick(&self.pinned)
         {
             self.pinned.retain(|pinned| *pinned != root);
-            return Wanted::Command(Command::Unpin { root, mode: PinMode::Recursive });
+            return ClientOperation::Command(Command::Unpin { root, mode: PinMode::Recursive });
         }
         if let Some((import, last_kept)) = oracle.oldest_import().filter(|_| chance.permille(350)) {
             // Some clients saw the import before it was last kept.
             let last_kept = if chance.permille(700) { last_kept } else { import.opened };
-            return Wanted::Command(Command::ExpireImport { import, last_kept });
+            return ClientOperation::Command(Command::ExpireImport { import, last_kept });
         }
-        let Some(multihash) = known else { return Wanted::Command(Command::Noop) };
+        let Some(multihash) = known else { return ClientOperation::Command(Command::Noop) };
         if chance.permille(250) {
-            return Wanted::Graph(GraphCommand::MoveReference(oracle.references.draw(chance, multihash)));
+            return ClientOperation::Graph(DagCommand::MoveReference(oracle.references.draw(chance, multihash)));
         }
         if chance.permille(200) {
-            return Wanted::Command(Command::Collect { multihash });
+            return ClientOperation::Command(Command::Collect { multihash });
         }
         // Some blocks are too young.
         let before = if chance.permille(700) { LogIndex(u64::MAX) } else { oracle.floor() };
         let names = Names::new(vec![multihash]).unwrap_or_default();
-        Wanted::Graph(GraphCommand::CollectOlder { names, before })
+        ClientOperation::Graph(DagCommand::CollectOlder { names, before })
     }
 
-    fn root(&self) -> Option<Vertex> {
-        self.blocks.last().map(|block| Vertex { multihash: *block.multihash(), codec: Codec::DAG_PB })
+    fn root(&self) -> Option<DagNodeId> {
+        self.blocks.last().map(|block| DagNodeId { multihash: *block.multihash(), codec: Codec::DAG_PB })
     }
 
     fn reset(&mut self) {
@@ -166,13 +166,13 @@ impl Importer {
 
     fn go_on(&mut self, end: End) {
         let outcome = match end {
-            End::Written(Done { settled, .. }) => Some(settled.outcome),
+            End::Written(CompletedWrite { settled, .. }) => Some(settled.outcome),
             _ => None,
         };
         match (self.step, outcome, end) {
             (_, Some(Outcome::ImportKept), _) => {}
             (_, Some(Outcome::ImportExpired), _) if self.step != Step::Garden => self.reset(),
-            (Step::Begin, Some(Outcome::ImportOpened), End::Written(Done { settled, number, .. })) => {
+            (Step::Begin, Some(Outcome::ImportOpened), End::Written(CompletedWrite { settled, number, .. })) => {
                 self.import = Some(ImportId { opened: settled.position.index, number });
                 self.go_to(Step::Put(0));
             }
@@ -193,7 +193,7 @@ impl Importer {
                 self.failures = failures;
             }
             // The import is still open, and another change may succeed.
-            (Step::End, _, End::Written(Done { graph: Some(GraphOutcome::ReferenceDiffers), .. })) => {}
+            (Step::End, _, End::Written(CompletedWrite { graph: Some(DagOutcome::ReferenceDiffers), .. })) => {}
             (Step::End, Some(_), _) => self.reset(),
             _ => {
                 self.failures += 1;

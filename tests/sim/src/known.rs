@@ -6,18 +6,18 @@ use crate::mutations::LISTED;
 
 /// A mistake that can be planted in a test build.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Known {
+pub struct Mutation {
     /// The source: a fault that happened elsewhere, or a rule against the mistake.
     pub source: &'static str,
     /// The mistake's name.
     pub bug: &'static str,
     /// The tests that must notice the mistake.
-    pub judge: Judge,
+    pub judge: DetectingTests,
 }
 
 /// The tests that must notice a mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Judge {
+pub enum DetectingTests {
     /// The laws of worlds.
     Worlds,
     /// The tests of the named crate, for mistakes that worlds don't reach, or reach too rarely.
@@ -26,10 +26,10 @@ pub enum Judge {
 
 /// All known mistakes.
 #[must_use]
-pub fn known() -> Vec<Known> {
+pub fn known() -> Vec<Mutation> {
     let known = LISTED.iter().map(|&(bug, source, noticed_by)| {
-        let judge = if noticed_by == "simulator" { Judge::Worlds } else { Judge::TestsOf(noticed_by) };
-        Known { source, bug, judge }
+        let judge = if noticed_by == "simulator" { DetectingTests::Worlds } else { DetectingTests::TestsOf(noticed_by) };
+        Mutation { source, bug, judge }
     });
     known.collect()
 }

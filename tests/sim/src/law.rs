@@ -6,7 +6,7 @@ use crate::time::Time;
 
 /// An invariant of every run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Law {
+pub enum Invariant {
     /// At most one leader in a term (Raft paper, election safety).
     OneLeaderPerTerm,
     /// Entries of equal term and index are equal, and so are the logs before them (log matching).
@@ -111,9 +111,9 @@ pub enum Law {
 /// A law was broken.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{law:?} is broken at {at}: {what}")]
-pub struct Breach {
+pub struct Violation {
     /// The broken law.
-    pub law: Law,
+    pub law: Invariant,
     /// When.
     pub at: Time,
     /// How.
@@ -121,9 +121,9 @@ pub struct Breach {
 }
 
 /// The result of a judge: `Ok`, or the broken law with a description.
-pub(crate) type Verdict = Result<(), (Law, String)>;
+pub(crate) type Verdict = Result<(), (Invariant, String)>;
 
 /// Reports a breach of `law` unless `holds`.
-pub(crate) fn demand(holds: bool, law: Law, what: impl FnOnce() -> String) -> Verdict {
+pub(crate) fn demand(holds: bool, law: Invariant, what: impl FnOnce() -> String) -> Verdict {
     if holds { Ok(()) } else { Err((law, what())) }
 }

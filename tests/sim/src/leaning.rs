@@ -1,15 +1,15 @@
 //! The leaning of a world towards a situation that needs several rare events at once.
 //!
 //! Most worlds draw all of their weather evenly. A leaning is drawn from a sequence of its own, and
-//! [`Weather`](crate::weather::Weather) applies it on top of the other draws, so worlds without a leaning stay the
+//! [`RunParameters`](crate::weather::RunParameters) applies it on top of the other draws, so worlds without a leaning stay the
 //! same.
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::fault::{Fault, Faults};
 
 /// A situation made likely in a world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Leaning {
+pub(crate) enum ScenarioBias {
     Nowhere,
     /// A node's log is so slow that leases outlive the grace period of their blocks.
     Leases,
@@ -23,8 +23,8 @@ pub(crate) enum Leaning {
     Reads,
 }
 
-impl Leaning {
-    pub(crate) fn draw(chance: &mut Chance) -> Self {
+impl ScenarioBias {
+    pub(crate) fn draw(chance: &mut SeededRng) -> Self {
         match chance.below(1_000) {
             0..80 => Self::Leases,
             80..200 => Self::Elections,

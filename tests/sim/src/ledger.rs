@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::{Outcome, Session, SessionLimits, Settled};
+use blockraft_catalog::{Outcome, Session, SessionLimits, RecordedOutcome};
 use blockraft_types::session::UNANSWERED_MAX;
-use blockraft_types::{Position, Sequence, SessionId, Turn};
+use blockraft_types::{Position, Sequence, SessionId, RequestId};
 
-use crate::law::{Law, Verdict, demand};
+use crate::law::{Invariant, Verdict, demand};
 
 /// The session table that every catalog must have, with the outcomes of expired sessions.
 #[derive(Clone, Debug)]
@@ -14,7 +14,7 @@ pub(crate) struct Ledger {
     limits: SessionLimits,
     sessions: BTreeMap<SessionId, Session>,
     /// The outcomes of all turns ever carried out, also of expired sessions.
-    carried_out: BTreeMap<(SessionId, Sequence), Settled>,
+    carried_out: BTreeMap<(SessionId, Sequence), RecordedOutcome>,
 }
 
 impl Ledger {
@@ -28,27 +28,27 @@ impl Ledger {
     }
 
     /// The outcome of the turn's command, if it was ever carried out.
-    pub(crate) fn carried_out(&self, turn: &Turn) -> Option<Settled> {
+    pub(crate) fn carried_out(&self, turn: &RequestId) -> Option<RecordedOutcome> {
         self.carried_out.get(&(turn.session, turn.sequence)).copied()
     }
 
     /// Judges the outcome `said` by a member for the command of `turn` at `position`.
     ///
     /// A command carried out for the first time has its own position; any other must repeat the first outcome.
-    pub(crate) fn judge_claim(&self, turn: &Turn, position: Position, said: Settled) -> Verdict {
+    pub(crate) fn judge_claim(&self, turn: &RequestId, position: Position, said: RecordedOutcome) -> Verdict {
         if is_refusal(said.outcome) {
             return Ok(());
         }
         let first = self.carried_out(turn);
         let holds = first.map_or(said.position == position, |first| first == said);
-        demand(holds, Law::AtMostOnce, || {
+        demand(holds, Invariant::AtMostOnce, || {
             format!("{turn:?} came to {said:?} in the entry at {position}, and to {first:?} before")
         })
     }
 
     /// The outcome of a command that must not be carried out; `None` if the command of `turn` is due.
-    pub(crate) fn meet(&mut self, turn: &Turn, position: Position) -> Option<Settled> {
-        let refused = |outcome| Some(Settled { outcome, position });
+    pub(crate) fn meet(&mut self, turn: &RequestId, position: Position) -> Option<RecordedOutcome> {
+        let refused = |outcome| Some(RecordedOutcome { outcome, position });
         let Some(session) = self.sessions.get_mut(&turn.session) else { return refused(Outcome::SessionExpired) };
         session.last_used = position.index;
         session.first_unanswered = session.first_unanswered.max(turn.first_unanswered.min(turn.sequence));
@@ -73,7 +73,7 @@ impl Ledger {
     }
 
     /// Records the outcome of the turn's command.
-    pub(crate) fn settle(&mut self, turn: &Turn, settled: Settled) {
+    pub(crate) fn settle(&mut self, turn: &RequestId, settled: RecordedOutcome) {
         self.carried_out.insert((turn.session, turn.sequence), settled);
         if let Some(session) = self.sessions.get_mut(&turn.session) {
             session.settled.insert(turn.sequence, settled);

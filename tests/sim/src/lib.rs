@@ -64,18 +64,18 @@
 //!    checks, meets [lost blocks, a clone, or a returning old majority](fault::Fault::OF_SCENARIOS). A few
 //!    other runs end with a new cluster of three nodes whose [uploads are interrupted](fault::Fault::InterruptedUploads).
 //!
-//! The [invariants](law::Law) are checked after every event. The same seed gives the same [trace
+//! The [invariants](law::Invariant) are checked after every event. The same seed gives the same [trace
 //! hash](run::Report::hash) on every build of the same sources.
 //!
 //! # Examples
 //!
 //! ```
 //! use blockraft_sim::limits::Limits;
-//! use blockraft_sim::mistake::Planted;
+//! use blockraft_sim::mistake::ActiveMutation;
 //! use blockraft_sim::run::run;
 //! use blockraft_sim::trace::Lines;
 //!
-//! let report = run(1, &Limits::default(), Planted::default(), Lines::Dropped);
+//! let report = run(1, &Limits::default(), ActiveMutation::default(), Lines::Dropped);
 //! assert_eq!(report.breach, None);
 //! println!("{} events in {} µs of virtual time", report.events, report.micros);
 //! ```

@@ -6,7 +6,7 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::RowPage;
 use blockraft_types::Position;
 
-use crate::law::{Law, Verdict, demand};
+use crate::law::{Invariant, Verdict, demand};
 use crate::oracle::{Oracle, Presence};
 
 /// An unfinished listing.
@@ -20,7 +20,7 @@ pub(crate) struct Listing {
 
 /// Whether a listing is finished.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Course {
+pub(crate) enum ListingProgress {
     GoesOn,
     /// Finished, with all pages as of the same position.
     Over,
@@ -40,27 +40,27 @@ impl Listing {
     }
 
     /// Adds the next page, as of `position`.
-    pub(crate) fn take(&mut self, page: RowPage, position: Position) -> Course {
+    pub(crate) fn take(&mut self, page: RowPage, position: Position) -> ListingProgress {
         let first = self.span.map_or(position, |(first, _)| first);
         self.span = Some((first, position));
         self.names.extend(page.rows.into_iter().map(|(name, _)| name));
         self.after = page.next;
         match self.after {
-            Some(_) => Course::GoesOn,
-            None if first == position => Course::Over,
-            None => Course::OverAmidChanges,
+            Some(_) => ListingProgress::GoesOn,
+            None if first == position => ListingProgress::Over,
+            None => ListingProgress::OverAmidChanges,
         }
     }
 
     /// Judges a finished listing.
     pub(crate) fn judge(&self, oracle: &Oracle) -> Verdict {
         let Some((first, last)) = self.span else { return Ok(()) };
-        demand(self.names.is_sorted_by(|one, next| one < next), Law::ReadsAreTrue, || {
+        demand(self.names.is_sorted_by(|one, next| one < next), Invariant::ReadsAreTrue, || {
             "a listing names a block twice, or out of order".to_owned()
         })?;
         for (name, presence) in oracle.unchanged(first.index, last.index) {
             let is_told = self.names.binary_search(&name).is_ok();
-            demand(is_told == (presence == Presence::Present), Law::ReadsAreTrue, || {
+            demand(is_told == (presence == Presence::Present), Invariant::ReadsAreTrue, || {
                 format!("a listing from {first} to {last} is wrong about {name}, which was {presence:?} all the while")
             })?;
         }

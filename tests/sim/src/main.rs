@@ -13,10 +13,10 @@ use blockraft_sim::catch_up::{Backlog, CaughtUp, catch_up};
 use blockraft_sim::explore::{Census, STATES_MAX, Space, VoterSpace, explore, explore_voters};
 use blockraft_sim::fault::{Fault, Faults};
 #[cfg(mutations)]
-use blockraft_sim::known::{Judge, Known, known};
+use blockraft_sim::known::{DetectingTests, Mutation, known};
 use blockraft_sim::limits::Limits;
-use blockraft_sim::marks::Mark;
-use blockraft_sim::mistake::Planted;
+use blockraft_sim::marks::CoveragePoint;
+use blockraft_sim::mistake::ActiveMutation;
 use blockraft_sim::run::run;
 #[cfg(mutations)]
 use blockraft_sim::score::{Score, Verdict};
@@ -178,7 +178,7 @@ impl Cli {
             report(*seed, failure, limits, planted);
             return Ok(ExitCode::FAILURE);
         }
-        let missing: Vec<&str> = sum.missing().map(Mark::name).collect();
+        let missing: Vec<&str> = sum.missing().map(CoveragePoint::name).collect();
         if self.all_marks && !missing.is_empty() {
             bail!("never met: {}", missing.join("; "));
         }
@@ -303,16 +303,16 @@ impl Cli {
 
     #[cfg(not(mutations))]
     #[expect(clippy::unused_self, clippy::unnecessary_wraps, reason = "the same call as in a seeded build")]
-    fn planted(&self) -> Result<Planted> {
-        Ok(Planted::default())
+    fn planted(&self) -> Result<ActiveMutation> {
+        Ok(ActiveMutation::default())
     }
 
     #[cfg(mutations)]
-    fn planted(&self) -> Result<Planted> {
-        let Some(name) = &self.bug else { return Ok(Planted::default()) };
+    fn planted(&self) -> Result<ActiveMutation> {
+        let Some(name) = &self.bug else { return Ok(ActiveMutation::default()) };
         let known = known();
         let mut bugs = known.iter().map(|known| known.bug);
-        bugs.find(|bug| *bug == name).map(Planted::bug).ok_or_else(|| {
+        bugs.find(|bug| *bug == name).map(ActiveMutation::bug).ok_or_else(|| {
             let names: Vec<&str> = known.iter().map(|known| known.bug).collect();
             anyhow::anyhow!("there is no bug `{name}`; there are {}", names.join(", "))
         })
@@ -327,7 +327,7 @@ impl Cli {
         all.retain(|known| self.bug.as_ref().is_none_or(|bug| bug == known.bug));
         for known in &all {
             let (source, name) = (known.source, known.bug);
-            if let Judge::TestsOf(package) = known.judge {
+            if let DetectingTests::TestsOf(package) = known.judge {
                 println!("{source:<8} {name:<28} by the tests of {package}");
                 continue;
             }
@@ -337,7 +337,7 @@ impl Cli {
                 within: Some(within),
                 threads: self.threads(),
                 limits: runs_for(known, limits),
-                planted: Planted::default(),
+                planted: ActiveMutation::default(),
                 times: Times::Once,
             };
             let score = Score::of(*known, campaign);
@@ -403,7 +403,7 @@ impl Cli {
 
 /// Narrows `limits` to the cheapest kind of run that can catch a bug.
 #[cfg(mutations)]
-fn runs_for(known: &Known, mut limits: Limits) -> Limits {
+fn runs_for(known: &Mutation, mut limits: Limits) -> Limits {
     match known.source.split(' ').next() {
         Some("bucket" | "takeover" | "point") => limits.bucket = true,
         Some("keeper") => limits.keeper = true,
@@ -469,7 +469,7 @@ const NETWORK_AND_TIMING: [Fault; 10] = [
 /// With fewer blocks, a new node would catch up from the log instead of a snapshot.
 const CATCH_UP_BLOCKS_MIN: u64 = 1_000;
 
-fn report(seed: u64, failure: &Failure, limits: Limits, planted: Planted) {
+fn report(seed: u64, failure: &Failure, limits: Limits, planted: ActiveMutation) {
     println!("\nseed {seed} fails");
     match failure {
         Failure::Differs { hashes } => {
@@ -503,7 +503,7 @@ fn text(sum: &Sum) -> String {
         text.push_str(&format!("{count:>12}  {fault}\n"));
     }
     text.push_str("\nmarks\n");
-    for mark in Mark::ALL {
+    for mark in CoveragePoint::ALL {
         text.push_str(&format!("{:>12}  {}\n", sum.marks.count(*mark), mark.name()));
     }
     text
@@ -515,7 +515,7 @@ fn json(sum: &Sum) -> serde_json::Value {
         .zip(&sum.struck)
         .map(|(fault, count)| (fault.name().to_owned(), serde_json::Value::from(*count)))
         .collect();
-    let marks: serde_json::Map<_, _> = Mark::ALL
+    let marks: serde_json::Map<_, _> = CoveragePoint::ALL
         .iter()
         .map(|mark| (mark.name().to_owned(), serde_json::Value::from(sum.marks.count(*mark))))
         .collect();

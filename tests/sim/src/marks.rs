@@ -1,17 +1,17 @@
 //! Situations that a campaign must have met: a run without trouble proves nothing.
 
-use blockraft_catalog::{GraphCommand, GraphOutcome, RequestCommand};
+use blockraft_catalog::{DagCommand, DagOutcome, RequestCommand};
 
 /// Declares every mark with its name in reports.
 macro_rules! marks {
     ($($(#[$doc:meta])* $mark:ident = $name:literal,)+) => {
         /// A situation worth counting.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum Mark {
+        pub enum CoveragePoint {
             $($(#[$doc])* $mark,)+
         }
 
-        impl Mark {
+        impl CoveragePoint {
             /// All marks.
             pub const ALL: &'static [Self] = &[$(Self::$mark,)+];
 
@@ -333,7 +333,7 @@ marks! {
     OwnerGarbageDeleted = "an owner's garbage was deleted",
 }
 
-impl Mark {
+impl CoveragePoint {
     /// Whether only the [scenario with uploads](crate::fault::Fault::InterruptedUploads) meets the situation.
     #[must_use]
     pub fn needs_uploads(self) -> bool {
@@ -347,27 +347,27 @@ impl Mark {
     }
 
     /// The situation behind a committed command. Commands that users send too count for the keeper once users have stopped.
-    pub(crate) fn of_upkeep(command: &GraphCommand, outcome: GraphOutcome, is_calm: bool) -> Option<Self> {
+    pub(crate) fn of_upkeep(command: &DagCommand, outcome: DagOutcome, is_calm: bool) -> Option<Self> {
         Some(match (command, outcome) {
-            (_, GraphOutcome::PinReleased) if is_calm => Self::KeeperReleased,
-            (GraphCommand::AdvancePin { .. }, GraphOutcome::PinComplete) if is_calm => Self::KeeperFilled,
-            (GraphCommand::AdvancePin { .. }, GraphOutcome::OverQuota) => Self::PinOverQuota,
-            (GraphCommand::ReleasePin { .. }, GraphOutcome::PinReleasing) if is_calm => Self::LeftoverDropped,
-            (GraphCommand::Request(request), _) => match (request, outcome) {
-                (RequestCommand::CommitFolders(_), GraphOutcome::ReferenceDiffers) => Self::FoldersRaced,
-                (RequestCommand::CommitFolders(_), GraphOutcome::PinIncomplete) => Self::FoldersUnpinned,
-                (RequestCommand::CommitFolders(_), GraphOutcome::ReferenceMoved) => Self::FoldersCommitted,
-                (RequestCommand::ChangeReference(change), GraphOutcome::ReferenceMoved)
+            (_, DagOutcome::PinReleased) if is_calm => Self::KeeperReleased,
+            (DagCommand::AdvancePin { .. }, DagOutcome::PinComplete) if is_calm => Self::KeeperFilled,
+            (DagCommand::AdvancePin { .. }, DagOutcome::OverQuota) => Self::PinOverQuota,
+            (DagCommand::ReleasePin { .. }, DagOutcome::PinReleasing) if is_calm => Self::LeftoverDropped,
+            (DagCommand::Request(request), _) => match (request, outcome) {
+                (RequestCommand::CommitFolders(_), DagOutcome::ReferenceDiffers) => Self::FoldersRaced,
+                (RequestCommand::CommitFolders(_), DagOutcome::PinIncomplete) => Self::FoldersUnpinned,
+                (RequestCommand::CommitFolders(_), DagOutcome::ReferenceMoved) => Self::FoldersCommitted,
+                (RequestCommand::ChangeReference(change), DagOutcome::ReferenceMoved)
                     if change.name.as_str() == blockraft_catalog::FOLDERS_REFERENCE =>
                 {
                     Self::FoldersPinnedFirst
                 }
-                (RequestCommand::ConvertPin(_), GraphOutcome::PinComplete) => Self::KeeperConverted,
-                (RequestCommand::ReplacePin { .. }, GraphOutcome::PinReleasing) => Self::KeeperReplacedEarly,
-                (RequestCommand::FinishReplacement { .. }, GraphOutcome::PinReleasing) => Self::KeeperReplaced,
+                (RequestCommand::ConvertPin(_), DagOutcome::PinComplete) => Self::KeeperConverted,
+                (RequestCommand::ReplacePin { .. }, DagOutcome::PinReleasing) => Self::KeeperReplacedEarly,
+                (RequestCommand::FinishReplacement { .. }, DagOutcome::PinReleasing) => Self::KeeperReplaced,
                 _ if !is_calm => return None,
-                (RequestCommand::AbandonPin { .. }, GraphOutcome::PinReleasing) => Self::KeeperAbandoned,
-                (RequestCommand::SetPinSize { .. }, GraphOutcome::PinComplete) => Self::KeeperMeasured,
+                (RequestCommand::AbandonPin { .. }, DagOutcome::PinReleasing) => Self::KeeperAbandoned,
+                (RequestCommand::SetPinSize { .. }, DagOutcome::PinComplete) => Self::KeeperMeasured,
                 _ => return None,
             },
             _ => return None,
@@ -375,14 +375,14 @@ impl Mark {
     }
 
     /// The situation of a gradual pin behind the outcome of a command.
-    pub(crate) const fn of_pin(command: &GraphCommand, outcome: GraphOutcome) -> Option<Self> {
+    pub(crate) const fn of_pin(command: &DagCommand, outcome: DagOutcome) -> Option<Self> {
         match (command, outcome) {
-            (_, GraphOutcome::PinComplete) => Some(Self::PinCompleted),
-            (_, GraphOutcome::PinStuck { .. }) => Some(Self::PinStuck),
-            (_, GraphOutcome::PinExists { .. }) => Some(Self::PinExisted),
-            (_, GraphOutcome::PinReleased) => Some(Self::PinReleased),
-            (_, GraphOutcome::PinIncomplete) => Some(Self::PublishedTooEarly),
-            (GraphCommand::Publish { pin: Some(_), .. }, GraphOutcome::Published) => Some(Self::PublishedWithPin),
+            (_, DagOutcome::PinComplete) => Some(Self::PinCompleted),
+            (_, DagOutcome::PinStuck { .. }) => Some(Self::PinStuck),
+            (_, DagOutcome::PinExists { .. }) => Some(Self::PinExisted),
+            (_, DagOutcome::PinReleased) => Some(Self::PinReleased),
+            (_, DagOutcome::PinIncomplete) => Some(Self::PublishedTooEarly),
+            (DagCommand::Publish { pin: Some(_), .. }, DagOutcome::Published) => Some(Self::PublishedWithPin),
             _ => None,
         }
     }
@@ -390,19 +390,19 @@ impl Mark {
 
 /// How often each situation was met.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Marks {
+pub struct Coverage {
     counts: Vec<u64>,
 }
 
-impl Default for Marks {
+impl Default for Coverage {
     fn default() -> Self {
-        Self { counts: vec![0; Mark::ALL.len()] }
+        Self { counts: vec![0; CoveragePoint::ALL.len()] }
     }
 }
 
-impl Marks {
+impl Coverage {
     /// Meets `mark` once more.
-    pub fn meet(&mut self, mark: Mark) {
+    pub fn meet(&mut self, mark: CoveragePoint) {
         if let Some(count) = self.counts.get_mut(mark as usize) {
             *count += 1;
         }
@@ -410,7 +410,7 @@ impl Marks {
 
     /// How often `mark` was met.
     #[must_use]
-    pub fn count(&self, mark: Mark) -> u64 {
+    pub fn count(&self, mark: CoveragePoint) -> u64 {
         self.counts.get(mark as usize).copied().unwrap_or(0)
     }
 

@@ -19,15 +19,15 @@ use blockraft_node_core::member::start_error::StartError;
 use blockraft_types::{BootNonce, Membership, NodeId};
 
 use crate::block_disk::BlockDisk;
-use crate::chance::Chance;
-use crate::happening::{Happening, What};
-use crate::law::Law;
-use crate::marks::Mark;
+use crate::chance::SeededRng;
+use crate::happening::{ScheduledEvent, EventKind};
+use crate::law::Invariant;
+use crate::marks::CoveragePoint;
 use crate::place::{CLUSTER, incarnation, node_at, peer, place_of};
 use crate::real::running::{FailingDisk, Running};
-use crate::stage::Stage;
+use crate::stage::Environment;
 use crate::time::Time;
-use crate::wanted::Wanted;
+use crate::wanted::ClientOperation;
 
 /// A node.
 #[derive(Debug)]
@@ -45,7 +45,7 @@ pub(crate) struct Member {
     /// The record on the disks after an earlier life detected their rollback.
     verdict: Option<Verdict>,
     boots: u64,
-    chance: Chance,
+    chance: SeededRng,
     /// The node's process, while it runs.
     pub(crate) running: Option<Running>,
     /// The end of the current pause.
@@ -108,7 +108,7 @@ impl Member {
             back_up: None,
             verdict: None,
             boots: 0,
-            chance: Chance::new(seed, 100 + place as u64),
+            chance: SeededRng::new(seed, 100 + place as u64),
             running: None,
             paused_until: Time::default(),
             is_starting: false,
@@ -138,20 +138,20 @@ impl Member {
     }
 
     /// Schedules a start, unless the node runs, is about to start, is held down, or can't start.
-    pub(crate) fn start_after(&mut self, stage: &mut Stage, micros: u64) {
+    pub(crate) fn start_after(&mut self, stage: &mut Environment, micros: u64) {
         if !self.is_up() && !self.is_starting && !self.is_held && (self.is_living() || self.disks == Disks::Alone) {
             self.is_starting = true;
-            stage.after(micros, self.place, None, What::Start);
+            stage.after(micros, self.place, None, EventKind::Start);
         }
     }
 
     /// Handles an event of the node's current life.
-    pub(crate) fn happen(&mut self, stage: &mut Stage, happening: Happening) {
-        let Happening { boot, what, .. } = happening;
+    pub(crate) fn happen(&mut self, stage: &mut Environment, happening: ScheduledEvent) {
+        let ScheduledEvent { boot, what, .. } = happening;
         if boot.is_some() && boot != self.boot() {
             return;
         }
-        if let What::Start = what {
+        if let EventKind::Start = what {
             self.is_starting = false;
             return self.start(stage);
         }
@@ -159,7 +159,7 @@ impl Member {
     }
 
     /// Begins a client's request; `false` if the node serves no clients. A node that went on alone has another history.
-    pub(crate) fn ask(&self, stage: &mut Stage, id: u64, client: usize, wanted: Wanted) -> bool {
+    pub(crate) fn ask(&self, stage: &mut Environment, id: u64, client: usize, wanted: ClientOperation) -> bool {
         self.disks != Disks::Alone
             && self.running.as_ref().is_some_and(|running| running.ask(stage, id, client, wanted))
     }
@@ -181,29 +181,29 @@ impl Member {
     }
 
     /// Pauses the node until `until`, or ends its pause then.
-    pub(crate) fn pause(&mut self, stage: &mut Stage, until: Time) {
+    pub(crate) fn pause(&mut self, stage: &mut Environment, until: Time) {
         self.paused_until = until;
         if let Some(running) = &self.running {
             running.process.pause();
-            stage.after(until.micros_since(stage.now), self.place, self.boot(), What::Resume);
+            stage.after(until.micros_since(stage.now), self.place, self.boot(), EventKind::Resume);
         }
     }
 
-    fn tick_micros(&self, stage: &Stage) -> u64 {
+    fn tick_micros(&self, stage: &Environment) -> u64 {
         stage.weather.tick * 1_000 / stage.weather.clock_permille.get(self.place).copied().unwrap_or(1_000)
     }
 
     /// Cuts the node's power: state that isn't durable is lost, or kept in part.
-    pub(crate) fn cut_power(&mut self, stage: &mut Stage) {
+    pub(crate) fn cut_power(&mut self, stage: &mut Environment) {
         stage.before_judges_of(self.place, |stage| self.lose_power(stage));
     }
 
-    fn lose_power(&mut self, stage: &mut Stage) {
+    fn lose_power(&mut self, stage: &mut Environment) {
         let Some(running) = self.running.take() else { return };
         let now = stage.now;
         stage.trace.say(now, format_args!("node {} loses its power", self.place + 1));
         if stage.shadows.is_recovering(self.place) {
-            stage.meet(Mark::CutAmidRecovery);
+            stage.meet(CoveragePoint::CutAmidRecovery);
         }
         running.crash(stage);
         let unflushed = self.table.unflushed() as u64;
@@ -218,12 +218,12 @@ impl Member {
         self.start_after(stage, downtime);
     }
 
-    fn start(&mut self, stage: &mut Stage) {
+    fn start(&mut self, stage: &mut Environment) {
         if self.is_up() || self.is_held || !matches!(self.disks, Disks::Formatted | Disks::Alone) {
             return;
         }
         if self.verdict.is_some() {
-            stage.meet(Mark::RefusedAgain);
+            stage.meet(CoveragePoint::RefusedAgain);
             return self.supervise(stage);
         }
         self.boots += 1;
@@ -233,17 +233,17 @@ impl Member {
             Ok(()) => {
                 let now = stage.now;
                 stage.trace.say(now, format_args!("node {} starts for the {}. time", self.place + 1, self.boots));
-                stage.after(self.tick_micros(stage), self.place, self.boot(), What::Tick);
+                stage.after(self.tick_micros(stage), self.place, self.boot(), EventKind::Tick);
                 stage.review_sessions(self.place, &mut self.chance);
             }
             Err(sleep) => self.stay_down(stage, sleep),
         }
     }
 
-    fn stay_down(&mut self, stage: &mut Stage, sleep: Sleep) {
+    fn stay_down(&mut self, stage: &mut Environment, sleep: Sleep) {
         match sleep {
             Sleep::Removed => {
-                stage.meet(Mark::Retired);
+                stage.meet(CoveragePoint::Retired);
                 self.disks = Disks::Retired;
                 if stage.testimony.is_on_trial(self.place) {
                     stage.testimony.close();
@@ -252,12 +252,12 @@ impl Member {
             Sleep::Irrecoverable => {
                 if stage.shadows.others_always_elect(self.place) {
                     let what = format!("node {} doesn't start, and the others could lead without it", self.place + 1);
-                    stage.breach(Law::Starts, what);
+                    stage.breach(Invariant::Starts, what);
                 }
                 self.wipe(stage);
             }
             Sleep::Broken(why) => {
-                stage.breach(Law::Starts, format!("node {} doesn't start: {why}", self.place + 1));
+                stage.breach(Invariant::Starts, format!("node {} doesn't start: {why}", self.place + 1));
             }
         }
     }

@@ -4,12 +4,12 @@
 
 /// The mistake planted in all nodes, if any.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Planted {
+pub struct ActiveMutation {
     #[cfg(mutations)]
     bug: Option<&'static str>,
 }
 
-impl Planted {
+impl ActiveMutation {
     /// Plants the mistake `name` from the lists in `tests/mutations`.
     #[cfg(mutations)]
     #[must_use]

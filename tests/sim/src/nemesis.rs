@@ -6,22 +6,22 @@ use blockraft_driver::high_water::HighWaterMark;
 use blockraft_types::NodeId;
 
 use crate::admin::Admin;
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::fault::Fault;
-use crate::happening::What;
-use crate::marks::Mark;
+use crate::happening::EventKind;
+use crate::marks::CoveragePoint;
 use crate::member::Member;
 use crate::place::{genesis, node_at};
 use crate::real::running::{FailingDisk, Running};
 use crate::shadow::is_quorum;
-use crate::stage::Stage;
-use crate::testimony::Relapse;
+use crate::stage::Environment;
+use crate::testimony::RollbackKind;
 use crate::weather::Span;
 
 /// Draws strokes among the faults of a world.
 #[derive(Debug)]
 pub(crate) struct Nemesis {
-    chance: Chance,
+    chance: SeededRng,
     kinds: Vec<Fault>,
     /// Whether the faults have ended.
     is_over: bool,
@@ -33,7 +33,7 @@ pub(crate) struct Nemesis {
 }
 
 impl Nemesis {
-    pub(crate) fn new(stage: &mut Stage, mut chance: Chance) -> Self {
+    pub(crate) fn new(stage: &mut Environment, mut chance: SeededRng) -> Self {
         let kinds: Vec<Fault> = STROKES.into_iter().filter(|fault| stage.weather.faults.has(*fault)).collect();
         let mut places: Vec<usize> = (0..stage.weather.nodes).collect();
         chance.shuffle(&mut places);
@@ -47,7 +47,7 @@ impl Nemesis {
     }
 
     /// Adds a kind of fault before the run begins.
-    pub(crate) fn add(&mut self, stage: &mut Stage, kind: Fault) {
+    pub(crate) fn add(&mut self, stage: &mut Environment, kind: Fault) {
         stage.weather.faults = stage.weather.faults.with(kind);
         self.kinds.push(kind);
     }
@@ -58,21 +58,21 @@ impl Nemesis {
     }
 
     /// The nodes that may have lost promised state.
-    fn bad(&self, stage: &Stage, members: &[Member]) -> BTreeSet<usize> {
+    fn bad(&self, stage: &Environment, members: &[Member]) -> BTreeSet<usize> {
         let lost = |place: &usize| members[*place].disks.are_lost() || stage.shadows.is_recovering(*place);
         let accused = stage.testimony.trial().map(|trial| trial.place);
         (0..members.len()).filter(lost).chain(accused).chain(self.rotting.iter().copied()).collect()
     }
 
-    fn schedule(&mut self, stage: &mut Stage) {
+    fn schedule(&mut self, stage: &mut Environment) {
         // A hunt is quick: a new leader is struck within the time of its first message and sync.
         let weather = &stage.weather;
         let moments = Span { min: 100, max: weather.latency.max + weather.log_sync.max };
         let delay = if 0 < self.prey { moments } else { weather.strokes }.draw(&mut self.chance);
-        stage.after(delay, 0, None, What::Stroke);
+        stage.after(delay, 0, None, EventKind::Stroke);
     }
 
-    pub(crate) fn strike(&mut self, stage: &mut Stage, members: &mut [Member]) {
+    pub(crate) fn strike(&mut self, stage: &mut Environment, members: &mut [Member]) {
         if self.is_over {
             return;
         }
@@ -109,7 +109,7 @@ impl Nemesis {
             Fault::Pause => {
                 let micros = self.chance.between(1_000, 4 * stage.weather.election_max());
                 if stage.weather.election_max() < micros {
-                    stage.meet(Mark::PausedLong);
+                    stage.meet(CoveragePoint::PausedLong);
                 }
                 stage.strike(kind);
                 members[node].pause(stage, now + micros);
@@ -146,14 +146,14 @@ impl Nemesis {
             Fault::Hunt => self.prey = self.chance.between(4, 40),
             Fault::RollBack => match members[node].backed_up() {
                 Some(own) if self.chance.permille(800) => {
-                    self.relapse(stage, members, node, (Relapse::RolledBack, own));
+                    self.relapse(stage, members, node, (RollbackKind::RolledBack, own));
                 }
                 _ => members[node].back_up(stage),
             },
             Fault::Return => {
                 let is_alone = is_quorum(&genesis(stage.weather.nodes), |founder| founder == node_at(node));
                 if !is_alone && self.chance.permille(300) {
-                    self.relapse(stage, members, node, (Relapse::Emptied, HighWaterMark::default()));
+                    self.relapse(stage, members, node, (RollbackKind::Emptied, HighWaterMark::default()));
                 }
             }
             Fault::LostTail => self.lose_tail(stage, members, node),
@@ -179,7 +179,7 @@ impl Nemesis {
             | Fault::LateBirth => {}
         }
         if members.iter().all(|member| !member.is_up()) {
-            stage.meet(Mark::AllDown);
+            stage.meet(CoveragePoint::AllDown);
         }
     }
 
@@ -187,7 +187,7 @@ impl Nemesis {
     ///
     /// The next leader fails likewise, and the first comes back. In this way entries of older terms reach a majority
     /// (Raft paper, figure 8).
-    fn hunt(&mut self, stage: &mut Stage, members: &mut [Member]) {
+    fn hunt(&mut self, stage: &mut Environment, members: &mut [Member]) {
         let Some(leader) = stage.leading.iter().position(Option::is_some) else { return };
         if self.chance.permille(500) {
             stage.strike(Fault::Hunt);
@@ -199,10 +199,10 @@ impl Nemesis {
     /// Rolls back or empties a node's disks, if a peer remembers the lost state and the other nodes are a quorum.
     fn relapse(
         &mut self,
-        stage: &mut Stage,
+        stage: &mut Environment,
         members: &mut [Member],
         node: usize,
-        (disks, own): (Relapse, HighWaterMark),
+        (disks, own): (RollbackKind, HighWaterMark),
     ) {
         let bad = self.bad(stage, members);
         let is_left = |place: usize| place != node && !bad.contains(&place);
@@ -220,10 +220,10 @@ impl Nemesis {
         if !(0..members.len()).any(remembers) {
             return;
         }
-        let kind = if disks == Relapse::RolledBack { Fault::RollBack } else { Fault::Return };
+        let kind = if disks == RollbackKind::RolledBack { Fault::RollBack } else { Fault::Return };
         stage.strike(kind);
         if restarts_all {
-            stage.meet(Mark::RememberedOverRestart);
+            stage.meet(CoveragePoint::RememberedOverRestart);
             members.iter_mut().for_each(|member| member.cut_power(stage));
         }
         members[node].relapse(stage, disks);
@@ -231,7 +231,7 @@ impl Nemesis {
 
     /// Starts a process from the copy of a running node's disks, if the copy reaches members that remember more than it
     /// holds.
-    fn start_copy(&mut self, stage: &mut Stage, members: &[Member], node: usize, own: HighWaterMark) {
+    fn start_copy(&mut self, stage: &mut Environment, members: &[Member], node: usize, own: HighWaterMark) {
         let is_whole = !stage.testimony.is_on_trial(node) && !stage.shadows.is_recovering(node);
         let remembers = |other: usize| {
             let forgets = stage.shadows.configuration(other).is_removed(node_at(node));
@@ -253,7 +253,7 @@ impl Nemesis {
     }
 
     /// Lets a node go on alone by a forced recovery, if the other nodes are a quorum.
-    fn force_recovery(&mut self, stage: &mut Stage, members: &mut [Member], node: usize) {
+    fn force_recovery(&mut self, stage: &mut Environment, members: &mut [Member], node: usize) {
         let bad = self.bad(stage, members);
         let is_left = |place: usize| place != node && !bad.contains(&place);
         let is_whole = members[node].is_living() && !stage.shadows.is_recovering(node);
@@ -266,7 +266,7 @@ impl Nemesis {
     }
 
     /// Ends all faults except for existing damage: links are open, disks are fast and have room, and no node is paused.
-    pub(crate) fn end(&mut self, stage: &mut Stage, members: &mut [Member]) {
+    pub(crate) fn end(&mut self, stage: &mut Environment, members: &mut [Member]) {
         self.is_over = true;
         stage.weather.calm();
         for member in members {
@@ -278,7 +278,7 @@ impl Nemesis {
     }
 
     /// Draws a side of a partition for every node, or heals all links.
-    fn partition(&mut self, stage: &mut Stage, nodes: usize) {
+    fn partition(&mut self, stage: &mut Environment, nodes: usize) {
         if self.chance.permille(450) {
             return heal(stage, &mut self.chance);
         }
@@ -293,7 +293,7 @@ impl Nemesis {
     }
 
     /// Cuts or opens single directions of links, so that rings, bridges and stars form.
-    fn one_way(&mut self, stage: &mut Stage, nodes: usize) {
+    fn one_way(&mut self, stage: &mut Environment, nodes: usize) {
         stage.strike(Fault::OneWay);
         for _ in 0..self.chance.between(1, 3) {
             let (from, to) = (self.chance.below(nodes as u64) as usize, self.chance.below(nodes as u64) as usize);
@@ -305,7 +305,7 @@ impl Nemesis {
         }
     }
 
-    fn reconnect(&mut self, stage: &mut Stage, nodes: usize, node: usize) {
+    fn reconnect(&mut self, stage: &mut Environment, nodes: usize, node: usize) {
         let other = self.chance.below(nodes as u64) as usize;
         if other != node && stage.network.session(node, other).is_some() {
             stage.strike(Fault::Reconnect);
@@ -315,7 +315,7 @@ impl Nemesis {
     }
 
     /// Remembers a node's log, or returns a log to its remembered state if the other nodes are a quorum without losses.
-    fn lose_tail(&self, stage: &mut Stage, members: &mut [Member], node: usize) {
+    fn lose_tail(&self, stage: &mut Environment, members: &mut [Member], node: usize) {
         let Some(node) = stage.shadows.remembered() else {
             if members[node].is_up() && members[node].is_living() {
                 members[node].remember(stage);
@@ -334,7 +334,7 @@ impl Nemesis {
     }
 
     /// Changes the longest disk delay of all nodes; the drawn delays decide which node is slow.
-    fn stall(&mut self, stage: &mut Stage, kind: Fault) {
+    fn stall(&mut self, stage: &mut Environment, kind: Fault) {
         let max = if self.chance.permille(600) {
             self.chance.between(10_000, 3 * stage.weather.election_max())
         } else {
@@ -350,7 +350,7 @@ impl Nemesis {
     }
 
     /// Rots a copy of a block with a whole copy on another node.
-    fn rot(&mut self, stage: &mut Stage, members: &[Member]) {
+    fn rot(&mut self, stage: &mut Environment, members: &[Member]) {
         let Some(node) = self.chance.pick(&self.rotting) else { return };
         let names = members[node].blocks.names();
         let Some(name) = self.chance.pick(&names) else { return };
@@ -363,7 +363,7 @@ impl Nemesis {
 }
 
 /// Opens all links.
-pub(crate) fn heal(stage: &mut Stage, chance: &mut Chance) {
+pub(crate) fn heal(stage: &mut Environment, chance: &mut SeededRng) {
     let nodes = stage.weather.places();
     for from in 0..nodes {
         for to in (0..nodes).filter(|to| *to != from) {

@@ -1,7 +1,7 @@
 //! The simulated network: links, connections and delays.
 
-use crate::chance::Chance;
-use crate::weather::Weather;
+use crate::chance::SeededRng;
+use crate::weather::RunParameters;
 
 /// The links between all nodes, by place.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub(crate) struct Network {
     last_arrival: Vec<u64>,
     /// Bytes sent to each node over the bulk lane.
     bulk_bytes: Vec<u64>,
-    chance: Chance,
+    chance: SeededRng,
     newest: u64,
     /// How many messages were late.
     stragglers: u64,
@@ -37,7 +37,7 @@ pub(crate) enum Way {
 }
 
 impl Network {
-    pub(crate) fn new(nodes: usize, chance: Chance) -> Self {
+    pub(crate) fn new(nodes: usize, chance: SeededRng) -> Self {
         Self {
             nodes,
             cut: vec![false; nodes * nodes],
@@ -104,7 +104,7 @@ impl Network {
     }
 
     /// Draws the fate of a message on the control lane.
-    pub(crate) fn control(&mut self, weather: &Weather, from: usize, to: usize) -> Way {
+    pub(crate) fn control(&mut self, weather: &RunParameters, from: usize, to: usize) -> Way {
         if self.is_cut(from, to) {
             return Way::Cut;
         }
@@ -122,7 +122,7 @@ impl Network {
     }
 
     /// Draws the delay of a second copy of a consensus message, if any.
-    pub(crate) fn repeats(&mut self, weather: &Weather) -> Option<u64> {
+    pub(crate) fn repeats(&mut self, weather: &RunParameters) -> Option<u64> {
         self.chance.permille(weather.duplication_permille).then(|| self.delay(weather))
     }
 
@@ -132,7 +132,7 @@ impl Network {
     }
 
     /// Draws the fate of `bytes` on the bulk lane; `now` is in microseconds.
-    pub(crate) fn bulk(&mut self, weather: &Weather, now: u64, from: usize, to: usize, bytes: u64) -> Way {
+    pub(crate) fn bulk(&mut self, weather: &RunParameters, now: u64, from: usize, to: usize, bytes: u64) -> Way {
         if self.is_cut(from, to) {
             return Way::Cut;
         }
@@ -152,11 +152,11 @@ impl Network {
     }
 
     /// Draws whether a bit of a payload flips on the way.
-    pub(crate) fn garbles(&mut self, weather: &Weather) -> bool {
+    pub(crate) fn garbles(&mut self, weather: &RunParameters) -> bool {
         self.chance.permille(weather.garbling_permille)
     }
 
-    fn delay(&mut self, weather: &Weather) -> u64 {
+    fn delay(&mut self, weather: &RunParameters) -> u64 {
         let mut micros = weather.latency.draw(&mut self.chance);
         if self.chance.permille(weather.straggling_permille) {
             self.stragglers += 1;

@@ -11,19 +11,19 @@ use std::ops::Bound;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, CarriedBond, CatalogState, Command, GraphCommand, GraphOutcome, Label, Names, Outcome,
-    PinId, PinMode, PinPhase, PinRoot, ReferenceChange, Request, Row, Session, SessionLimits, Settled, StepLimits,
-    Vertex, batch,
+    AnyCommand, AnyOutcome, SnapshotBlockRefs, CatalogState, Command, DagCommand, DagOutcome, Label, Names, Outcome,
+    PinId, PinMode, PinPhase, PinRoot, ReferenceChange, Request, BlockRecord, Session, SessionLimits, RecordedOutcome, StepLimits,
+    DagNodeId, batch,
 };
-use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Membership, Position, SessionId, Term, Turn};
+use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Membership, Position, SessionId, Term, RequestId};
 
 use crate::dag::Dag;
-use crate::law::{Law, Verdict, demand};
+use crate::law::{Invariant, Verdict, demand};
 use crate::ledger::{Ledger, is_refusal};
-use crate::marks::Mark;
+use crate::marks::CoveragePoint;
 use crate::origins::Origins;
 use crate::pins::{Pin, PinPicture, PinRequest, Pins};
-use crate::promises::Promises;
+use crate::promises::AcknowledgedPins;
 use crate::references::{Named, References};
 use crate::tenancy::Tenancy;
 use crate::time::Time;
@@ -37,18 +37,18 @@ pub(crate) struct Oracle {
     /// The indexes at which blocks were created and deleted.
     rows: BTreeMap<Multihash, Vec<(LogIndex, Presence)>>,
     /// The rows after the last entry.
-    catalog: BTreeMap<Multihash, Row>,
+    catalog: BTreeMap<Multihash, BlockRecord>,
     ledger: Ledger,
     dag: Dag,
-    promises: Promises,
+    promises: AcknowledgedPins,
     pub(crate) tenancy: Tenancy,
     pub(crate) references: References,
     /// The outcomes of graph commands, by the entry and the number in the entry.
-    graph_outcomes: BTreeMap<(LogIndex, u32), GraphOutcome>,
+    graph_outcomes: BTreeMap<(LogIndex, u32), DagOutcome>,
     /// The situations of gradual pins that are not counted yet.
-    pub(crate) marks: Vec<Mark>,
+    pub(crate) marks: Vec<CoveragePoint>,
     /// The entries of each MFS root that is not checked yet.
-    pub(crate) folders_entries: Vec<Vec<Vertex>>,
+    pub(crate) folders_entries: Vec<Vec<DagNodeId>>,
     /// The first collection by age: from then on, rows are renewed for imports.
     collects_since: Option<LogIndex>,
     /// The blocks that were put by the client of an import.
@@ -66,7 +66,7 @@ pub(crate) struct Oracle {
 struct Committed {
     position: Position,
     chain: ChainDigest,
-    outcomes: Vec<Settled>,
+    outcomes: Vec<RecordedOutcome>,
     requests: Vec<Request>,
     /// The number of blocks after the entry, and their bytes.
     count: (u64, u64),
@@ -82,10 +82,10 @@ struct Unmatched {
 
 /// The content of a catalog.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Picture {
+pub(crate) struct CatalogContents {
     pub(crate) state: Option<CatalogState>,
-    pub(crate) rows: Vec<(Multihash, Row)>,
-    pub(crate) bonds: BTreeMap<Multihash, CarriedBond>,
+    pub(crate) rows: Vec<(Multihash, BlockRecord)>,
+    pub(crate) bonds: BTreeMap<Multihash, SnapshotBlockRefs>,
     pub(crate) sessions: BTreeMap<SessionId, Session>,
     pub(crate) imports: BTreeMap<ImportId, LogIndex>,
     pub(crate) references: BTreeMap<Label, Named>,
@@ -107,7 +107,7 @@ pub(crate) enum News {
     Known,
 }
 
-impl Picture {
+impl CatalogContents {
     /// The picture without its rows, short enough for a report.
     pub(crate) fn without_rows(self) -> Self {
         Self { rows: Vec::new(), ..self }
@@ -124,7 +124,7 @@ impl Oracle {
             catalog: BTreeMap::new(),
             ledger: Ledger::new(sessions),
             dag: Dag::new(steps),
-            promises: Promises::new(),
+            promises: AcknowledgedPins::new(),
             tenancy: Tenancy::new(),
             references: References::new(),
             graph_outcomes: BTreeMap::new(),
@@ -150,8 +150,8 @@ impl Oracle {
         node: usize,
         term: Term,
         entry: &Entry,
-        outcomes: &[Settled],
-    ) -> Result<News, (Law, String)> {
+        outcomes: &[RecordedOutcome],
+    ) -> Result<News, (Invariant, String)> {
         let position = entry.head.position;
         let place = position.index.0 as usize;
         let news = if place == self.committed.len() + 1 {
@@ -162,23 +162,23 @@ impl Oracle {
             News::Known
         };
         let Some(known) = place.checked_sub(1).and_then(|place| self.committed.get(place)) else {
-            return Err((Law::StateMachineSafety, format!("node {} applies {position} ahead of everybody", node + 1)));
+            return Err((Invariant::StateMachineSafety, format!("node {} applies {position} ahead of everybody", node + 1)));
         };
-        demand(known.position == position && known.chain == entry.head.chain, Law::StateMachineSafety, || {
+        demand(known.position == position && known.chain == entry.head.chain, Invariant::StateMachineSafety, || {
             format!("node {} applies {position} where {} was applied", node + 1, known.position)
         })?;
-        demand(known.outcomes == outcomes, Law::StateMachineSafety, || {
+        demand(known.outcomes == outcomes, Invariant::StateMachineSafety, || {
             format!("node {} finds {outcomes:?} at {position}, not {:?}", node + 1, known.outcomes)
         })?;
         Ok(news)
     }
 
     /// Adds the next entry. For commands in sessions, the member's outcomes are judged first.
-    fn extend(&mut self, node: usize, entry: &Entry, said: &[Settled]) -> Verdict {
+    fn extend(&mut self, node: usize, entry: &Entry, said: &[RecordedOutcome]) -> Verdict {
         let position = entry.head.position;
         let requests = match &entry.head.kind {
             EntryKind::Command => batch::decode(&entry.body)
-                .map_err(|error| (Law::StateMachineSafety, format!("{position} is no batch: {error}")))?,
+                .map_err(|error| (Invariant::StateMachineSafety, format!("{position} is no batch: {error}")))?,
             EntryKind::Membership(membership) => {
                 self.membership = (**membership).clone();
                 self.tenancy.round = None;
@@ -196,7 +196,7 @@ impl Oracle {
             let settled = self.settle(position, number, request)?;
             self.end_command(PinId { opened: position.index, number })?;
             let was_done = is_refusal(settled.outcome) && said.is_some_and(|said| !is_refusal(said.outcome));
-            demand(!was_done, Law::AtMostOnce, || {
+            demand(!was_done, Invariant::AtMostOnce, || {
                 format!("node {} finds {said:?} at {position}, which had to be refused as {settled:?}", node + 1)
             })?;
             outcomes.push(settled);
@@ -207,12 +207,12 @@ impl Oracle {
         self.promises.judge(self.pins())
     }
 
-    fn settle(&mut self, position: Position, number: u32, request: &Request) -> Result<Settled, (Law, String)> {
+    fn settle(&mut self, position: Position, number: u32, request: &Request) -> Result<RecordedOutcome, (Invariant, String)> {
         let Request { turn, command } = request;
         self.count_write(request, position.index)?;
-        if let AnyCommand::Graph(GraphCommand::Request(command)) = command {
+        if let AnyCommand::Graph(DagCommand::Request(command)) = command {
             self.settle_request(position, number, turn.as_ref(), command)?;
-            return Ok(Settled { outcome: Outcome::Nothing, position });
+            return Ok(RecordedOutcome { outcome: Outcome::Nothing, position });
         }
         if let Some(settled) = turn.as_ref().and_then(|turn| self.ledger.meet(turn, position)) {
             return Ok(settled);
@@ -223,63 +223,63 @@ impl Oracle {
                 self.obey_graph(position, number, command)?;
                 Outcome::Nothing
             }
-            _ => return Err((Law::StateMachineSafety, format!("{position} has a command of no known kind"))),
+            _ => return Err((Invariant::StateMachineSafety, format!("{position} has a command of no known kind"))),
         };
-        let settled = Settled { outcome, position };
+        let settled = RecordedOutcome { outcome, position };
         if let Some(turn) = turn {
             self.ledger.settle(turn, settled);
         }
         Ok(settled)
     }
 
-    fn obey_graph(&mut self, position: Position, number: u32, command: &GraphCommand) -> Verdict {
+    fn obey_graph(&mut self, position: Position, number: u32, command: &DagCommand) -> Verdict {
         let outcome = match command {
-            GraphCommand::OpenPin { root, mode, name, notes } => {
+            DagCommand::OpenPin { root, mode, name, notes } => {
                 let (root, name, notes) = (PinRoot::any(*root), name.clone(), notes.clone());
                 let request = PinRequest { root, mode: *mode, name, notes, owner: None };
                 self.rules().open(PinId { opened: position.index, number }, request)
             }
-            GraphCommand::AdvancePin { pin } => {
+            DagCommand::AdvancePin { pin } => {
                 let before = self.dag.held();
                 let outcome = self.rules().advance(*pin);
                 self.renew_unheld(&before, position);
                 outcome
             }
-            GraphCommand::ReleasePin { pin } => {
+            DagCommand::ReleasePin { pin } => {
                 if self.pins().all().get(pin).is_some_and(|pin| pin.phase == PinPhase::Filling && !pin.held.is_empty())
                 {
-                    self.marks.push(Mark::PinAbandoned);
+                    self.marks.push(CoveragePoint::PinAbandoned);
                 }
                 self.dag.gradual.release(*pin)
             }
-            GraphCommand::MoveReference(change) => self.references.change(position, change),
-            GraphCommand::Publish { import, pin, reference } => {
+            DagCommand::MoveReference(change) => self.references.change(position, change),
+            DagCommand::Publish { import, pin, reference } => {
                 self.publish(position, *import, *pin, reference.as_ref())
             }
-            GraphCommand::Renew { names } => {
+            DagCommand::Renew { names } => {
                 names.as_slice().iter().for_each(|name| self.renew(name, position));
-                GraphOutcome::Renewed
+                DagOutcome::Renewed
             }
-            GraphCommand::CollectOlder { names, before } => self.collect(position, names, *before)?,
+            DagCommand::CollectOlder { names, before } => self.collect(position, names, *before)?,
             // The bucket has its own judge, and changes no row.
-            GraphCommand::Cold(_) => return Ok(()),
-            _ => return Err((Law::StateMachineSafety, format!("{position} has a command that no client sent"))),
+            DagCommand::Cold(_) => return Ok(()),
+            _ => return Err((Invariant::StateMachineSafety, format!("{position} has a command that no client sent"))),
         };
-        self.marks.extend(Mark::of_pin(command, outcome));
+        self.marks.extend(CoveragePoint::of_pin(command, outcome));
         self.graph_outcomes.insert((position.index, number), outcome);
         Ok(())
     }
 
     /// Removes those of the blocks that are old and that nothing holds.
-    fn collect(&mut self, position: Position, names: &Names, before: LogIndex) -> Result<GraphOutcome, (Law, String)> {
+    fn collect(&mut self, position: Position, names: &Names, before: LogIndex) -> Result<DagOutcome, (Invariant, String)> {
         let since = *self.collects_since.get_or_insert(position.index);
         let oldest = self.oldest_import().map_or(position.index, |(import, _)| import.opened);
         if oldest < since || self.has_alarm() {
-            return Ok(GraphOutcome::CollectionHeld);
+            return Ok(DagOutcome::CollectionHeld);
         }
         let (mut blocks, mut bytes) = (0, 0);
         for name in names.as_slice() {
-            let is_old = |row: &Row| row.created.index < oldest && row.created.index < before;
+            let is_old = |row: &BlockRecord| row.created.index < oldest && row.created.index < before;
             let Some(row) = self.catalog.get(name).copied().filter(is_old) else { continue };
             let keeps = |pin: &Pin| pin.phase != PinPhase::Complete && pin.blocks().contains(name);
             if self.remove(name, position.index, Outcome::Collected) == Outcome::Collected {
@@ -287,14 +287,14 @@ impl Oracle {
                 bytes += u64::from(row.length);
                 let lost = |import: &&ImportId| self.relied_on.contains(&(**import, *name));
                 let import = self.dag.imports().keys().find(lost);
-                demand(import.is_none(), Law::NothingLost, || {
+                demand(import.is_none(), Invariant::NothingLost, || {
                     format!("{name}, which {import:?} put, is collected at {position}")
                 })?;
             } else if self.pins().all().values().any(keeps) {
-                self.marks.push(Mark::HeldByHalfDonePin);
+                self.marks.push(CoveragePoint::HeldByHalfDonePin);
             }
         }
-        Ok(GraphOutcome::Collected { blocks, bytes })
+        Ok(DagOutcome::Collected { blocks, bytes })
     }
 
     /// Ends an import and moves a reference if the pin is complete, or does neither.
@@ -304,22 +304,22 @@ impl Oracle {
         import: Option<ImportId>,
         pin: Option<PinId>,
         change: Option<&ReferenceChange>,
-    ) -> GraphOutcome {
+    ) -> DagOutcome {
         if import.is_some_and(|import| !self.dag.imports().contains_key(&import)) {
-            return GraphOutcome::ImportExpired;
+            return DagOutcome::ImportExpired;
         }
         match pin.map(|id| self.pins().phase(id)) {
-            Some(None) => return GraphOutcome::PinAbsent,
-            Some(Some(PinPhase::Filling | PinPhase::Releasing)) => return GraphOutcome::PinIncomplete,
+            Some(None) => return DagOutcome::PinAbsent,
+            Some(Some(PinPhase::Filling | PinPhase::Releasing)) => return DagOutcome::PinIncomplete,
             Some(Some(PinPhase::Complete)) | None => {}
         }
-        if change.map(|change| self.references.change(position, change)) == Some(GraphOutcome::ReferenceDiffers) {
-            return GraphOutcome::ReferenceDiffers;
+        if change.map(|change| self.references.change(position, change)) == Some(DagOutcome::ReferenceDiffers) {
+            return DagOutcome::ReferenceDiffers;
         }
         if let Some(import) = import {
             self.dag.end(import);
         }
-        GraphOutcome::Published
+        DagOutcome::Published
     }
 
     /// An import relies on a block, since its client put the block.
@@ -337,7 +337,7 @@ impl Oracle {
     }
 
     /// Removes a pin. Blocks without another pin get the age of new ones.
-    fn unpin(&mut self, position: Position, root: Vertex, mode: PinMode) -> Outcome {
+    fn unpin(&mut self, position: Position, root: DagNodeId, mode: PinMode) -> Outcome {
         let before = self.dag.held();
         let outcome = self.dag.unpin(root, mode);
         self.renew_unheld(&before, position);
@@ -359,12 +359,12 @@ impl Oracle {
                 Outcome::SessionOpened
             }
             Command::Put { multihash, .. } if self.presence(multihash) == Presence::Present => {
-                self.marks.extend(self.collects_since.and(self.oldest_import()).map(|_| Mark::Renewed));
+                self.marks.extend(self.collects_since.and(self.oldest_import()).map(|_| CoveragePoint::Renewed));
                 self.renew(multihash, position);
                 Outcome::AlreadyPresent
             }
             Command::Put { multihash, length, .. } => {
-                self.catalog.insert(*multihash, Row { length: *length, created: position });
+                self.catalog.insert(*multihash, BlockRecord { length: *length, created: position });
                 self.rows.entry(*multihash).or_default().push((index, Presence::Present));
                 Outcome::Created
             }
@@ -400,19 +400,19 @@ impl Oracle {
     }
 
     /// Whether a pin would miss the block or the links of a vertex.
-    pub(crate) fn lacks(&self, vertex: Vertex, mode: PinMode) -> bool {
+    pub(crate) fn lacks(&self, vertex: DagNodeId, mode: PinMode) -> bool {
         self.dag.lacks(&self.catalog, vertex, mode)
     }
 
     /// The situations of gradual pins since the last call.
-    pub(crate) fn take_marks(&mut self) -> Vec<Mark> {
+    pub(crate) fn take_marks(&mut self) -> Vec<CoveragePoint> {
         core::mem::take(&mut self.marks)
     }
 
     /// Judges the answer about the graph command `number` of the entry at `position`.
-    pub(crate) fn judge_graph_answer(&self, position: Position, number: u32, said: GraphOutcome) -> Verdict {
+    pub(crate) fn judge_graph_answer(&self, position: Position, number: u32, said: DagOutcome) -> Verdict {
         let Some(known) = self.graph_outcomes.get(&(position.index, number)) else { return Ok(()) };
-        demand(*known == said, Law::WritesAreTrue, || {
+        demand(*known == said, Invariant::WritesAreTrue, || {
             format!("command {number} at {position} came to {said:?}, not {known:?}")
         })
     }
@@ -422,7 +422,7 @@ impl Oracle {
         for (number, outcome) in (0..).zip(outcomes) {
             if let AnyOutcome::Graph(said) = outcome {
                 self.judge_graph_answer(position, number, *said)
-                    .map_err(|(_, what)| (Law::StateMachineSafety, format!("node {}: {what}", node + 1)))?;
+                    .map_err(|(_, what)| (Invariant::StateMachineSafety, format!("node {}: {what}", node + 1)))?;
             }
         }
         Ok(())
@@ -487,20 +487,20 @@ impl Oracle {
     }
 
     /// The outcome of a command in a session, if it was ever carried out.
-    pub(crate) fn carried_out(&self, turn: &Turn) -> Option<Settled> {
+    pub(crate) fn carried_out(&self, turn: &RequestId) -> Option<RecordedOutcome> {
         self.ledger.carried_out(turn)
     }
 
     /// The content that a catalog must have after the last entry.
-    pub(crate) fn catalog(&self) -> Picture {
-        let rows: Vec<(Multihash, Row)> = self.catalog.iter().map(|(name, row)| (*name, *row)).collect();
+    pub(crate) fn catalog(&self) -> CatalogContents {
+        let rows: Vec<(Multihash, BlockRecord)> = self.catalog.iter().map(|(name, row)| (*name, *row)).collect();
         let (blocks, bytes) = (rows.len() as u64, rows.iter().map(|(_, row)| u64::from(row.length)).sum());
         let last = self.committed.last();
         let state = last.map(|last| CatalogState { position: last.position, chain: last.chain, blocks, bytes });
         let (bonds, imports) = (self.dag.bonds(), self.dag.imports().clone());
         let references = self.references.named().clone();
         let pins = self.pins().pictures(&self.catalog);
-        Picture { state, rows, bonds, sessions: self.ledger.sessions().clone(), imports, references, pins }
+        CatalogContents { state, rows, bonds, sessions: self.ledger.sessions().clone(), imports, references, pins }
     }
 
     /// The last entry certainly committed before `term`.
@@ -518,7 +518,7 @@ impl Oracle {
     pub(crate) fn judge_installed(&self, node: usize, position: Position, chain: ChainDigest) -> Verdict {
         let place = (position.index.0 as usize).checked_sub(1);
         let known = place.and_then(|place| self.committed.get(place)).map(|known| (known.position, known.chain));
-        demand(known == Some((position, chain)), Law::StateMachineSafety, || {
+        demand(known == Some((position, chain)), Invariant::StateMachineSafety, || {
             format!("node {} installs a snapshot at {position}, where {known:?} was applied", node + 1)
         })
     }

@@ -6,17 +6,17 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_node::internal::simulation::{Event, TaskId};
+use blockraft_node::internal::simulation::{TaskEvent, TaskId};
 use blockraft_types::{LogIndex, Position};
 use bytes::Bytes;
 
-use crate::law::{Law, Verdict, demand};
+use crate::law::{Invariant, Verdict, demand};
 
 /// The origins of the commands of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Origins {
     /// The requests that may be in the log at most once, by the task that performs them.
-    requests: BTreeMap<TaskId, Fate>,
+    requests: BTreeMap<TaskId, OriginOutcome>,
     /// The applied index at which each task last began to select garbage.
     selections: BTreeMap<TaskId, LogIndex>,
     /// The batch that each task proposes.
@@ -27,7 +27,7 @@ pub(crate) struct Origins {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fate {
+enum OriginOutcome {
     /// The request is under way, or its outcome is unknown.
     Open,
     Refused,
@@ -45,18 +45,18 @@ struct Origin {
 impl Origins {
     /// Notes that `task` performs a write that must not be repeated.
     pub(crate) fn requested(&mut self, task: TaskId) {
-        self.requests.insert(task, Fate::Open);
+        self.requests.insert(task, OriginOutcome::Open);
     }
 
-    pub(crate) fn observe(&mut self, task: TaskId, event: Event<'_>) {
+    pub(crate) fn observe(&mut self, task: TaskId, event: TaskEvent<'_>) {
         match event {
-            Event::SelectsGarbage(applied) => drop(self.selections.insert(task, applied)),
-            Event::Proposes { body, submitters } => {
+            TaskEvent::SelectsGarbage(applied) => drop(self.selections.insert(task, applied)),
+            TaskEvent::Proposes { body, submitters } => {
                 let origin = |task| Origin { task, selected_at: self.selections.get(&task).copied() };
                 self.batches.insert(task, submitters.into_iter().map(origin).collect());
                 self.carries(task, body.clone());
             }
-            Event::Appended(entries) => {
+            TaskEvent::Appended(entries) => {
                 for entry in entries {
                     if let Some((_, batch)) = self.bodies.get(&entry.body.as_ptr().addr()) {
                         self.entries.insert(entry.head.position, Arc::clone(batch));
@@ -77,9 +77,9 @@ impl Origins {
     pub(crate) fn committed(&mut self, position: Position) -> Verdict {
         for Origin { task, .. } in self.entries.get(&position).into_iter().flat_map(|batch| batch.iter()) {
             let Some(fate) = self.requests.get_mut(task) else { continue };
-            let law = if *fate == Fate::Refused { Law::NotProposedNeverHappens } else { Law::AtMostOnce };
-            demand(*fate == Fate::Open, law, || format!("{position} has the write of {task:?}, which is {fate:?}"))?;
-            *fate = Fate::Committed(position);
+            let law = if *fate == OriginOutcome::Refused { Invariant::NotProposedNeverHappens } else { Invariant::AtMostOnce };
+            demand(*fate == OriginOutcome::Open, law, || format!("{position} has the write of {task:?}, which is {fate:?}"))?;
+            *fate = OriginOutcome::Committed(position);
         }
         Ok(())
     }
@@ -87,7 +87,7 @@ impl Origins {
     /// Demands that the entry in a response has this very request.
     pub(crate) fn acknowledged(&self, task: TaskId, position: Position) -> Verdict {
         let Some(fate) = self.requests.get(&task) else { return Ok(()) };
-        demand(*fate == Fate::Committed(position), Law::WritesAreTrue, || {
+        demand(*fate == OriginOutcome::Committed(position), Invariant::WritesAreTrue, || {
             format!("the write of {task:?} is acknowledged at {position}, but is {fate:?}")
         })
     }
@@ -95,8 +95,8 @@ impl Origins {
     /// Demands that a refused request is not committed, now or later.
     pub(crate) fn refused(&mut self, task: TaskId) -> Verdict {
         let Some(fate) = self.requests.get_mut(&task) else { return Ok(()) };
-        let fate = core::mem::replace(fate, Fate::Refused);
-        demand(fate == Fate::Open, Law::NotProposedNeverHappens, || {
+        let fate = core::mem::replace(fate, OriginOutcome::Refused);
+        demand(fate == OriginOutcome::Open, Invariant::NotProposedNeverHappens, || {
             format!("the write of {task:?} is refused, but is {fate:?}")
         })
     }

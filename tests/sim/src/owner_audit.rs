@@ -3,23 +3,23 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::{Label, ListedPin, Owner, PinPhase, PinQuery};
-use blockraft_node_core::keeper::Rows;
+use blockraft_node_core::keeper::KeeperCatalog;
 
 use crate::accounts::pinned;
-use crate::law::{Law, Verdict, demand};
+use crate::law::{Invariant, Verdict, demand};
 use crate::oracle::Oracle;
 use crate::pin_audit::unreadable;
 
 /// Judges a catalog that has applied all entries.
-pub(crate) fn judge_owners(oracle: &Oracle, rows: &Rows) -> Verdict {
+pub(crate) fn judge_owners(oracle: &Oracle, rows: &KeeperCatalog) -> Verdict {
     for (id, pin) in oracle.pins().all() {
         let found = rows.gradual_pin(id).map_err(unreadable)?.value.map(|it| (it.owner, it.phase, it.expires));
         let expected = Some((pin.request.owner.clone(), pin.phase, pin.terms.expires));
-        demand(found == expected, Law::PinsKeepTerms, || format!("{id} has {found:?}, not {expected:?}"))?;
+        demand(found == expected, Invariant::PinsKeepTerms, || format!("{id} has {found:?}, not {expected:?}"))?;
     }
     for (name, (_, versions)) in &oracle.pins().kept {
         let found = rows.retention(name).map_err(unreadable)?.value.map(|retention| retention.pins);
-        demand(found.as_ref() == Some(versions), Law::PinsKeepTerms, || {
+        demand(found.as_ref() == Some(versions), Invariant::PinsKeepTerms, || {
             format!("{name} keeps {found:?}, not {versions:?}")
         })?;
     }
@@ -30,7 +30,7 @@ pub(crate) fn judge_owners(oracle: &Oracle, rows: &Rows) -> Verdict {
     judge_lists(oracle, rows, None)
 }
 
-fn judge_usage(oracle: &Oracle, rows: &Rows, owner: &Owner) -> Verdict {
+fn judge_usage(oracle: &Oracle, rows: &KeeperCatalog, owner: &Owner) -> Verdict {
     let mut sizes = BTreeMap::new();
     for (id, _) in oracle.pins().visible_to(Some(owner)) {
         sizes.insert(id, rows.gradual_pin(&id).map_err(unreadable)?.value.map_or(0, |pin| pin.bytes));
@@ -39,11 +39,11 @@ fn judge_usage(oracle: &Oracle, rows: &Rows, owner: &Owner) -> Verdict {
     // Without a quota, sizes are exact only after their measurement, which the end of a world demands.
     let expected = Some((sizes.len() as u64, oracle.tenancy.usage.get(owner).copied().unwrap_or(recorded)));
     let found = rows.owner(owner).map_err(unreadable)?.value.map(|it| (it.usage.pins, it.usage.bytes()));
-    demand(found == expected, Law::UsageIsTrue, || format!("{owner} has {found:?} pins and bytes, not {expected:?}"))
+    demand(found == expected, Invariant::UsageIsTrue, || format!("{owner} has {found:?} pins and bytes, not {expected:?}"))
 }
 
 /// The kinds of query take turns.
-fn judge_lists(oracle: &Oracle, rows: &Rows, owner: Option<&Owner>) -> Verdict {
+fn judge_lists(oracle: &Oracle, rows: &KeeperCatalog, owner: Option<&Owner>) -> Verdict {
     let mut query = PinQuery::default();
     query.is_complete = [None, Some(false), Some(true)][oracle.len() % 3];
     query.name = oracle.len().is_multiple_of(4).then(|| "order".to_owned());
@@ -69,7 +69,7 @@ fn judge_lists(oracle: &Oracle, rows: &Rows, owner: Option<&Owner>) -> Verdict {
     }
     found.sort();
     let count = rows.count_pins(owner, &query).map_err(unreadable)?.value;
-    demand(found == expected && count.is_none_or(|count| count == listed), Law::IndexEqualsScan, || {
+    demand(found == expected && count.is_none_or(|count| count == listed), Invariant::IndexEqualsScan, || {
         format!("{query:?} of {owner:?} counts {count:?} and finds {found:?}, not {expected:?}")
     })
 }

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{
-    CatalogReader, GradualPin, Label, ListedPin, PinId, PinMode, PinPhase, RowError, Table, Vertex,
+    CatalogReader, GradualPin, Label, ListedPin, PinId, PinMode, PinPhase, RowError, Table, DagNodeId,
 };
 
-use crate::law::{Law, Verdict, demand};
+use crate::law::{Invariant, Verdict, demand};
 use crate::pins::{PinPicture, PinRequest};
 
 /// The records of gradual pins in a catalog. The few pins of a world fit into one page.
@@ -15,7 +15,7 @@ use crate::pins::{PinPicture, PinRequest};
 pub(crate) struct PinAudit {
     pins: BTreeMap<PinId, GradualPin>,
     /// The holds on present blocks.
-    holds: BTreeMap<PinId, BTreeSet<Vertex>>,
+    holds: BTreeMap<PinId, BTreeSet<DagNodeId>>,
 }
 
 impl PinAudit {
@@ -34,7 +34,7 @@ impl PinAudit {
             let page = rows.list(after, LIST_LIMIT_MAX)?.value;
             for (multihash, _) in page.rows {
                 for (id, codec) in rows.holders(&multihash, None, LIST_LIMIT_MAX)?.value.items {
-                    audit.holds.entry(id).or_default().insert(Vertex { multihash, codec });
+                    audit.holds.entry(id).or_default().insert(DagNodeId { multihash, codec });
                 }
             }
             after = page.next;
@@ -45,10 +45,10 @@ impl PinAudit {
     }
 
     /// Reads the pins of a catalog, and judges them.
-    pub(crate) fn judged<T: Table>(rows: &CatalogReader<T>) -> Result<Self, (Law, String)> {
+    pub(crate) fn judged<T: Table>(rows: &CatalogReader<T>) -> Result<Self, (Invariant, String)> {
         let audit = Self::of(rows).map_err(unreadable)?;
         for (id, held) in &audit.holds {
-            demand(audit.pins.contains_key(id), Law::ReleasedPinHoldsNothing, || {
+            demand(audit.pins.contains_key(id), Invariant::ReleasedPinHoldsNothing, || {
                 format!("{id:?} is gone, and holds {held:?}")
             })?;
         }
@@ -61,9 +61,9 @@ impl PinAudit {
     /// Demands that the root of the folders has its complete pin.
     pub(crate) fn judge_folders<T: Table>(rows: &CatalogReader<T>) -> Verdict {
         let reference = rows.reference(&Label::folders_reference()).map_err(unreadable)?.value;
-        let Some(root) = reference.and_then(|reference| Vertex::of(&reference.target.0)) else { return Ok(()) };
+        let Some(root) = reference.and_then(|reference| DagNodeId::of(&reference.target.0)) else { return Ok(()) };
         let pins = rows.find_pins(&root, PinMode::Recursive, &Label::folders_pin()).map_err(unreadable)?.value;
-        demand(pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete), Law::FoldersArePinned, || {
+        demand(pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete), Invariant::FoldersArePinned, || {
             format!("the root of the folders is {root:?}, and has the pins {pins:?}")
         })
     }
@@ -100,12 +100,12 @@ impl PinAudit {
         while let Some(vertex) = ahead.pop() {
             let is_held = self.holds.get(&id).is_some_and(|held| held.contains(&vertex));
             let is_counted = rows.bond(&vertex.multihash).map_err(unreadable)?.value.is_some_and(|bond| bond.is_held());
-            demand(is_held && is_counted, Law::CompletePinHoldsAll, || {
+            demand(is_held && is_counted, Invariant::CompletePinHoldsAll, || {
                 format!("{id:?} is complete, and {vertex:?} is absent or not held")
             })?;
             if pin.mode == PinMode::Recursive && !vertex.is_raw() {
                 let Some(links) = rows.links(&vertex).map_err(unreadable)?.value else {
-                    return Err((Law::CompletePinHoldsAll, format!("{id:?} is complete without links of {vertex:?}")));
+                    return Err((Invariant::CompletePinHoldsAll, format!("{id:?} is complete without links of {vertex:?}")));
                 };
                 ahead.extend(links.as_slice().iter().copied().filter(|link| met.insert(*link)));
             }
@@ -114,6 +114,6 @@ impl PinAudit {
     }
 }
 
-pub(crate) fn unreadable(error: RowError) -> (Law, String) {
-    (Law::NoAlarm, format!("the pins can't be read: {error}"))
+pub(crate) fn unreadable(error: RowError) -> (Invariant, String) {
+    (Invariant::NoAlarm, format!("the pins can't be read: {error}"))
 }

@@ -6,41 +6,41 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    Author, GraphOutcome, Label, Links, NewPin, Notes, Outcome, Owner, PinId, PinMode, PinModes, PinNames, PinPhase,
-    PinRoot, PinSelection, Row,
+    CommandAuthor, DagOutcome, Label, DagLinks, NewPin, Notes, Outcome, Owner, PinId, PinMode, PinModes, PinNames, PinPhase,
+    PinRoot, PinSelection, BlockRecord,
 };
 
 use crate::dag::Dag;
-use crate::marks::Mark;
+use crate::marks::CoveragePoint;
 use crate::pins::{Pin, PinRequest};
-use crate::promises::Promises;
+use crate::promises::AcknowledgedPins;
 
 /// The state that a request reads and changes.
 #[derive(Debug)]
 pub(crate) struct PinRules<'a> {
     pub(crate) dag: &'a mut Dag,
-    pub(crate) rows: &'a BTreeMap<Multihash, Row>,
-    pub(crate) promises: &'a mut Promises,
-    pub(crate) marks: &'a mut Vec<Mark>,
-    pub(crate) author: &'a Author,
+    pub(crate) rows: &'a BTreeMap<Multihash, BlockRecord>,
+    pub(crate) promises: &'a mut AcknowledgedPins,
+    pub(crate) marks: &'a mut Vec<CoveragePoint>,
+    pub(crate) author: &'a CommandAuthor,
 }
 
 impl PinRules<'_> {
-    pub(crate) fn add(&mut self, new_id: PinId, request: &NewPin) -> GraphOutcome {
+    pub(crate) fn add(&mut self, new_id: PinId, request: &NewPin) -> DagOutcome {
         let NewPin { root, mode, name, notes, is_exact, is_exclusive, waits, .. } = request.clone();
         let scope = if is_exact { root } else { PinRoot::any(root.vertex()) };
         if is_exclusive && mode == PinMode::Direct && self.is_pinned_recursively(scope) {
-            return GraphOutcome::PinnedRecursively;
+            return DagOutcome::PinnedRecursively;
         }
         let alike = self.gradual(scope, mode, &PinNames::Only(name.clone()));
         if !waits && !alike.is_empty() && alike.iter().all(|(_, pin)| !pin.request.notes.includes(&notes)) {
-            return GraphOutcome::OtherNotes;
+            return DagOutcome::OtherNotes;
         }
         let was_pinned = alike.iter().any(|(_, pin)| pin.phase == PinPhase::Complete)
             || (name == Label::default() && notes == Notes::default() && self.dag.has_pin(root.vertex(), mode));
         let (owner, expires) = (self.author.owner.clone(), self.author.expires);
         let (id, outcome) = match self.joined(request) {
-            Some(pin) => (pin, GraphOutcome::PinExists { pin }),
+            Some(pin) => (pin, DagOutcome::PinExists { pin }),
             None => (new_id, self.dag.gradual.open(new_id, PinRequest { root, mode, name, notes, owner })),
         };
         if self.dag.accounts.quota(self.owner()).is_none() {
@@ -57,24 +57,24 @@ impl PinRules<'_> {
                 terms.replaces_direct = Some(scope);
             }
         }
-        if was_pinned { GraphOutcome::AlreadyPinned { pin: id } } else { outcome }
+        if was_pinned { DagOutcome::AlreadyPinned { pin: id } } else { outcome }
     }
 
-    pub(crate) fn add_leaf(&mut self, new_id: PinId, request: &NewPin) -> GraphOutcome {
-        let linked = self.dag.link(self.rows, request.root.vertex(), &Links::default());
+    pub(crate) fn add_leaf(&mut self, new_id: PinId, request: &NewPin) -> DagOutcome {
+        let linked = self.dag.link(self.rows, request.root.vertex(), &DagLinks::default());
         if !matches!(linked, Outcome::Linked | Outcome::AlreadyPresent) {
-            return GraphOutcome::PinAbsent;
+            return DagOutcome::PinAbsent;
         }
-        if let refusal @ (GraphOutcome::PinnedRecursively | GraphOutcome::OtherNotes) = self.add(new_id, request) {
+        if let refusal @ (DagOutcome::PinnedRecursively | DagOutcome::OtherNotes) = self.add(new_id, request) {
             return refusal;
         }
         match self.joined(request).map(|pin| (pin, self.advance(pin))) {
-            Some((_, GraphOutcome::PinComplete)) => GraphOutcome::PinComplete,
-            Some((pin, GraphOutcome::OverQuota)) => {
+            Some((_, DagOutcome::PinComplete)) => DagOutcome::PinComplete,
+            Some((pin, DagOutcome::OverQuota)) => {
                 self.abandon(pin, &request.notes);
-                GraphOutcome::OverQuota
+                DagOutcome::OverQuota
             }
-            _ => GraphOutcome::PinIncomplete,
+            _ => DagOutcome::PinIncomplete,
         }
     }
 
@@ -85,9 +85,9 @@ impl PinRules<'_> {
         spelled(PinRoot::any(request.root.vertex())).filter(|_| request.waits).or_else(|| spelled(request.root))
     }
 
-    pub(crate) fn advance(&mut self, id: PinId) -> GraphOutcome {
+    pub(crate) fn advance(&mut self, id: PinId) -> DagOutcome {
         let outcome = self.dag.advance(self.rows, id);
-        if outcome == GraphOutcome::PinComplete
+        if outcome == DagOutcome::PinComplete
             && let Some(root) = self.dag.gradual.terms(id).and_then(|terms| terms.replaces_direct.take())
         {
             self.remove_all(root, PinMode::Direct, &PinNames::Only(Label::default()), Reach::Own);
@@ -95,45 +95,45 @@ impl PinRules<'_> {
         outcome
     }
 
-    pub(crate) fn abandon(&mut self, id: PinId, notes: &Notes) -> GraphOutcome {
-        let Some(pin) = self.dag.gradual.all().get(&id) else { return GraphOutcome::PinAbsent };
+    pub(crate) fn abandon(&mut self, id: PinId, notes: &Notes) -> DagOutcome {
+        let Some(pin) = self.dag.gradual.all().get(&id) else { return DagOutcome::PinAbsent };
         match pin.phase {
             PinPhase::Complete => {
-                self.marks.extend(self.promises.is_acknowledged(id).then_some(Mark::FailedBesideAcknowledged));
-                GraphOutcome::PinComplete
+                self.marks.extend(self.promises.is_acknowledged(id).then_some(CoveragePoint::FailedBesideAcknowledged));
+                DagOutcome::PinComplete
             }
             PinPhase::Filling if pin.terms.waits || pin.request.notes != *notes => {
                 if let Some(terms) = self.dag.gradual.terms(id) {
                     terms.replaces_direct = None;
                 }
-                GraphOutcome::PinIncomplete
+                DagOutcome::PinIncomplete
             }
             PinPhase::Filling => {
-                self.marks.push(Mark::FailedRequestReleased);
+                self.marks.push(CoveragePoint::FailedRequestReleased);
                 self.dag.gradual.release(id)
             }
-            PinPhase::Releasing => GraphOutcome::PinReleasing,
+            PinPhase::Releasing => DagOutcome::PinReleasing,
         }
     }
 
-    pub(crate) fn replace(&mut self, old: PinId, new: PinId) -> GraphOutcome {
+    pub(crate) fn replace(&mut self, old: PinId, new: PinId) -> DagOutcome {
         let pins = self.dag.gradual.all();
         let is_ordered = pins.get(&new).is_some_and(|pin| pin.request.notes.replaced_pin().is_some());
         if is_ordered && pins.get(&old).is_some_and(|pin| !pin.terms.yields_to(new)) {
-            return GraphOutcome::PinAbsent;
+            return DagOutcome::PinAbsent;
         }
         if old == new || self.dag.gradual.phase(new) != Some(PinPhase::Complete) {
-            return GraphOutcome::PinIncomplete;
+            return DagOutcome::PinIncomplete;
         }
         if is_ordered { self.retire(old) } else { self.remove_gradual(old) }
     }
 
     /// Releases `old`, and the pins that `old` was to replace.
-    pub(crate) fn finish_replacement(&mut self, old: PinId, new: PinId) -> GraphOutcome {
+    pub(crate) fn finish_replacement(&mut self, old: PinId, new: PinId) -> DagOutcome {
         if self.dag.gradual.phase(new) != Some(PinPhase::Complete) {
-            return GraphOutcome::PinIncomplete;
+            return DagOutcome::PinIncomplete;
         }
-        let (mut outcome, mut successor, mut next) = (GraphOutcome::PinAbsent, new, Some(old));
+        let (mut outcome, mut successor, mut next) = (DagOutcome::PinAbsent, new, Some(old));
         while let Some(id) = next.filter(|id| *id != new && self.dag.gradual.may_replace(*id, successor)) {
             (successor, next) = (id, self.dag.gradual.all()[&id].request.notes.replaced_pin());
             outcome = self.retire(id);
@@ -142,16 +142,16 @@ impl PinRules<'_> {
     }
 
     /// Releases a replaced pin. Its promise ends only if a client has asked for that.
-    fn retire(&mut self, id: PinId) -> GraphOutcome {
+    fn retire(&mut self, id: PinId) -> DagOutcome {
         let is_given_up = self.dag.gradual.terms(id).is_some_and(|terms| terms.is_given_up);
         if is_given_up { self.remove_gradual(id) } else { self.dag.gradual.release(id) }
     }
 
     /// The command of earlier releases. Like a request, it cancels the replacements of a pin that exists.
-    pub(crate) fn open(&mut self, place: PinId, request: PinRequest) -> GraphOutcome {
+    pub(crate) fn open(&mut self, place: PinId, request: PinRequest) -> DagOutcome {
         let replaced = request.notes.replaced_pin();
         let outcome = self.dag.gradual.open(place, request);
-        if let GraphOutcome::PinExists { pin } = outcome {
+        if let DagOutcome::PinExists { pin } = outcome {
             self.note_request(pin, place, replaced);
         }
         outcome
@@ -172,15 +172,15 @@ impl PinRules<'_> {
             && is_replaceable
             && let Some(terms) = pins.terms(id)
         {
-            self.marks.extend(terms.is_given_up.then_some(Mark::ReplacementCancelled));
+            self.marks.extend(terms.is_given_up.then_some(CoveragePoint::ReplacementCancelled));
             (terms.requested, terms.heir, terms.is_given_up) = (Some(place), None, false);
         }
     }
 
-    pub(crate) fn remove(&mut self, selection: &PinSelection, reach: Reach) -> GraphOutcome {
+    pub(crate) fn remove(&mut self, selection: &PinSelection, reach: Reach) -> DagOutcome {
         let PinSelection { root, modes, ref names, successor, .. } = *selection;
         if successor.is_some_and(|successor| !self.outlasts(successor, selection)) {
-            return GraphOutcome::PinIncomplete;
+            return DagOutcome::PinIncomplete;
         }
         let takes_all = self.owner().is_none() && *names == PinNames::All && successor.is_none();
         let reach = if takes_all { reach } else { Reach::Own };
@@ -193,22 +193,22 @@ impl PinRules<'_> {
         });
         match modes {
             PinModes::DirectUnlessRecursive if taken.contains(&PinMode::Recursive) => {
-                return GraphOutcome::PinnedRecursively;
+                return DagOutcome::PinnedRecursively;
             }
             PinModes::Only(only) => taken.retain(|mode| *mode == only),
             PinModes::Widest => taken.truncate(1),
             _ => {}
         }
         if is_kept && taken.is_empty() {
-            return GraphOutcome::PinKept;
+            return DagOutcome::PinKept;
         }
         for mode in &taken {
             self.remove_all(root, *mode, names, reach);
             if !self.gradual(PinRoot::any(root.vertex()), *mode, names).is_empty() {
-                self.marks.push(Mark::OtherSpellingStayed);
+                self.marks.push(CoveragePoint::OtherSpellingStayed);
             }
         }
-        GraphOutcome::PinsRemoved { widest: taken.first().copied() }
+        DagOutcome::PinsRemoved { widest: taken.first().copied() }
     }
 
     pub(crate) fn is_pinned_recursively(&self, root: PinRoot) -> bool {
@@ -240,9 +240,9 @@ impl PinRules<'_> {
         }
     }
 
-    pub(crate) fn remove_gradual(&mut self, id: PinId) -> GraphOutcome {
+    pub(crate) fn remove_gradual(&mut self, id: PinId) -> DagOutcome {
         if self.dag.gradual.phase(id) == Some(PinPhase::Complete) {
-            self.marks.extend(self.promises.is_acknowledged(id).then_some(Mark::AcknowledgedPinRemoved));
+            self.marks.extend(self.promises.is_acknowledged(id).then_some(CoveragePoint::AcknowledgedPinRemoved));
             self.promises.remove(id);
         }
         self.dag.gradual.release(id)

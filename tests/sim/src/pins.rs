@@ -8,7 +8,7 @@ mod sharing;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{GraphOutcome, Label, Links, Owner, PinId, PinMode, PinPhase, Row, StepLimits, Vertex};
+use blockraft_catalog::{DagOutcome, Label, DagLinks, Owner, PinId, PinMode, PinPhase, BlockRecord, StepLimits, DagNodeId};
 
 use crate::pins::pin::Round;
 pub(crate) use crate::pins::pin::{Pin, PinPicture, PinRequest, Terms};
@@ -76,7 +76,7 @@ impl Pins {
     }
 
     /// The size of a pin whose blocks have one codec each.
-    pub(crate) fn bytes(&self, id: PinId, rows: &BTreeMap<Multihash, Row>) -> u64 {
+    pub(crate) fn bytes(&self, id: PinId, rows: &BTreeMap<Multihash, BlockRecord>) -> u64 {
         self.all[&id].held.union(&self.shares.of(id)).map(|vertex| u64::from(rows[&vertex.multihash].length)).sum()
     }
 
@@ -108,13 +108,13 @@ impl Pins {
         self.all.values().flat_map(Pin::blocks).chain(self.shares.held.keys().map(|vertex| vertex.multihash))
     }
 
-    pub(crate) fn open(&mut self, id: PinId, request: PinRequest) -> GraphOutcome {
+    pub(crate) fn open(&mut self, id: PinId, request: PinRequest) -> DagOutcome {
         for (known, pin) in &self.all {
             let PinRequest { root, mode, name, owner, .. } = &pin.request;
             if pin.phase != PinPhase::Releasing
                 && (root, mode, name, owner) == (&request.root, &request.mode, &request.name, &request.owner)
             {
-                return GraphOutcome::PinExists { pin: *known };
+                return DagOutcome::PinExists { pin: *known };
             }
         }
         let ahead = Round { vertices: BTreeSet::from([request.root.vertex()]), last: None };
@@ -124,7 +124,7 @@ impl Pins {
             id,
             Pin { request, phase, held, terms, is_shared, is_converting, visited, ahead, lacking, missed: 0 },
         );
-        GraphOutcome::PinOpened { pin: id }
+        DagOutcome::PinOpened { pin: id }
     }
 
     /// Gives a new recursive pin shared holds.
@@ -136,10 +136,10 @@ impl Pins {
     }
 
     /// Does a step of the conversion from private to shared holds.
-    pub(crate) fn convert(&mut self, id: PinId, below: impl Fn(Vertex) -> Option<Links>) -> GraphOutcome {
-        let Some(pin) = self.all.get_mut(&id) else { return GraphOutcome::PinAbsent };
+    pub(crate) fn convert(&mut self, id: PinId, below: impl Fn(DagNodeId) -> Option<DagLinks>) -> DagOutcome {
+        let Some(pin) = self.all.get_mut(&id) else { return DagOutcome::PinAbsent };
         if pin.phase != PinPhase::Complete {
-            return GraphOutcome::PinIncomplete;
+            return DagOutcome::PinIncomplete;
         }
         if !pin.is_shared && 1 < pin.held.len() {
             (pin.is_shared, pin.is_converting) = (true, true);
@@ -147,60 +147,60 @@ impl Pins {
             self.shares.roots.insert(id, pin.request.root.vertex());
         }
         self.shares.step(id, pin, self.limits, &below);
-        if pin.is_converting { GraphOutcome::PinGoesOn { wanted: 0 } } else { GraphOutcome::PinComplete }
+        if pin.is_converting { DagOutcome::PinGoesOn { wanted: 0 } } else { DagOutcome::PinComplete }
     }
 
-    pub(crate) fn release(&mut self, id: PinId) -> GraphOutcome {
+    pub(crate) fn release(&mut self, id: PinId) -> DagOutcome {
         let stays = self.of_folders == Some(id) || self.is_version(id);
         let Some(pin) = self.all.get_mut(&id).filter(|_| !stays) else {
-            return GraphOutcome::PinAbsent;
+            return DagOutcome::PinAbsent;
         };
         pin.phase = PinPhase::Releasing;
         if pin.held.contains(&pin.request.root.vertex()) {
             pin.ahead.vertices.insert(pin.request.root.vertex());
         }
-        GraphOutcome::PinReleasing
+        DagOutcome::PinReleasing
     }
 
     /// Does a step. `below` gives the links that a pin follows from a vertex, or `None` if block or links are missing.
     pub(crate) fn advance(
         &mut self,
         id: PinId,
-        below: impl Fn(Vertex, PinMode) -> Option<Links>,
-        pays: impl FnMut(Vertex) -> bool,
-    ) -> GraphOutcome {
-        let Some(pin) = self.all.get_mut(&id) else { return GraphOutcome::PinAbsent };
+        below: impl Fn(DagNodeId, PinMode) -> Option<DagLinks>,
+        pays: impl FnMut(DagNodeId) -> bool,
+    ) -> DagOutcome {
+        let Some(pin) = self.all.get_mut(&id) else { return DagOutcome::PinAbsent };
         match pin.phase {
-            PinPhase::Complete => return GraphOutcome::PinComplete,
+            PinPhase::Complete => return DagOutcome::PinComplete,
             _ if pin.is_shared => self.shares.step(id, pin, self.limits, &|vertex| below(vertex, PinMode::Recursive)),
             _ => {
                 let has_stopped = pin.step(self.limits, below, pays);
                 if has_stopped {
-                    return GraphOutcome::OverQuota;
+                    return DagOutcome::OverQuota;
                 }
             }
         }
         let wanted = pin.wanted().count() as u64;
         match (pin.phase, wanted) {
-            (_, 0) if pin.has_work() => GraphOutcome::PinGoesOn { wanted },
+            (_, 0) if pin.has_work() => DagOutcome::PinGoesOn { wanted },
             (PinPhase::Releasing, 0) => {
                 self.all.remove(&id);
                 self.released = Some(id);
-                GraphOutcome::PinReleased
+                DagOutcome::PinReleased
             }
             (PinPhase::Complete, _) | (PinPhase::Filling, 0) => {
                 pin.phase = PinPhase::Complete;
-                GraphOutcome::PinComplete
+                DagOutcome::PinComplete
             }
             (PinPhase::Filling, _) if pin.ahead.vertices.is_empty() && pin.has_missed_all() => {
-                GraphOutcome::PinStuck { lacking: wanted }
+                DagOutcome::PinStuck { lacking: wanted }
             }
-            (PinPhase::Filling | PinPhase::Releasing, _) => GraphOutcome::PinGoesOn { wanted },
+            (PinPhase::Filling | PinPhase::Releasing, _) => DagOutcome::PinGoesOn { wanted },
         }
     }
 
     /// The pins that a catalog with these rows must show.
-    pub(crate) fn pictures(&self, rows: &BTreeMap<Multihash, Row>) -> BTreeMap<PinId, PinPicture> {
+    pub(crate) fn pictures(&self, rows: &BTreeMap<Multihash, BlockRecord>) -> BTreeMap<PinId, PinPicture> {
         self.all.iter().map(|(id, pin)| (*id, pin.picture(rows, &pin.held | &self.shares.of(*id)))).collect()
     }
 }
@@ -208,7 +208,7 @@ impl Pins {
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::{Codec, HashCode, Multihash};
-    use blockraft_catalog::{Label, Notes, PinId, PinMode, PinRoot, StepLimits, Vertex};
+    use blockraft_catalog::{Label, Notes, PinId, PinMode, PinRoot, StepLimits, DagNodeId};
     use blockraft_types::LogIndex;
 
     use super::{PinRequest, Pins};
@@ -217,7 +217,7 @@ mod tests {
     fn only_a_pin_with_a_name_or_notes_is_replaced() {
         let id = |index| PinId { opened: LogIndex(index), number: 0 };
         let multihash = Multihash::of(HashCode::Sha2_256, b"a block");
-        let root = PinRoot::any(Vertex { multihash, codec: Codec::DAG_CBOR });
+        let root = PinRoot::any(DagNodeId { multihash, codec: Codec::DAG_CBOR });
         for name in ["", "site"] {
             let mut pins = Pins::new(StepLimits::FORMAT);
             let label = Label::new(name).unwrap();

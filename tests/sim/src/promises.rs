@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 
 use blockraft_catalog::{PinId, PinPhase};
 
-use crate::law::{Law, Verdict, demand};
+use crate::law::{Invariant, Verdict, demand};
 use crate::pins::Pins;
 
 /// Acknowledgements and removals. An answer may reach its client after the pin is gone, so the order doesn't count.
 #[derive(Clone, Debug)]
-pub(crate) struct Promises {
+pub(crate) struct AcknowledgedPins {
     acknowledged: BTreeSet<PinId>,
     /// The pins that were complete when a request removed or replaced them.
     removed: BTreeSet<PinId>,
 }
 
-impl Promises {
+impl AcknowledgedPins {
     pub(crate) const fn new() -> Self {
         Self { acknowledged: BTreeSet::new(), removed: BTreeSet::new() }
     }
@@ -36,7 +36,7 @@ impl Promises {
     pub(crate) fn judge(&self, pins: &Pins) -> Verdict {
         self.acknowledged.difference(&self.removed).try_for_each(|id| {
             let phase = pins.phase(*id);
-            demand(phase == Some(PinPhase::Complete), Law::AcknowledgedPinStays, || {
+            demand(phase == Some(PinPhase::Complete), Invariant::AcknowledgedPinStays, || {
                 format!("{id:?} was acknowledged and never removed, and its phase is {phase:?}")
             })
         })

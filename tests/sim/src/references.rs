@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::reference::HISTORY_MAX;
-use blockraft_catalog::{CatalogReader, GraphOutcome, Label, Reference, ReferenceChange, Table, Target};
+use blockraft_catalog::{CatalogReader, DagOutcome, Label, Reference, ReferenceChange, Table, ReferenceTarget};
 use blockraft_types::Position;
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 
 /// The references after the last entry.
 #[derive(Clone, Debug)]
@@ -16,7 +16,7 @@ pub(crate) struct References {
 }
 
 /// A reference: its targets with the entries that set them, the newest first.
-pub(crate) type Named = Vec<(Target, Position)>;
+pub(crate) type Named = Vec<(ReferenceTarget, Position)>;
 
 impl References {
     pub(crate) const fn new() -> Self {
@@ -35,20 +35,20 @@ impl References {
     }
 
     /// Draws a change. Most clients have read the reference shortly before, and some have read an earlier state.
-    pub(crate) fn draw(&self, chance: &mut Chance, known: Multihash) -> ReferenceChange {
+    pub(crate) fn draw(&self, chance: &mut SeededRng, known: Multihash) -> ReferenceChange {
         let name = Label::new(format!("name-{}", chance.below(NAMES))).unwrap_or_default();
         let age = if chance.permille(800) { 0 } else { 1 };
         let expected = self.named.get(&name).and_then(|targets| targets.get(age)).map(|(target, _)| target.clone());
-        let target = chance.permille(850).then(|| Target(Cid::v1(Codec::RAW, known)));
+        let target = chance.permille(850).then(|| ReferenceTarget(Cid::v1(Codec::RAW, known)));
         ReferenceChange { name, expected, target }
     }
 
     /// Carries out a change if the reference is as expected.
-    pub(crate) fn change(&mut self, position: Position, change: &ReferenceChange) -> GraphOutcome {
+    pub(crate) fn change(&mut self, position: Position, change: &ReferenceChange) -> DagOutcome {
         let ReferenceChange { name, expected, target } = change;
         let current = self.named.get(name).and_then(|targets| targets.first()).map(|(target, _)| target);
         if current != expected.as_ref() {
-            return GraphOutcome::ReferenceDiffers;
+            return DagOutcome::ReferenceDiffers;
         }
         match target {
             Some(target) => {
@@ -58,7 +58,7 @@ impl References {
             }
             None => drop(self.named.remove(name)),
         }
-        GraphOutcome::ReferenceMoved
+        DagOutcome::ReferenceMoved
     }
 }
 

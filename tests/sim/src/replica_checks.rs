@@ -4,39 +4,39 @@ use core::ops::Range;
 use std::sync::Arc;
 
 use blockraft_blocks::{DeleteOutcome, Multihash};
-use blockraft_catalog::cold::Phase;
-use blockraft_catalog::{AnyOutcome, CatalogState, GraphOutcome, Settled};
+use blockraft_catalog::cold::TierPhase;
+use blockraft_catalog::{AnyOutcome, CatalogState, DagOutcome, RecordedOutcome};
 use blockraft_driver::status::DriverStatus;
-use blockraft_node_core::keeper::Rows;
+use blockraft_node_core::keeper::KeeperCatalog;
 use blockraft_node_core::member::inline_pending::InlinePending;
-use blockraft_node_core::payloads::Status;
-use blockraft_node_core::payloads::message::{self, Message};
+use blockraft_node_core::payloads::ExchangeStatus;
+use blockraft_node_core::payloads::message::{self, ExchangeMessage};
 use blockraft_types::{Entry, EntryKind, LogIndex, Position, Term};
 
 use crate::block_disk::BlockDisk;
-use crate::law::Law;
-use crate::marks::Mark;
+use crate::law::Invariant;
+use crate::marks::CoveragePoint;
 use crate::oracle::{News, Presence};
 use crate::owner_audit::judge_owners;
 use crate::pin_audit::PinAudit;
 use crate::place::node_at;
 use crate::real::coverage;
-use crate::stage::Stage;
+use crate::stage::Environment;
 use crate::upkeep::setting_audit::judge_setting;
 
 #[derive(Debug)]
 pub(crate) struct ReplicaChecks {
     pub(crate) place: usize,
-    pub(crate) rows: Rows,
+    pub(crate) rows: KeeperCatalog,
     pub(crate) blocks: BlockDisk,
     pub(crate) inline: Arc<InlinePending>,
 }
 
 impl ReplicaChecks {
     /// Checks the entries that the node has just applied, in `own_term`.
-    pub(crate) fn applied(&self, stage: &mut Stage, own_term: Term, entries: &[Entry], outputs: &[Vec<AnyOutcome>]) {
+    pub(crate) fn applied(&self, stage: &mut Environment, own_term: Term, entries: &[Entry], outputs: &[Vec<AnyOutcome>]) {
         let ends_pin = |outcome: &AnyOutcome| {
-            matches!(outcome, AnyOutcome::Graph(GraphOutcome::PinComplete | GraphOutcome::PinReleased))
+            matches!(outcome, AnyOutcome::Graph(DagOutcome::PinComplete | DagOutcome::PinReleased))
         };
         if outputs.iter().flatten().any(ends_pin) {
             self.audit_pins(stage, None);
@@ -50,10 +50,10 @@ impl ReplicaChecks {
         for (entry, output) in entries.iter().zip(outputs) {
             let position = entry.head.position;
             let Position { term, index } = position;
-            let outcomes: Vec<Settled> = output.iter().map(|outcome| outcome.settled(position)).collect();
+            let outcomes: Vec<RecordedOutcome> = output.iter().map(|outcome| outcome.settled(position)).collect();
             stage.trace.take(&[42, self.place as u64, index.0, term.0]);
             if outcomes.iter().any(|settled| settled.position.index <= stage.shadows.snapshot(self.place)) {
-                stage.meet(Mark::SessionCarried);
+                stage.meet(CoveragePoint::SessionCarried);
             }
             let brings = matches!(entry.head.kind, EntryKind::Membership(_));
             let before = brings.then(|| stage.oracle.membership().clone());
@@ -91,17 +91,17 @@ impl ReplicaChecks {
     }
 
     /// Checks the snapshot that the node has just installed.
-    pub(crate) fn installed(&self, stage: &mut Stage) {
+    pub(crate) fn installed(&self, stage: &mut Environment) {
         let CatalogState { position, chain, .. } = self.rows.state();
-        stage.meet(Mark::Installed);
+        stage.meet(CoveragePoint::Installed);
         stage.judge(stage.oracle.judge_installed(self.place, position, chain));
-        self.audit_pins(stage, Some(Mark::InstalledAmidPin));
+        self.audit_pins(stage, Some(CoveragePoint::InstalledAmidPin));
         stage.shadows.installed(self.place, position.index);
         self.judge_copies(stage, "after a snapshot");
     }
 
     /// Judges the gradual pins of the catalog, and meets `half_done` if a pin is half done.
-    pub(crate) fn audit_pins(&self, stage: &mut Stage, half_done: Option<Mark>) {
+    pub(crate) fn audit_pins(&self, stage: &mut Environment, half_done: Option<CoveragePoint>) {
         if !stage.oracle.pins().is_used() {
             return;
         }
@@ -113,14 +113,14 @@ impl ReplicaChecks {
     }
 
     /// The committed entries that the log lacks. A node with a full store learns their effects from snapshot chunks.
-    pub(crate) fn lacked(&self, stage: &Stage) -> Range<u64> {
+    pub(crate) fn lacked(&self, stage: &Environment) -> Range<u64> {
         let committed = stage.oracle.links(LogIndex(u64::MAX));
         let held = committed.partition_point(|(at, chain)| stage.shadows.holds(self.place, *at, *chain));
         held as u64 + 1..committed.len() as u64 + 1
     }
 
     /// Whether a state in `lacked` that is still beyond the log needs no copy of the block.
-    pub(crate) fn is_superseded(&self, stage: &Stage, name: &Multihash, lacked: Range<u64>) -> bool {
+    pub(crate) fn is_superseded(&self, stage: &Environment, name: &Multihash, lacked: Range<u64>) -> bool {
         let committed = stage.oracle.links(LogIndex(lacked.end));
         let held = committed.partition_point(|(at, chain)| stage.shadows.holds(self.place, *at, *chain));
         let reached = self.index().max(LogIndex(held as u64));
@@ -133,9 +133,9 @@ impl ReplicaChecks {
 
     /// Removes a block. Entries and rows may name the block only if a committed state beyond the log lacks the block,
     /// or has the block in a pack.
-    pub(crate) fn remove(&self, stage: &mut Stage, name: &Multihash, is_superseded: bool) -> DeleteOutcome {
-        let object = |stage: &mut Stage, what| {
-            if is_superseded { stage.meet(Mark::Shed) } else { stage.breach(Law::ReclaimOnlyDead, what) }
+    pub(crate) fn remove(&self, stage: &mut Environment, name: &Multihash, is_superseded: bool) -> DeleteOutcome {
+        let object = |stage: &mut Environment, what| {
+            if is_superseded { stage.meet(CoveragePoint::Shed) } else { stage.breach(Invariant::ReclaimOnlyDead, what) }
         };
         // A rolled-back log names fewer blocks than its shadow.
         if let Some(position) = stage.shadows.names(self.place, name)
@@ -156,7 +156,7 @@ impl ReplicaChecks {
         if !self.blocks.remove(name) {
             return DeleteOutcome::Absent;
         }
-        stage.meet(if is_packed { Mark::Evicted } else { Mark::Reclaimed });
+        stage.meet(if is_packed { CoveragePoint::Evicted } else { CoveragePoint::Reclaimed });
         DeleteOutcome::Deleted
     }
 
@@ -166,13 +166,13 @@ impl ReplicaChecks {
     }
 
     /// The command that ended the last attachment, unless the node's catalog has another one since.
-    pub(crate) fn detachment(&self, stage: &Stage) -> Option<u64> {
+    pub(crate) fn detachment(&self, stage: &Environment) -> Option<u64> {
         stage.bucket.as_ref()?;
-        self.rows.tier().ok()?.value.filter(|tier| tier.phase == Phase::Detached).map(|tier| tier.since.0)
+        self.rows.tier().ok()?.value.filter(|tier| tier.phase == TierPhase::Detached).map(|tier| tier.since.0)
     }
 
     /// Demands that a member has a copy of every block outside of packs, unless the block was deleted since.
-    pub(crate) fn judge_copies(&self, stage: &mut Stage, occasion: &str) {
+    pub(crate) fn judge_copies(&self, stage: &mut Environment, occasion: &str) {
         if stage.bucket.is_none() || stage.oracle.membership().incarnation(node_at(self.place)).is_none() {
             return;
         }
@@ -183,10 +183,10 @@ impl ReplicaChecks {
         match lacking.iter().find(|name| !self.is_packed(name)) {
             Some(name) => {
                 let what = format!("node {} has neither a copy nor a place of {name} {occasion}", self.place + 1);
-                stage.breach(Law::RowsHaveBytes, what);
+                stage.breach(Invariant::RowsHaveBytes, what);
             }
             None if lacking.is_empty() => {}
-            None => stage.meet(Mark::ThinSnapshot),
+            None => stage.meet(CoveragePoint::ThinSnapshot),
         }
     }
 
@@ -196,9 +196,9 @@ impl ReplicaChecks {
 }
 
 /// Checks that every queue is within its limit.
-pub(crate) fn judge_bounds(stage: &mut Stage, place: usize, driver: &DriverStatus, status: &Status) {
+pub(crate) fn judge_bounds(stage: &mut Environment, place: usize, driver: &DriverStatus, status: &ExchangeStatus) {
     if 0 < driver.held_appends {
-        stage.meet(Mark::GateHeld);
+        stage.meet(CoveragePoint::GateHeld);
     }
     let bounds = &status.bounds;
     let one = stage.weather.block_bytes_max;
@@ -221,17 +221,17 @@ pub(crate) fn judge_bounds(stage: &mut Stage, place: usize, driver: &DriverStatu
     ];
     if let Some((what, value, bound)) = holds.into_iter().find(|(_, value, bound)| bound < value) {
         let what = format!("node {} has {value} {what}, and {bound} are the most", place + 1);
-        stage.breach(Law::Bounds, what);
+        stage.breach(Invariant::Bounds, what);
     }
 }
 
 /// A node may report a payload as durable only if its disk has it.
-pub(crate) fn judge_receipt(stage: &mut Stage, place: usize, blocks: &BlockDisk, message: &Message) {
-    if let Message::Receipt(receipt) = message
-        && receipt.verdict == message::Verdict::Durable
+pub(crate) fn judge_receipt(stage: &mut Environment, place: usize, blocks: &BlockDisk, message: &ExchangeMessage) {
+    if let ExchangeMessage::Receipt(receipt) = message
+        && receipt.verdict == message::PushVerdict::Durable
         && !blocks.has(&receipt.name)
     {
         let what = format!("node {} gives a receipt for {} that it hasn't", place + 1, receipt.name);
-        stage.breach(Law::PromisesAreDurable, what);
+        stage.breach(Invariant::PromisesAreDurable, what);
     }
 }

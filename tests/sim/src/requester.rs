@@ -5,50 +5,50 @@
 use std::collections::VecDeque;
 
 use blockraft_catalog::{
-    Command, GraphCommand, GraphOutcome, ImportHolder, NewPin, PinId, PinPhase, RequestCommand, Target,
+    Command, DagCommand, DagOutcome, ImportHolder, NewPin, PinId, PinPhase, RequestCommand, ReferenceTarget,
 };
-use blockraft_node_core::member::pin_course::{Filled, PinAnswer, PinCourse, Step};
-use blockraft_node_core::member::write_course::Done;
-use blockraft_types::{SessionId, Turns};
+use blockraft_node_core::member::pin_course::{PinFillOutcome, PinAttemptOutcome, PinMachine, PinStep};
+use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_types::{SessionId, RequestSequencer};
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::law::Verdict;
 use crate::oracle::{Oracle, Presence};
-use crate::shared_graph::SharedGraph;
+use crate::shared_graph::SharedDag;
 use crate::stage::End;
-use crate::wanted::Wanted;
+use crate::wanted::ClientOperation;
 
 /// The state of a client that requests pins.
 #[derive(Clone, Debug)]
 pub(crate) struct Requester {
-    chance: Chance,
-    turns: Option<Turns>,
+    chance: SeededRng,
+    turns: Option<RequestSequencer>,
     /// Writes that come before the next step of the attempt.
-    chores: VecDeque<Wanted>,
+    chores: VecDeque<ClientOperation>,
     attempt: Option<Attempt>,
     /// The write that is repeated, in the same turn, until its outcome is known.
-    sent: Option<Wanted>,
+    sent: Option<ClientOperation>,
 }
 
 #[derive(Clone, Debug)]
 struct Attempt {
-    graph: SharedGraph,
+    graph: SharedDag,
     request: NewPin,
-    course: PinCourse,
-    step: Step,
+    course: PinMachine,
+    step: PinStep,
 }
 
 impl Requester {
-    pub(crate) fn new(chance: Chance) -> Self {
-        let chores = VecDeque::from([Wanted::Graph(GraphCommand::Request(RequestCommand::Enable))]);
+    pub(crate) fn new(chance: SeededRng) -> Self {
+        let chores = VecDeque::from([ClientOperation::Graph(DagCommand::Request(RequestCommand::Enable))]);
         Self { chance, turns: None, chores, attempt: None, sent: None }
     }
 
     /// The microseconds before the next write, where other clients take `usual`. A pin takes many writes, so most
     /// come sooner. Repetitions and the last steps of failed requests are often late.
     pub(crate) fn delay(&mut self, usual: u64) -> u64 {
-        let is_repeating = matches!(self.sent, Some(Wanted::Request(..)));
-        let has_failed = matches!(self.attempt, Some(Attempt { step: Step::Abandon(..), .. }));
+        let is_repeating = matches!(self.sent, Some(ClientOperation::Request(..)));
+        let has_failed = matches!(self.attempt, Some(Attempt { step: PinStep::Abandon(..), .. }));
         if (is_repeating || has_failed) && self.chance.permille(600) {
             self.chance.below(LATE_MICROS)
         } else {
@@ -57,13 +57,13 @@ impl Requester {
     }
 
     /// The next write.
-    pub(crate) fn ask(&mut self, oracle: &Oracle) -> Wanted {
+    pub(crate) fn ask(&mut self, oracle: &Oracle) -> ClientOperation {
         if let Some(sent) = &self.sent {
             return sent.clone();
         }
         let wanted = match (self.next(oracle), &mut self.turns) {
-            (Wanted::Request(..), None) => Wanted::OpenSession,
-            (wanted @ Wanted::Request(..), Some(turns)) => {
+            (ClientOperation::Request(..), None) => ClientOperation::OpenSession,
+            (wanted @ ClientOperation::Request(..), Some(turns)) => {
                 let sequence = turns.begin(1).expect("no other turn is open");
                 wanted.in_turn(turns.turn(sequence))
             }
@@ -74,20 +74,20 @@ impl Requester {
 
     /// Takes the end of a write, and judges a pin that is acknowledged by it.
     pub(crate) fn hear(&mut self, end: End, oracle: &mut Oracle) -> Verdict {
-        let is_lost = matches!(self.sent, Some(Wanted::Request(..))) && self.chance.permille(150);
+        let is_lost = matches!(self.sent, Some(ClientOperation::Request(..))) && self.chance.permille(150);
         if is_lost || matches!(end, End::Unknown | End::NothingHappened) {
             return Ok(());
         }
         let sent = self.sent.take();
-        if let (Some(Wanted::Request(_, Some(turn))), Some(turns)) = (&sent, &mut self.turns) {
+        if let (Some(ClientOperation::Request(_, Some(turn))), Some(turns)) = (&sent, &mut self.turns) {
             turns.end(turn.sequence);
         }
         match (sent, end) {
             (_, End::Expired) => self.turns = None,
-            (Some(Wanted::OpenSession), End::Written(Done { settled, number, .. })) => {
-                self.turns = Some(Turns::new(SessionId { opened: settled.position.index, number }));
+            (Some(ClientOperation::OpenSession), End::Written(CompletedWrite { settled, number, .. })) => {
+                self.turns = Some(RequestSequencer::new(SessionId { opened: settled.position.index, number }));
             }
-            (_, End::Written(Done { graph: Some(outcome), .. })) if self.chores.is_empty() => {
+            (_, End::Written(CompletedWrite { graph: Some(outcome), .. })) if self.chores.is_empty() => {
                 return self.go_on(outcome, oracle);
             }
             _ => drop(self.chores.pop_front()),
@@ -95,52 +95,52 @@ impl Requester {
         Ok(())
     }
 
-    fn next(&mut self, oracle: &Oracle) -> Wanted {
+    fn next(&mut self, oracle: &Oracle) -> ClientOperation {
         loop {
             match (self.chores.front(), self.attempt.as_ref().map(|attempt| attempt.step.clone())) {
                 (Some(chore), _) => return chore.clone(),
-                (None, Some(Step::Add(command))) => return Wanted::Request(command, None),
-                (None, Some(Step::Fill(pin))) => return Wanted::Graph(GraphCommand::AdvancePin { pin }),
-                (None, Some(Step::Abandon(_, command))) => return Wanted::Graph(command),
-                (None, Some(Step::Answer(_)) | None) => self.plan(oracle),
+                (None, Some(PinStep::Add(command))) => return ClientOperation::Request(command, None),
+                (None, Some(PinStep::Fill(pin))) => return ClientOperation::Graph(DagCommand::AdvancePin { pin }),
+                (None, Some(PinStep::Abandon(_, command))) => return ClientOperation::Graph(command),
+                (None, Some(PinStep::Answer(_)) | None) => self.plan(oracle),
             }
         }
     }
 
     /// Tells the course the outcome of its step.
-    fn go_on(&mut self, outcome: GraphOutcome, oracle: &mut Oracle) -> Verdict {
+    fn go_on(&mut self, outcome: DagOutcome, oracle: &mut Oracle) -> Verdict {
         let Some(Attempt { graph, request, course, step }) = &mut self.attempt else { return Ok(()) };
         let (pin, next) = match *step {
-            Step::Add(_) => (None, course.added(outcome)),
-            Step::Fill(pin) => {
+            PinStep::Add(_) => (None, course.added(outcome)),
+            PinStep::Fill(pin) => {
                 let has_root = oracle.presence(graph.root.multihash()) == Presence::Present;
                 let filled = match outcome {
-                    GraphOutcome::PinComplete => Filled::Complete,
-                    GraphOutcome::PinGoesOn { .. } if self.chance.permille(100) => Filled::InPart,
-                    GraphOutcome::PinGoesOn { .. } => return Ok(()),
-                    GraphOutcome::PinStuck { .. } if has_root && oracle.lacks(graph.vertex(), request.mode) => {
-                        self.chores.push_back(Wanted::Command(graph.link()));
+                    DagOutcome::PinComplete => PinFillOutcome::Complete,
+                    DagOutcome::PinGoesOn { .. } if self.chance.permille(100) => PinFillOutcome::InPart,
+                    DagOutcome::PinGoesOn { .. } => return Ok(()),
+                    DagOutcome::PinStuck { .. } if has_root && oracle.lacks(graph.vertex(), request.mode) => {
+                        self.chores.push_back(ClientOperation::Command(graph.link()));
                         return Ok(());
                     }
-                    GraphOutcome::PinStuck { .. } => Filled::Failed,
-                    _ => Filled::Gone,
+                    DagOutcome::PinStuck { .. } => PinFillOutcome::Failed,
+                    _ => PinFillOutcome::Gone,
                 };
                 (Some(pin), course.filled(pin, filled))
             }
-            Step::Abandon(pin, _) => (Some(pin), course.abandoned(outcome)),
-            Step::Answer(_) => return Ok(()),
+            PinStep::Abandon(pin, _) => (Some(pin), course.abandoned(outcome)),
+            PinStep::Answer(_) => return Ok(()),
         };
         *step = next;
-        if *step == Step::Answer(PinAnswer::Again) {
-            (*course, *step) = PinCourse::begin(request.clone());
+        if *step == PinStep::Answer(PinAttemptOutcome::Again) {
+            (*course, *step) = PinMachine::begin(request.clone());
         }
-        let is_pinned = matches!(step, Step::Answer(PinAnswer::Pinned { .. }));
+        let is_pinned = matches!(step, PinStep::Answer(PinAttemptOutcome::Pinned { .. }));
         pin.filter(|_| is_pinned).map_or(Ok(()), |pin| oracle.acknowledge_pin(pin))
     }
 
     /// Draws a request for a pin, with all, some or none of its blocks; or another write.
     fn plan(&mut self, oracle: &Oracle) {
-        let graph = SharedGraph::after(oracle.len());
+        let graph = SharedDag::after(oracle.len());
         let mut pins = oracle.pins().all().values();
         let filling = pins.find(|pin| pin.phase == PinPhase::Filling && pin.request.root.vertex() == graph.vertex());
         // The race: all blocks come for a pin whose first request may have failed already.
@@ -152,46 +152,46 @@ impl Requester {
         let blocks = if rival.is_some() { 2 } else { self.chance.below(2) as usize };
         let brought = [&graph.root, &graph.leaf].into_iter().take(blocks);
         let absent = brought.filter(|block| oracle.presence(block.multihash()) == Presence::Absent);
-        self.chores.extend(absent.map(|block| Wanted::Put(block.clone(), None)));
+        self.chores.extend(absent.map(|block| ClientOperation::Put(block.clone(), None)));
         let request = match rival {
             Some(pin) => NewPin::new(pin.root, pin.mode, pin.name, pin.notes),
             None => graph.draw_pin(&mut self.chance),
         };
-        let (course, step) = PinCourse::begin(request.clone());
+        let (course, step) = PinMachine::begin(request.clone());
         self.attempt = Some(Attempt { graph, request, course, step });
     }
 
-    fn draw_chore(&mut self, oracle: &Oracle, graph: &SharedGraph) -> Option<Wanted> {
+    fn draw_chore(&mut self, oracle: &Oracle, graph: &SharedDag) -> Option<ClientOperation> {
         let chance = &mut self.chance;
         let mut pins: Vec<PinId> = oracle.pins().all().keys().copied().collect();
         let NewPin { root, mode, name, notes, .. } = graph.draw_pin(chance);
         Some(match chance.below(20) {
             // Earlier releases set pins without a spelling.
-            0 => Wanted::Command(Command::Pin { root: root.vertex(), mode }),
-            1 => Wanted::Graph(GraphCommand::OpenPin { root: root.vertex(), mode, name, notes }),
+            0 => ClientOperation::Command(Command::Pin { root: root.vertex(), mode }),
+            1 => ClientOperation::Graph(DagCommand::OpenPin { root: root.vertex(), mode, name, notes }),
             2 => {
                 // The judge takes the command for the keeper's if an order has named the old pin.
                 pins.retain(|pin| oracle.pins().all()[pin].request.notes.replaced_pin().is_none());
-                Wanted::Request(RequestCommand::ReplacePin { old: chance.pick(&pins)?, new: chance.pick(&pins)? }, None)
+                ClientOperation::Request(RequestCommand::ReplacePin { old: chance.pick(&pins)?, new: chance.pick(&pins)? }, None)
             }
             3 | 4 => {
                 let mut change = oracle.references.draw(chance, root.vertex().multihash);
-                change.target = change.target.map(|_| Target(root.cid()));
+                change.target = change.target.map(|_| ReferenceTarget(root.cid()));
                 match oracle.oldest_import() {
-                    Some((import, _)) => Wanted::Request(RequestCommand::Publish { import, change }, None),
+                    Some((import, _)) => ClientOperation::Request(RequestCommand::Publish { import, change }, None),
                     None if chance.permille(500) => {
-                        Wanted::Request(RequestCommand::OpenImport(ImportHolder::Node), None)
+                        ClientOperation::Request(RequestCommand::OpenImport(ImportHolder::Node), None)
                     }
-                    None => Wanted::Request(RequestCommand::ChangeReference(change), None),
+                    None => ClientOperation::Request(RequestCommand::ChangeReference(change), None),
                 }
             }
-            5 | 6 => Wanted::Graph(graph.collection()),
-            7..=12 => Wanted::Request(RequestCommand::RemovePins(graph.draw_removal(chance)), None),
-            13 => Wanted::Request(RequestCommand::PinLeaf(NewPin::new(root, mode, name, notes)), None),
+            5 | 6 => ClientOperation::Graph(graph.collection()),
+            7..=12 => ClientOperation::Request(RequestCommand::RemovePins(graph.draw_removal(chance)), None),
+            13 => ClientOperation::Request(RequestCommand::PinLeaf(NewPin::new(root, mode, name, notes)), None),
             // A real leader takes these steps.
             _ => {
                 pins.retain(|pin| oracle.pins().phase(*pin) != Some(PinPhase::Complete));
-                Wanted::Graph(GraphCommand::AdvancePin { pin: chance.pick(&pins)? })
+                ClientOperation::Graph(DagCommand::AdvancePin { pin: chance.pick(&pins)? })
             }
         })
     }

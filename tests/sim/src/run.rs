@@ -5,17 +5,17 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use blockraft_blocks::Multihash;
 use blockraft_node_core::member::consistency::Consistency;
 
-use crate::bucket::climate::Climate;
-use crate::chance::Chance;
+use crate::bucket::climate::BucketParameters;
+use crate::chance::SeededRng;
 use crate::clients::Load;
 use crate::drain::{drain, judge_records};
 use crate::drills;
 use crate::ending::{audit_catalogs, finish_upkeep};
 use crate::fault::Fault;
-use crate::law::{Breach, Law};
+use crate::law::{Violation, Invariant};
 use crate::limits::Limits;
-use crate::marks::{Mark, Marks};
-use crate::mistake::Planted;
+use crate::marks::{CoveragePoint, Coverage};
+use crate::mistake::ActiveMutation;
 use crate::operator;
 use crate::place::place_of;
 use crate::scenario::{self, Record};
@@ -23,9 +23,9 @@ use crate::stage::End;
 use crate::time::Time;
 use crate::trace::Lines;
 use crate::upkeep::plan::{OWNERS_PERMILLE, Upkeep, WORLDS_PERMILLE};
-use crate::wanted::Wanted;
-use crate::weather::Weather;
-use crate::world::World;
+use crate::wanted::ClientOperation;
+use crate::weather::RunParameters;
+use crate::world::Simulation;
 
 /// The result of a run.
 #[derive(Clone, Debug)]
@@ -47,20 +47,20 @@ pub struct Report {
     /// How often each fault struck, in the order of [`Fault::ALL`].
     pub struck: Vec<u64>,
     /// The situations met.
-    pub marks: Marks,
+    pub marks: Coverage,
     /// The broken law, if any.
-    pub breach: Option<Breach>,
+    pub breach: Option<Violation>,
     /// The text of the trace, if requested.
     pub lines: Vec<String>,
 }
 
 /// Runs `seed`.
 #[must_use]
-pub fn run(seed: u64, limits: &Limits, planted: Planted, lines: Lines) -> Report {
+pub fn run(seed: u64, limits: &Limits, planted: ActiveMutation, lines: Lines) -> Report {
     planted.choose();
-    let mut weather = Weather::draw(seed, limits);
-    let climate = Climate::draw(seed, limits, &mut weather);
-    let mut report = World::simulate(seed, weather, lines, |mut world| {
+    let mut weather = RunParameters::draw(seed, limits);
+    let climate = BucketParameters::draw(seed, limits, &mut weather);
+    let mut report = Simulation::simulate(seed, weather, lines, |mut world| {
         add_features(&mut world, seed, limits, climate);
         report(world, seed)
     });
@@ -82,12 +82,12 @@ fn add_scenario(report: &mut Report, limits: &Limits, lines: Lines) {
             struck.into_iter().for_each(|fault| report.struck[fault as usize] += 1);
             marks.into_iter().for_each(|mark| report.marks.meet(mark));
         }
-        Err(panic) => report.breach = Some(Breach { law: Law::NoPanic, at, what: message(panic.as_ref()) }),
+        Err(panic) => report.breach = Some(Violation { law: Invariant::NoPanic, at, what: message(panic.as_ref()) }),
     }
 }
 
-fn add_features(world: &mut World, seed: u64, limits: &Limits, climate: Option<Climate>) {
-    let chance = &mut Chance::new(seed, 27);
+fn add_features(world: &mut Simulation, seed: u64, limits: &Limits, climate: Option<BucketParameters>) {
+    let chance = &mut SeededRng::new(seed, 27);
     if chance.permille(WORLDS_PERMILLE) && !limits.plain && !world.clients.has_pinner()
         || limits.keeper
         || limits.owners
@@ -96,7 +96,7 @@ fn add_features(world: &mut World, seed: u64, limits: &Limits, climate: Option<C
         world.clients.dismiss_pinner();
         world.stage.allow_node_sessions();
         let upkeep = Upkeep::draw(chance, &world.stage.weather);
-        let has_owners = limits.owners || !limits.keeper && Chance::new(seed, 35).permille(OWNERS_PERMILLE);
+        let has_owners = limits.owners || !limits.keeper && SeededRng::new(seed, 35).permille(OWNERS_PERMILLE);
         world.stage.upkeep = Some(if has_owners { upkeep.with_owners(chance, &world.stage.weather) } else { upkeep });
         if has_owners {
             // A voter that waits for a snapshot reports its clock every second, and the nodes' clocks run up to 25 times
@@ -105,16 +105,16 @@ fn add_features(world: &mut World, seed: u64, limits: &Limits, climate: Option<C
         }
     }
     if let Some(climate) = climate {
-        world.stage.add_bucket(climate, Chance::new(seed, 17));
+        world.stage.add_bucket(climate, SeededRng::new(seed, 17));
     }
-    if Chance::new(seed, 28).permille(500) && !limits.without.has(Fault::Shutdown) {
+    if SeededRng::new(seed, 28).permille(500) && !limits.without.has(Fault::Shutdown) {
         world.nemesis.add(&mut world.stage, Fault::Shutdown);
     }
     let stage = &mut world.stage;
     let has_leader_tasks = stage.upkeep.is_some() || stage.bucket.is_some();
     for (fault, is_drawn) in [
-        (Fault::LateNotice, Chance::new(seed, 32).permille(200)),
-        (Fault::Lingering, Chance::new(seed, 39).permille(400) && has_leader_tasks),
+        (Fault::LateNotice, SeededRng::new(seed, 32).permille(200)),
+        (Fault::Lingering, SeededRng::new(seed, 39).permille(400) && has_leader_tasks),
     ] {
         if is_drawn && !limits.without.has(fault) {
             stage.weather.faults = stage.weather.faults.with(fault);
@@ -127,12 +127,12 @@ fn add_features(world: &mut World, seed: u64, limits: &Limits, climate: Option<C
     }
 }
 
-fn report(mut world: World, seed: u64) -> Report {
+fn report(mut world: Simulation, seed: u64) -> Report {
     // A panic in a node is a breach like any other. Afterwards the world is only inspected, never run.
     let result = catch_unwind(AssertUnwindSafe(|| phases(&mut world, seed)));
     let breach = match result {
         Ok(result) => result.err(),
-        Err(panic) => Some(Breach { law: Law::NoPanic, at: world.stage.now, what: message(panic.as_ref()) }),
+        Err(panic) => Some(Violation { law: Invariant::NoPanic, at: world.stage.now, what: message(panic.as_ref()) }),
     };
     let stage = world.stage;
     Report {
@@ -155,8 +155,8 @@ fn message(panic: &(dyn core::any::Any + Send)) -> String {
     text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "a panic without words".to_owned())
 }
 
-fn phases(world: &mut World, seed: u64) -> Result<(), Breach> {
-    let mut chance = Chance::new(seed, 6);
+fn phases(world: &mut Simulation, seed: u64) -> Result<(), Violation> {
+    let mut chance = SeededRng::new(seed, 6);
     let trouble = world.stage.weather.trouble;
     world.run(Time(trouble), |_| false)?;
     quorum_alone(world, &mut chance)?;
@@ -166,8 +166,8 @@ fn phases(world: &mut World, seed: u64) -> Result<(), Breach> {
 }
 
 /// Restarts only a majority, and demands progress.
-fn quorum_alone(world: &mut World, chance: &mut Chance) -> Result<(), Breach> {
-    let World { stage, members, nemesis, .. } = world;
+fn quorum_alone(world: &mut Simulation, chance: &mut SeededRng) -> Result<(), Violation> {
+    let Simulation { stage, members, nemesis, .. } = world;
     if let Some(place) = stage.forked() {
         members[place].wipe(stage);
     }
@@ -191,7 +191,7 @@ fn quorum_alone(world: &mut World, chance: &mut Chance) -> Result<(), Breach> {
         }
     }
     if !alone.is_empty() {
-        stage.meet(Mark::QuorumAlone);
+        stage.meet(CoveragePoint::QuorumAlone);
     }
     for place in &alone {
         let member = &mut members[*place];
@@ -211,24 +211,24 @@ fn quorum_alone(world: &mut World, chance: &mut Chance) -> Result<(), Breach> {
 ///
 /// A shutdown can't be cancelled. The node looks healthy while it saves to the bucket and finishes its requests, and then
 /// exits. So the cluster is healed only after that exit.
-pub(crate) fn await_shutdowns(world: &mut World) -> Result<(), Breach> {
-    let terminating = |world: &World| {
+pub(crate) fn await_shutdowns(world: &mut Simulation) -> Result<(), Violation> {
+    let terminating = |world: &Simulation| {
         world.members.iter().position(|member| member.running.as_ref().is_some_and(|running| running.is_terminating))
     };
     let deadline = world.stage.now + patience(world) + SHUTDOWN_TIMEOUTS * world.stage.weather.patience;
     world.run(deadline, |world| terminating(world).is_none())?;
     let Some(place) = terminating(world) else { return Ok(()) };
     let what = format!("node {} doesn't finish its shutdown", place + 1);
-    Err(Breach { law: Law::Progress, at: world.stage.now, what })
+    Err(Violation { law: Invariant::Progress, at: world.stage.now, what })
 }
 
 /// Puts blocks beside the log until a put is acknowledged: commits alone don't prove that payloads spread.
-fn put_probe(world: &mut World, who: &str) -> Result<(), Breach> {
+fn put_probe(world: &mut Simulation, who: &str) -> Result<(), Violation> {
     let deadline = world.stage.now + patience(world);
     let before = world.stage.oracle.len();
-    let reached = |world: &mut World| {
+    let reached = |world: &mut Simulation| {
         let ups = taking_part(world);
-        let everywhere = |world: &World, index: usize| {
+        let everywhere = |world: &Simulation, index: usize| {
             ups.iter().all(|place| world.members[*place].applied().is_some_and(|applied| index as u64 <= applied.0))
         };
         world.clients.heard().is_some_and(End::is_answer)
@@ -240,7 +240,7 @@ fn put_probe(world: &mut World, who: &str) -> Result<(), Breach> {
     let (_, client) = world.clients.probe();
     world.clients.listen(client);
     while world.stage.now < deadline {
-        let Weather { latency, log_sync, .. } = &world.stage.weather;
+        let RunParameters { latency, log_sync, .. } = &world.stage.weather;
         let pause = PROBE_MICROS + 4 * latency.min + 2 * log_sync.min;
         if world.run(world.stage.now + pause, &mut reached)? {
             return Ok(());
@@ -249,7 +249,7 @@ fn put_probe(world: &mut World, who: &str) -> Result<(), Breach> {
         let block = world.clients.fresh(&world.stage);
         let ups = taking_part(world);
         if let Some(place) = ups.get(id as usize % ups.len().max(1)) {
-            world.members[*place].ask(&mut world.stage, id, client, Wanted::Put(block, None));
+            world.members[*place].ask(&mut world.stage, id, client, ClientOperation::Put(block, None));
         }
     }
     describe(world);
@@ -257,18 +257,18 @@ fn put_probe(world: &mut World, who: &str) -> Result<(), Breach> {
     let (entries, probe) = (committed - before, world.clients.heard());
     let what =
         format!("{who} committed {entries} entries in {} ms, and a put ended {probe:?}", patience(world) / 1_000);
-    Err(Breach { law: Law::Progress, at: world.stage.now, what })
+    Err(Violation { law: Invariant::Progress, at: world.stage.now, what })
 }
 
 /// The running members of the newest committed configuration.
-fn taking_part(world: &World) -> Vec<usize> {
+fn taking_part(world: &Simulation) -> Vec<usize> {
     let members = world.stage.oracle.membership().members().map(|(node, _)| place_of(node));
     members.filter(|place| world.members[*place].is_up()).collect()
 }
 
 /// Writes the status of every node into the text of the trace.
-fn describe(world: &mut World) {
-    let World { stage, members, .. } = world;
+fn describe(world: &mut Simulation) {
+    let Simulation { stage, members, .. } = world;
     let now = stage.now;
     for status in members.iter().filter_map(|member| member.status()) {
         stage.trace.say(now, format_args!("{status:?}"));
@@ -277,7 +277,7 @@ fn describe(world: &mut World) {
 
 /// The time allowed for progress: elections, held puts, a transfer of the whole state, and a leader that has to notice
 /// a commit stall.
-fn patience(world: &World) -> u64 {
+fn patience(world: &Simulation) -> u64 {
     let weather = &world.stage.weather;
     let stall = u64::from(weather.replica.core.options().commit_stall_ticks) * weather.tick;
     let exchange = &weather.exchange;
@@ -291,7 +291,7 @@ fn patience(world: &World) -> u64 {
 }
 
 /// Restarts all nodes, stops the load, and demands the same state everywhere.
-fn all_together(world: &mut World) -> Result<(), Breach> {
+fn all_together(world: &mut Simulation) -> Result<(), Violation> {
     for member in &mut world.members {
         member.is_held = false;
         member.start_after(&mut world.stage, 1_000);
@@ -313,13 +313,13 @@ fn all_together(world: &mut World) -> Result<(), Breach> {
             let (found, expected) = (found.without_rows(), expected.without_rows());
             let what =
                 format!("node {} has {found:?}, perhaps with other rows, and entries make {expected:?}", place + 1);
-            return Err(Breach { law: Law::Convergence, at: world.stage.now, what });
+            return Err(Violation { law: Invariant::Convergence, at: world.stage.now, what });
         }
     }
     audit_catalogs(world, &taking_part(world))
 }
 
-fn is_settled(world: &World) -> bool {
+fn is_settled(world: &Simulation) -> bool {
     let last = world.stage.oracle.len() as u64;
     let mut places = world.stage.oracle.membership().members().map(|(node, _)| place_of(node));
     places.all(|place| {
@@ -331,7 +331,7 @@ fn is_settled(world: &World) -> bool {
     })
 }
 
-fn unsettled(world: &mut World) -> Breach {
+fn unsettled(world: &mut Simulation) -> Violation {
     describe(world);
     let applied = world.members.iter().map(|member| {
         let state = member.applied().zip(member.status());
@@ -339,11 +339,11 @@ fn unsettled(world: &mut World) -> Breach {
     });
     let applied: Vec<String> = applied.collect();
     let what = format!("nodes applied {applied:?} of {} committed entries", world.stage.oracle.len());
-    Breach { law: Law::Convergence, at: world.stage.now, what }
+    Violation { law: Invariant::Convergence, at: world.stage.now, what }
 }
 
 /// Demands that every member serves every present block.
-fn everything_is_read(world: &mut World) -> Result<(), Breach> {
+fn everything_is_read(world: &mut Simulation) -> Result<(), Violation> {
     let names = world.stage.oracle.present();
     for place in taking_part(world) {
         for name in &names {
@@ -353,14 +353,14 @@ fn everything_is_read(world: &mut World) -> Result<(), Breach> {
     Ok(())
 }
 
-fn read_probe(world: &mut World, place: usize, name: Multihash) -> Result<(), Breach> {
+fn read_probe(world: &mut Simulation, place: usize, name: Multihash) -> Result<(), Violation> {
     for _ in 0..READ_TRIES {
         let (id, _) = world.clients.probe();
         let listener = usize::MAX - 1;
-        let read = Wanted::Read(name, Consistency::Linearizable);
+        let read = ClientOperation::Read(name, Consistency::Linearizable);
         if !world.members[place].ask(&mut world.stage, id, listener, read) {
             let what = format!("node {} is down although everything is healed", place + 1);
-            return Err(Breach { law: Law::Progress, at: world.stage.now, what });
+            return Err(Violation { law: Invariant::Progress, at: world.stage.now, what });
         }
         let deadline = world.stage.now + 2 * world.stage.weather.patience;
         if world.run_until_heard(deadline, listener)?.is_some_and(End::is_answer) {
@@ -368,8 +368,8 @@ fn read_probe(world: &mut World, place: usize, name: Multihash) -> Result<(), Br
         }
     }
     let what = format!("node {} doesn't serve {name} although everything is healed", place + 1);
-    let law = if world.clients.block(&name).is_some() { Law::NothingLost } else { Law::RightBytes };
-    Err(Breach { law, at: world.stage.now, what })
+    let law = if world.clients.block(&name).is_some() { Invariant::NothingLost } else { Invariant::RightBytes };
+    Err(Violation { law, at: world.stage.now, what })
 }
 
 /// All faults, with the counts of a report.

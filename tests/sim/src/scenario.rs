@@ -18,7 +18,7 @@ use blockraft_node::internal::simulation;
 use tokio::runtime::Builder;
 use tokio::time::sleep;
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::fault::{Fault, Faults};
 use crate::limits::Limits;
 use crate::real::alarms::AlarmChecker;
@@ -29,7 +29,7 @@ use crate::trace::Lines;
 
 /// Runs the scenario of `seed`, if it has one, beginning at `now`. Returns its record and its end.
 pub(crate) fn run(seed: u64, limits: &Limits, lines: Lines, now: Time) -> Option<(Record, Time)> {
-    let mut chance = Chance::new(seed, 50);
+    let mut chance = SeededRng::new(seed, 50);
     let nodes = chance.pick(&[3, 3, 4, 5])?.min(limits.nodes.unwrap_or(usize::MAX));
     let has_scenario = chance.permille(SCENARIO_PERMILLE);
     let drawn = Fault::OF_SCENARIOS.into_iter().filter(|_| chance.permille(700)).fold(Faults::NONE, Faults::with);
@@ -37,7 +37,7 @@ pub(crate) fn run(seed: u64, limits: &Limits, lines: Lines, now: Time) -> Option
     let has_faults = has_scenario && drawn != Faults::NONE;
     // Excluding the other scenarios selects this one.
     let is_selected = Fault::OF_SCENARIOS.into_iter().all(|fault| limits.without.has(fault));
-    let has_uploads = (is_selected || !has_scenario && Chance::new(seed, 51).permille(UPLOADS_PERMILLE))
+    let has_uploads = (is_selected || !has_scenario && SeededRng::new(seed, 51).permille(UPLOADS_PERMILLE))
         && !limits.without.has(Fault::InterruptedUploads);
     if nodes < 3 || !(has_faults || has_uploads) {
         return None;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crate::campaign::{Campaign, Failure};
-use crate::known::Known;
-use crate::law::{Breach, Law};
-use crate::mistake::Planted;
+use crate::known::Mutation;
+use crate::law::{Violation, Invariant};
+use crate::mistake::ActiveMutation;
 use crate::run::run;
 use crate::trace::Lines;
 
@@ -13,7 +13,7 @@ use crate::trace::Lines;
 #[derive(Clone, Debug)]
 pub struct Score {
     /// The mistake.
-    pub known: Known,
+    pub known: Mutation,
     /// How many worlds ran with the mistake.
     pub seeds: u64,
     /// The duration of the search.
@@ -30,14 +30,14 @@ pub enum Verdict {
         /// The seed.
         seed: u64,
         /// The law.
-        law: Law,
+        law: Invariant,
     },
     /// The seed breaks a law without the mistake too, so it proves nothing.
     FailsAnyway {
         /// The seed.
         seed: u64,
         /// The breach without the mistake.
-        breach: Breach,
+        breach: Violation,
     },
     /// All laws held.
     Missed,
@@ -46,15 +46,15 @@ pub enum Verdict {
 impl Score {
     /// Runs the worlds of `campaign` with the mistake until a law is broken.
     #[must_use]
-    pub fn of(known: Known, campaign: Campaign) -> Self {
+    pub fn of(known: Mutation, campaign: Campaign) -> Self {
         let limits = campaign.limits;
-        let sum = Campaign { planted: Planted::bug(known.bug), ..campaign }.run(|_| {});
+        let sum = Campaign { planted: ActiveMutation::bug(known.bug), ..campaign }.run(|_| {});
         let broken = sum.failures.iter().find_map(|(seed, failure)| match failure {
             Failure::Broke(breach) => Some((*seed, breach.law)),
             Failure::Differs { .. } => None,
         });
         let verdict = broken.map_or(Verdict::Missed, |(seed, law)| {
-            match run(seed, &limits, Planted::default(), Lines::Dropped).breach {
+            match run(seed, &limits, ActiveMutation::default(), Lines::Dropped).breach {
                 None => Verdict::Caught { seed, law },
                 Some(breach) => Verdict::FailsAnyway { seed, breach },
             }

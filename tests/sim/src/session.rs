@@ -2,22 +2,22 @@
 
 use std::collections::VecDeque;
 
-use blockraft_catalog::Settled;
-use blockraft_node_core::member::write_course::Done;
-use blockraft_types::{LogIndex, Sequence, SessionId, Turns};
+use blockraft_catalog::RecordedOutcome;
+use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_types::{LogIndex, Sequence, SessionId, RequestSequencer};
 
-use crate::chance::Chance;
-use crate::law::{Law, Verdict, demand};
+use crate::chance::SeededRng;
+use crate::law::{Invariant, Verdict, demand};
 use crate::oracle::Oracle;
 use crate::stage::End;
-use crate::wanted::Wanted;
+use crate::wanted::ClientOperation;
 
 /// An open session of a client, with a single write under way at a time.
 ///
 /// Some answered writes are remembered, to be repeated.
 #[derive(Clone, Debug)]
 pub(crate) struct Session {
-    turns: Turns,
+    turns: RequestSequencer,
     /// Oldest first. Only the newest write may lack an answer.
     writes: VecDeque<Write>,
     writes_max: usize,
@@ -30,10 +30,10 @@ pub(crate) struct Session {
 #[derive(Clone, Debug)]
 struct Write {
     sequence: Sequence,
-    wanted: Wanted,
+    wanted: ClientOperation,
     /// The highest index of any answer before the write's first request.
     floor: LogIndex,
-    answer: Option<Settled>,
+    answer: Option<RecordedOutcome>,
     /// Whether the write may have been carried out already.
     is_doubtful: bool,
 }
@@ -41,7 +41,7 @@ struct Write {
 impl Session {
     /// A new session whose client remembers at most `writes_max` writes.
     pub(crate) const fn new(id: SessionId, writes_max: usize) -> Self {
-        Self { turns: Turns::new(id), writes: VecDeque::new(), writes_max, asking: None, is_expired: false }
+        Self { turns: RequestSequencer::new(id), writes: VecDeque::new(), writes_max, asking: None, is_expired: false }
     }
 
     pub(crate) const fn is_expired(&self) -> bool {
@@ -54,7 +54,7 @@ impl Session {
     }
 
     /// Begins a write.
-    pub(crate) fn begin(&mut self, wanted: Wanted, floor: LogIndex) -> Wanted {
+    pub(crate) fn begin(&mut self, wanted: ClientOperation, floor: LogIndex) -> ClientOperation {
         let sequence = self.turns.begin(1).expect("few are open at a time");
         self.writes.push_back(Write { sequence, wanted, floor, answer: None, is_doubtful: false });
         while self.writes_max < self.writes.len() {
@@ -64,7 +64,7 @@ impl Session {
     }
 
     /// Repeats the unanswered write, or else a drawn answered write.
-    pub(crate) fn again(&mut self, chance: &mut Chance) -> Option<Wanted> {
+    pub(crate) fn again(&mut self, chance: &mut SeededRng) -> Option<ClientOperation> {
         let open = self.writes.back().filter(|write| write.answer.is_none());
         let place = chance.below(self.writes.len() as u64) as usize;
         let sequence = open.or_else(|| self.writes.get(place))?.sequence;
@@ -83,7 +83,7 @@ impl Session {
         self.asking = None;
     }
 
-    fn ask(&mut self, sequence: Sequence) -> Wanted {
+    fn ask(&mut self, sequence: Sequence) -> ClientOperation {
         self.asking = Some(sequence);
         let write = self.writes.iter().find(|write| write.sequence == sequence).expect("it is asked for still");
         write.wanted.clone().in_turn(self.turns.turn(sequence))
@@ -96,27 +96,27 @@ impl Session {
         let Some(write) = self.writes.iter_mut().find(|write| write.sequence == asked) else { return Ok(()) };
         let done = oracle.carried_out(&turn);
         match end {
-            End::Written(Done { settled, .. }) => {
-                demand(!self.is_expired, Law::AtMostOnce, || {
+            End::Written(CompletedWrite { settled, .. }) => {
+                demand(!self.is_expired, Invariant::AtMostOnce, || {
                     format!("{turn:?} came to {settled:?} after its session was said to have expired")
                 })?;
                 let before = write.answer.or(done);
-                demand(before == Some(settled) && done == before, Law::AtMostOnce, || {
+                demand(before == Some(settled) && done == before, Invariant::AtMostOnce, || {
                     format!("{turn:?} was answered with {settled:?}, and came to {before:?}")
                 })?;
-                demand(write.floor < settled.position.index, Law::WritesAreTrue, || {
+                demand(write.floor < settled.position.index, Invariant::WritesAreTrue, || {
                     format!("{turn:?} came to {settled:?}, and {} was acknowledged before", write.floor)
                 })?;
                 write.answer = Some(settled);
             }
             End::Answered(position) => {
                 let what = format!("{turn:?} was answered as of {position:?}, without a command in the log");
-                return Err((Law::WritesAreTrue, what));
+                return Err((Invariant::WritesAreTrue, what));
             }
             End::Unknown => write.is_doubtful |= write.answer.is_none(),
             End::NothingHappened | End::Expired => {
                 let may_be_done = write.is_doubtful || write.answer.is_some();
-                demand(may_be_done || done.is_none(), Law::NotProposedNeverHappens, || {
+                demand(may_be_done || done.is_none(), Invariant::NotProposedNeverHappens, || {
                     format!("{turn:?} ended {end:?}, and came to {done:?}")
                 })?;
                 self.is_expired |= end == End::Expired;

@@ -5,15 +5,15 @@
 use blockraft_blocks::{Block, HashCode};
 
 use crate::catch_up::{NEW, fair, join, leader};
-use crate::chance::Chance;
-use crate::marks::Mark;
+use crate::chance::SeededRng;
+use crate::marks::CoveragePoint;
 use crate::stage::End;
 use crate::trace::Lines;
-use crate::wanted::Wanted;
-use crate::world::World;
+use crate::wanted::ClientOperation;
+use crate::world::Simulation;
 
-fn simulate(seed: u64, script: impl FnOnce(World, Chance)) {
-    let (mut weather, mut chance) = (fair(), Chance::new(seed, 20));
+fn simulate(seed: u64, script: impl FnOnce(Simulation, SeededRng)) {
+    let (mut weather, mut chance) = (fair(), SeededRng::new(seed, 20));
     weather.exchange.put_ticks_max = 300;
     weather.exchange.push_ticks_max = 100;
     weather.exchange.chunk_rows_max = chance.between(1, 12) as usize;
@@ -22,36 +22,36 @@ fn simulate(seed: u64, script: impl FnOnce(World, Chance)) {
     if chance.permille(500) {
         (weather.replica.compaction.entries_max, weather.replica.compaction.entries_kept) = (8, 4);
     }
-    World::simulate(seed, weather, Lines::Dropped, |world| script(world, chance));
+    Simulation::simulate(seed, weather, Lines::Dropped, |world| script(world, chance));
 }
 
 fn block(number: u64) -> Block {
     Block::hash(HashCode::Sha2_256, number.to_le_bytes().repeat(BLOCK_BYTES as usize / 8))
 }
 
-fn write(world: &mut World, wanted: Wanted) {
+fn write(world: &mut Simulation, wanted: ClientOperation) {
     let (place, (id, client)) = (leader(world).expect("a leader"), world.clients.probe());
     world.members[place].ask(&mut world.stage, id, client, wanted);
     let end = world.run_until_heard(world.stage.now + 60_000_000, client).expect("no law is broken");
     assert!(end.is_some_and(End::is_answer), "{end:?}");
 }
 
-fn put(world: &mut World, numbers: core::ops::Range<u64>) {
-    numbers.for_each(|number| write(world, Wanted::Put(block(number), None)));
+fn put(world: &mut Simulation, numbers: core::ops::Range<u64>) {
+    numbers.for_each(|number| write(world, ClientOperation::Put(block(number), None)));
 }
 
-fn catches_up(world: &mut World, place: usize, milliseconds: u64) -> bool {
+fn catches_up(world: &mut Simulation, place: usize, milliseconds: u64) -> bool {
     let last = world.stage.oracle.len() as u64;
-    let is_level = |world: &mut World| world.members[place].applied().is_some_and(|applied| last <= applied.0);
+    let is_level = |world: &mut Simulation| world.members[place].applied().is_some_and(|applied| last <= applied.0);
     world.run(world.stage.now + 1_000 * milliseconds, is_level).expect("no law is broken")
 }
 
-fn holds(world: &World, place: usize, mut numbers: core::ops::Range<u64>) -> bool {
+fn holds(world: &Simulation, place: usize, mut numbers: core::ops::Range<u64>) -> bool {
     numbers.all(|number| world.members[place].blocks.has_whole(block(number).multihash()))
 }
 
 /// A follower with room for 12 of 20 blocks.
-fn overfill(world: &mut World) -> usize {
+fn overfill(world: &mut Simulation) -> usize {
     let small = (leader(world).expect("a leader") + 1) % 3;
     world.members[small].blocks.set_bytes_max(Some(12 * BLOCK_BYTES));
     put(world, 0..20);
@@ -67,9 +67,9 @@ pub fn small_follower() {
                 world.members[small].cut_power(&mut world.stage);
             }
             assert!(!catches_up(&mut world, small, chance.between(0, 10_000)), "seed {seed}");
-            (3..18).for_each(|number| write(&mut world, Wanted::Delete(*block(number).multihash(), None)));
+            (3..18).for_each(|number| write(&mut world, ClientOperation::Delete(*block(number).multihash(), None)));
             put(&mut world, 20..23);
-            let sheds = world.run(world.stage.now + 60_000_000, |world| 0 < world.stage.marks.count(Mark::Shed));
+            let sheds = world.run(world.stage.now + 60_000_000, |world| 0 < world.stage.marks.count(CoveragePoint::Shed));
             assert_eq!(sheds, Ok(true), "seed {seed}");
             put(&mut world, 3..5);
             if chance.permille(700) {
@@ -86,7 +86,7 @@ pub fn too_small_follower() {
     simulate(0, |mut world, _| {
         let small = overfill(&mut world);
         assert!(!catches_up(&mut world, small, 60_000));
-        assert_eq!(world.stage.marks.count(Mark::Shed), 0);
+        assert_eq!(world.stage.marks.count(CoveragePoint::Shed), 0);
         let blocks_per_second = world.stage.network.bulk_bytes(small) / BLOCK_BYTES / 60;
         assert!(blocks_per_second <= 6, "{blocks_per_second}");
         world.members[small].blocks.set_bytes_max(None);

@@ -11,7 +11,7 @@ use blockraft_types::{
     ChainDigest, Entry, EntryKind, HardState, LogIndex, Membership, Message, NodeId, Position, Term,
 };
 
-use crate::law::{Law, Verdict, demand};
+use crate::law::{Invariant, Verdict, demand};
 use crate::place::node_at;
 
 /// The logs of all members, never compacted.
@@ -91,7 +91,7 @@ impl Shadows {
         node: usize,
         batch: &Batch,
         has: impl Fn(&Multihash) -> bool,
-    ) -> Result<(Change, Truncation), (Law, String)> {
+    ) -> Result<(Change, Truncation), (Invariant, String)> {
         let mut links = Vec::with_capacity(batch.entries.len());
         for entry in &batch.entries {
             self.judge(node, entry, &has)?;
@@ -117,13 +117,13 @@ impl Shadows {
     fn judge(&mut self, node: usize, entry: &Entry, has: impl Fn(&Multihash) -> bool) -> Verdict {
         let position = entry.head.position;
         let known = self.entries.entry((position.index, position.term)).or_insert_with(|| Known::of(entry));
-        demand(known.chain == entry.head.chain, Law::LogMatching, || {
+        demand(known.chain == entry.head.chain, Invariant::LogMatching, || {
             format!("node {} has another entry at {position} than others had", node + 1)
         })?;
         match known.beside.iter().find(|name| !has(name)) {
             None => Ok(()),
             Some(name) => Err((
-                Law::PayloadFirst,
+                Invariant::PayloadFirst,
                 format!("node {} takes {position} into its log, but {name} isn't durable there", node + 1),
             )),
         }
@@ -136,7 +136,7 @@ impl Shadows {
         if let Some(next) = change.hard_state {
             let HardState { term, voted_for } = member.hard_state;
             let kept = term < next.term || term == next.term && (voted_for.is_none() || voted_for == next.voted_for);
-            demand(kept, Law::DurableVotes, || {
+            demand(kept, Invariant::DurableVotes, || {
                 format!("node {} writes {next:?} over {:?}", node + 1, member.hard_state)
             })?;
             member.hard_state = next;
@@ -220,7 +220,7 @@ impl Shadows {
         let committed = links(committed);
         let mut both = forgotten.iter().zip(&committed).filter(|(forgotten, committed)| forgotten == committed);
         let is_whole = both.all(|(_, link)| at(durable, link.position.index) == Some(*link));
-        demand(forgotten.is_empty() || is_later && is_whole, Law::Recovery, || {
+        demand(forgotten.is_empty() || is_later && is_whole, Invariant::Recovery, || {
             format!("node {} says too early that it holds again what its log lost", node + 1)
         })
     }
@@ -232,7 +232,7 @@ impl Shadows {
 
     /// Judges the state that a member finds at its start.
     pub(crate) fn found(&mut self, node: usize, state: &LogState, committed: &[(Position, ChainDigest)]) -> Verdict {
-        demand(state.lost_tail.is_none() || self.is_recovering(node), Law::Recovery, || {
+        demand(state.lost_tail.is_none() || self.is_recovering(node), Invariant::Recovery, || {
             format!("node {} misses {:?}, and had lost nothing", node + 1, state.lost_tail)
         })?;
         if state.lost_tail.is_none() {
@@ -243,7 +243,7 @@ impl Shadows {
         let last = durable.last().map_or(Position::ZERO, |link| link.position);
         let same = durable.last().is_none_or(|link| link.chain == state.last.chain)
             && (state.hard_state, state.last.position, state.anchor.position.index) == (*hard_state, last, *anchor);
-        demand(same, Law::Recovery, || {
+        demand(same, Invariant::Recovery, || {
             format!("node {} finds {state:?}, and had {hard_state:?} and a log after {anchor} up to {last}", node + 1)
         })
     }
@@ -251,7 +251,7 @@ impl Shadows {
     /// Judges a member's leadership of `term`.
     pub(crate) fn leads(&mut self, node: usize, term: Term) -> Verdict {
         let leader = *self.leaders.entry(term).or_insert(node);
-        demand(leader == node, Law::OneLeaderPerTerm, || {
+        demand(leader == node, Invariant::OneLeaderPerTerm, || {
             format!("nodes {} and {} both lead term {term}", leader + 1, node + 1)
         })
     }
@@ -371,7 +371,7 @@ impl Shadows {
             }
             _ => false,
         };
-        let broken = |what: &str| (Law::PromisesAreDurable, format!("node {me} sends {message:?} to {to}, but {what}"));
+        let broken = |what: &str| (Invariant::PromisesAreDurable, format!("node {me} sends {message:?} to {to}, but {what}"));
         if !is_prevote && durable_term < message.term() {
             return Err(broken("its durable term is lower"));
         }

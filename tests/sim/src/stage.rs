@@ -8,46 +8,46 @@ use core::time::Duration;
 
 use blockraft_catalog::{Outcome, RowPage, StepLimits};
 use blockraft_log::Anchor;
-use blockraft_node_core::member::write_course::Done;
+use blockraft_node_core::member::write_course::CompletedWrite;
 use blockraft_transport::Bulk;
 use blockraft_types::{EntryHead, LogIndex, Membership, Message, NodeId, Position, Term};
 
-use crate::bucket::climate::Climate;
-use crate::bucket::heir::Heir;
+use crate::bucket::climate::BucketParameters;
+use crate::bucket::heir::TakeoverCluster;
 use crate::bucket::objects::Objects;
-use crate::bucket::truth::Truth;
-use crate::chance::Chance;
+use crate::bucket::truth::BucketModel;
+use crate::chance::SeededRng;
 use crate::fault::Fault;
-use crate::happening::{Frame, Happening, Queue, What};
-use crate::law::{Breach, Law, Verdict};
-use crate::marks::{Mark, Marks};
+use crate::happening::{Frame, ScheduledEvent, Queue, EventKind};
+use crate::law::{Violation, Invariant, Verdict};
+use crate::marks::{CoveragePoint, Coverage};
 use crate::network::{Network, Way};
 use crate::oracle::Oracle;
 use crate::place::{genesis, node_at};
 use crate::shadow::Shadows;
-use crate::testimony::Testimony;
+use crate::testimony::HighWaterModel;
 use crate::time::Time;
 use crate::trace::{Lines, Trace};
 use crate::upkeep::plan::Upkeep;
-use crate::weather::Weather;
+use crate::weather::RunParameters;
 
 /// A world without its nodes.
 #[derive(Debug)]
-pub(crate) struct Stage {
+pub(crate) struct Environment {
     pub(crate) now: Time,
-    pub(crate) weather: Weather,
+    pub(crate) weather: RunParameters,
     /// The limits for a step of a gradual pin, on all nodes.
     pub(crate) steps: StepLimits,
     /// For pacing, a write counts as so many.
     pub(crate) load_factor: usize,
     /// Draws the disk delays of the nodes.
-    pub(crate) delays: Chance,
+    pub(crate) delays: SeededRng,
     pub(crate) queue: Queue,
     pub(crate) network: Network,
     pub(crate) shadows: Shadows,
     pub(crate) oracle: Oracle,
-    pub(crate) testimony: Testimony,
-    pub(crate) marks: Marks,
+    pub(crate) testimony: HighWaterModel,
+    pub(crate) marks: Coverage,
     pub(crate) trace: Trace,
     struck: Vec<u64>,
     /// The term currently led by each node, if any.
@@ -56,7 +56,7 @@ pub(crate) struct Stage {
     pub(crate) heard: Vec<Heard>,
     /// The separate judges of a node after a forced recovery.
     fork: Option<Fork>,
-    breach: Option<Breach>,
+    breach: Option<Violation>,
     pub(crate) bucket: Option<Bucket>,
     pub(crate) upkeep: Option<Upkeep>,
 }
@@ -64,12 +64,12 @@ pub(crate) struct Stage {
 /// The bucket of a world, with its judge.
 #[derive(Debug)]
 pub(crate) struct Bucket {
-    pub(crate) climate: Climate,
-    pub(crate) chance: Chance,
+    pub(crate) climate: BucketParameters,
+    pub(crate) chance: SeededRng,
     pub(crate) objects: Objects,
-    pub(crate) truth: Truth,
+    pub(crate) truth: BucketModel,
     /// The cluster that has taken over the folder.
-    pub(crate) heir: Option<Heir>,
+    pub(crate) heir: Option<TakeoverCluster>,
     /// The end of the last outage.
     pub(crate) down_until: Time,
 }
@@ -115,7 +115,7 @@ pub(crate) enum End {
     /// older.
     Answered(Option<Position>),
     /// A command is committed, with its outcome.
-    Written(Done),
+    Written(CompletedWrite),
     NothingHappened,
     Unknown,
     /// The session has expired, so the command had no effect.
@@ -127,7 +127,7 @@ impl End {
     pub(crate) const fn position(self) -> Option<Position> {
         match self {
             Self::Answered(position) => position,
-            Self::Written(Done { settled, .. }) => Some(settled.position),
+            Self::Written(CompletedWrite { settled, .. }) => Some(settled.position),
             Self::NothingHappened | Self::Unknown | Self::Expired => None,
         }
     }
@@ -148,23 +148,23 @@ impl End {
     }
 }
 
-impl Stage {
-    pub(crate) fn new(seed: u64, weather: Weather, lines: Lines) -> Self {
+impl Environment {
+    pub(crate) fn new(seed: u64, weather: RunParameters, lines: Lines) -> Self {
         let places = weather.places();
-        let mut chance = Chance::new(seed, 13);
+        let mut chance = SeededRng::new(seed, 13);
         let (vertices_max, links_max) = (chance.between(1, 3) as usize, chance.between(1, 4) as usize);
         let steps = StepLimits { vertices_max, links_max };
         Self {
             now: Time::default(),
             steps,
             load_factor: chance.pick(&[1, 1, 1, 1, 4, 48]).unwrap_or(1),
-            delays: Chance::new(seed, 29),
-            queue: Queue::new(Chance::new(seed, 2)),
-            network: Network::new(places, Chance::new(seed, 3)),
+            delays: SeededRng::new(seed, 29),
+            queue: Queue::new(SeededRng::new(seed, 2)),
+            network: Network::new(places, SeededRng::new(seed, 3)),
             shadows: Shadows::new(places, genesis(weather.nodes)),
             oracle: Oracle::new(genesis(weather.nodes), weather.sessions, steps),
-            testimony: Testimony::new(places),
-            marks: Marks::default(),
+            testimony: HighWaterModel::new(places),
+            marks: Coverage::default(),
             trace: Trace::new(lines),
             struck: vec![0; Fault::ALL.len()],
             leading: vec![None; places],
@@ -187,11 +187,11 @@ impl Stage {
         Duration::from_micros(micros) * self.speed()
     }
 
-    pub(crate) fn after(&mut self, micros: u64, node: usize, boot: Option<u64>, what: What) {
-        self.queue.push(self.now + micros, Happening { node, boot, what });
+    pub(crate) fn after(&mut self, micros: u64, node: usize, boot: Option<u64>, what: EventKind) {
+        self.queue.push(self.now + micros, ScheduledEvent { node, boot, what });
     }
 
-    pub(crate) fn meet(&mut self, mark: Mark) {
+    pub(crate) fn meet(&mut self, mark: CoveragePoint) {
         // Situations of a node after a forced recovery prove nothing about the other nodes.
         if !self.is_alone() {
             self.marks.meet(mark);
@@ -201,12 +201,12 @@ impl Stage {
     /// Counts the situation behind an outcome told to a client.
     pub(crate) fn meet_outcome(&mut self, outcome: Outcome) {
         let mark = match outcome {
-            Outcome::Pinned => Mark::Pinned,
-            Outcome::Incomplete => Mark::PinIncomplete,
-            Outcome::Collected => Mark::Collected,
-            Outcome::HeldByImport => Mark::HeldByImport,
-            Outcome::HeldByPin => Mark::HeldByPin,
-            Outcome::ImportExpired => Mark::ImportExpired,
+            Outcome::Pinned => CoveragePoint::Pinned,
+            Outcome::Incomplete => CoveragePoint::PinIncomplete,
+            Outcome::Collected => CoveragePoint::Collected,
+            Outcome::HeldByImport => CoveragePoint::HeldByImport,
+            Outcome::HeldByPin => CoveragePoint::HeldByPin,
+            Outcome::ImportExpired => CoveragePoint::ImportExpired,
             _ => return,
         };
         self.meet(mark);
@@ -225,16 +225,16 @@ impl Stage {
         }
     }
 
-    pub(crate) fn breach(&mut self, law: Law, what: String) {
+    pub(crate) fn breach(&mut self, law: Invariant, what: String) {
         let now = self.now;
         self.trace.say(now, format_args!("BREACH of {law:?}: {what}"));
         // After a forced recovery the node's own history is lost already, so its breaches don't count.
         if !self.is_alone() {
-            self.breach.get_or_insert(Breach { law, at: now, what });
+            self.breach.get_or_insert(Violation { law, at: now, what });
         }
     }
 
-    pub(crate) const fn broken(&self) -> Option<&Breach> {
+    pub(crate) const fn broken(&self) -> Option<&Violation> {
         self.breach.as_ref()
     }
 
@@ -246,15 +246,15 @@ impl Stage {
         for message in &messages {
             if self.testimony.is_on_trial(from) {
                 let what = format!("node {} says {message:?} to node {}", from + 1, to + 1);
-                self.breach(Law::BehindItsPastIsSilent, what);
+                self.breach(Invariant::BehindItsPastIsSilent, what);
             }
             let verdict = self.shadows.sent(from, NodeId(to as u64 + 1), message);
             self.judge(verdict);
             if matches!(message, Message::TimeoutNow(_)) {
-                self.meet(Mark::Transferred);
+                self.meet(CoveragePoint::Transferred);
             }
             if matches!(message, Message::InstallSnapshot(_)) {
-                self.meet(Mark::NeededSnapshot);
+                self.meet(CoveragePoint::NeededSnapshot);
             }
         }
         // Only consensus messages may be duplicated: all others have an ordered stream.
@@ -267,9 +267,9 @@ impl Stage {
                 }
                 if let Some(late) = self.network.repeats(&self.weather).filter(|_| is_raft) {
                     self.strike(Fault::Duplication);
-                    self.after(late, to, None, What::Deliver { from, session, frame: frame.clone() });
+                    self.after(late, to, None, EventKind::Deliver { from, session, frame: frame.clone() });
                 }
-                self.after(micros, to, None, What::Deliver { from, session, frame });
+                self.after(micros, to, None, EventKind::Deliver { from, session, frame });
             }
             Way::Lost => self.strike(Fault::Loss),
             Way::Cut => {}
@@ -283,7 +283,7 @@ impl Stage {
         match self.network.bulk(&self.weather, self.now.0, from, to, bytes) {
             Way::Through(micros) => {
                 let frame = self.garble(frame);
-                self.after(micros, to, None, What::Deliver { from, session, frame });
+                self.after(micros, to, None, EventKind::Deliver { from, session, frame });
                 Some(micros)
             }
             Way::Lost => {
@@ -339,10 +339,10 @@ impl Stage {
     }
 
     /// Schedules an update of every connection of a node.
-    pub(crate) fn review_sessions(&mut self, node: usize, chance: &mut Chance) {
+    pub(crate) fn review_sessions(&mut self, node: usize, chance: &mut SeededRng) {
         for other in (0..self.weather.places()).filter(|other| *other != node) {
             let delay = self.weather.session.draw(chance);
-            self.after(delay, node, None, What::Session { other });
+            self.after(delay, node, None, EventKind::Session { other });
         }
     }
 
@@ -378,7 +378,7 @@ impl Stage {
         if !self.shadows.is_on_quorum(node, position, chain) {
             let holders = self.shadows.holders(position, chain);
             let what = format!("node {} applies {position}, which only {holders:?} hold durably", node + 1);
-            self.breach(Law::CommitQuorum, what);
+            self.breach(Invariant::CommitQuorum, what);
         }
         for leader in 0..self.leading.len() {
             if self.leading[leader].is_some_and(|leading| term < leading)
@@ -386,7 +386,7 @@ impl Stage {
             {
                 let what =
                     format!("{position} is committed, and node {}, which leads a later term, lacks it", leader + 1);
-                self.breach(Law::LeaderCompleteness, what);
+                self.breach(Invariant::LeaderCompleteness, what);
             }
         }
     }
@@ -398,17 +398,17 @@ impl Stage {
             return;
         }
         if before.learners.len() < after.learners.len() && !before.is_joint() {
-            self.meet(Mark::LearnerAdded);
+            self.meet(CoveragePoint::LearnerAdded);
         }
         if before.is_joint() && before.voters == after.voters {
-            self.meet(Mark::VotersChanged);
+            self.meet(CoveragePoint::VotersChanged);
         }
         if before.is_joint() && before.outgoing == after.voters {
-            self.meet(Mark::ChangeReverted);
+            self.meet(CoveragePoint::ChangeReverted);
         }
         let mut leaders = (0..self.leading.len()).filter(|place| self.leading[*place].is_some()).map(node_at);
         if leaders.any(|leader| after.is_joint() && !after.voters.contains_key(&leader)) {
-            self.meet(Mark::LeaderRemoved);
+            self.meet(CoveragePoint::LeaderRemoved);
         }
     }
 
@@ -426,7 +426,7 @@ impl Stage {
     pub(crate) fn judge_upkeep(&mut self) {
         let (now, is_calm) = (self.duration(self.now.0), !self.has_users());
         let (Some(Upkeep { library, checker, .. }), oracle) = (&mut self.upkeep, &mut self.oracle) else { return };
-        let marks = Vec::from_iter(oracle.last_commands().filter_map(|(it, done)| Mark::of_upkeep(it, done, is_calm)));
+        let marks = Vec::from_iter(oracle.last_commands().filter_map(|(it, done)| CoveragePoint::of_upkeep(it, done, is_calm)));
         oracle.marks.extend(marks);
         let verdict = checker.judge_roots(oracle).and_then(|()| checker.judge_gc(oracle, library, now));
         self.judge(verdict);
@@ -440,7 +440,7 @@ impl Stage {
             let index = LogIndex(self.shadows.handed_len(node) as u64);
             let what =
                 format!("node {} leads with a log up to {index}, and lacks {position}, which is committed", node + 1);
-            self.breach(Law::LeaderCompleteness, what);
+            self.breach(Invariant::LeaderCompleteness, what);
         }
     }
 }

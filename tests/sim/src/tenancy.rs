@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::{Author, Owner};
+use blockraft_catalog::{CommandAuthor, Owner};
 use blockraft_types::{NodeId, Position};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Tenancy {
     /// The author of the current command.
-    pub(crate) author: Author,
+    pub(crate) author: CommandAuthor,
     /// The first entry of the round of clock reports, and the reports.
     pub(crate) round: Option<(Position, BTreeMap<NodeId, u64>)>,
     /// The latest expiry that has taken effect, until it is compared with the true time.
@@ -23,4 +23,4 @@ impl Tenancy {
     }
 }
 
-pub(crate) const NO_AUTHOR: Author = Author::new(None, 0);
+pub(crate) const NO_AUTHOR: CommandAuthor = CommandAuthor::new(None, 0);

@@ -12,39 +12,39 @@ use crate::time::Time;
 
 /// The memory of all nodes.
 #[derive(Debug)]
-pub(crate) struct Testimony {
+pub(crate) struct HighWaterModel {
     /// The saved high-water marks, by observer and by remembered node.
     seen: Vec<Vec<HighWaterMark>>,
-    trial: Option<Trial>,
+    trial: Option<RolledBackNode>,
 }
 
 /// A node with rolled-back or empty disks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Trial {
+pub(crate) struct RolledBackNode {
     pub(crate) place: usize,
     /// The high-water mark of the node's present disks.
     pub(crate) own: HighWaterMark,
-    pub(crate) disks: Relapse,
+    pub(crate) disks: RollbackKind,
     /// The node has no connections until then.
     pub(crate) alone_until: Time,
-    pub(crate) course: Course,
+    pub(crate) course: RollbackDetection,
 }
 
 /// Whether the node on trial has detected the rollback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Course {
+pub(crate) enum RollbackDetection {
     Open,
     FoundOut,
 }
 
 /// The damage to the disks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Relapse {
+pub(crate) enum RollbackKind {
     RolledBack,
     Emptied,
 }
 
-impl Testimony {
+impl HighWaterModel {
     pub(crate) fn new(places: usize) -> Self {
         Self { seen: vec![vec![HighWaterMark::default(); places]; places], trial: None }
     }
@@ -68,11 +68,11 @@ impl Testimony {
     pub(crate) fn may_meet(&self, now: Time, observer: usize, accused: usize) -> bool {
         self.trial.is_some_and(|trial| {
             let tells = trial.alone_until <= now && trial.own.lacks(self.seen[observer][accused]);
-            trial.place == accused && (tells || trial.course == Course::FoundOut)
+            trial.place == accused && (tells || trial.course == RollbackDetection::FoundOut)
         })
     }
 
-    pub(crate) const fn trial(&self) -> Option<Trial> {
+    pub(crate) const fn trial(&self) -> Option<RolledBackNode> {
         self.trial
     }
 
@@ -80,14 +80,14 @@ impl Testimony {
         self.trial.is_some_and(|trial| trial.place == place)
     }
 
-    pub(crate) const fn accuse(&mut self, trial: Trial) {
+    pub(crate) const fn accuse(&mut self, trial: RolledBackNode) {
         self.trial = Some(trial);
     }
 
     /// Notes that the node on trial has detected the rollback.
     pub(crate) const fn convict(&mut self) {
         if let Some(trial) = &mut self.trial {
-            trial.course = Course::FoundOut;
+            trial.course = RollbackDetection::FoundOut;
         }
     }
 

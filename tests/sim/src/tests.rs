@@ -5,33 +5,33 @@ mod upkeep;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::batch::{self, BatchLimits};
-use blockraft_catalog::{Command, Outcome, Request, Row, RowPage, SessionLimits, Settled, StepLimits};
+use blockraft_catalog::{Command, Outcome, Request, BlockRecord, RowPage, SessionLimits, RecordedOutcome, StepLimits};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::write_course::Done;
+use blockraft_node_core::member::write_course::CompletedWrite;
 use blockraft_types::{
-    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, LogIndex, Position, Sequence, SessionId, Term, Turn,
+    BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, LogIndex, Position, Sequence, SessionId, Term, RequestId,
 };
 
 use crate::admin::Admin;
-use crate::chance::Chance;
-use crate::history::{ReadAnswer, Survey, SurveyAnswer};
-use crate::law::Law;
+use crate::chance::SeededRng;
+use crate::history::{ReadResponse, Survey, SurveyResponse};
+use crate::law::Invariant;
 use crate::limits::Limits;
 use crate::listing::Listing;
 use crate::member::Member;
 use crate::oracle::{Oracle, Presence};
 use crate::place::genesis;
 use crate::session::Session;
-use crate::stage::{End, Stage};
+use crate::stage::{End, Environment};
 use crate::time::Time;
 use crate::trace::Lines;
-use crate::wanted::Wanted;
-use crate::weather::Weather;
+use crate::wanted::ClientOperation;
+use crate::weather::RunParameters;
 
 #[test]
 fn an_admin_asks_for_no_more_than_the_disks_can_bear() {
-    let weather = Weather::draw(1, &Limits::default());
-    let stage = Stage::new(1, Weather { nodes: 3, spares: 0, ..weather }, Lines::Dropped);
+    let weather = RunParameters::draw(1, &Limits::default());
+    let stage = Environment::new(1, RunParameters { nodes: 3, spares: 0, ..weather }, Lines::Dropped);
     let mut members: Vec<Member> = (0..3).map(|place| Member::new(place, 1, genesis(3))).collect();
     members.iter_mut().for_each(Member::format);
     let admin = Admin::new();
@@ -67,17 +67,17 @@ impl HighWaterMark {
         Entry { head, body }
     }
 
-    fn applied(&mut self, node: usize, entry: &Entry, outcome: Outcome) -> Result<(), Law> {
+    fn applied(&mut self, node: usize, entry: &Entry, outcome: Outcome) -> Result<(), Invariant> {
         let outcomes = settled(entry.head.position, &[outcome]);
         self.oracle.applied(node, Term(1), entry, &outcomes).map(drop).map_err(|(law, _)| law)
     }
 
-    fn commit(&mut self, commands: Vec<Command>, outcomes: &[Outcome]) -> Result<Position, Law> {
+    fn commit(&mut self, commands: Vec<Command>, outcomes: &[Outcome]) -> Result<Position, Invariant> {
         let position = Position { term: Term(1), index: LogIndex(self.next) };
         self.commit_as(commands, &settled(position, outcomes))
     }
 
-    fn commit_as(&mut self, requests: Vec<impl Into<Request>>, settled: &[Settled]) -> Result<Position, Law> {
+    fn commit_as(&mut self, requests: Vec<impl Into<Request>>, settled: &[RecordedOutcome]) -> Result<Position, Invariant> {
         let entry = self.entry(requests);
         self.oracle.applied(0, Term(1), &entry, settled).map_err(|(law, _)| law)?;
         self.chain = entry.head.chain;
@@ -86,8 +86,8 @@ impl HighWaterMark {
     }
 }
 
-fn settled(position: Position, outcomes: &[Outcome]) -> Vec<Settled> {
-    outcomes.iter().map(|&outcome| Settled { outcome, position }).collect()
+fn settled(position: Position, outcomes: &[Outcome]) -> Vec<RecordedOutcome> {
+    outcomes.iter().map(|&outcome| RecordedOutcome { outcome, position }).collect()
 }
 
 fn name() -> Multihash {
@@ -115,7 +115,7 @@ fn a_stale_answer_is_told_from_a_fresh_one() {
     let (past, here, gone) = deleted();
     let read = |consistency, position, presence, not_before| {
         let floor = past.oracle.floor();
-        ReadAnswer { name: name(), consistency, position, presence, floor, not_before }.judge(&past.oracle).is_ok()
+        ReadResponse { name: name(), consistency, position, presence, floor, not_before }.judge(&past.oracle).is_ok()
     };
     let (now, long_ago) = (Time(2_000_000), Time(500_000));
     let confirmed = Consistency::Confirmed { at_least: Position::ZERO };
@@ -131,11 +131,11 @@ fn a_stale_answer_is_told_from_a_fresh_one() {
 #[test]
 fn a_page_or_a_count_that_is_wrong_or_stale_is_found_out() {
     let (past, here, gone) = deleted();
-    let row = Row { length: 7, created: here };
+    let row = BlockRecord { length: 7, created: here };
     let page = |names: &[Multihash], next| RowPage { rows: names.iter().map(|name| (*name, row)).collect(), next };
     let says = |consistency, position, survey| {
         let floor = past.oracle.floor();
-        SurveyAnswer { consistency, position, floor, survey }.judge(&past.oracle).is_ok()
+        SurveyResponse { consistency, position, floor, survey }.judge(&past.oracle).is_ok()
     };
     let listed = |consistency, position, after, page| says(consistency, position, Survey::Page { after, page });
     let (local, linearizable) = (Consistency::Local, Consistency::Linearizable);
@@ -163,7 +163,7 @@ fn a_listing_that_lacks_what_was_always_there_or_names_it_twice_is_found_out() {
     let judged = |pages: &[(&[Multihash], u64)]| {
         let mut listing = Listing::default();
         for (names, index) in pages {
-            let rows = names.iter().map(|name| (*name, Row { length: 7, created: at(1) })).collect();
+            let rows = names.iter().map(|name| (*name, BlockRecord { length: 7, created: at(1) })).collect();
             listing.take(RowPage { rows, next: None }, at(*index));
         }
         listing.judge(&past.oracle).map_err(|(law, _)| law)
@@ -171,60 +171,60 @@ fn a_listing_that_lacks_what_was_always_there_or_names_it_twice_is_found_out() {
     assert_eq!(judged(&[(&[first], 1), (&[second], 1)]), Ok(()));
     assert_eq!(judged(&[(&[first], 1), (&[second], 2)]), Ok(()), "it went in between");
     assert_eq!(judged(&[(&[], 1), (&[second], 2)]), Ok(()), "so it may be missing");
-    assert_eq!(judged(&[(&[first], 1), (&[], 2)]), Err(Law::ReadsAreTrue), "the other one was there all the while");
-    assert_eq!(judged(&[(&[second], 1), (&[second], 2)]), Err(Law::ReadsAreTrue), "once");
-    assert_eq!(judged(&[(&[first, second], 2)]), Err(Law::ReadsAreTrue), "it was gone all the while");
+    assert_eq!(judged(&[(&[first], 1), (&[], 2)]), Err(Invariant::ReadsAreTrue), "the other one was there all the while");
+    assert_eq!(judged(&[(&[second], 1), (&[second], 2)]), Err(Invariant::ReadsAreTrue), "once");
+    assert_eq!(judged(&[(&[first, second], 2)]), Err(Invariant::ReadsAreTrue), "it was gone all the while");
 }
 
 #[test]
 fn replicas_that_part_are_found_out() {
     let (mut past, _, _) = deleted();
     let entry = past.entry(vec![put()]);
-    assert_eq!(past.applied(0, &entry, Outcome::AlreadyPresent), Err(Law::StateMachineSafety));
+    assert_eq!(past.applied(0, &entry, Outcome::AlreadyPresent), Err(Invariant::StateMachineSafety));
     past.next = 2;
     let other = past.entry(vec![put()]);
-    assert_eq!(past.applied(1, &other, Outcome::Created), Err(Law::StateMachineSafety));
+    assert_eq!(past.applied(1, &other, Outcome::Created), Err(Invariant::StateMachineSafety));
 }
 
 #[test]
 fn an_attempt_happens_at_most_once_and_never_after_it_was_called_off() {
-    let wanted = Wanted::Delete(name(), None);
+    let wanted = ClientOperation::Delete(name(), None);
     let mut past = HighWaterMark::new();
     past.oracle.requested(&wanted);
     let position = past.commit(vec![delete()], &[Outcome::Absent]).expect("it is the first time");
-    let judged = |outcome| past.oracle.judge_response(&wanted, LogIndex::ZERO, Settled { outcome, position });
+    let judged = |outcome| past.oracle.judge_response(&wanted, LogIndex::ZERO, RecordedOutcome { outcome, position });
     assert!(judged(Outcome::Absent).is_ok());
     assert!(judged(Outcome::Deleted).is_err());
-    let invented = Settled { outcome: Outcome::Absent, position: at(2) };
-    assert_eq!(past.oracle.judge_response(&wanted, LogIndex::ZERO, invented).unwrap_err().0, Law::WritesAreTrue);
+    let invented = RecordedOutcome { outcome: Outcome::Absent, position: at(2) };
+    assert_eq!(past.oracle.judge_response(&wanted, LogIndex::ZERO, invented).unwrap_err().0, Invariant::WritesAreTrue);
     assert_eq!(
         past.oracle.responded(&wanted, LogIndex::ZERO, None).map_err(|(law, _)| law),
-        Err(Law::NotProposedNeverHappens)
+        Err(Invariant::NotProposedNeverHappens)
     );
-    assert_eq!(past.commit(vec![delete()], &[Outcome::Absent]), Err(Law::AtMostOnce));
+    assert_eq!(past.commit(vec![delete()], &[Outcome::Absent]), Err(Invariant::AtMostOnce));
 
     let mut past = HighWaterMark::new();
     past.oracle.requested(&wanted);
     past.oracle.responded(&wanted, LogIndex::ZERO, None).expect("it didn't happen yet");
-    assert_eq!(past.commit(vec![delete()], &[Outcome::Absent]), Err(Law::AtMostOnce));
+    assert_eq!(past.commit(vec![delete()], &[Outcome::Absent]), Err(Invariant::AtMostOnce));
 }
 
 #[test]
 fn a_later_request_does_not_excuse_a_refused_write_in_the_log() {
-    let (wanted, mut past) = (Wanted::Delete(name(), None), HighWaterMark::new());
+    let (wanted, mut past) = (ClientOperation::Delete(name(), None), HighWaterMark::new());
     let began = past.oracle.requested(&wanted);
     past.commit(vec![delete()], &[Outcome::Absent]).expect("it was requested");
     past.oracle.requested(&wanted);
-    assert_eq!(past.oracle.responded(&wanted, began, None).unwrap_err().0, Law::NotProposedNeverHappens);
+    assert_eq!(past.oracle.responded(&wanted, began, None).unwrap_err().0, Invariant::NotProposedNeverHappens);
 }
 
 /// The session opened by the entry at `opened`, with its first turn.
-fn first_turn(opened: u64) -> (SessionId, Turn) {
+fn first_turn(opened: u64) -> (SessionId, RequestId) {
     let session = SessionId { opened: LogIndex(opened), number: 0 };
-    (session, Turn { session, sequence: Sequence(1), first_unanswered: Sequence(1) })
+    (session, RequestId { session, sequence: Sequence(1), first_unanswered: Sequence(1) })
 }
 
-fn in_turn(turn: Turn, command: Command) -> Vec<Request> {
+fn in_turn(turn: RequestId, command: Command) -> Vec<Request> {
     vec![Request { turn: Some(turn), command: command.into() }]
 }
 
@@ -241,13 +241,13 @@ fn a_repeated_command_that_is_carried_out_again_or_told_otherwise_is_found_out()
     past.commit_as(in_turn(turn, delete()), &settled(at(3), &[Outcome::Deleted])).expect("it is deleted");
     past.commit(vec![put()], &[Outcome::Created]).expect("somebody puts it again");
     let mut again = |said| past.commit_as(in_turn(turn, delete()), &[said]);
-    assert_eq!(again(Settled { outcome: Outcome::Deleted, position: at(5) }), Err(Law::AtMostOnce));
-    assert_eq!(again(Settled { outcome: Outcome::Absent, position: at(3) }), Err(Law::AtMostOnce));
-    assert_eq!(again(Settled { outcome: Outcome::SessionExpired, position: at(5) }), Err(Law::StateMachineSafety));
+    assert_eq!(again(RecordedOutcome { outcome: Outcome::Deleted, position: at(5) }), Err(Invariant::AtMostOnce));
+    assert_eq!(again(RecordedOutcome { outcome: Outcome::Absent, position: at(3) }), Err(Invariant::AtMostOnce));
+    assert_eq!(again(RecordedOutcome { outcome: Outcome::SessionExpired, position: at(5) }), Err(Invariant::StateMachineSafety));
     let mut past = HighWaterMark::new();
     past.commit(vec![Command::OpenSession], &[Outcome::SessionOpened]).expect("it is opened");
-    let claimed = past.commit_as(in_turn(turn, put()), &[Settled { outcome: Outcome::Created, position: at(1) }]);
-    assert_eq!(claimed, Err(Law::AtMostOnce), "it was never carried out before");
+    let claimed = past.commit_as(in_turn(turn, put()), &[RecordedOutcome { outcome: Outcome::Created, position: at(1) }]);
+    assert_eq!(claimed, Err(Invariant::AtMostOnce), "it was never carried out before");
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn an_expired_session_that_writes_is_found_out() {
         past
     };
     let ((_, turn), write) = (first_turn(1), |outcome| settled(at(2), &[outcome]));
-    assert_eq!(opened().commit_as(in_turn(turn, put()), &write(Outcome::Created)), Err(Law::AtMostOnce));
+    assert_eq!(opened().commit_as(in_turn(turn, put()), &write(Outcome::Created)), Err(Invariant::AtMostOnce));
     assert_eq!(opened().commit_as(in_turn(turn, put()), &write(Outcome::SessionExpired)), Ok(at(2)));
 }
 
@@ -269,42 +269,42 @@ fn a_client_that_is_told_two_stories_of_one_write_says_so() {
     let (id, turn) = first_turn(1);
     past.commit(vec![Command::OpenSession], &[Outcome::SessionOpened]).expect("it is opened");
     let mut session = Session::new(id, 4);
-    let asked = session.begin(Wanted::Delete(name(), None), LogIndex(1));
-    assert_eq!(asked, Wanted::Delete(name(), Some(turn)));
-    let written = Settled { outcome: Outcome::Absent, position: at(2) };
-    let law = |verdict: Result<(), (Law, String)>| verdict.map_err(|(law, _)| law);
+    let asked = session.begin(ClientOperation::Delete(name(), None), LogIndex(1));
+    assert_eq!(asked, ClientOperation::Delete(name(), Some(turn)));
+    let written = RecordedOutcome { outcome: Outcome::Absent, position: at(2) };
+    let law = |verdict: Result<(), (Invariant, String)>| verdict.map_err(|(law, _)| law);
     assert_eq!(
-        law(session.clone().hear(End::Written(Done { settled: written, graph: None, number: 0 }), &past.oracle)),
-        Err(Law::AtMostOnce),
+        law(session.clone().hear(End::Written(CompletedWrite { settled: written, graph: None, number: 0 }), &past.oracle)),
+        Err(Invariant::AtMostOnce),
         "it wasn't yet"
     );
     past.commit_as(in_turn(turn, delete()), &[written]).expect("it is the first time");
-    assert_eq!(law(session.clone().hear(End::NothingHappened, &past.oracle)), Err(Law::NotProposedNeverHappens));
-    assert_eq!(law(session.clone().hear(End::Expired, &past.oracle)), Err(Law::NotProposedNeverHappens));
+    assert_eq!(law(session.clone().hear(End::NothingHappened, &past.oracle)), Err(Invariant::NotProposedNeverHappens));
+    assert_eq!(law(session.clone().hear(End::Expired, &past.oracle)), Err(Invariant::NotProposedNeverHappens));
     assert_eq!(law(session.hear(End::Unknown, &past.oracle)), Ok(()));
     assert!(session.is_open());
-    assert_eq!(session.again(&mut Chance::new(1, 1)), Some(asked));
+    assert_eq!(session.again(&mut SeededRng::new(1, 1)), Some(asked));
     assert_eq!(
-        law(session.hear(End::Written(Done { settled: written, graph: None, number: 0 }), &past.oracle)),
+        law(session.hear(End::Written(CompletedWrite { settled: written, graph: None, number: 0 }), &past.oracle)),
         Ok(())
     );
     assert!(!session.is_open());
-    session.again(&mut Chance::new(1, 1));
+    session.again(&mut SeededRng::new(1, 1));
     let otherwise =
-        End::Written(Done { settled: Settled { outcome: Outcome::Deleted, ..written }, graph: None, number: 0 });
-    assert_eq!(law(session.clone().hear(otherwise, &past.oracle)), Err(Law::AtMostOnce));
+        End::Written(CompletedWrite { settled: RecordedOutcome { outcome: Outcome::Deleted, ..written }, graph: None, number: 0 });
+    assert_eq!(law(session.clone().hear(otherwise, &past.oracle)), Err(Invariant::AtMostOnce));
     assert_eq!(law(session.hear(End::Expired, &past.oracle)), Ok(()), "it was answered before");
-    session.begin(Wanted::Delete(name(), None), LogIndex(2));
+    session.begin(ClientOperation::Delete(name(), None), LogIndex(2));
     assert_eq!(
-        law(session.hear(End::Written(Done { settled: written, graph: None, number: 0 }), &past.oracle)),
-        Err(Law::AtMostOnce),
+        law(session.hear(End::Written(CompletedWrite { settled: written, graph: None, number: 0 }), &past.oracle)),
+        Err(Invariant::AtMostOnce),
         "it has expired"
     );
 }
 
 #[test]
 fn a_seed_draws_the_same_numbers_for_ever() {
-    let mut chance = Chance::new(7, 3);
+    let mut chance = SeededRng::new(7, 3);
     let drawn = [chance.draw(), chance.draw(), chance.draw()];
     assert_eq!(drawn, [0xf714_a59c_296c_5bc3, 0x644e_7303_fe6d_3c07, 0x166c_987c_09f7_b9fb]);
 }

@@ -1,23 +1,23 @@
 //! The operations that clients and tasks ask of a node.
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::{Command, GraphCommand, RequestCommand};
+use blockraft_catalog::{Command, DagCommand, RequestCommand};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_types::Turn;
+use blockraft_types::RequestId;
 
 /// An operation requested by a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Wanted {
+pub(crate) enum ClientOperation {
     /// With a turn if the client writes in a session.
-    Put(Block, Option<Turn>),
-    Delete(Multihash, Option<Turn>),
+    Put(Block, Option<RequestId>),
+    Delete(Multihash, Option<RequestId>),
     OpenSession,
     /// A command without session and payload.
     Command(Command),
     /// A command for gradual pins or references, without a session.
-    Graph(GraphCommand),
+    Graph(DagCommand),
     /// A whole request, whose outcome a session records.
-    Request(RequestCommand, Option<Turn>),
+    Request(RequestCommand, Option<RequestId>),
     Read(Multihash, Consistency),
     /// Several blocks together.
     Batch(Vec<Multihash>, Consistency),
@@ -31,7 +31,7 @@ pub(crate) enum Wanted {
     Count(Consistency),
 }
 
-impl Wanted {
+impl ClientOperation {
     /// Whether the operation must happen at most once although no session ensures it.
     pub(crate) const fn is_once(&self) -> bool {
         match self {
@@ -46,7 +46,7 @@ impl Wanted {
     }
 
     /// The same write with a turn of a session.
-    pub(crate) fn in_turn(self, turn: Turn) -> Self {
+    pub(crate) fn in_turn(self, turn: RequestId) -> Self {
         match self {
             Self::Put(block, _) => Self::Put(block, Some(turn)),
             Self::Delete(name, _) => Self::Delete(name, Some(turn)),

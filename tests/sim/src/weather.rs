@@ -8,9 +8,9 @@ use blockraft_core::{Config, Options};
 use blockraft_driver::ReplicaOptions;
 use blockraft_driver::config::CompactionPolicy;
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::fault::{Fault, Faults};
-use crate::leaning::Leaning;
+use crate::leaning::ScenarioBias;
 use crate::limits::Limits;
 
 /// A span of microseconds to draw from.
@@ -24,14 +24,14 @@ pub struct Span {
 
 impl Span {
     /// Draws a value from the span.
-    pub fn draw(self, chance: &mut Chance) -> u64 {
+    pub fn draw(self, chance: &mut SeededRng) -> u64 {
         chance.between(self.min, self.max)
     }
 }
 
 /// All parameters of a run.
 #[derive(Clone, Debug)]
-pub struct Weather {
+pub struct RunParameters {
     /// How many members the group is born with.
     pub nodes: usize,
     /// How many nodes may join later.
@@ -53,7 +53,7 @@ pub struct Weather {
     /// Ticks from a loss of leadership until open proposals are given up as unknown.
     pub unknown_after_ticks: u64,
     /// The bounds of the data plane.
-    pub exchange: blockraft_node_core::payloads::Config,
+    pub exchange: blockraft_node_core::payloads::ExchangeConfig,
     /// How long a message takes.
     pub latency: Span,
     /// How often a message vanishes, in thousandths.
@@ -123,18 +123,18 @@ pub struct Mix {
     pub surveys: u64,
 }
 
-impl Weather {
+impl RunParameters {
     /// Draws the weather of `seed`, as far as `limits` allow.
     #[must_use]
     pub fn draw(seed: u64, limits: &Limits) -> Self {
-        let chance = &mut Chance::new(seed, 1);
+        let chance = &mut SeededRng::new(seed, 1);
         let nodes = [1, 3, 3, 3, 3, 3, 5, 5, 4, 2, 6, 7][chance.below(12) as usize];
         let nodes = limits.nodes.map_or(nodes, |most| nodes.min(most.max(1)));
         // Most runs have few kinds of faults, some have many.
         let density = chance.pick(&[80, 200, 400, 650]).unwrap_or(200);
         let mut faults = Faults::NONE;
         // Operators' mistakes come from a sequence of their own, so that other draws don't shift.
-        let operators = &mut Chance::new(seed, 12);
+        let operators = &mut SeededRng::new(seed, 12);
         let is_drawn_here = |fault: &Fault| {
             !matches!(fault, Fault::Shutdown | Fault::LateNotice | Fault::Lingering | Fault::InterruptedUploads)
                 && !Fault::OF_SCENARIOS.contains(fault)
@@ -146,10 +146,10 @@ impl Weather {
                 faults = faults.with(fault);
             }
         }
-        let leaning_chance = &mut Chance::new(seed, 8);
-        let leaning = Leaning::draw(leaning_chance);
+        let leaning_chance = &mut SeededRng::new(seed, 8);
+        let leaning = ScenarioBias::draw(leaning_chance);
         let faults = leaning.faults(faults).minus(limits.without);
-        let strength = |chance: &mut Chance, fault: Fault, most: u64| {
+        let strength = |chance: &mut SeededRng, fault: Fault, most: u64| {
             let drawn = chance.between(1, most);
             if faults.has(fault) { drawn } else { 0 }
         };
@@ -157,11 +157,11 @@ impl Weather {
         let tick = chance.pick(&[10_000, 15_000, 20_000]).unwrap_or(10_000);
         // The same number of values is drawn with and without a fault, so a run without the fault is otherwise the
         // same.
-        let drift = |chance: &mut Chance| {
+        let drift = |chance: &mut SeededRng| {
             let drawn = chance.between(900, 1_100);
             if faults.has(Fault::Drift) { drawn } else { 1_000 }
         };
-        let slow = |chance: &mut Chance, (slow_min, slow_max), usual: u64| {
+        let slow = |chance: &mut SeededRng, (slow_min, slow_max), usual: u64| {
             let drawn = chance.between(slow_min, slow_max);
             if faults.has(Fault::SlowApply) { drawn } else { usual }
         };
@@ -170,7 +170,7 @@ impl Weather {
         let sync_max = chance.between(300, 12_000);
         let write_max = chance.between(300, 12_000);
         let apply_max = slow(chance, (20_000, 400_000), 2_000);
-        let many = &mut Chance::new(seed, 10);
+        let many = &mut SeededRng::new(seed, 10);
         let surveys = many.between(0, 150);
         let batch_read_max = many.pick(&[1_000, 50_000, 400_000]).unwrap_or(1_000);
         // In some worlds strokes come so fast that leaders fail before they commit.
@@ -228,13 +228,13 @@ impl Weather {
             sessions: session_limits(chance),
         };
         weather.lean(leaning, limits, leaning_chance);
-        weather.settle(&mut Chance::new(seed, 11));
+        weather.settle(&mut SeededRng::new(seed, 11));
         weather
     }
 
     /// Puts members far apart or slows their disks in some worlds, for the whole run: [`calm`](Self::calm) keeps the
     /// minima.
-    fn settle(&mut self, chance: &mut Chance) {
+    fn settle(&mut self, chance: &mut SeededRng) {
         let (distance, sync) = (chance.between(5_000, FAR_MICROS), chance.between(5_000, SLOW_SYNC_MICROS));
         let (is_far, is_slow) = (chance.permille(150), chance.permille(150));
         if is_far {
@@ -299,10 +299,10 @@ impl Weather {
     }
 
     /// Makes the situations of `leaning` likely.
-    fn lean(&mut self, leaning: Leaning, limits: &Limits, chance: &mut Chance) {
+    fn lean(&mut self, leaning: ScenarioBias, limits: &Limits, chance: &mut SeededRng) {
         match leaning {
-            Leaning::Nowhere => {}
-            Leaning::Leases => {
+            ScenarioBias::Nowhere => {}
+            ScenarioBias::Leases => {
                 let exchange = &mut self.exchange;
                 exchange.put_ticks_max = chance.between(6, 12);
                 exchange.push_ticks_max = chance.between(2, 4);
@@ -314,21 +314,21 @@ impl Weather {
                 self.set_options(|options| options.persists_inflight_max = 1);
                 self.mix.inline /= 4;
             }
-            Leaning::Elections => {
+            ScenarioBias::Elections => {
                 if self.faults.has(Fault::Duplication) {
                     self.duplication_permille = chance.between(200, 600);
                 }
                 self.set_options(|options| options.election_ticks_max = options.election_ticks_min + 2);
             }
-            Leaning::Members => self.strokes.max = chance.between(30_000, 120_000),
-            Leaning::Reads => {
+            ScenarioBias::Members => self.strokes.max = chance.between(30_000, 120_000),
+            ScenarioBias::Reads => {
                 (self.keys, self.clients, self.think.max) = (2, limits.clients.unwrap_or(5).min(5), 40_000);
                 self.mix = Mix { fresh_puts: 100, puts: 150, deletes: 200, surveys: 100, ..self.mix };
                 self.strokes = Span { min: 200_000, max: 900_000 };
                 let compaction = &mut self.replica.compaction;
                 (compaction.entries_max, compaction.entries_kept) = (4, 3);
             }
-            Leaning::Inlines => {
+            ScenarioBias::Inlines => {
                 self.mix.inline = 1_000;
                 self.exchange.inline_bytes_max = 400;
                 self.store_write.max = chance.between(100_000, 400_000);
@@ -394,7 +394,7 @@ const CALM_SESSION_MICROS: u64 = 20_000;
 /// The longest latency of a message without faults.
 const CALM_LATENCY_MICROS: u64 = 3_000;
 
-fn options(chance: &mut Chance) -> (Options, u64) {
+fn options(chance: &mut SeededRng) -> (Options, u64) {
     let heartbeat_ticks = chance.between(1, 3) as u32;
     let election_ticks_min = heartbeat_ticks * 2 + 1 + chance.below(8) as u32;
     let election_ticks_max = election_ticks_min + 2 + chance.below(14) as u32;
@@ -417,10 +417,10 @@ fn options(chance: &mut Chance) -> (Options, u64) {
 
 /// Draws a policy with short logs, so that a node absent for a while needs a snapshot; some worlds keep entries for
 /// slow members.
-fn compaction(chance: &mut Chance) -> CompactionPolicy {
+fn compaction(chance: &mut SeededRng) -> CompactionPolicy {
     let (entries_max, bytes_max) = (chance.between(2, 60), chance.between(300, 9_000));
     let waits = chance.permille(300);
-    let kept = |most: u64, chance: &mut Chance| if waits { most * 1_000 } else { chance.below(most) };
+    let kept = |most: u64, chance: &mut SeededRng| if waits { most * 1_000 } else { chance.below(most) };
     CompactionPolicy {
         entries_max,
         bytes_max,
@@ -431,16 +431,16 @@ fn compaction(chance: &mut Chance) -> CompactionPolicy {
 }
 
 /// Draws session limits: in most worlds sessions expire, because of their number or their outcomes.
-fn session_limits(chance: &mut Chance) -> SessionLimits {
+fn session_limits(chance: &mut SeededRng) -> SessionLimits {
     let drawn =
         SessionLimits { sessions_max: chance.between(1, 6) as usize, outcomes_max: chance.between(1, 16) as usize };
     if chance.permille(600) { drawn } else { SessionLimits::FORMAT }
 }
 
 /// Draws bounds so small that runs reach them.
-fn bounds(chance: &mut Chance) -> blockraft_node_core::payloads::Config {
+fn bounds(chance: &mut SeededRng) -> blockraft_node_core::payloads::ExchangeConfig {
     let (put_ticks_max, push_ticks_max) = (chance.between(20, 80), chance.between(4, 20));
-    blockraft_node_core::payloads::Config {
+    blockraft_node_core::payloads::ExchangeConfig {
         lane_bytes_max: chance.between(100, 600),
         puts_max: chance.between(3, 16) as usize,
         put_bytes_max: chance.between(400, 2_000),

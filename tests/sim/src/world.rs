@@ -2,28 +2,28 @@
 
 use blockraft_types::NodeId;
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::clients::Clients;
 use crate::fault::Fault;
-use crate::happening::{Happening, What};
-use crate::law::Breach;
-use crate::marks::Mark;
+use crate::happening::{ScheduledEvent, EventKind};
+use crate::law::Violation;
+use crate::marks::CoveragePoint;
 use crate::member::{Connection, Member};
 use crate::nemesis::Nemesis;
 use crate::operator;
 use crate::place::genesis;
 use crate::real::alarms::AlarmChecker;
 use crate::real::executor::Executor;
-use crate::stage::{End, Stage};
+use crate::stage::{End, Environment};
 use crate::time::Time;
 use crate::trace::Lines;
-use crate::weather::Weather;
+use crate::weather::RunParameters;
 
 /// The nodes, the clients and the nemesis of a run.
 #[derive(Debug)]
-pub(crate) struct World {
+pub(crate) struct Simulation {
     /// Boxed, because the executor moves it at every poll.
-    pub(crate) stage: Box<Stage>,
+    pub(crate) stage: Box<Environment>,
     pub(crate) members: Vec<Member>,
     pub(crate) clients: Clients,
     pub(crate) nemesis: Nemesis,
@@ -32,35 +32,35 @@ pub(crate) struct World {
     executor: Executor,
 }
 
-impl World {
+impl Simulation {
     /// Lets `script` drive a new world, in virtual time.
-    pub(crate) fn simulate<T>(seed: u64, weather: Weather, lines: Lines, script: impl FnOnce(Self) -> T) -> T {
+    pub(crate) fn simulate<T>(seed: u64, weather: RunParameters, lines: Lines, script: impl FnOnce(Self) -> T) -> T {
         let world = Self::new(seed, weather, lines);
         let runtime = world.executor.handle();
         let (_entered, _alarms) = (runtime.enter(), tracing::subscriber::set_default(AlarmChecker));
         script(world)
     }
 
-    fn new(seed: u64, weather: Weather, lines: Lines) -> Self {
+    fn new(seed: u64, weather: RunParameters, lines: Lines) -> Self {
         let nodes = weather.nodes;
-        let mut stage = Box::new(Stage::new(seed, weather, lines));
+        let mut stage = Box::new(Environment::new(seed, weather, lines));
         let faults = stage.weather.faults;
         for fault in [Fault::Drift, Fault::SlowApply].into_iter().filter(|fault| faults.has(*fault)) {
             stage.strike(fault);
         }
         let member = |place| Member::new(place, seed, genesis(nodes));
         let mut members: Vec<Member> = (0..stage.weather.places()).map(member).collect();
-        let late = late_founder(&mut stage, &mut Chance::new(seed, 7));
+        let late = late_founder(&mut stage, &mut SeededRng::new(seed, 7));
         for (place, member) in members[..nodes].iter_mut().enumerate() {
             member.format();
             let micros = late.filter(|(founder, _)| *founder == place).map_or(0, |(_, micros)| micros);
             member.start_after(&mut stage, micros);
         }
 
-        let mut clients = Clients::new(&mut stage, Chance::new(seed, 4), Chance::new(seed, 9), Chance::new(seed, 11));
-        clients.draw_pinner(&mut stage, Chance::new(seed, 14));
-        clients.draw_requesters(&mut stage, Chance::new(seed, 15));
-        let nemesis = Nemesis::new(&mut stage, Chance::new(seed, 5));
+        let mut clients = Clients::new(&mut stage, SeededRng::new(seed, 4), SeededRng::new(seed, 9), SeededRng::new(seed, 11));
+        clients.draw_pinner(&mut stage, SeededRng::new(seed, 14));
+        clients.draw_requesters(&mut stage, SeededRng::new(seed, 15));
+        let nemesis = Nemesis::new(&mut stage, SeededRng::new(seed, 5));
         let executor = Executor::new(seed, &mut stage);
         Self { stage, members, clients, nemesis, executor, awaited: late.map(|(founder, _)| founder) }
     }
@@ -69,7 +69,7 @@ impl World {
     ///
     /// # Errors
     /// The first breach of a law.
-    pub(crate) fn run(&mut self, end: Time, mut enough: impl FnMut(&mut Self) -> bool) -> Result<bool, Breach> {
+    pub(crate) fn run(&mut self, end: Time, mut enough: impl FnMut(&mut Self) -> bool) -> Result<bool, Violation> {
         loop {
             if enough(self) {
                 return Ok(true);
@@ -94,26 +94,26 @@ impl World {
     ///
     /// # Errors
     /// The first breach of a law.
-    pub(crate) fn run_until_heard(&mut self, end: Time, listener: usize) -> Result<Option<End>, Breach> {
+    pub(crate) fn run_until_heard(&mut self, end: Time, listener: usize) -> Result<Option<End>, Violation> {
         self.clients.listen(listener);
         self.run(end, |world| world.clients.heard().is_some())?;
         Ok(self.clients.heard())
     }
 
-    fn happen(&mut self, happening: Happening) {
-        let Happening { node, boot, ref what } = happening;
+    fn happen(&mut self, happening: ScheduledEvent) {
+        let ScheduledEvent { node, boot, ref what } = happening;
         self.stage.trace.take(&[self.stage.now.0, node as u64, boot.unwrap_or(0), what.kind()]);
         match happening.what {
-            What::Visit => operator::visit(&mut self.stage, &self.members),
-            What::Land(flight) => self.stage.land(node, boot, *flight),
-            What::Stroke => self.nemesis.strike(&mut self.stage, &mut self.members),
-            What::Client { client } => self.clients.act(&mut self.stage, &mut self.members, client),
-            What::Session { other } => self.review_session(node, other),
+            EventKind::Visit => operator::visit(&mut self.stage, &self.members),
+            EventKind::Land(flight) => self.stage.land(node, boot, *flight),
+            EventKind::Stroke => self.nemesis.strike(&mut self.stage, &mut self.members),
+            EventKind::Client { client } => self.clients.act(&mut self.stage, &mut self.members, client),
+            EventKind::Session { other } => self.review_session(node, other),
             _ => {
                 let comes =
-                    matches!(happening.what, What::Start) && self.awaited.take_if(|founder| *founder == node).is_some();
+                    matches!(happening.what, EventKind::Start) && self.awaited.take_if(|founder| *founder == node).is_some();
                 if comes && 0 < self.stage.oracle.len() {
-                    self.stage.meet(Mark::BornWithout);
+                    self.stage.meet(CoveragePoint::BornWithout);
                 }
                 if let Some(member) = self.members.get_mut(node) {
                     self.stage.before_judges_of(node, |stage| member.happen(stage, happening));
@@ -166,7 +166,7 @@ impl World {
 
 /// Draws a founder that starts late, with its delay in microseconds; a group with a single founder can't begin without
 /// it.
-fn late_founder(stage: &mut Stage, chance: &mut Chance) -> Option<(usize, u64)> {
+fn late_founder(stage: &mut Environment, chance: &mut SeededRng) -> Option<(usize, u64)> {
     let (nodes, trouble) = (stage.weather.nodes, stage.weather.trouble);
     if nodes < 2 || !stage.weather.faults.has(Fault::LateBirth) {
         return None;

@@ -55,7 +55,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use clap::{ArgGroup, Args};
-use xtask::live::members::{Cast, Members};
+use xtask::live::members::{NodeRoles, Members};
 use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
 use xtask::workspace::Workspace;
@@ -65,7 +65,7 @@ use crate::clients::browser::Browser;
 use crate::clients::client::Task;
 use crate::clients::compare::Comparison;
 use crate::clients::denylists::Denylists;
-use crate::clients::folders::Folders;
+use crate::clients::folders::MfsChecks;
 use crate::clients::kit::{Dependencies, Kit, WRONG_CID};
 use crate::clients::kubo::{Kubo, LACKING};
 use crate::clients::lineup::{CAR_READER, Installed, Lineup, or_skip};
@@ -118,7 +118,7 @@ pub(crate) struct Clients {
     adoption: Adoption,
 
     #[command(flatten)]
-    folders: Folders,
+    folders: MfsChecks,
 
     #[command(flatten)]
     denylists: Denylists,
@@ -380,7 +380,7 @@ fn use_page(programs: &Programs, members: &mut Members, browser: &Browser, page:
 }
 
 /// Runs a script, and kills the leader after `before` steps of the script.
-fn run_and_kill(members: &mut Members, cast: Cast, command: Command, before: usize, limit: Duration) -> Result<Ended> {
+fn run_and_kill(members: &mut Members, cast: NodeRoles, command: Command, before: usize, limit: Duration) -> Result<Ended> {
     let mut done = 0;
     let mut ended = script::run(command, limit, |line| {
         done += usize::from(line.starts_with(STEP_DONE));

@@ -57,18 +57,18 @@ use xtask::workspace::Workspace;
 use crate::cluster::blocks::Blocks;
 use crate::cluster::bucket::BucketRun;
 use crate::cluster::control::Control;
-use crate::cluster::course::Course;
+use crate::cluster::course::MembershipPlan;
 use crate::cluster::faults::Fault;
 use crate::cluster::key_value::KeyValueRun;
 use crate::cluster::key_value::protocol::Protocol;
 use crate::cluster::model::clients::Clients;
-use crate::cluster::model::world::World;
+use crate::cluster::model::world::RunState;
 use crate::cluster::nemesis::Nemesis;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::plan::{Load, Pattern, Plan, Selection, Setting};
 use crate::cluster::raft_program::{RaftProgram, Transport};
 use crate::cluster::schedule::Schedule;
-use crate::cluster::stage::{Equipment, Stage};
+use crate::cluster::stage::{NodeSetup, Stage};
 use crate::cluster::upgrade::Upgrade;
 use crate::cluster::workload::{LEVEL_TIME_MAX, Progress, Workload};
 use crate::s3::objects::ensure_curl;
@@ -307,7 +307,7 @@ impl Cluster {
         Ok(members)
     }
 
-    fn equipment(&self, plan: &Plan, server: Option<&Server>) -> Equipment {
+    fn equipment(&self, plan: &Plan, server: Option<&Server>) -> NodeSetup {
         let (mut settings, entries) = match plan.load {
             Load::Blocks => (String::new(), (plan.pattern == Pattern::Course).then_some(MEMBERS_LOG_ENTRIES)),
             Load::Model => (plan.features.iter().map(|feature| feature.settings).collect(), Some(MODEL_LOG_ENTRIES)),
@@ -320,7 +320,7 @@ impl Cluster {
         let log_entries = self.log_entries.or(entries);
         settings.extend(log_entries.map(|entries| format!("log_entries_max = {entries}\n")));
         let journal = if plan.pattern == Pattern::OnePowerCut { Journal::Lazy } else { Journal::Usual };
-        Equipment {
+        NodeSetup {
             settings,
             log_entries,
             disk: plan.needs_disks().then_some(journal),
@@ -371,7 +371,7 @@ impl Cluster {
         Ok(match plan.load {
             Load::Blocks => Box::new(Blocks::start(stage, seed, clients, time)?),
             Load::Model => {
-                let world = World {
+                let world = RunState {
                     seed,
                     features: plan.features.clone(),
                     control: self.selection.control,
@@ -393,14 +393,14 @@ impl Cluster {
         })
     }
 
-    fn nemesis(&self, plan: &Plan, world: Option<Arc<World>>) -> Nemesis {
+    fn nemesis(&self, plan: &Plan, world: Option<Arc<RunState>>) -> Nemesis {
         let (seed, nodes, time) = (self.seed, self.nodes(), self.time());
         let schedule = match plan.pattern {
             Pattern::Crashes => Schedule::draw(seed, time, nodes, plan.cuts_power),
             Pattern::OnePowerCut => Schedule::one_cut(time),
             Pattern::Course | Pattern::Chosen => Schedule::among(&plan.faults, seed, time, nodes),
         };
-        let course = if plan.pattern == Pattern::Course { Course::draw } else { Course::between_faults };
+        let course = if plan.pattern == Pattern::Course { MembershipPlan::draw } else { MembershipPlan::between_faults };
         Nemesis::new(schedule, &plan.faults, course(seed, nodes), time, world)
     }
 

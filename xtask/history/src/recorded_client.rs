@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use blockraft_blocks::{Block, Multihash};
-use blockraft_client::unavailable::Trouble;
+use blockraft_client::unavailable::MemberFailureKind;
 use blockraft_client::{
-    Client, ClientConfig, Cursor, DeleteError, DeleteOutcome, GetError, ListError, OnUnknown, Others, PutError,
+    Client, ClientConfig, ListCursor, DeleteError, DeleteOutcome, GetError, ListError, OnUnknownOutcome, UnlistedMembers, PutError,
     PutOutcome, StatError, Unavailable,
 };
 use blockraft_types::{NodeId, Position};
@@ -75,7 +75,7 @@ impl RecordedClient {
             }
             Reach::Only(node) => {
                 config.members.retain(|member| member.node == node);
-                config.options.others = Others::Never;
+                config.options.others = UnlistedMembers::Never;
                 if config.members.is_empty() {
                     bail!("node {node} is no member of the cluster");
                 }
@@ -103,7 +103,7 @@ impl RecordedClient {
     /// Puts many blocks per request, and records one operation per block.
     pub async fn put_many(&self, blocks: &[Block]) -> Vec<Operation> {
         let invoked = self.clock.now_ns();
-        let outcomes = self.client.put_many(blocks.to_vec(), OnUnknown::Resolve).await;
+        let outcomes = self.client.put_many(blocks.to_vec(), OnUnknownOutcome::Resolve).await;
         // Many requests ran at once, perhaps to several nodes, and the client doesn't report which node answered for a
         // block. So each block is recorded without a node, and at the highest position of all requests, which every
         // judge accepts.
@@ -162,7 +162,7 @@ impl RecordedClient {
 
     /// Reads one page of the listing, starting after `after`.
     pub async fn list(&self, after: Option<Multihash>, limit: u32, consistency: Consistency) -> Operation {
-        let cursor = after.map(|after| Cursor { after, position: self.client.position() });
+        let cursor = after.map(|after| ListCursor { after, position: self.client.position() });
         let invoked = self.clock.now_ns();
         let outcome = match self.client.list(cursor, limit, wire(consistency)).await {
             Ok(page) => {
@@ -222,7 +222,7 @@ const fn wire(consistency: Consistency) -> blockraft_client::Consistency {
 }
 
 fn is_wrong(unavailable: &Unavailable) -> bool {
-    unavailable.members.iter().any(|member| matches!(member.trouble, Trouble::WrongBytes))
+    unavailable.members.iter().any(|member| matches!(member.trouble, MemberFailureKind::WrongBytes))
 }
 
 fn refused(error: &dyn core::fmt::Display) -> Outcome {

@@ -164,14 +164,14 @@ const READ_PAUSE: Duration = Duration::from_millis(250);
 #[cfg(test)]
 mod tests {
     use super::{Found, ends};
-    use crate::history::story::Story;
+    use crate::history::story::HistoryBuilder;
     use crate::history::{Consistency, Observation};
     use crate::judge::FinalState;
 
     #[test]
     fn loss_resurrection_and_wrong_bytes_are_told_apart() {
         let read = |effect| {
-            let mut story = Story::default().get("a", Consistency::Linearizable, effect);
+            let mut story = HistoryBuilder::default().get("a", Consistency::Linearizable, effect);
             story.operations.remove(0)
         };
         let mut found = Found::default();
@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn a_block_that_no_order_explains_is_read_all_the_same() {
-        let story = Story::default()
+        let story = HistoryBuilder::default()
             .put("a", Observation::Created)
             .put("a", Observation::Created)
             .put("b", Observation::Created);

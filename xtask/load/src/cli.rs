@@ -52,7 +52,7 @@ enum Command {
     Measure {
         kind: Kind,
         #[command(flatten)]
-        whom: Whom,
+        whom: TargetArguments,
         #[command(flatten)]
         load: LoadArguments,
         /// Make and hash new blocks of up to this total size before the clock starts; at most 150,000 blocks
@@ -107,7 +107,7 @@ enum Command {
 
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
-struct Whom {
+struct TargetArguments {
     /// The folder that `blockraft init` made
     #[arg(long, value_name = "DIR")]
     cluster: Option<PathBuf>,
@@ -159,7 +159,7 @@ struct LineArguments {
     seed: u64,
 }
 
-impl Whom {
+impl TargetArguments {
     fn target(self) -> Result<Target> {
         Ok(match self.cluster {
             Some(folder) => Target::Cluster(Box::new(recorded_client::load(&folder)?)),

@@ -157,9 +157,9 @@ async fn work_on(connection: Connection, number: u32, options: LoadOptions, cloc
     }
 }
 
-async fn watch(mut acknowledgements: mpsc::Receiver<Acknowledgement>, clock: Clock, block_bytes: u64) -> Took {
+async fn watch(mut acknowledgements: mpsc::Receiver<Acknowledgement>, clock: Clock, block_bytes: u64) -> LatencyHistogram {
     let mut gaps = Gaps::of_at_least(GAP_NS_MIN);
-    let mut took = Took::new();
+    let mut took = LatencyHistogram::new();
     let mut told_ns = 0;
     while let Some(Acknowledgement { client, invoked_ns, returned_ns }) = acknowledgements.recv().await {
         took.add(invoked_ns, returned_ns);
@@ -176,12 +176,12 @@ async fn watch(mut acknowledgements: mpsc::Receiver<Acknowledgement>, clock: Clo
 
 /// The latencies of the acknowledged operations.
 #[derive(Clone, Debug)]
-struct Took {
+struct LatencyHistogram {
     last_ns: u64,
     microseconds: Histogram<u64>,
 }
 
-impl Took {
+impl LatencyHistogram {
     fn new() -> Self {
         Self { last_ns: 0, microseconds: Histogram::new_with_max(u64::MAX / 1_000, 3).expect("3 digits are allowed") }
     }
@@ -233,11 +233,11 @@ const PROGRESS_NS: u64 = 200_000_000;
 
 #[cfg(test)]
 mod tests {
-    use super::Took;
+    use super::LatencyHistogram;
 
     #[test]
     fn quantiles_are_within_a_thousandth() {
-        let mut took = Took::new();
+        let mut took = LatencyHistogram::new();
         for ms in 1..=100_u64 {
             took.add(0, ms * 1_000_000);
         }
@@ -245,6 +245,6 @@ mod tests {
         assert!((50.0..=50.05).contains(&median), "{median}");
         let most = took.quantile_ms(0.99);
         assert!((99.0..=99.1).contains(&most), "{most}");
-        assert_eq!(Took::new().quantile_ms(0.5), 0.0);
+        assert_eq!(LatencyHistogram::new().quantile_ms(0.5), 0.0);
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 
 use crate::live::scratch::Scratch;
-use crate::mistakes::Mistake;
+use crate::mistakes::Mutation;
 use crate::process;
 use crate::seeded;
 use crate::seeded::selection::Selection;
@@ -47,9 +47,9 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
 }
 
 /// Fails unless a wrong text of each mistake ran under the check that has to notice the mistake.
-fn all_were_made(known: &[Mistake], records: &Path) -> Result<()> {
+fn all_were_made(known: &[Mutation], records: &Path) -> Result<()> {
     let mut left_out = Vec::new();
-    for Mistake { name, detected_by, .. } in known {
+    for Mutation { name, detected_by, .. } in known {
         if !fs::read_to_string(records.join(detected_by)).is_ok_and(|made| made.lines().any(|line| line == name)) {
             left_out.push(format!("{name} (by {detected_by})"));
         }
@@ -69,12 +69,12 @@ const LIMIT: Duration = Duration::from_secs(30 * 60);
 mod tests {
     use std::fs;
 
-    use super::{Mistake, all_were_made};
+    use super::{Mutation, all_were_made};
 
     #[test]
     fn a_mistake_counts_only_if_the_named_check_made_it() {
         let text = "name = 'Lost'\ndescription = ''\nsource = ''\ndetected_by = 'core'\nsite = []";
-        let known: [Mistake; 1] = [toml::from_str(text).unwrap()];
+        let known: [Mutation; 1] = [toml::from_str(text).unwrap()];
         let records = tempfile::tempdir().unwrap();
         for (check, made) in [("simulator", "Lost\n"), ("core", "LostTail\n"), ("core", "LostTail\nLost\n")] {
             assert!(all_were_made(&known, records.path()).unwrap_err().to_string().contains("Lost (by core)"));

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use crate::live::event::{Judged, Verified};
+use crate::live::event::{HistoryVerdict, Verified};
 use crate::live::words;
 
 /// The results of the demo.
@@ -22,7 +22,7 @@ pub(crate) struct Report {
     /// The blocks that each node held at the end.
     pub(crate) verified: Vec<Verified>,
     /// The verdict on the history of the clients.
-    pub(crate) judged: Judged,
+    pub(crate) judged: HistoryVerdict,
 }
 
 impl Report {
@@ -76,7 +76,7 @@ impl Report {
 
 #[cfg(test)]
 mod tests {
-    use super::{Judged, Report, Verified};
+    use super::{HistoryVerdict, Report, Verified};
 
     #[test]
     fn three_whole_nodes_and_a_clean_verdict_make_a_whole_report() {
@@ -87,7 +87,7 @@ mod tests {
         lossy.verified[1].lost = 2;
         assert!(!lossy.is_whole());
         assert!(lossy.render("Next").contains("lost                         2\n"));
-        let undecided = Report { judged: Judged { undecided: 1, ..Judged::default() }, ..whole };
+        let undecided = Report { judged: HistoryVerdict { undecided: 1, ..HistoryVerdict::default() }, ..whole };
         assert!(!undecided.is_whole());
     }
 }

@@ -14,14 +14,14 @@ use crate::live::words;
 
 /// The state that the steps share.
 #[derive(Debug)]
-pub(crate) struct Scene {
+pub(crate) struct DemoRun {
     pub(crate) screen: Screen,
     pub(crate) members: Members,
     pub(crate) tree: PathBuf,
     pub(crate) bytes_max: u64,
 }
 
-impl Scene {
+impl DemoRun {
     /// Runs all steps.
     pub(crate) fn play(&mut self) -> Result<Report> {
         let mut report = Report::default();

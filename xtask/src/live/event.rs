@@ -18,7 +18,7 @@ pub enum Event {
     Unwritten { from_unix_ms: u64, ms: u64, result: String },
     Done { done: u64, refused: u64, unknown: u64, bytes: u64, ms: u64 },
     Verified(Verified),
-    Judged(Judged),
+    Judged(HistoryVerdict),
     Node(NodeReport),
     Measured { name: String, value: f64, unit: String },
 }
@@ -47,7 +47,7 @@ pub struct Verified {
 
 /// The verdict on all operations.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-pub struct Judged {
+pub struct HistoryVerdict {
     pub done: u64,
     pub refused: u64,
     pub unknown: u64,
@@ -75,7 +75,7 @@ impl Verified {
     }
 }
 
-impl Judged {
+impl HistoryVerdict {
     pub fn is_clean(&self) -> bool {
         self.faults.is_empty() && self.undecided == 0
     }

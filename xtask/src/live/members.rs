@@ -44,7 +44,7 @@ pub struct Members {
 
 /// The places of the nodes while the leader is killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Cast {
+pub struct NodeRoles {
     pub leader: usize,
     /// The node of the client.
     pub own: usize,
@@ -426,12 +426,12 @@ impl Members {
     }
 
     /// Waits for a leader, and chooses another node for the client.
-    pub fn cast(&mut self) -> Result<Cast> {
-        Ok(Cast::around(self.leader(START_TIME_MAX)?))
+    pub fn cast(&mut self) -> Result<NodeRoles> {
+        Ok(NodeRoles::around(self.leader(START_TIME_MAX)?))
     }
 
     /// The cast for a client at `own`. If the client's node leads, the node is paused until another node does.
-    pub fn cast_with_follower(&mut self, own: usize) -> Result<Cast> {
+    pub fn cast_with_follower(&mut self, own: usize) -> Result<NodeRoles> {
         let mut leader = self.leader(START_TIME_MAX)?;
         if leader == own {
             self.node(own).context("no such node")?.signal(Signal::Stop)?;
@@ -440,7 +440,7 @@ impl Members {
             leader = next?;
         }
         let other = (0..NODES).find(|place| ![leader, own].contains(place)).context("no third node")?;
-        Ok(Cast { leader, own, other })
+        Ok(NodeRoles { leader, own, other })
     }
 
     /// Waits until every node answers and all have applied the same number of entries.
@@ -466,7 +466,7 @@ impl Members {
     }
 }
 
-impl Cast {
+impl NodeRoles {
     const fn around(leader: usize) -> Self {
         Self { leader, own: (leader + 1) % NODES, other: (leader + 2) % NODES }
     }
@@ -498,7 +498,7 @@ const STATUS_TIME_MAX: Duration = Duration::from_secs(20);
 
 #[cfg(test)]
 mod tests {
-    use super::{Cast, NODES, NodeReport, elected, is_level};
+    use super::{NodeRoles, NODES, NodeReport, elected, is_level};
 
     fn report(node: u64, role: &str, term: u64, leader: Option<u64>) -> NodeReport {
         NodeReport { node, role: Some(role.to_owned()), term, leader, applied: 7, blocks: 0 }
@@ -528,7 +528,7 @@ mod tests {
     #[test]
     fn the_client_never_uses_the_node_that_is_killed() {
         for leader in 0..NODES {
-            let Cast { own, other, .. } = Cast::around(leader);
+            let NodeRoles { own, other, .. } = NodeRoles::around(leader);
             let mut places = [leader, own, other];
             places.sort_unstable();
             assert_eq!(places, [0, 1, 2]);

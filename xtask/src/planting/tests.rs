@@ -1,15 +1,15 @@
-use super::{Change, Misfit, Reason, plant};
-use crate::mistakes::{Mistake, Place};
+use super::{Change, SiteMismatch, Reason, plant};
+use crate::mistakes::{Mutation, MutationSite};
 
-fn mistake(name: &str, original: &str, mutated: &str) -> Mistake {
-    let place = Place {
+fn mistake(name: &str, original: &str, mutated: &str) -> Mutation {
+    let place = MutationSite {
         file: "a.rs".to_owned(),
         after: String::new(),
         original: original.to_owned(),
         mutated: mutated.to_owned(),
         append: String::new(),
     };
-    Mistake {
+    Mutation {
         name: name.to_owned(),
         description: "It goes wrong.".to_owned(),
         source: "fault 1".to_owned(),
@@ -19,17 +19,17 @@ fn mistake(name: &str, original: &str, mutated: &str) -> Mistake {
     }
 }
 
-fn changes(mistakes: &[Mistake]) -> Vec<Change<'_>> {
+fn changes(mistakes: &[Mutation]) -> Vec<Change<'_>> {
     let numbered = mistakes.iter().enumerate();
     numbered.map(|(number, mistake)| Change { number, mistake, place: &mistake.places[0] }).collect()
 }
 
-fn planted(text: &str, mistakes: &[Mistake]) -> String {
+fn planted(text: &str, mistakes: &[Mutation]) -> String {
     let planted = plant(text, &changes(mistakes)).unwrap();
     planted.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn reasons(text: &str, mistakes: &[Mistake]) -> Vec<Reason> {
+fn reasons(text: &str, mistakes: &[Mutation]) -> Vec<Reason> {
     plant(text, &changes(mistakes)).unwrap_err().into_iter().map(|misfit| misfit.reason).collect()
 }
 
@@ -93,7 +93,7 @@ fn the_line_ends_of_a_checkout_dont_matter() {
 #[test]
 fn a_misfit_names_the_mistake_and_the_list() {
     let mistakes = [mistake("A", "b()", "c()")];
-    let misfits: Vec<Misfit<'_>> = plant("a()", &changes(&mistakes)).unwrap_err();
+    let misfits: Vec<SiteMismatch<'_>> = plant("a()", &changes(&mistakes)).unwrap_err();
     let words = misfits.first().unwrap().to_string();
     assert!(
         ["`A`", "tests/mutations/a.toml", "It goes wrong.", "b()"].iter().all(|part| words.contains(part)),

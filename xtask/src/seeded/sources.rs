@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow};
 
-use crate::mistakes::{self, Mistake};
+use crate::mistakes::{self, Mutation};
 use crate::planting::{Change, plant};
 use crate::seeded::selection::{SIMULATOR, Selection, crate_directory};
 use crate::workspace::Workspace;
@@ -30,7 +30,7 @@ pub(crate) fn copy(workspace: &Workspace, selection: &Selection, target: &Path) 
 }
 
 /// All mistakes of the list.
-pub(crate) fn known(workspace: &Workspace) -> Result<Vec<Mistake>> {
+pub(crate) fn known(workspace: &Workspace) -> Result<Vec<Mutation>> {
     let (files, mut lists) = (workspace.files()?, Vec::new());
     for path in files.iter().filter_map(|path| path.to_str()).filter(|path| mistakes::is_listed(path)) {
         let text = fs::read_to_string(workspace.root().join(path)).with_context(|| format!("can't read {path}"))?;
@@ -50,13 +50,13 @@ pub(crate) fn update(path: &Path, bytes: &[u8]) -> Result<()> {
 
 /// The mistakes by the folder of the changed crate, such as `crates/raft/core`.
 struct Crates<'a> {
-    known: &'a [Mistake],
-    mistakes: BTreeMap<String, Vec<&'a Mistake>>,
+    known: &'a [Mutation],
+    mistakes: BTreeMap<String, Vec<&'a Mutation>>,
 }
 
 impl<'a> Crates<'a> {
-    fn of(known: &'a [Mistake]) -> Result<Self> {
-        let mut mistakes = BTreeMap::<String, Vec<&Mistake>>::from([(SIMULATOR.to_owned(), Vec::new())]);
+    fn of(known: &'a [Mutation]) -> Result<Self> {
+        let mut mistakes = BTreeMap::<String, Vec<&Mutation>>::from([(SIMULATOR.to_owned(), Vec::new())]);
         for mistake in known {
             for place in &mistake.places {
                 let folder = folder_of(Path::new(&place.file));
@@ -111,16 +111,16 @@ fn folder_of(path: &Path) -> Option<String> {
 
 /// The module for choosing mistakes. The declaration shares a line with its attribute, and so escapes tests that read a
 /// crate's declarations.
-fn switch(made: &[&Mistake], others: &str) -> String {
+fn switch(made: &[&Mutation], others: &str) -> String {
     let names: Vec<String> = made.iter().map(|mistake| format!("{:?}", mistake.name)).collect();
     SWITCH.replace("/* names */", &names.join(", ")).replace("/* others */", others).replace("/* record */", RECORD)
 }
 
 /// Every mistake, with the source and the tests that must notice it.
-fn table(known: &[Mistake]) -> String {
+fn table(known: &[Mutation]) -> String {
     let rows = known
         .iter()
-        .map(|Mistake { name, source, detected_by, .. }| format!("        ({name:?}, {source:?}, {detected_by:?}),\n"));
+        .map(|Mutation { name, source, detected_by, .. }| format!("        ({name:?}, {source:?}, {detected_by:?}),\n"));
     format!("    pub const LISTED: &[(&str, &str, &str)] = &[\n{}    ];\n", rows.collect::<String>())
 }
 

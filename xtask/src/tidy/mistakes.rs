@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::mistakes::{self, FOLDER, Mistake};
-use crate::planting::{Change, Misfit, plant};
+use crate::mistakes::{self, FOLDER, Mutation};
+use crate::planting::{Change, SiteMismatch, plant};
 use crate::tidy::finding::Finding;
 use crate::tidy::tree::Tree;
 
@@ -27,14 +27,14 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
 fn misfits(tree: &Tree, path: &str, changes: &[Change<'_>]) -> Vec<Finding> {
     // A missing file has none of the texts.
     let text = tree.file(path).map_or("", |file| &file.text);
-    let finding = |misfit: Misfit<'_>| {
+    let finding = |misfit: SiteMismatch<'_>| {
         Finding::at_line(&misfit.mistake.list, line_of(tree, misfit.mistake), misfit.to_string(), FIX)
     };
     plant(text, changes).err().into_iter().flatten().map(finding).collect()
 }
 
 /// The line of the list with the mistake's name.
-fn line_of(tree: &Tree, mistake: &Mistake) -> usize {
+fn line_of(tree: &Tree, mistake: &Mutation) -> usize {
     let name = format!("name = \"{}\"", mistake.name);
     let lines = tree.file(&mistake.list).into_iter().flat_map(|file| file.lines());
     lines.into_iter().find_map(|(line, text)| (text.trim_end() == name).then_some(line)).unwrap_or(1)

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use blockraft_blocks::limits::check_storable;
 use blockraft_blocks::{
-    Block, DeleteOutcome, Listed, Lookup, Multihash, Page, PutOutcome, WriteError, store::LIST_LIMIT_MAX,
+    Block, DeleteOutcome, ListedBlock, Lookup, Multihash, Page, PutOutcome, WriteError, store::LIST_LIMIT_MAX,
 };
 use parking_lot::Mutex;
 use rocksdb::{
@@ -52,14 +52,14 @@ pub(crate) struct Database {
 
 /// A write of a batch.
 #[derive(Debug)]
-pub(crate) enum Write {
+pub(crate) enum WriteOperation {
     Put(Block),
     Delete(Multihash),
 }
 
 /// The outcome of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Written {
+pub(crate) enum WriteOutcome {
     Put(PutOutcome),
     Deleted(DeleteOutcome),
 }
@@ -94,36 +94,36 @@ impl Database {
     }
 
     /// Performs all `writes` as a single synced write.
-    pub(crate) fn write(&self, writes: &[Write]) -> Result<Vec<Written>, rocksdb::Error> {
+    pub(crate) fn write(&self, writes: &[WriteOperation]) -> Result<Vec<WriteOutcome>, rocksdb::Error> {
         let mut batch = WriteBatch::default();
         let mut pending: std::collections::HashMap<Multihash, bool> = std::collections::HashMap::new();
         let mut written = Vec::with_capacity(writes.len());
         let mut deleted_bytes = 0;
         for write in writes {
             let multihash = match write {
-                Write::Put(block) => *block.multihash(),
-                Write::Delete(multihash) => *multihash,
+                WriteOperation::Put(block) => *block.multihash(),
+                WriteOperation::Delete(multihash) => *multihash,
             };
             let stored = self.length(&multihash)?;
             let present = pending.get(&multihash).copied().unwrap_or(stored.is_some());
             written.push(match write {
-                Write::Put(block) if present && (pending.contains_key(&multihash) || self.has_intact(block)) => {
-                    Written::Put(PutOutcome::AlreadyPresent)
+                WriteOperation::Put(block) if present && (pending.contains_key(&multihash) || self.has_intact(block)) => {
+                    WriteOutcome::Put(PutOutcome::AlreadyPresent)
                 }
-                Write::Put(block) => {
+                WriteOperation::Put(block) => {
                     batch.put_cf(self.family(BLOCKS), multihash.as_bytes(), block.bytes());
                     let length = block.bytes().len() as u32;
                     batch.put_cf(self.family(LENGTHS), multihash.as_bytes(), length.to_le_bytes());
                     pending.insert(multihash, true);
-                    Written::Put(PutOutcome::Created)
+                    WriteOutcome::Put(PutOutcome::Created)
                 }
-                Write::Delete(_) if !present => Written::Deleted(DeleteOutcome::Absent),
-                Write::Delete(_) => {
+                WriteOperation::Delete(_) if !present => WriteOutcome::Deleted(DeleteOutcome::Absent),
+                WriteOperation::Delete(_) => {
                     batch.delete_cf(self.family(BLOCKS), multihash.as_bytes());
                     batch.delete_cf(self.family(LENGTHS), multihash.as_bytes());
                     pending.insert(multihash, false);
                     deleted_bytes += u64::from(stored.unwrap_or(0));
-                    Written::Deleted(DeleteOutcome::Deleted)
+                    WriteOutcome::Deleted(DeleteOutcome::Deleted)
                 }
             });
         }
@@ -195,7 +195,7 @@ impl Database {
             // RocksDB verifies its own checksums, so a row of another form can't belong to a block.
             let (Some(multihash), Some(length)) = (multihash, length) else { continue };
             if Some(multihash) != after {
-                listed.push(Listed { multihash, length });
+                listed.push(ListedBlock { multihash, length });
             }
             if listed.len() > limit {
                 break;

@@ -11,16 +11,16 @@ use blockraft_blocks::{Block, BlockStore, DeleteOutcome, Lookup, Multihash, Page
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Semaphore, oneshot};
 
-use crate::database::{Database, OpenError, Write, Written, check};
+use crate::database::{Database, OpenError, WriteOperation, WriteOutcome, check};
 use crate::reclaimer;
-use crate::writer::{self, Request};
+use crate::writer::{self, WriterRequest};
 
 /// A block store with a RocksDB database of its own. See the crate page.
 #[derive(Debug)]
 pub struct RocksStore {
     /// `None` once closed. Threads hold the database only while they work for a call.
     database: RwLock<Option<Arc<Database>>>,
-    writes: Mutex<Option<Sender<Request>>>,
+    writes: Mutex<Option<Sender<WriterRequest>>>,
     reads: Mutex<Option<Sender<ReadJob>>>,
     queue: Arc<Semaphore>,
     threads: Mutex<Vec<JoinHandle<()>>>,
@@ -82,19 +82,19 @@ impl RocksStore {
         })
     }
 
-    fn send(&self, request: Request) -> Result<(), WriteError> {
+    fn send(&self, request: WriterRequest) -> Result<(), WriteError> {
         let writes = self.writes.lock();
         writes.as_ref().and_then(|writes| writes.send(request).ok()).ok_or(WriteError::Closed)
     }
 
     /// Hands writes to the writer thread, as many at a time as the queue has room for, and waits for all answers.
-    async fn write(&self, writes: Vec<Write>) -> Result<Vec<Written>, WriteError> {
+    async fn write(&self, writes: Vec<WriteOperation>) -> Result<Vec<WriteOutcome>, WriteError> {
         let mut answers = Vec::new();
         let mut writes = writes.into_iter().peekable();
         while writes.peek().is_some() {
             let mut chunk = Vec::new();
             let mut bytes = 0;
-            let fits = |chunk: &[Write], bytes: u32, write: &Write| {
+            let fits = |chunk: &[WriteOperation], bytes: u32, write: &WriteOperation| {
                 chunk.is_empty() || bytes.saturating_add(queue_bytes(write)) <= CHUNK_BYTES_MAX
             };
             while let Some(write) = writes.next_if(|write| fits(&chunk, bytes, write)) {
@@ -104,7 +104,7 @@ impl RocksStore {
             let room = self.queue.clone().acquire_many_owned(bytes.min(QUEUE_BYTES_MAX)).await;
             let room = room.map_err(|_| WriteError::Closed)?;
             let (reply, answer) = oneshot::channel();
-            self.send(Request::Write { writes: chunk, room, reply })?;
+            self.send(WriterRequest::Write { writes: chunk, room, reply })?;
             answers.push(answer);
         }
         let mut written = Vec::new();
@@ -148,10 +148,10 @@ impl RocksStore {
 impl BlockStore for RocksStore {
     async fn put_many(&self, blocks: &[Block]) -> Result<Vec<PutOutcome>, WriteError> {
         check(blocks)?;
-        let written = self.write(blocks.iter().cloned().map(Write::Put).collect()).await?;
+        let written = self.write(blocks.iter().cloned().map(WriteOperation::Put).collect()).await?;
         let outcome = |written| match written {
-            Written::Put(outcome) => Some(outcome),
-            Written::Deleted(_) => None,
+            WriteOutcome::Put(outcome) => Some(outcome),
+            WriteOutcome::Deleted(_) => None,
         };
         Ok(written.into_iter().filter_map(outcome).collect())
     }
@@ -171,10 +171,10 @@ impl BlockStore for RocksStore {
     }
 
     async fn delete_many(&self, multihashes: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError> {
-        let written = self.write(multihashes.iter().copied().map(Write::Delete).collect()).await?;
+        let written = self.write(multihashes.iter().copied().map(WriteOperation::Delete).collect()).await?;
         let outcome = |written| match written {
-            Written::Deleted(outcome) => Some(outcome),
-            Written::Put(_) => None,
+            WriteOutcome::Deleted(outcome) => Some(outcome),
+            WriteOutcome::Put(_) => None,
         };
         Ok(written.into_iter().filter_map(outcome).collect())
     }
@@ -189,7 +189,7 @@ impl BlockStore for RocksStore {
 
     async fn flush(&self) -> Result<(), WriteError> {
         let (reply, answer) = oneshot::channel();
-        self.send(Request::Flush { reply })?;
+        self.send(WriterRequest::Flush { reply })?;
         answer.await.map_err(|_| WriteError::Closed)?
     }
 
@@ -214,10 +214,10 @@ fn read<T>(answer: Result<T, rocksdb::Error>) -> Result<T, ReadError> {
 }
 
 /// The size of a write in the queue.
-fn queue_bytes(write: &Write) -> u32 {
+fn queue_bytes(write: &WriteOperation) -> u32 {
     let body = match write {
-        Write::Put(block) => block.bytes().len(),
-        Write::Delete(_) => 0,
+        WriteOperation::Put(block) => block.bytes().len(),
+        WriteOperation::Delete(_) => 0,
     };
     WRITE_OVERHEAD_BYTES + u32::try_from(body).unwrap_or(u32::MAX / 2)
 }

@@ -6,18 +6,18 @@ use std::sync::{Arc, Weak};
 use blockraft_blocks::WriteError;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use crate::database::{Database, Write, Written};
+use crate::database::{Database, WriteOperation, WriteOutcome};
 
 /// A request to the writer thread.
-pub(crate) enum Request {
-    Write { writes: Vec<Write>, room: OwnedSemaphorePermit, reply: oneshot::Sender<Result<Vec<Written>, WriteError>> },
+pub(crate) enum WriterRequest {
+    Write { writes: Vec<WriteOperation>, room: OwnedSemaphorePermit, reply: oneshot::Sender<Result<Vec<WriteOutcome>, WriteError>> },
     Flush { reply: oneshot::Sender<Result<(), WriteError>> },
 }
 
 /// Runs the thread `blocks-rocksdb-write`, until no sender is left or the database is closed.
 ///
 /// `deleted` hears when a look for garbage is due.
-pub(crate) fn run(database: &Weak<Database>, received: &Receiver<Request>, deleted: &SyncSender<()>) {
+pub(crate) fn run(database: &Weak<Database>, received: &Receiver<WriterRequest>, deleted: &SyncSender<()>) {
     let mut poisoned_by = None;
     while let Ok(first) = received.recv() {
         let Some(database) = database.upgrade() else { return };
@@ -26,11 +26,11 @@ pub(crate) fn run(database: &Weak<Database>, received: &Receiver<Request>, delet
         let mut flushing = Vec::new();
         for request in std::iter::once(first).chain(received.try_iter()) {
             match request {
-                Request::Write { writes: more, room, reply } => {
+                WriterRequest::Write { writes: more, room, reply } => {
                     waiting.push((more.len(), room, reply));
                     writes.extend(more);
                 }
-                Request::Flush { reply } => flushing.push(reply),
+                WriterRequest::Flush { reply } => flushing.push(reply),
             }
         }
         let written = guarded(&mut poisoned_by, "write blocks", || database.write(&writes));

@@ -4,9 +4,9 @@
 use std::process::Command;
 use std::sync::Arc;
 
-use blockraft_blocks::fault::{Faults, Syncs};
+use blockraft_blocks::fault::{FaultConfig, SyncBehavior};
 use blockraft_blocks::suite::Violation;
-use blockraft_blocks::suite::crash::{self, Survived};
+use blockraft_blocks::suite::crash::{self, CrashTestReport};
 use blockraft_blocks::{BlockStore, FaultyStore};
 use blockraft_blocks_rocksdb::RocksStore;
 use blockraft_test_inputs::rounds;
@@ -23,7 +23,7 @@ fn nothing_acknowledged_is_lost_by_kills() {
 
 #[test]
 fn a_store_that_acknowledges_before_it_writes_is_flagged() {
-    let faults = Faults { syncs: Syncs::Swallowed, ..Faults::default() };
+    let faults = FaultConfig { syncs: SyncBehavior::Swallowed, ..FaultConfig::default() };
     let lying = |store| Arc::new(FaultyStore::new(store, faults)) as _;
     let Some(survived) = campaign("a_store_that_acknowledges_before_it_writes_is_flagged", 3, lying) else { return };
     survived.unwrap_err();
@@ -34,7 +34,7 @@ fn campaign(
     name: &str,
     rounds: u64,
     wrap: impl Fn(Arc<dyn BlockStore>) -> Arc<dyn BlockStore>,
-) -> Option<Result<Survived, Violation>> {
+) -> Option<Result<CrashTestReport, Violation>> {
     if let Some(directory) = std::env::var_os("BLOCKRAFT_CRASH_CHILD") {
         let round = std::env::var("BLOCKRAFT_CRASH_ROUND").unwrap().parse().unwrap();
         let store = RocksStore::open(directory).unwrap();

@@ -5,51 +5,51 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::disk::{Disk, DiskFile, is_full};
-use crate::failure::Failure;
-use crate::format::footer::{Footer, TRAILER_BYTES};
+use crate::failure::StoreFailure;
+use crate::format::footer::{FooterBuilder, TRAILER_BYTES};
 use crate::format::segment::RECORDS_FROM;
-use crate::format::{FooterEntry, Mark, RecordHeader, RecordKind, SegmentHeader, aligned};
-use crate::index::{Location, Place};
-use crate::staged::Staged;
+use crate::format::{FooterEntry, RecordMagic, RecordHeader, RecordKind, SegmentHeader, aligned};
+use crate::index::{BlockLocation, RecordPosition};
+use crate::staged::StagedBytes;
 
 /// An open segment. Appended records are durable after [`sync`](Self::sync), not before.
 #[derive(Debug)]
-pub(crate) struct Active {
+pub(crate) struct ActiveSegment {
     number: u64,
-    mark: Mark,
+    mark: RecordMagic,
     file: Arc<dyn DiskFile>,
     /// Where the next record goes.
     tail: u64,
     /// Where the staged bytes go.
     staged_from: u64,
-    staged: Staged,
+    staged: StagedBytes,
     synced: u64,
     /// The end of the bytes that are synced or on their way to the device.
     written_back: u64,
     allocated: u64,
-    footer: Footer,
+    footer: FooterBuilder,
 }
 
-impl Active {
+impl ActiveSegment {
     /// Creates a segment. Its file name and header are durable on return.
-    pub(crate) fn create(disk: &dyn Disk, number: u64) -> Result<Self, Failure> {
-        let file = disk.create(&file_name(number)).map_err(Failure::to(|| format!("create segment {number}")))?;
+    pub(crate) fn create(disk: &dyn Disk, number: u64) -> Result<Self, StoreFailure> {
+        let file = disk.create(&file_name(number)).map_err(StoreFailure::to(|| format!("create segment {number}")))?;
         Self::begin(disk, number, file)
     }
 
     /// As [`create`](Self::create), in a new file that is open already.
-    pub(crate) fn begin(disk: &dyn Disk, number: u64, file: Arc<dyn DiskFile>) -> Result<Self, Failure> {
+    pub(crate) fn begin(disk: &dyn Disk, number: u64, file: Arc<dyn DiskFile>) -> Result<Self, StoreFailure> {
         let create = || format!("create segment {number}");
-        let mark = Mark(disk.random());
-        file.write_at(&SegmentHeader { number, mark }.encode(), 0).map_err(Failure::to(create))?;
-        file.sync_data().map_err(Failure::to(create))?;
-        disk.sync_directory().map_err(Failure::to(create))?;
+        let mark = RecordMagic(disk.random());
+        file.write_at(&SegmentHeader { number, mark }.encode(), 0).map_err(StoreFailure::to(create))?;
+        file.sync_data().map_err(StoreFailure::to(create))?;
+        disk.sync_directory().map_err(StoreFailure::to(create))?;
         Ok(Self::resume(number, mark, file, RECORDS_FROM, &[]))
     }
 
     /// Resumes a segment whose records up to `tail` are `entries`, all synced.
-    pub(crate) fn resume(number: u64, mark: Mark, file: Arc<dyn DiskFile>, tail: u64, entries: &[FooterEntry]) -> Self {
-        let staged = Staged::default();
+    pub(crate) fn resume(number: u64, mark: RecordMagic, file: Arc<dyn DiskFile>, tail: u64, entries: &[FooterEntry]) -> Self {
+        let staged = StagedBytes::default();
         let (staged_from, synced, written_back, allocated) = (tail, tail, tail, tail);
         Self {
             number,
@@ -61,7 +61,7 @@ impl Active {
             synced,
             written_back,
             allocated,
-            footer: Footer::of(entries),
+            footer: FooterBuilder::of(entries),
         }
     }
 
@@ -73,13 +73,13 @@ impl Active {
         &self.file
     }
 
-    pub(crate) fn tail(&self) -> Place {
-        Place { segment: self.number, offset: self.tail }
+    pub(crate) fn tail(&self) -> RecordPosition {
+        RecordPosition { segment: self.number, offset: self.tail }
     }
 
     /// The end of the durable records.
-    pub(crate) fn synced(&self) -> Place {
-        Place { segment: self.number, offset: self.synced }
+    pub(crate) fn synced(&self) -> RecordPosition {
+        RecordPosition { segment: self.number, offset: self.synced }
     }
 
     pub(crate) fn record_bytes(&self) -> u64 {
@@ -111,7 +111,7 @@ impl Active {
     }
 
     /// Reserves space for the next `bytes`, but at least `extent_bytes` at once.
-    pub(crate) fn reserve(&mut self, bytes: u64, extent_bytes: u64) -> Result<Room, Failure> {
+    pub(crate) fn reserve(&mut self, bytes: u64, extent_bytes: u64) -> Result<SpaceCheck, StoreFailure> {
         let more = extent_bytes.max((self.tail + bytes).saturating_sub(self.allocated));
         match self.file.allocate(self.allocated, more) {
             Ok(()) => self.allocated += more,
@@ -122,26 +122,26 @@ impl Active {
                 if end < allocated && self.file.allocate(end, allocated - end).is_ok() {
                     self.allocated = allocated;
                 }
-                return Ok(Room::Refused);
+                return Ok(SpaceCheck::Refused);
             }
             // Some file systems can't reserve space. If space is lacking, the write itself fails.
             Err(_) => {}
         }
-        Ok(Room::Expected)
+        Ok(SpaceCheck::Expected)
     }
 
     /// Returns the reserved space to the file system.
-    pub(crate) fn release(&mut self) -> Result<(), Failure> {
+    pub(crate) fn release(&mut self) -> Result<(), StoreFailure> {
         let release = || format!("release space of segment {}", self.number);
-        self.file.truncate(self.staged_from).map_err(Failure::to(release))?;
+        self.file.truncate(self.staged_from).map_err(StoreFailure::to(release))?;
         self.allocated = self.staged_from;
         Ok(())
     }
 
     /// Appends a record. Returns its location, and how many bytes the call wrote to the file; the rest stays staged.
-    pub(crate) fn append(&mut self, kind: RecordKind, body: &Bytes, body_crc: u32) -> Result<(Location, u64), Failure> {
+    pub(crate) fn append(&mut self, kind: RecordKind, body: &Bytes, body_crc: u32) -> Result<(BlockLocation, u64), StoreFailure> {
         self.start_writeback();
-        let location = Location { segment: self.number, offset: self.tail, length: body.len() as u32 };
+        let location = BlockLocation { segment: self.number, offset: self.tail, length: body.len() as u32 };
         let header = RecordHeader { kind, length: location.length, body_crc, synced: self.synced };
         self.staged.encode(|bytes| header.encode(self.mark, self.tail, bytes));
         self.staged.push(body);
@@ -171,16 +171,16 @@ impl Active {
     }
 
     /// Makes all appended records durable, and returns the number of bytes written.
-    pub(crate) fn sync(&mut self) -> Result<u64, Failure> {
+    pub(crate) fn sync(&mut self) -> Result<u64, StoreFailure> {
         let written = self.write_staged()?;
-        self.file.sync_data().map_err(Failure::to(|| format!("sync segment {}", self.number)))?;
+        self.file.sync_data().map_err(StoreFailure::to(|| format!("sync segment {}", self.number)))?;
         (self.synced, self.written_back) = (self.tail, self.tail);
         Ok(written)
     }
 
     /// Ends the segment with its footer, makes the whole file durable, and returns the number of bytes written. Nothing
     /// may be appended afterwards.
-    pub(crate) fn seal(&mut self) -> Result<u64, Failure> {
+    pub(crate) fn seal(&mut self) -> Result<u64, StoreFailure> {
         // Two syncs: an intact footer must prove that all records are durable.
         let mut written = self.sync()?;
         let table = core::mem::take(&mut self.footer).finish(self.tail, self.mark);
@@ -188,8 +188,8 @@ impl Active {
         self.staged.push(&table.into());
         written += self.write_staged()?;
         let seal = || format!("seal segment {}", self.number);
-        self.file.truncate(file_bytes).map_err(Failure::to(seal))?;
-        self.file.sync_data().map_err(Failure::to(seal))?;
+        self.file.truncate(file_bytes).map_err(StoreFailure::to(seal))?;
+        self.file.sync_data().map_err(StoreFailure::to(seal))?;
         Ok(written)
     }
 
@@ -203,9 +203,9 @@ impl Active {
     }
 
     /// Writes the staged bytes behind the bytes written before, and returns their number.
-    fn write_staged(&mut self) -> Result<u64, Failure> {
+    fn write_staged(&mut self) -> Result<u64, StoreFailure> {
         let write = || format!("write to segment {}", self.number);
-        self.file.write_parts_at(&self.staged.parts(), self.staged_from).map_err(Failure::to(write))?;
+        self.file.write_parts_at(&self.staged.parts(), self.staged_from).map_err(StoreFailure::to(write))?;
         let written = self.staged.len() as u64;
         self.staged_from += written;
         self.staged.clear();
@@ -215,7 +215,7 @@ impl Active {
 
 /// Whether the file system has space for a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Room {
+pub(crate) enum SpaceCheck {
     Expected,
     Refused,
 }

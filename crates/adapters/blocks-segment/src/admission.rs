@@ -7,11 +7,11 @@
 use blockraft_blocks::limits::check_storable_bytes;
 use blockraft_blocks::{Multihash, VouchedBlock, WriteError};
 
-use crate::active::{Room, room_for};
-use crate::batch::Batch;
-use crate::bound::Bound;
-use crate::compaction::Thoroughness;
-use crate::failure::Failure;
+use crate::active::{SpaceCheck, room_for};
+use crate::batch::IndexBatch;
+use crate::bound::SizeLimit;
+use crate::compaction::CompactionThreshold;
+use crate::failure::StoreFailure;
 use crate::format::RecordKind;
 use crate::format::segment::RECORDS_FROM;
 use crate::segments::{MoreFiles, Segments, VouchedWrite, Write, Written};
@@ -36,14 +36,14 @@ impl Segments {
         self.guarded(|segments| segments.try_write(writes))
     }
 
-    fn try_write(&mut self, writes: &[VouchedWrite]) -> Result<Vec<Written>, Failure> {
+    fn try_write(&mut self, writes: &[VouchedWrite]) -> Result<Vec<Written>, StoreFailure> {
         if self.more_files == MoreFiles::Refused {
             self.more_files = MoreFiles::Doubtful;
         }
-        self.room_to_compact = Room::Expected;
+        self.room_to_compact = SpaceCheck::Expected;
         let free_bytes = self.disk_free_bytes()?;
         let reserve_bytes = self.options.reserve_bytes;
-        let kept = Kept { of_disk: reserve_bytes, of_bound: self.bound.map_or(0, Bound::reserve_bytes) };
+        let kept = ReservedBytes { of_disk: reserve_bytes, of_bound: self.bound.map_or(0, SizeLimit::reserve_bytes) };
         let mut room = free_bytes + self.active.reserved_bytes();
         let mut batch = self.locate_together(writes)?;
         let mut written = Vec::with_capacity(writes.len());
@@ -61,7 +61,7 @@ impl Segments {
                 VouchedWrite::PutReserved(block) => self.put(
                     &mut batch,
                     block,
-                    (free_bytes, Kept { of_disk: reserve_bytes / 2, of_bound: 0 }),
+                    (free_bytes, ReservedBytes { of_disk: reserve_bytes / 2, of_bound: 0 }),
                     &mut room,
                 )?,
                 VouchedWrite::Delete(multihash) => self.delete(&mut batch, multihash)?,
@@ -72,25 +72,25 @@ impl Segments {
     }
 
     /// Begins a batch for `writes`. The blocks of many writes are located with one look-up.
-    fn locate_together(&self, writes: &[VouchedWrite]) -> Result<Batch, Failure> {
+    fn locate_together(&self, writes: &[VouchedWrite]) -> Result<IndexBatch, StoreFailure> {
         if writes.len() < LOCATED_TOGETHER_MIN {
-            return Ok(Batch::new(&self.index));
+            return Ok(IndexBatch::new(&self.index));
         }
         let name = |write: &VouchedWrite| match write {
             VouchedWrite::Put(block) | VouchedWrite::PutReserved(block) => *block.multihash(),
             VouchedWrite::Delete(multihash) => *multihash,
         };
-        Batch::locating(&self.index, writes.iter().map(name).collect())
+        IndexBatch::locating(&self.index, writes.iter().map(name).collect())
     }
 
     /// Stores a block if afterwards at least the `kept` bytes of `room` and of the bound are left.
     fn put(
         &mut self,
-        batch: &mut Batch,
+        batch: &mut IndexBatch,
         block: &VouchedBlock,
-        (free_bytes, kept): (u64, Kept),
+        (free_bytes, kept): (u64, ReservedBytes),
         room: &mut u64,
-    ) -> Result<Written, Failure> {
+    ) -> Result<Written, StoreFailure> {
         if let Err(too_large) = check_storable_bytes(block.bytes().len() as u64) {
             return Ok(Written::TooLarge(too_large));
         }
@@ -109,9 +109,9 @@ impl Segments {
             let files_max = bound.bytes() - kept.of_bound;
             if self.needs_compaction_for(needed, files_max) {
                 // Compaction reads the index, which must know all appended records.
-                self.commit(core::mem::replace(batch, Batch::new(&self.index)))?;
-                while self.needs_compaction_for(needed, files_max) && self.has_compaction_due(Thoroughness::Thorough) {
-                    self.compact_step(Thoroughness::Thorough)?;
+                self.commit(core::mem::replace(batch, IndexBatch::new(&self.index)))?;
+                while self.needs_compaction_for(needed, files_max) && self.has_compaction_due(CompactionThreshold::Thorough) {
+                    self.compact_step(CompactionThreshold::Thorough)?;
                 }
                 *room = self.disk_free_bytes()? + self.active.reserved_bytes();
             }
@@ -124,7 +124,7 @@ impl Segments {
             return Ok(Written::Full { free_bytes: free_bytes.min(*room) });
         };
         let bytes = kind.record_bytes(block.bytes().len() as u32);
-        if self.reserve(bytes)? == Room::Refused {
+        if self.reserve(bytes)? == SpaceCheck::Refused {
             // The free space doesn't show a quota. The rest of the group commit doesn't ask again.
             *room = 0;
             return Ok(Written::Full { free_bytes: 0 });
@@ -139,7 +139,7 @@ impl Segments {
         Ok(Written::Created)
     }
 
-    fn delete(&mut self, batch: &mut Batch, multihash: &Multihash) -> Result<Written, Failure> {
+    fn delete(&mut self, batch: &mut IndexBatch, multihash: &Multihash) -> Result<Written, StoreFailure> {
         if batch.locate(multihash)?.is_none() {
             return Ok(Written::Absent);
         }
@@ -162,7 +162,7 @@ impl Segments {
 
 /// The bytes that a put must leave free.
 #[derive(Clone, Copy, Debug)]
-struct Kept {
+struct ReservedBytes {
     of_disk: u64,
     of_bound: u64,
 }

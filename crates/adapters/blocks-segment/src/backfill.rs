@@ -1,27 +1,27 @@
 //! Completes the index for records before its covered place.
 //!
-//! A [`Tracking::Unlisted`] segment lacks graves; a [`Tracking::Unread`] segment may lack blocks too. Both need the
+//! A [`DeadRecordTracking::Unlisted`] segment lacks graves; a [`DeadRecordTracking::Unread`] segment may lack blocks too. Both need the
 //! tombstones of all later segments. Each step can be repeated, and the marks go last, so a crash does no harm.
 
-use crate::batch::Batch;
-use crate::failure::Failure;
+use crate::batch::IndexBatch;
+use crate::failure::StoreFailure;
 use crate::format::{FooterEntry, RecordKind};
-use crate::index::{Index, Location, Tracking};
-use crate::space::Space;
+use crate::index::{BlockIndex, BlockLocation, DeadRecordTracking};
+use crate::space::SpaceAccounting;
 
 /// The changes that the index lacks for `entries` of `segment`.
-pub(crate) fn backfill(index: &Index, space: &Space, segment: u64, entries: &[FooterEntry]) -> Result<Batch, Failure> {
+pub(crate) fn backfill(index: &BlockIndex, space: &SpaceAccounting, segment: u64, entries: &[FooterEntry]) -> Result<IndexBatch, StoreFailure> {
     let tracking = space.tracking(segment);
     let entries =
         entries.iter().filter(|entry| tracking.needs_backfill() || matches!(entry.kind, RecordKind::Tombstone(_)));
     let names = entries.clone().filter_map(|entry| entry.kind.multihash().copied());
-    let mut batch = Batch::locating(index, names.collect())?;
+    let mut batch = IndexBatch::locating(index, names.collect())?;
     for &FooterEntry { kind, offset, length } in entries {
-        let is_earlier = |at: Location| (at.segment, at.offset) < (segment, offset);
+        let is_earlier = |at: BlockLocation| (at.segment, at.offset) < (segment, offset);
         match kind {
             RecordKind::Block(multihash) => {
-                let (here, known) = (Location { segment, offset, length }, batch.locate(&multihash)?);
-                if tracking == Tracking::Unread
+                let (here, known) = (BlockLocation { segment, offset, length }, batch.locate(&multihash)?);
+                if tracking == DeadRecordTracking::Unread
                     && known.is_none_or(is_earlier)
                     && batch.grave(&multihash)?.tombstone <= Some(segment)
                 {
@@ -32,7 +32,7 @@ pub(crate) fn backfill(index: &Index, space: &Space, segment: u64, entries: &[Fo
             }
             RecordKind::Tombstone(multihash) => {
                 // A block in any other segment was reported as present meanwhile, and callers may rely on that.
-                let is_deleted = |at: Location| is_earlier(at) && space.tracking(at.segment) == Tracking::Unread;
+                let is_deleted = |at: BlockLocation| is_earlier(at) && space.tracking(at.segment) == DeadRecordTracking::Unread;
                 if batch.locate(&multihash)?.is_some_and(is_deleted) {
                     batch.supersede(&multihash, None)?;
                 }

@@ -8,43 +8,43 @@ use foldhash::fast::RandomState;
 use indexmap::IndexMap;
 use indexmap::map::Entry;
 
-use crate::failure::Failure;
+use crate::failure::StoreFailure;
 use crate::format::RecordKind;
-use crate::index::{Covered, Grave, Index, Location, Place, Tracking, Usage};
-use crate::space::Space;
+use crate::index::{IndexCheckpoint, DeadRecords, BlockIndex, BlockLocation, RecordPosition, DeadRecordTracking, SegmentUsage};
+use crate::space::SpaceAccounting;
 
 /// Changes that reach the index together. Look-ups through the batch see them at once.
 #[derive(Debug)]
-pub(crate) struct Batch {
-    index: Index,
-    locations: Rows<Option<Location>>,
-    graves: Rows<Grave>,
+pub(crate) struct IndexBatch {
+    index: BlockIndex,
+    locations: RowChanges<Option<BlockLocation>>,
+    graves: RowChanges<DeadRecords>,
     /// Bytes of appended tombstones, by segment.
     tombstone_bytes: BTreeMap<u64, u64>,
-    tracking: Option<(u64, Tracking)>,
+    tracking: Option<(u64, DeadRecordTracking)>,
 }
 
 /// For each block, its row before and after the batch.
-type Rows<T> = IndexMap<Multihash, (T, T), RandomState>;
+type RowChanges<T> = IndexMap<Multihash, (T, T), RandomState>;
 
-impl Batch {
-    pub(crate) fn new(index: &Index) -> Self {
-        let (locations, graves) = (Rows::default(), Rows::default());
+impl IndexBatch {
+    pub(crate) fn new(index: &BlockIndex) -> Self {
+        let (locations, graves) = (RowChanges::default(), RowChanges::default());
         Self { index: index.clone(), locations, graves, tombstone_bytes: BTreeMap::new(), tracking: None }
     }
 
     /// A batch that has located `names` with one look-up.
-    pub(crate) fn locating(index: &Index, names: Vec<Multihash>) -> Result<Self, Failure> {
-        let found = index.get_many(&names).map_err(Failure::of_index("read"))?;
+    pub(crate) fn locating(index: &BlockIndex, names: Vec<Multihash>) -> Result<Self, StoreFailure> {
+        let found = index.get_many(&names).map_err(StoreFailure::of_index("read"))?;
         let locations = names.into_iter().zip(found).map(|(name, location)| (name, (location, location))).collect();
         Ok(Self { locations, ..Self::new(index) })
     }
 
-    pub(crate) fn locate(&mut self, multihash: &Multihash) -> Result<Option<Location>, Failure> {
+    pub(crate) fn locate(&mut self, multihash: &Multihash) -> Result<Option<BlockLocation>, StoreFailure> {
         self.location_mut(multihash).copied()
     }
 
-    pub(crate) fn grave(&mut self, multihash: &Multihash) -> Result<&Grave, Failure> {
+    pub(crate) fn grave(&mut self, multihash: &Multihash) -> Result<&DeadRecords, StoreFailure> {
         Ok(self.grave_mut(multihash)?)
     }
 
@@ -54,12 +54,12 @@ impl Batch {
     }
 
     /// Notes a new record of a block. The record before, if any, is dead.
-    pub(crate) fn add_block(&mut self, multihash: &Multihash, at: Location) -> Result<(), Failure> {
+    pub(crate) fn add_block(&mut self, multihash: &Multihash, at: BlockLocation) -> Result<(), StoreFailure> {
         self.supersede(multihash, Some(at))
     }
 
     /// Notes a new tombstone in `segment`.
-    pub(crate) fn add_tombstone(&mut self, multihash: &Multihash, segment: u64) -> Result<(), Failure> {
+    pub(crate) fn add_tombstone(&mut self, multihash: &Multihash, segment: u64) -> Result<(), StoreFailure> {
         self.supersede(multihash, None)?;
         self.add_tombstone_bytes(segment, RecordKind::Tombstone(*multihash).record_bytes(0));
         self.link_tombstone(multihash, segment)
@@ -70,14 +70,14 @@ impl Batch {
     }
 
     /// Points the grave of a block, if any, to a tombstone in `segment`, unless a later one is known.
-    pub(crate) fn link_tombstone(&mut self, multihash: &Multihash, segment: u64) -> Result<(), Failure> {
+    pub(crate) fn link_tombstone(&mut self, multihash: &Multihash, segment: u64) -> Result<(), StoreFailure> {
         let grave = self.grave_mut(multihash)?;
         grave.tombstone = grave.tombstone.max((!grave.segments.is_empty()).then_some(segment));
         Ok(())
     }
 
     /// Notes a dead record of a block in `segment`.
-    pub(crate) fn add_dead(&mut self, multihash: &Multihash, segment: u64) -> Result<(), Failure> {
+    pub(crate) fn add_dead(&mut self, multihash: &Multihash, segment: u64) -> Result<(), StoreFailure> {
         let grave = self.grave_mut(multihash)?;
         if !grave.segments.contains(&segment) {
             grave.segments.push(segment);
@@ -85,14 +85,14 @@ impl Batch {
         Ok(())
     }
 
-    /// Notes the copy of a live record from a segment that is [`Tracking::Emptying`].
-    pub(crate) fn add_copy(&mut self, multihash: &Multihash, at: Location) -> Result<(), Failure> {
+    /// Notes the copy of a live record from a segment that is [`DeadRecordTracking::Emptying`].
+    pub(crate) fn add_copy(&mut self, multihash: &Multihash, at: BlockLocation) -> Result<(), StoreFailure> {
         *self.location_mut(multihash)? = Some(at);
         Ok(())
     }
 
-    /// Takes a segment that is [`Tracking::Emptying`] out of the grave of a block.
-    pub(crate) fn forget_dead(&mut self, multihash: &Multihash, segment: u64) -> Result<(), Failure> {
+    /// Takes a segment that is [`DeadRecordTracking::Emptying`] out of the grave of a block.
+    pub(crate) fn forget_dead(&mut self, multihash: &Multihash, segment: u64) -> Result<(), StoreFailure> {
         let grave = self.grave_mut(multihash)?;
         grave.segments.retain(|listed| *listed != segment);
         if grave.segments.is_empty() {
@@ -102,7 +102,7 @@ impl Batch {
     }
 
     /// Sets the tracking of one segment.
-    pub(crate) fn set_tracking(&mut self, segment: u64, tracking: Tracking) {
+    pub(crate) fn set_tracking(&mut self, segment: u64, tracking: DeadRecordTracking) {
         self.tracking = Some((segment, tracking));
     }
 
@@ -110,10 +110,10 @@ impl Batch {
     /// changed locations.
     pub(crate) fn write(
         mut self,
-        space: &mut Space,
+        space: &mut SpaceAccounting,
         blocks: &mut u64,
-        up_to: Place,
-    ) -> Result<impl Iterator<Item = (Multihash, Option<Location>)> + use<>, Failure> {
+        up_to: RecordPosition,
+    ) -> Result<impl Iterator<Item = (Multihash, Option<BlockLocation>)> + use<>, StoreFailure> {
         self.locations.retain(|_, (before, after)| before != after);
         self.graves.retain(|_, (before, after)| before != after);
         for (before, after) in self.locations.values() {
@@ -125,23 +125,23 @@ impl Batch {
             let rows = self.locations.iter().map(|(multihash, (_, after))| (*multihash, *after));
             let graves = self.graves.into_iter().map(|(multihash, (_, after))| (multihash, after));
             let usages = usages.into_iter().map(|(segment, usage)| (segment, Some(usage)));
-            let covered = Covered { up_to, blocks: *blocks };
-            self.index.write(rows, graves, usages, covered).map_err(Failure::of_index("write"))?;
+            let covered = IndexCheckpoint { up_to, blocks: *blocks };
+            self.index.write(rows, graves, usages, covered).map_err(StoreFailure::of_index("write"))?;
         }
         Ok(self.locations.into_iter().map(|(multihash, (_, after))| (multihash, after)))
     }
 
     /// The new usage of each segment that the batch touches.
-    fn usages(&self, space: &Space) -> BTreeMap<u64, Usage> {
+    fn usages(&self, space: &SpaceAccounting) -> BTreeMap<u64, SegmentUsage> {
         let mut usages = BTreeMap::new();
-        let mut change = |segment: Option<u64>, change: &dyn Fn(&mut Usage)| {
+        let mut change = |segment: Option<u64>, change: &dyn Fn(&mut SegmentUsage)| {
             if let Some(segment) = segment {
                 change(usages.entry(segment).or_insert_with(|| space.usage(segment).unwrap_or_default()));
             }
         };
         for (multihash, (before, after)) in &self.locations {
             let bytes =
-                |at: &Option<Location>| at.map_or(0, |at| RecordKind::Block(*multihash).record_bytes(at.length));
+                |at: &Option<BlockLocation>| at.map_or(0, |at| RecordKind::Block(*multihash).record_bytes(at.length));
             change(before.map(|at| at.segment), &|usage| {
                 usage.live_bytes = usage.live_bytes.saturating_sub(bytes(before));
             });
@@ -167,32 +167,32 @@ impl Batch {
     }
 
     /// Sets the location of a block. The record before, if any, is dead.
-    pub(crate) fn supersede(&mut self, multihash: &Multihash, by: Option<Location>) -> Result<(), Failure> {
+    pub(crate) fn supersede(&mut self, multihash: &Multihash, by: Option<BlockLocation>) -> Result<(), StoreFailure> {
         if let Some(dead) = core::mem::replace(self.location_mut(multihash)?, by) {
             self.add_dead(multihash, dead.segment)?;
         }
         Ok(())
     }
 
-    fn location_mut(&mut self, multihash: &Multihash) -> Result<&mut Option<Location>, Failure> {
+    fn location_mut(&mut self, multihash: &Multihash) -> Result<&mut Option<BlockLocation>, StoreFailure> {
         row(&mut self.locations, multihash, || self.index.get(multihash))
     }
 
-    fn grave_mut(&mut self, multihash: &Multihash) -> Result<&mut Grave, Failure> {
+    fn grave_mut(&mut self, multihash: &Multihash) -> Result<&mut DeadRecords, StoreFailure> {
         row(&mut self.graves, multihash, || self.index.grave(multihash))
     }
 }
 
 /// The row of a block after the batch, read from the index at its first use.
 fn row<'a, T: Clone>(
-    rows: &'a mut Rows<T>,
+    rows: &'a mut RowChanges<T>,
     multihash: &Multihash,
     read: impl FnOnce() -> io::Result<T>,
-) -> Result<&'a mut T, Failure> {
+) -> Result<&'a mut T, StoreFailure> {
     let (_, after) = match rows.entry(*multihash) {
         Entry::Occupied(known) => known.into_mut(),
         Entry::Vacant(unknown) => {
-            let before = read().map_err(Failure::of_index("read"))?;
+            let before = read().map_err(StoreFailure::of_index("read"))?;
             unknown.insert((before.clone(), before))
         }
     };

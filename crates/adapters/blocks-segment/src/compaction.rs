@@ -16,22 +16,22 @@ use blockraft_blocks::{Block, Multihash, WriteError};
 use bytes::Bytes;
 use tracing::warn;
 
-use crate::active::{Room, file_name};
-use crate::batch::Batch;
+use crate::active::{SpaceCheck, file_name};
+use crate::batch::IndexBatch;
 use crate::disk::{DiskFile, are_too_many_open};
-use crate::emptying::Emptying;
+use crate::emptying::CompactionSource;
 use crate::ends::{read_header, read_table};
-use crate::failure::Failure;
+use crate::failure::StoreFailure;
 use crate::files::unless_missing;
 use crate::format::segment::RECORDS_FROM;
 use crate::format::{FooterEntry, RecordKind};
-use crate::index::{Covered, Location, Tracking};
-use crate::scan::{Found, header_at, read_or_zero, scan};
-use crate::segments::{Flushed, MoreFiles, Segments};
+use crate::index::{IndexCheckpoint, BlockLocation, DeadRecordTracking};
+use crate::scan::{ScannedRegion, header_at, read_or_zero, scan};
+use crate::segments::{IndexFlush, MoreFiles, Segments};
 
 /// How much dead space makes a segment worth compacting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Thoroughness {
+pub enum CompactionThreshold {
     /// Half of the segment: for compaction in the background.
     Lazy,
     /// A tenth of the segment, and the active segment counts too: for lack of space, or on request.
@@ -44,9 +44,9 @@ impl Segments {
     /// While too many files are open, or its copies find no room, compaction is put off until the next
     /// [`write`](Self::write).
     #[must_use]
-    pub fn has_compaction_due(&self, thoroughness: Thoroughness) -> bool {
+    pub fn has_compaction_due(&self, thoroughness: CompactionThreshold) -> bool {
         let may_begin =
-            !self.is_poisoned() && self.more_files != MoreFiles::Refused && self.room_to_compact == Room::Expected;
+            !self.is_poisoned() && self.more_files != MoreFiles::Refused && self.room_to_compact == SpaceCheck::Expected;
         may_begin && (self.compaction.is_some() || self.worth_emptying(thoroughness).is_some())
     }
 
@@ -56,7 +56,7 @@ impl Segments {
     /// # Errors
     ///
     /// As [`write`](Self::write).
-    pub fn compact(&mut self, thoroughness: Thoroughness) -> Result<(), WriteError> {
+    pub fn compact(&mut self, thoroughness: CompactionThreshold) -> Result<(), WriteError> {
         self.guarded(|segments| segments.compact_step(thoroughness))
     }
 
@@ -65,18 +65,18 @@ impl Segments {
     pub(crate) fn remove_dead(&mut self) -> Result<(), WriteError> {
         for _ in 0..DEAD_STEPS_MAX {
             let next = self.compaction.as_ref().map(|emptied| emptied.segment);
-            let next = next.or_else(|| self.worth_emptying(Thoroughness::Lazy));
+            let next = next.or_else(|| self.worth_emptying(CompactionThreshold::Lazy));
             let is_dead = next.is_some_and(|next| self.space.usage(next).is_none_or(|usage| usage.live_bytes == 0));
-            if !(self.bound.is_some() && is_dead && self.has_compaction_due(Thoroughness::Lazy)) {
+            if !(self.bound.is_some() && is_dead && self.has_compaction_due(CompactionThreshold::Lazy)) {
                 break;
             }
-            self.compact(Thoroughness::Lazy)?;
+            self.compact(CompactionThreshold::Lazy)?;
         }
         Ok(())
     }
 
-    pub(crate) fn compact_step(&mut self, thoroughness: Thoroughness) -> Result<(), Failure> {
-        if self.is_outgrown(0) && self.reserve(0)? == Room::Expected {
+    pub(crate) fn compact_step(&mut self, thoroughness: CompactionThreshold) -> Result<(), StoreFailure> {
+        if self.is_outgrown(0) && self.reserve(0)? == SpaceCheck::Expected {
             self.roll_if_outgrown(0)?;
         }
         if self.more_files == MoreFiles::Refused {
@@ -88,8 +88,8 @@ impl Segments {
             None => self.next_to_empty(thoroughness)?,
         };
         let Some(mut emptied) = emptied else { return Ok(()) };
-        let mut batch = Batch::new(&self.index);
-        batch.set_tracking(emptied.segment, Tracking::Emptying);
+        let mut batch = IndexBatch::new(&self.index);
+        batch.set_tracking(emptied.segment, DeadRecordTracking::Emptying);
         let mut copied = 0;
         let mut records = 0;
         let mut unreadable = None;
@@ -100,29 +100,29 @@ impl Segments {
         {
             records += 1;
             match self.carry(&mut batch, &emptied, entry)? {
-                Carried::Copied { bytes } => copied += bytes,
-                Carried::Meaningless => {}
-                Carried::NoRoom => {
+                RecordOutcome::Copied { bytes } => copied += bytes,
+                RecordOutcome::Meaningless => {}
+                RecordOutcome::NoRoom => {
                     emptied.left.push_front(entry);
                     break;
                 }
                 // The other records of a removed file can't wait for a repair.
-                Carried::Unreadable(_) if self.reader.files().is_missing(emptied.segment) => {}
-                Carried::Unreadable(multihash) => unreadable = Some(multihash),
+                RecordOutcome::Unreadable(_) if self.reader.files().is_missing(emptied.segment) => {}
+                RecordOutcome::Unreadable(multihash) => unreadable = Some(multihash),
             }
         }
         self.status.bytes_copied += copied;
         self.commit(batch)?;
         if let Some(multihash) = unreadable {
             self.hold(emptied.segment, Some(multihash));
-        } else if !emptied.left.is_empty() || self.conclude(emptied.segment)? == Flushed::Later {
+        } else if !emptied.left.is_empty() || self.conclude(emptied.segment)? == IndexFlush::Later {
             self.compaction = Some(emptied);
         }
         Ok(())
     }
 
     /// Chooses a segment and lists its records. If the list can't be read, the segment is held instead.
-    fn next_to_empty(&mut self, thoroughness: Thoroughness) -> Result<Option<Emptying>, Failure> {
+    fn next_to_empty(&mut self, thoroughness: CompactionThreshold) -> Result<Option<CompactionSource>, StoreFailure> {
         let Some(segment) = self.worth_emptying(thoroughness) else { return Ok(None) };
         // A compaction that stops halfway would keep wholly dead segments waiting.
         let live_bytes = self.space.usage(segment).map_or(0, |usage| usage.live_bytes);
@@ -151,9 +151,9 @@ impl Segments {
     }
 
     /// Reserves space for copies of `bytes`. If refused, puts compaction off and returns false.
-    fn find_room(&mut self, bytes: u64) -> Result<bool, Failure> {
+    fn find_room(&mut self, bytes: u64) -> Result<bool, StoreFailure> {
         self.room_to_compact = self.reserve(bytes)?;
-        Ok(self.room_to_compact == Room::Expected)
+        Ok(self.room_to_compact == SpaceCheck::Expected)
     }
 
     /// Excludes a segment from compaction, because of the damaged block, or of damage in unknown blocks.
@@ -164,79 +164,79 @@ impl Segments {
     }
 
     /// The segment with the largest share of dead bytes, if the share is large enough.
-    fn worth_emptying(&self, thoroughness: Thoroughness) -> Option<u64> {
+    fn worth_emptying(&self, thoroughness: CompactionThreshold) -> Option<u64> {
         let (live_bytes, file_bytes) = (self.space.live_bytes(), self.file_bytes());
         let least_percent = match (thoroughness, self.bound) {
-            (Thoroughness::Thorough, _) => THOROUGH_PERCENT,
-            (Thoroughness::Lazy, Some(bound)) if bound.is_pressing(live_bytes, file_bytes) => THOROUGH_PERCENT,
+            (CompactionThreshold::Thorough, _) => THOROUGH_PERCENT,
+            (CompactionThreshold::Lazy, Some(bound)) if bound.is_pressing(live_bytes, file_bytes) => THOROUGH_PERCENT,
             // The oldest blocks are deleted first, so the rest of a half dead segment is about to die too.
-            (Thoroughness::Lazy, Some(_)) if self.space.sealed_bytes() / 2 < live_bytes => 100,
-            (Thoroughness::Lazy, _) => 50,
+            (CompactionThreshold::Lazy, Some(_)) if self.space.sealed_bytes() / 2 < live_bytes => 100,
+            (CompactionThreshold::Lazy, _) => 50,
         };
-        let active = (thoroughness == Thoroughness::Thorough && self.active.records() > 0)
+        let active = (thoroughness == CompactionThreshold::Thorough && self.active.records() > 0)
             .then(|| (self.active.number(), self.active.record_bytes()));
         self.space.worth_emptying(least_percent, active)
     }
 
     /// Lists the records of a sealed segment. `None` if a part can't be read: the part might hold a live tombstone, and
     /// its loss would go unnoticed.
-    pub(crate) fn enumerate(&self, segment: u64, file: Arc<dyn DiskFile>) -> Result<Option<Emptying>, Failure> {
+    pub(crate) fn enumerate(&self, segment: u64, file: Arc<dyn DiskFile>) -> Result<Option<CompactionSource>, StoreFailure> {
         let read = || format!("read segment {segment} to compact it");
-        let Some(header) = read_header(&*file).map_err(Failure::to(read))? else { return Ok(None) };
+        let Some(header) = read_header(&*file).map_err(StoreFailure::to(read))? else { return Ok(None) };
         let mark = header.mark;
-        if let Some(table) = read_table(&*file, mark).map_err(Failure::to(read))? {
-            return Ok(Some(Emptying { segment, mark, file, left: table.entries.into() }));
+        if let Some(table) = read_table(&*file, mark).map_err(StoreFailure::to(read))? {
+            return Ok(Some(CompactionSource { segment, mark, file, left: table.entries.into() }));
         }
         let records_end = self.space.sealed().get(&segment).map_or(u64::MAX, |bytes| RECORDS_FROM + bytes);
         let mut left = VecDeque::new();
-        for found in scan(&*file, mark, u64::MAX).map_err(Failure::to(read))?.found {
+        for found in scan(&*file, mark, u64::MAX).map_err(StoreFailure::to(read))?.found {
             match found {
-                Found::Record { entry, .. } => left.push_back(entry),
-                Found::Gap(range) if range.start < records_end => return Ok(None),
+                ScannedRegion::Record { entry, .. } => left.push_back(entry),
+                ScannedRegion::Gap(range) if range.start < records_end => return Ok(None),
                 // The remains of the footer.
-                Found::Gap(_) => {}
+                ScannedRegion::Gap(_) => {}
             }
         }
-        Ok(Some(Emptying { segment, mark, file, left }))
+        Ok(Some(CompactionSource { segment, mark, file, left }))
     }
 
     /// Copies a record if it is live and readable.
-    fn carry(&mut self, batch: &mut Batch, from: &Emptying, entry: FooterEntry) -> Result<Carried, Failure> {
+    fn carry(&mut self, batch: &mut IndexBatch, from: &CompactionSource, entry: FooterEntry) -> Result<RecordOutcome, StoreFailure> {
         let bytes = entry.kind.record_bytes(entry.length);
         match entry.kind {
-            RecordKind::Void => Ok(Carried::Meaningless),
+            RecordKind::Void => Ok(RecordOutcome::Meaningless),
             RecordKind::Tombstone(multihash) => {
                 if !self.is_tombstone_live(batch, &multihash, from.segment)? {
-                    return Ok(Carried::Meaningless);
+                    return Ok(RecordOutcome::Meaningless);
                 }
                 if !self.find_room(bytes)? {
-                    return Ok(Carried::NoRoom);
+                    return Ok(RecordOutcome::NoRoom);
                 }
                 self.bury(batch, &multihash)?;
-                Ok(Carried::Copied { bytes })
+                Ok(RecordOutcome::Copied { bytes })
             }
             RecordKind::Block(multihash) => {
-                let here = Location { segment: from.segment, offset: entry.offset, length: entry.length };
+                let here = BlockLocation { segment: from.segment, offset: entry.offset, length: entry.length };
                 if batch.locate(&multihash)? != Some(here) {
                     batch.forget_dead(&multihash, from.segment)?;
-                    return Ok(Carried::Meaningless);
+                    return Ok(RecordOutcome::Meaningless);
                 }
                 if !self.find_room(bytes)? {
-                    return Ok(Carried::NoRoom);
+                    return Ok(RecordOutcome::NoRoom);
                 }
                 let Some((body, body_crc)) = self.read_sound(from, &multihash, &here)? else {
                     self.reader.remember_damaged(multihash, here);
-                    return Ok(Carried::Unreadable(multihash));
+                    return Ok(RecordOutcome::Unreadable(multihash));
                 };
                 let location = self.append(entry.kind, &body, body_crc)?;
                 batch.add_copy(&multihash, location)?;
-                Ok(Carried::Copied { bytes })
+                Ok(RecordOutcome::Copied { bytes })
             }
         }
     }
 
     /// Whether a rebuild of the index might bring the block back without its tombstone in `segment`.
-    fn is_tombstone_live(&self, batch: &mut Batch, multihash: &Multihash, segment: u64) -> Result<bool, Failure> {
+    fn is_tombstone_live(&self, batch: &mut IndexBatch, multihash: &Multihash, segment: u64) -> Result<bool, StoreFailure> {
         let grave = batch.grave(multihash)?;
         let may_have_records = !grave.segments.is_empty() || self.space.follows_untracked(segment);
         let is_latest = grave.tombstone.is_none_or(|latest| latest <= segment);
@@ -247,16 +247,16 @@ impl Segments {
     /// the block was found damaged before, the hash does. A failed read is tried again, since the failure may pass.
     fn read_sound(
         &self,
-        from: &Emptying,
+        from: &CompactionSource,
         multihash: &Multihash,
-        at: &Location,
-    ) -> Result<Option<(Bytes, u32)>, Failure> {
+        at: &BlockLocation,
+    ) -> Result<Option<(Bytes, u32)>, StoreFailure> {
         let read = || format!("read segment {} to compact it", from.segment);
         let body_from = at.offset + RecordKind::Block(*multihash).header_bytes();
         for _ in 0..READS_MAX {
             let mut body = vec![0; at.length as usize];
-            let bytes = read_or_zero(&*from.file, &mut body, body_from).map_err(Failure::to(read))?;
-            let header = header_at(&*from.file, from.mark, at.offset).map_err(Failure::to(read))?;
+            let bytes = read_or_zero(&*from.file, &mut body, body_from).map_err(StoreFailure::to(read))?;
+            let header = header_at(&*from.file, from.mark, at.offset).map_err(StoreFailure::to(read))?;
             if bytes < body.len() {
                 continue;
             }
@@ -275,30 +275,30 @@ impl Segments {
     }
 
     /// Removes a segment without live records, once the index is durable. The copies are synced already.
-    fn conclude(&mut self, segment: u64) -> Result<Flushed, Failure> {
+    fn conclude(&mut self, segment: u64) -> Result<IndexFlush, StoreFailure> {
         if self.space.usage(segment).is_some_and(|usage| usage.live_bytes > 0) {
             // According to the index, the segment still has blocks, though neither footer nor scan found them. The
             // blocks stay damaged, not absent.
             self.hold(segment, None);
-            return Ok(Flushed::Now);
+            return Ok(IndexFlush::Now);
         }
-        if self.flush_index()? == Flushed::Later {
-            return Ok(Flushed::Later);
+        if self.flush_index()? == IndexFlush::Later {
+            return Ok(IndexFlush::Later);
         }
         let remove = || format!("remove segment {segment}");
         self.reader.files().remove(segment);
-        unless_missing(self.disk.remove(&file_name(segment))).map_err(Failure::to(remove))?;
-        self.disk.sync_directory().map_err(Failure::to(remove))?;
+        unless_missing(self.disk.remove(&file_name(segment))).map_err(StoreFailure::to(remove))?;
+        self.disk.sync_directory().map_err(StoreFailure::to(remove))?;
         self.space.remove(segment);
         self.status.segments_removed += 1;
-        let covered = Covered { up_to: self.active.tail(), blocks: self.blocks };
-        self.index.write([], [], [(segment, None)], covered).map_err(Failure::of_index("write"))?;
-        Ok(Flushed::Now)
+        let covered = IndexCheckpoint { up_to: self.active.tail(), blocks: self.blocks };
+        self.index.write([], [], [(segment, None)], covered).map_err(StoreFailure::of_index("write"))?;
+        Ok(IndexFlush::Now)
     }
 }
 
 /// The result for one record of a segment under compaction.
-enum Carried {
+enum RecordOutcome {
     Copied {
         bytes: u64,
     },

@@ -9,6 +9,6 @@ mod seam;
 mod streaming;
 
 pub use directory::DirectoryDisk;
-pub use memory::{DiskCounters, MemoryDisk, Syncs};
+pub use memory::{DiskCounters, MemoryDisk, SyncBehavior};
 pub use seam::{Disk, DiskFile};
 pub(crate) use seam::{are_too_many_open, is_full};

@@ -7,7 +7,7 @@ use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use crate::disk::DiskFile;
 use crate::format::footer::{self, TRAILER_BYTES};
 use crate::format::segment::{HeaderFound, RECORDS_FROM};
-use crate::format::{FooterEntry, Mark, RecordKind, SegmentHeader, Trailer};
+use crate::format::{FooterEntry, RecordMagic, RecordKind, SegmentHeader, SegmentTrailer};
 use crate::scan::read_or_zero;
 
 /// A sealed segment's table.
@@ -33,16 +33,16 @@ pub(crate) fn read_any_header(file: &dyn DiskFile) -> io::Result<HeaderFound> {
 }
 
 /// The trailer of a sealed segment, if intact and if the file has kept its length.
-pub(crate) fn read_trailer(file: &dyn DiskFile, mark: Mark) -> io::Result<Option<Trailer>> {
+pub(crate) fn read_trailer(file: &dyn DiskFile, mark: RecordMagic) -> io::Result<Option<SegmentTrailer>> {
     let file_bytes = file.length()?;
     let Some(trailer_from) = file_bytes.checked_sub(TRAILER_BYTES as u64) else { return Ok(None) };
     let mut bytes = [0; TRAILER_BYTES];
     read_or_zero(file, &mut bytes, trailer_from)?;
-    Ok(Trailer::decode(&bytes, mark, file_bytes))
+    Ok(SegmentTrailer::decode(&bytes, mark, file_bytes))
 }
 
 /// The footer of a sealed segment, if intact.
-pub(crate) fn read_table(file: &dyn DiskFile, mark: Mark) -> io::Result<Option<SealedTable>> {
+pub(crate) fn read_table(file: &dyn DiskFile, mark: RecordMagic) -> io::Result<Option<SealedTable>> {
     let Some(trailer) = read_trailer(file, mark)? else { return Ok(None) };
     // The trailer is intact and says that the table fits the file, so the allocation is no larger than the file.
     let mut table = vec![0; trailer.table_bytes as usize];

@@ -7,14 +7,14 @@ use blockraft_blocks::WriteError;
 
 /// A failure inside the store. The public interface turns it into a [`WriteError`] or an `OpenError`.
 #[derive(Debug)]
-pub(crate) struct Failure {
+pub(crate) struct StoreFailure {
     pub(crate) attempt: String,
     pub(crate) source: io::Error,
     /// Whether the index failed, and not a segment.
     pub(crate) is_of_index: bool,
 }
 
-impl Failure {
+impl StoreFailure {
     /// For `map_err`: names the attempt.
     pub(crate) fn to<S: Into<String>>(attempt: impl FnOnce() -> S) -> impl FnOnce(io::Error) -> Self {
         move |source| Self { attempt: attempt().into(), source, is_of_index: false }
@@ -26,8 +26,8 @@ impl Failure {
     }
 }
 
-impl From<Failure> for WriteError {
-    fn from(failure: Failure) -> Self {
+impl From<StoreFailure> for WriteError {
+    fn from(failure: StoreFailure) -> Self {
         Self::Failed { attempt: failure.attempt, source: Arc::new(failure.source) }
     }
 }

@@ -16,11 +16,11 @@ use crate::disk::{Disk, DiskFile, are_too_many_open};
 pub(crate) struct SegmentFiles {
     disk: Arc<dyn Disk>,
     open_max: usize,
-    state: Mutex<State>,
+    state: Mutex<OpenFileCache>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct OpenFileCache {
     /// Every segment with a readable header, and its file if open.
     segments: BTreeMap<u64, Option<OpenFile>>,
     /// The segments with open files, by the number of their last use. The same segments have an open file in
@@ -129,7 +129,7 @@ impl SegmentFiles {
     }
 }
 
-impl State {
+impl OpenFileCache {
     /// The file of a segment if open, marked as used.
     fn touch(&mut self, segment: u64) -> io::Result<Option<Arc<dyn DiskFile>>> {
         let Some(open) = self.segments.get_mut(&segment).ok_or(io::ErrorKind::NotFound)? else { return Ok(None) };

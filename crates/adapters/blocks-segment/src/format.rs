@@ -16,6 +16,6 @@ pub mod footer;
 pub mod record;
 pub mod segment;
 
-pub use footer::{FooterEntry, Trailer};
+pub use footer::{FooterEntry, SegmentTrailer};
 pub use record::{ALIGNMENT, RecordHeader, RecordKind, aligned};
-pub use segment::{Mark, SegmentHeader};
+pub use segment::{RecordMagic, SegmentHeader};

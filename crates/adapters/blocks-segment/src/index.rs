@@ -3,7 +3,7 @@
 //! A row is written only for a durable record. The same batch also records how far the table covers the segments, so
 //! that after a crash exactly the records behind that place are read again.
 //!
-//! A block with dead records has a second row, its [`Grave`], which tells how long its tombstone is needed.
+//! A block with dead records has a second row, its [`DeadRecords`], which tells how long its tombstone is needed.
 
 use std::io;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_table::key_list::KeyList;
 use blockraft_table::table::Pair;
 use blockraft_table::{Change, KeyRange, Table, WriteBatch};
-use blockraft_table_rocksdb::Health;
+use blockraft_table_rocksdb::DatabaseHealth;
 use smallvec::SmallVec;
 
 use crate::table::error::io_error;
@@ -21,7 +21,7 @@ use crate::table::next_key;
 
 /// Where a block's record is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Location {
+pub(crate) struct BlockLocation {
     pub(crate) segment: u64,
     /// Where the record's header begins.
     pub(crate) offset: u64,
@@ -31,35 +31,35 @@ pub(crate) struct Location {
 
 /// A place in the sequence of all records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
+pub(crate) struct RecordPosition {
     pub(crate) segment: u64,
     pub(crate) offset: u64,
 }
 
 /// How far the table covers the segments, and its number of blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Covered {
+pub(crate) struct IndexCheckpoint {
     /// The table holds all records before this place.
-    pub(crate) up_to: Place,
+    pub(crate) up_to: RecordPosition,
     /// How many blocks the table knows.
     pub(crate) blocks: u64,
 }
 
 /// How many bytes of a segment are in use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Usage {
+pub(crate) struct SegmentUsage {
     /// Bytes of live records, to which the index points.
     pub(crate) live_bytes: u64,
     /// Bytes of tombstones.
     pub(crate) tombstone_bytes: u64,
     /// Bytes of the tombstones to which a grave points.
     pub(crate) needed_tombstone_bytes: u64,
-    pub(crate) tracking: Tracking,
+    pub(crate) tracking: DeadRecordTracking,
 }
 
 /// Whether graves list all dead block records of a segment. If not, any tombstone in a later segment may be needed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Tracking {
+pub(crate) enum DeadRecordTracking {
     #[default]
     Complete = 0,
     /// Compaction has begun. No grave lists the records that it has examined.
@@ -72,7 +72,7 @@ pub(crate) enum Tracking {
     Unread = 4,
 }
 
-impl Tracking {
+impl DeadRecordTracking {
     pub(crate) fn needs_backfill(self) -> bool {
         matches!(self, Self::Unlisted | Self::Unread)
     }
@@ -80,7 +80,7 @@ impl Tracking {
 
 /// The dead records of a block, which a rebuild would take for live without a later record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Grave {
+pub(crate) struct DeadRecords {
     /// The segments with dead records. Without any, the grave has no row.
     pub(crate) segments: SmallVec<u64, 2>,
     /// The segment that got the block's latest tombstone. `None` if `segments` is empty.
@@ -89,28 +89,28 @@ pub(crate) struct Grave {
 
 /// The index over its table. Clones share the table.
 #[derive(Clone, Debug)]
-pub(crate) struct Index {
+pub(crate) struct BlockIndex {
     table: Arc<dyn Table>,
-    health: Option<Arc<Health>>,
+    health: Option<Arc<DatabaseHealth>>,
 }
 
-impl Index {
+impl BlockIndex {
     pub(crate) fn new(table: Arc<dyn Table>) -> Self {
         Self { table, health: None }
     }
 
     /// An index that reports undecodable rows to `health`.
-    pub(crate) fn watched(table: Arc<dyn Table>, health: Arc<Health>) -> Self {
+    pub(crate) fn watched(table: Arc<dyn Table>, health: Arc<DatabaseHealth>) -> Self {
         Self { table, health: Some(health) }
     }
 
-    pub(crate) fn get(&self, multihash: &Multihash) -> io::Result<Option<Location>> {
+    pub(crate) fn get(&self, multihash: &Multihash) -> io::Result<Option<BlockLocation>> {
         let value = self.table.get(&row_key(multihash)).map_err(|error| io_error(error.source))?;
         value.map(|value| decode_location(&value).ok_or_else(|| self.damaged("row"))).transpose()
     }
 
     /// As [`get`](Self::get), for each block.
-    pub(crate) fn get_many(&self, multihashes: &[Multihash]) -> io::Result<Vec<Option<Location>>> {
+    pub(crate) fn get_many(&self, multihashes: &[Multihash]) -> io::Result<Vec<Option<BlockLocation>>> {
         let mut keys = KeyList::with_capacity(multihashes.len());
         multihashes.iter().for_each(|multihash| keys.push(&[ROW], multihash.as_bytes()));
         let values = self.table.view().get_many(&keys.as_slices()).map_err(|error| io_error(error.source))?;
@@ -118,25 +118,25 @@ impl Index {
         values.into_iter().map(|value| value.map(decode).transpose()).collect()
     }
 
-    pub(crate) fn grave(&self, multihash: &Multihash) -> io::Result<Grave> {
+    pub(crate) fn grave(&self, multihash: &Multihash) -> io::Result<DeadRecords> {
         let value = self.table.get(&grave_key(multihash)).map_err(|error| io_error(error.source))?;
-        value.map_or_else(|| Ok(Grave::default()), |value| decode_grave(&value).ok_or_else(|| self.damaged("grave")))
+        value.map_or_else(|| Ok(DeadRecords::default()), |value| decode_grave(&value).ok_or_else(|| self.damaged("grave")))
     }
 
     /// Blocks behind `after`, in order.
-    pub(crate) fn list(&self, after: Option<Multihash>, limit: usize) -> io::Result<Vec<(Multihash, Location)>> {
+    pub(crate) fn list(&self, after: Option<Multihash>, limit: usize) -> io::Result<Vec<(Multihash, BlockLocation)>> {
         let first = after.map_or_else(|| vec![ROW], |after| next_key(&row_key(&after)));
         let rows = self.scan(&first, &[ROW + 1], limit)?;
         rows.iter().map(|(key, value)| decode_row(key, value).ok_or_else(|| self.damaged("row"))).collect()
     }
 
     /// `None` if the table is new, or was written in a later version.
-    pub(crate) fn covered(&self) -> io::Result<Option<Covered>> {
+    pub(crate) fn covered(&self) -> io::Result<Option<IndexCheckpoint>> {
         let value = self.table.get(&[COVERED]).map_err(|error| io_error(error.source))?;
         Ok(value.and_then(|value| decode_covered(&value)))
     }
 
-    pub(crate) fn usages(&self) -> io::Result<Vec<(u64, Usage)>> {
+    pub(crate) fn usages(&self) -> io::Result<Vec<(u64, SegmentUsage)>> {
         let rows = self.scan(&[USAGE], &[USAGE + 1], usize::MAX)?;
         rows.iter().map(|(key, value)| decode_usage(key, value).ok_or_else(|| self.damaged("usage"))).collect()
     }
@@ -154,10 +154,10 @@ impl Index {
 
     pub(crate) fn write(
         &self,
-        rows: impl IntoIterator<Item = (Multihash, Option<Location>)>,
-        graves: impl IntoIterator<Item = (Multihash, Grave)>,
-        usages: impl IntoIterator<Item = (u64, Option<Usage>)>,
-        covered: Covered,
+        rows: impl IntoIterator<Item = (Multihash, Option<BlockLocation>)>,
+        graves: impl IntoIterator<Item = (Multihash, DeadRecords)>,
+        usages: impl IntoIterator<Item = (u64, Option<SegmentUsage>)>,
+        covered: IndexCheckpoint,
     ) -> io::Result<()> {
         let rows = rows.into_iter().map(|(multihash, location)| {
             change(row_key(&multihash), location.map(|location| encode_location(&location)))
@@ -207,7 +207,7 @@ fn usage_key(segment: u64) -> Vec<u8> {
     [&[USAGE][..], &segment.to_be_bytes()].concat()
 }
 
-fn encode_location(location: &Location) -> Vec<u8> {
+fn encode_location(location: &BlockLocation) -> Vec<u8> {
     let mut value = Vec::with_capacity(20);
     value.extend_from_slice(&location.segment.to_le_bytes());
     value.extend_from_slice(&location.offset.to_le_bytes());
@@ -215,54 +215,54 @@ fn encode_location(location: &Location) -> Vec<u8> {
     value
 }
 
-fn decode_location(value: &[u8]) -> Option<Location> {
+fn decode_location(value: &[u8]) -> Option<BlockLocation> {
     let (segment, rest) = value.split_first_chunk()?;
     let (offset, rest) = rest.split_first_chunk()?;
     let length = u32::from_le_bytes(rest.try_into().ok()?);
-    (length <= BLOCK_BYTES_MAX).then_some(Location {
+    (length <= BLOCK_BYTES_MAX).then_some(BlockLocation {
         segment: u64::from_le_bytes(*segment),
         offset: u64::from_le_bytes(*offset),
         length,
     })
 }
 
-fn decode_row(key: &[u8], value: &[u8]) -> Option<(Multihash, Location)> {
+fn decode_row(key: &[u8], value: &[u8]) -> Option<(Multihash, BlockLocation)> {
     Some((Multihash::from_bytes(key.get(1..)?).ok()?, decode_location(value)?))
 }
 
 /// Segments are numbered from 1, so 0 stands for no tombstone.
-fn encode_grave(grave: &Grave) -> Option<Vec<u8>> {
+fn encode_grave(grave: &DeadRecords) -> Option<Vec<u8>> {
     let numbers = [grave.tombstone.unwrap_or(0)].into_iter().chain(grave.segments.iter().copied());
     (!grave.segments.is_empty()).then(|| numbers.flat_map(u64::to_le_bytes).collect())
 }
 
-fn decode_grave(value: &[u8]) -> Option<Grave> {
+fn decode_grave(value: &[u8]) -> Option<DeadRecords> {
     let ([tombstone, segments @ ..], []) = value.as_chunks::<8>() else { return None };
     let tombstone = Some(u64::from_le_bytes(*tombstone)).filter(|segment| *segment != 0);
-    Some(Grave { segments: segments.iter().copied().map(u64::from_le_bytes).collect(), tombstone })
+    Some(DeadRecords { segments: segments.iter().copied().map(u64::from_le_bytes).collect(), tombstone })
 }
 
-fn encode_usage(usage: Usage) -> Vec<u8> {
+fn encode_usage(usage: SegmentUsage) -> Vec<u8> {
     let sizes = [usage.live_bytes, usage.tombstone_bytes, usage.needed_tombstone_bytes].map(u64::to_le_bytes);
     [sizes.as_flattened(), &[usage.tracking as u8]].concat()
 }
 
-fn decode_usage(key: &[u8], value: &[u8]) -> Option<(u64, Usage)> {
+fn decode_usage(key: &[u8], value: &[u8]) -> Option<(u64, SegmentUsage)> {
     let segment = u64::from_be_bytes(key.get(1..)?.try_into().ok()?);
     let (live, tombstones, needed, code) = match value.as_chunks::<8>() {
         (&[live, tombstones, needed], &[code]) => (live, tombstones, needed, code),
         // A row of version 1.
-        (&[live, tombstones], []) => (live, tombstones, [0; 8], Tracking::Unlisted as u8),
+        (&[live, tombstones], []) => (live, tombstones, [0; 8], DeadRecordTracking::Unlisted as u8),
         _ => return None,
     };
     let [live_bytes, tombstone_bytes, needed_tombstone_bytes] = [live, tombstones, needed].map(u64::from_le_bytes);
-    let tracking = [Tracking::Complete, Tracking::Emptying, Tracking::Gaps, Tracking::Unlisted, Tracking::Unread]
+    let tracking = [DeadRecordTracking::Complete, DeadRecordTracking::Emptying, DeadRecordTracking::Gaps, DeadRecordTracking::Unlisted, DeadRecordTracking::Unread]
         .into_iter()
         .find(|one| *one as u8 == code)?;
-    Some((segment, Usage { live_bytes, tombstone_bytes, needed_tombstone_bytes, tracking }))
+    Some((segment, SegmentUsage { live_bytes, tombstone_bytes, needed_tombstone_bytes, tracking }))
 }
 
-fn encode_covered(covered: &Covered) -> Vec<u8> {
+fn encode_covered(covered: &IndexCheckpoint) -> Vec<u8> {
     let mut value = VERSION.to_le_bytes().to_vec();
     value.extend_from_slice(&covered.up_to.segment.to_le_bytes());
     value.extend_from_slice(&covered.up_to.offset.to_le_bytes());
@@ -270,13 +270,13 @@ fn encode_covered(covered: &Covered) -> Vec<u8> {
     value
 }
 
-fn decode_covered(value: &[u8]) -> Option<Covered> {
+fn decode_covered(value: &[u8]) -> Option<IndexCheckpoint> {
     let (version, rest) = value.split_first_chunk()?;
     let (segment, rest) = rest.split_first_chunk()?;
     let (offset, rest) = rest.split_first_chunk()?;
     let blocks = u64::from_le_bytes(rest.try_into().ok()?);
-    let up_to = Place { segment: u64::from_le_bytes(*segment), offset: u64::from_le_bytes(*offset) };
-    (1..=VERSION).contains(&u16::from_le_bytes(*version)).then_some(Covered { up_to, blocks })
+    let up_to = RecordPosition { segment: u64::from_le_bytes(*segment), offset: u64::from_le_bytes(*offset) };
+    (1..=VERSION).contains(&u16::from_le_bytes(*version)).then_some(IndexCheckpoint { up_to, blocks })
 }
 
 /// Version 1 is upgraded in place. A later version is not read but rebuilt.

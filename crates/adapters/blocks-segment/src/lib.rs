@@ -95,10 +95,10 @@ pub mod store;
 pub mod table;
 mod writer;
 
-pub use compaction::Thoroughness;
+pub use compaction::CompactionThreshold;
 pub use disk::{DirectoryDisk, Disk, DiskFile, MemoryDisk};
 pub use options::{OpenFiles, Options};
-pub use recovered::{DamagedBlock, Gap, Recovered};
+pub use recovered::{DamagedBlock, DamagedRange, RecoveryReport};
 pub use recovery::OpenError;
 pub use segments::{Segments, Write, Written};
 pub use status::Status;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::sync::{Arc, OnceLock};
 
-use blockraft_blocks::{Block, Listed, Lookup, Multihash, Page, ReadError, VouchedBlock};
+use blockraft_blocks::{Block, ListedBlock, Lookup, Multihash, Page, ReadError, VouchedBlock};
 use bytes::Bytes;
 use crc_fast::{CrcAlgorithm, Digest};
 use parking_lot::Mutex;
@@ -14,31 +14,31 @@ use tracing::warn;
 
 use crate::disk::{DiskFile, are_too_many_open};
 use crate::files::SegmentFiles;
-use crate::format::{Mark, RecordHeader, RecordKind};
-use crate::index::{Index, Location, Place};
+use crate::format::{RecordMagic, RecordHeader, RecordKind};
+use crate::index::{BlockIndex, BlockLocation, RecordPosition};
 
 /// The reading half of a store.
 #[derive(Debug)]
-pub struct Reader {
-    index: Index,
+pub struct SegmentReader {
+    index: BlockIndex,
     files: SegmentFiles,
-    damaged: Mutex<HashMap<Multihash, Location>>,
+    damaged: Mutex<HashMap<Multihash, BlockLocation>>,
     /// The stretches without records that the opening found: their beginnings, and their end offsets.
-    lost: OnceLock<BTreeMap<Place, u64>>,
+    lost: OnceLock<BTreeMap<RecordPosition, u64>>,
     /// How many damaged blocks reads have found in each segment.
     findings: Mutex<HashMap<u64, u64>>,
 }
 
 /// The beginning of a block's record.
-struct Record {
-    location: Location,
+struct RecordStart {
+    location: BlockLocation,
     /// The checksum of the whole body.
     checksum: u32,
     first_bytes: Bytes,
 }
 
-impl Reader {
-    pub(crate) fn new(index: Index, files: SegmentFiles) -> Self {
+impl SegmentReader {
+    pub(crate) fn new(index: BlockIndex, files: SegmentFiles) -> Self {
         Self { index, files, damaged: Mutex::default(), lost: OnceLock::new(), findings: Mutex::default() }
     }
 
@@ -84,7 +84,7 @@ impl Reader {
 
     /// Whether [`get_vouched`](Self::get_vouched) would find the block. Reads in pieces that fit the processor's cache.
     pub(crate) fn is_intact(&self, multihash: &Multihash) -> Result<bool, ReadError> {
-        let Some(Record { location, checksum, first_bytes }) = self.begin_record(multihash, PIECE_BYTES)? else {
+        let Some(RecordStart { location, checksum, first_bytes }) = self.begin_record(multihash, PIECE_BYTES)? else {
             return Ok(false);
         };
         let mut found = Digest::new(CrcAlgorithm::Crc32Iscsi);
@@ -102,7 +102,7 @@ impl Reader {
     }
 
     /// Reads the header of a block's record and up to `bytes_max` of its body; `None` without a matching header.
-    fn begin_record(&self, multihash: &Multihash, bytes_max: usize) -> Result<Option<Record>, ReadError> {
+    fn begin_record(&self, multihash: &Multihash, bytes_max: usize) -> Result<Option<RecordStart>, ReadError> {
         let Some(location) = self.index.get(multihash).map_err(index_failed)? else { return Ok(None) };
         if self.is_damaged(multihash, &location) {
             return Ok(None);
@@ -113,13 +113,13 @@ impl Reader {
         let Some(record) = self.read_at(&location, location.offset, length)? else { return Ok(None) };
         // The mark is taken from the record itself. It serves to find records in damaged segments; here the index gives
         // the offset, and the header's own checksum covers offset, multihash and length.
-        let mark = record.first_chunk().copied().map(Mark);
+        let mark = record.first_chunk().copied().map(RecordMagic);
         let header = mark.and_then(|mark| RecordHeader::decode(&record, mark, location.offset));
         let Some(header) = header.filter(|header| header.kind == kind && header.length == location.length) else {
             return Ok(None);
         };
         let first_bytes = Bytes::from(record).slice(header_bytes..);
-        Ok(Some(Record { location, checksum: header.body_crc, first_bytes }))
+        Ok(Some(RecordStart { location, checksum: header.body_crc, first_bytes }))
     }
 
     /// Reads the stored copy of `block`, and tells whether the copy is intact. Only a differing copy is hashed.
@@ -156,25 +156,25 @@ impl Reader {
     pub fn list(&self, after: Option<Multihash>, limit: usize) -> Result<Page, ReadError> {
         let limit = limit.clamp(1, blockraft_blocks::store::LIST_LIMIT_MAX);
         let rows = self.index.list(after, limit + 1).map_err(index_failed)?;
-        let listed = rows.into_iter().map(|(multihash, location)| Listed { multihash, length: location.length });
+        let listed = rows.into_iter().map(|(multihash, location)| ListedBlock { multihash, length: location.length });
         Ok(Page::cut(listed, limit))
     }
 
     /// Whether the index's entry for a block is known to be useless: the copy is damaged, or its bytes are lost.
-    pub(crate) fn is_damaged(&self, multihash: &Multihash, location: &Location) -> bool {
+    pub(crate) fn is_damaged(&self, multihash: &Multihash, location: &BlockLocation) -> bool {
         self.damaged.lock().get(multihash) == Some(location)
             || !self.files.contains(location.segment)
             || self.is_lost(multihash, location)
     }
 
-    fn is_lost(&self, multihash: &Multihash, &Location { segment, offset, length }: &Location) -> bool {
+    fn is_lost(&self, multihash: &Multihash, &BlockLocation { segment, offset, length }: &BlockLocation) -> bool {
         let end = offset.saturating_add(RecordKind::Block(*multihash).header_bytes() + u64::from(length));
-        let nearest = self.lost.get().and_then(|lost| lost.range(..Place { segment, offset: end }).next_back());
+        let nearest = self.lost.get().and_then(|lost| lost.range(..RecordPosition { segment, offset: end }).next_back());
         nearest.is_some_and(|(from, to)| from.segment == segment && offset < *to)
     }
 
     /// Sets the stretches without records, once, at the end of the opening.
-    pub(crate) fn set_lost(&self, lost: BTreeMap<Place, u64>) {
+    pub(crate) fn set_lost(&self, lost: BTreeMap<RecordPosition, u64>) {
         self.lost.get_or_init(|| lost);
     }
 
@@ -185,18 +185,18 @@ impl Reader {
     }
 
     /// Hands over the damaged copies, for another reader of the same segments.
-    pub(crate) fn take_damaged(&self) -> HashMap<Multihash, Location> {
+    pub(crate) fn take_damaged(&self) -> HashMap<Multihash, BlockLocation> {
         core::mem::take(&mut self.damaged.lock())
     }
 
     /// Remembers a damaged copy, and returns whether the damage is news.
-    pub(crate) fn remember_damaged(&self, multihash: Multihash, location: Location) -> bool {
+    pub(crate) fn remember_damaged(&self, multihash: Multihash, location: BlockLocation) -> bool {
         let mut damaged = self.damaged.lock();
         damaged.len() < DAMAGED_MAX && damaged.insert(multihash, location) != Some(location)
     }
 
     /// Forgets the damage of a block that was moved or deleted, unless the damage is in the new copy.
-    pub(crate) fn moved(&self, multihash: &Multihash, to: Option<&Location>) {
+    pub(crate) fn moved(&self, multihash: &Multihash, to: Option<&BlockLocation>) {
         let mut damaged = self.damaged.lock();
         if damaged.get(multihash).is_some_and(|known| Some(known) != to) {
             damaged.remove(multihash);
@@ -217,31 +217,31 @@ impl Reader {
     }
 
     /// `None` if the copy can't be read or has other bytes.
-    fn read(&self, multihash: &Multihash, location: &Location) -> Result<Option<Block>, ReadError> {
+    fn read(&self, multihash: &Multihash, location: &BlockLocation) -> Result<Option<Block>, ReadError> {
         // The hash proves more than the record's checksum could.
         Ok(self.read_body(multihash, location)?.and_then(|bytes| Block::verify(*multihash, bytes).ok()))
     }
 
     /// The unverified bytes of a block; `None` if they can't be read.
-    fn read_body(&self, multihash: &Multihash, location: &Location) -> Result<Option<Vec<u8>>, ReadError> {
+    fn read_body(&self, multihash: &Multihash, location: &BlockLocation) -> Result<Option<Vec<u8>>, ReadError> {
         let from = location.offset + RecordKind::Block(*multihash).header_bytes();
         self.read_at(location, from, location.length as usize)
     }
 
     /// Reads `length` bytes of the record's segment; `None` if they can't be read.
-    fn read_at(&self, location: &Location, from: u64, length: usize) -> Result<Option<Vec<u8>>, ReadError> {
+    fn read_at(&self, location: &BlockLocation, from: u64, length: usize) -> Result<Option<Vec<u8>>, ReadError> {
         let bytes = self.file_of(location)?.and_then(|file| file.read_to_vec_at(length, from).ok());
         Ok(bytes.filter(|bytes| bytes.len() == length))
     }
 
     /// Fills `buffer` from the record's segment; false if the bytes can't be read.
-    fn read_into(&self, location: &Location, from: u64, buffer: &mut [u8]) -> Result<bool, ReadError> {
+    fn read_into(&self, location: &BlockLocation, from: u64, buffer: &mut [u8]) -> Result<bool, ReadError> {
         let Some(file) = self.file_of(location)? else { return Ok(false) };
         Ok(file.read_at(buffer, from).is_ok_and(|read| read == buffer.len()))
     }
 
     /// The record's segment; `None` if it can't be opened.
-    fn file_of(&self, location: &Location) -> Result<Option<Arc<dyn DiskFile>>, ReadError> {
+    fn file_of(&self, location: &BlockLocation) -> Result<Option<Arc<dyn DiskFile>>, ReadError> {
         match self.files.open(location.segment) {
             // The limit of open files is no sign of damage.
             Err(error) if are_too_many_open(&error) => {
@@ -253,7 +253,7 @@ impl Reader {
     }
 
     /// Forgets damage in a copy that can be read again: the disk had failed for a while.
-    fn forget_damage(&self, multihash: &Multihash, location: &Location) {
+    fn forget_damage(&self, multihash: &Multihash, location: &BlockLocation) {
         let mut damaged = self.damaged.lock();
         if damaged.get(multihash) == Some(location) {
             damaged.remove(multihash);

@@ -8,31 +8,31 @@ use std::path::Path;
 use std::sync::Arc;
 
 use blockraft_blocks::ReadError;
-use blockraft_table_rocksdb::{Health, Options as TableOptions};
+use blockraft_table_rocksdb::{DatabaseHealth, Options as TableOptions};
 use parking_lot::RwLock;
 use tracing::{error, warn};
 
 use crate::disk::Disk;
 use crate::files::SegmentFiles;
-use crate::index::{Covered, Index, Place};
+use crate::index::{IndexCheckpoint, BlockIndex, RecordPosition};
 use crate::options::{OpenFiles, Options};
-use crate::reader::{Reader, index_failed};
+use crate::reader::{SegmentReader, index_failed};
 use crate::recovery::OpenError;
 use crate::segments::Segments;
 use crate::table::{MemoryTable, RocksTable};
 
 /// Opens the segments of a disk with their index in RocksDB.
-pub(crate) struct Rebuilder {
+pub(crate) struct IndexRebuilder {
     disk: Arc<dyn Disk>,
-    health: Arc<Health>,
+    health: Arc<DatabaseHealth>,
     options: Options,
     files: OpenFiles,
     rebuilds_left: u32,
 }
 
-impl Rebuilder {
+impl IndexRebuilder {
     pub(crate) fn new(disk: Arc<dyn Disk>, index: &Path, options: Options, files: OpenFiles) -> Self {
-        Self { disk, health: Arc::new(Health::of(index)), options, files, rebuilds_left: REBUILDS_MAX }
+        Self { disk, health: Arc::new(DatabaseHealth::of(index)), options, files, rebuilds_left: REBUILDS_MAX }
     }
 
     pub(crate) fn open(&self) -> Result<Segments, OpenError> {
@@ -58,8 +58,8 @@ impl Rebuilder {
         // The database closes with its last user. Poisoned segments never use the placeholders.
         *reader.0.write() = None;
         let damaged = segments.reader.take_damaged();
-        segments.index = Index::new(Arc::new(MemoryTable::new()));
-        segments.reader = Arc::new(Reader::new(segments.index.clone(), SegmentFiles::new(self.disk.clone(), 0)));
+        segments.index = BlockIndex::new(Arc::new(MemoryTable::new()));
+        segments.reader = Arc::new(SegmentReader::new(segments.index.clone(), SegmentFiles::new(self.disk.clone(), 0)));
         let opened = self.open_once(Some(segments.active.synced()));
         let Ok(mut rebuilt) = opened.inspect_err(|cause| error!(?cause, "block_index_not_rebuilt")) else {
             return false;
@@ -68,7 +68,7 @@ impl Rebuilder {
         if !incomplete.is_empty() {
             error!(incomplete_segments = ?incomplete, "block_index_not_rebuilt");
             // The next opening needs the synced end. The store is poisoned whether or not the write succeeds.
-            let covered = Covered { up_to: rebuilt.active.synced(), blocks: rebuilt.blocks };
+            let covered = IndexCheckpoint { up_to: rebuilt.active.synced(), blocks: rebuilt.blocks };
             let _ = rebuilt.index.write([], [], [], covered).and_then(|()| rebuilt.index.flush());
             return false;
         }
@@ -85,7 +85,7 @@ impl Rebuilder {
         true
     }
 
-    fn open_once(&self, synced: Option<Place>) -> Result<Segments, OpenError> {
+    fn open_once(&self, synced: Option<RecordPosition>) -> Result<Segments, OpenError> {
         let attempt =
             || format!("open the block index of {}", self.health.path().parent().unwrap_or(Path::new("")).display());
         let limits = TableOptions {
@@ -95,7 +95,7 @@ impl Rebuilder {
         };
         let table = RocksTable::open_watched(self.health.clone(), limits)
             .map_err(|source| OpenError::Failed { attempt: attempt(), source })?;
-        let index = Index::watched(Arc::new(table), self.health.clone());
+        let index = BlockIndex::watched(Arc::new(table), self.health.clone());
         Segments::open_synced(self.disk.clone(), index, self.options, self.files, synced)
     }
 }
@@ -120,14 +120,14 @@ fn incomplete_segments(before: &Segments, rebuilt: &Segments) -> BTreeSet<u64> {
 
 /// The reader of a store. There is none during a rebuild, so that no read sees a half-built index.
 #[derive(Clone, Debug)]
-pub(crate) struct CurrentReader(Arc<RwLock<Option<Arc<Reader>>>>);
+pub(crate) struct CurrentReader(Arc<RwLock<Option<Arc<SegmentReader>>>>);
 
 impl CurrentReader {
-    pub(crate) fn new(reader: Arc<Reader>) -> Self {
+    pub(crate) fn new(reader: Arc<SegmentReader>) -> Self {
         Self(Arc::new(RwLock::new(Some(reader))))
     }
 
-    pub(crate) fn with<T>(&self, read: impl FnOnce(&Reader) -> Result<T, ReadError>) -> Result<T, ReadError> {
+    pub(crate) fn with<T>(&self, read: impl FnOnce(&SegmentReader) -> Result<T, ReadError>) -> Result<T, ReadError> {
         let reader = self.0.read();
         read(
             reader

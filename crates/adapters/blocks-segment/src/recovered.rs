@@ -7,12 +7,12 @@ use blockraft_blocks::Multihash;
 /// Replayed records and torn bytes are normal; the rest is damage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Recovered {
+pub struct RecoveryReport {
     /// Blocks with damaged records, among the records that had to be read. Fetch the blocks elsewhere and put them
     /// again.
     pub damaged: Vec<DamagedBlock>,
     /// Stretches without readable headers, and synced data beyond the end of a file, where acknowledged records may be lost.
-    pub gaps: Vec<Gap>,
+    pub gaps: Vec<DamagedRange>,
     /// Segments without a readable header, and missing segments that the index points into.
     pub lost_segments: Vec<u64>,
     /// How many records the index had still to learn.
@@ -32,7 +32,7 @@ pub struct DamagedBlock {
 
 /// A damaged stretch of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Gap {
+pub struct DamagedRange {
     /// The number of the segment.
     pub segment: u64,
     /// Where the stretch begins.

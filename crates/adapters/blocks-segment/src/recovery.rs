@@ -31,24 +31,24 @@ use blockraft_table::Table;
 use thiserror::Error;
 use tracing::warn;
 
-use crate::active::{Active, file_name, segment_of};
+use crate::active::{ActiveSegment, file_name, segment_of};
 use crate::backfill::backfill;
-use crate::batch::Batch;
+use crate::batch::IndexBatch;
 use crate::disk::{Disk, DiskFile};
 use crate::ends::{read_any_header, read_table, read_trailer};
-use crate::failure::Failure;
+use crate::failure::StoreFailure;
 use crate::files::SegmentFiles;
 use crate::format::record::FIXED_BYTES;
 use crate::format::segment::{HeaderFound, RECORDS_FROM, VERSION};
-use crate::format::{FooterEntry, Mark, RecordHeader, RecordKind, SegmentHeader};
-use crate::index::{Covered, Index, Location, Place, Tracking};
+use crate::format::{FooterEntry, RecordMagic, RecordHeader, RecordKind, SegmentHeader};
+use crate::index::{IndexCheckpoint, BlockIndex, BlockLocation, RecordPosition, DeadRecordTracking};
 use crate::options::{InvalidOption, OpenFiles, Options};
-use crate::reader::Reader;
-use crate::recovered::{DamagedBlock, Gap, Recovered};
-use crate::retrying::Retrying;
-use crate::scan::{Body, Found, Scanned, scan};
-use crate::segments::{Parts, Segments};
-use crate::space::Space;
+use crate::reader::SegmentReader;
+use crate::recovered::{DamagedBlock, DamagedRange, RecoveryReport};
+use crate::retrying::RetryingFile;
+use crate::scan::{BodyStatus, ScannedRegion, SegmentScan, scan};
+use crate::segments::{SegmentsInit, Segments};
+use crate::space::SpaceAccounting;
 
 /// Why a store didn't open.
 ///
@@ -111,61 +111,61 @@ impl Segments {
         options: Options,
         files: OpenFiles,
     ) -> Result<Self, OpenError> {
-        Self::open_synced(disk, Index::new(table), options, files, None)
+        Self::open_synced(disk, BlockIndex::new(table), options, files, None)
     }
 
     /// As [`open_bounded`](Self::open_bounded). No data before `synced` counts as torn.
     pub(crate) fn open_synced(
         disk: Arc<dyn Disk>,
-        index: Index,
+        index: BlockIndex,
         options: Options,
         files: OpenFiles,
-        synced: Option<Place>,
+        synced: Option<RecordPosition>,
     ) -> Result<Self, OpenError> {
         options.check()?;
-        let opening = Opening::begin(disk, index, options, files)?;
+        let opening = StoreRecovery::begin(disk, index, options, files)?;
         let synced = synced.unwrap_or(opening.covered.up_to).max(opening.covered.up_to);
         opening.run(synced)
     }
 }
 
-struct Opening {
+struct StoreRecovery {
     disk: Arc<dyn Disk>,
-    index: Index,
-    reader: Arc<Reader>,
+    index: BlockIndex,
+    reader: Arc<SegmentReader>,
     options: Options,
-    covered: Covered,
-    space: Space,
+    covered: IndexCheckpoint,
+    space: SpaceAccounting,
     /// Records with damaged bodies, live or dead.
-    damaged: Vec<(Multihash, Location)>,
-    recovered: Recovered,
+    damaged: Vec<(Multihash, BlockLocation)>,
+    recovered: RecoveryReport,
     /// The segments that got their backfill, each with its tracking from now on.
-    backfilled: Vec<(u64, Tracking)>,
+    backfilled: Vec<(u64, DeadRecordTracking)>,
     /// The segments in which read errors hide records, in order.
     failing: Vec<u64>,
     /// The file ends of the segments that have no footer and take no more records.
-    ends: Vec<Place>,
+    ends: Vec<RecordPosition>,
 }
 
 /// An open segment file with a readable header.
 struct Segment {
     number: u64,
-    mark: Mark,
-    file: Retrying,
+    mark: RecordMagic,
+    file: RetryingFile,
 }
 
-impl Opening {
-    fn begin(disk: Arc<dyn Disk>, index: Index, options: Options, files: OpenFiles) -> Result<Self, OpenError> {
-        let covered = index.covered().map_err(Failure::of_index("read"))?;
+impl StoreRecovery {
+    fn begin(disk: Arc<dyn Disk>, index: BlockIndex, options: Options, files: OpenFiles) -> Result<Self, OpenError> {
+        let covered = index.covered().map_err(StoreFailure::of_index("read"))?;
         let covered = match covered {
             Some(covered) => covered,
             None => {
-                index.clear().map_err(Failure::of_index("clear"))?;
-                Covered { up_to: Place { segment: 0, offset: 0 }, blocks: 0 }
+                index.clear().map_err(StoreFailure::of_index("clear"))?;
+                IndexCheckpoint { up_to: RecordPosition { segment: 0, offset: 0 }, blocks: 0 }
             }
         };
-        let reader = Arc::new(Reader::new(index.clone(), SegmentFiles::new(disk.clone(), files.segments)));
-        let (space, damaged, recovered) = (Space::default(), Vec::new(), Recovered::default());
+        let reader = Arc::new(SegmentReader::new(index.clone(), SegmentFiles::new(disk.clone(), files.segments)));
+        let (space, damaged, recovered) = (SpaceAccounting::default(), Vec::new(), RecoveryReport::default());
         Ok(Self {
             disk,
             index,
@@ -181,23 +181,23 @@ impl Opening {
         })
     }
 
-    fn run(mut self, synced: Place) -> Result<Segments, OpenError> {
+    fn run(mut self, synced: RecordPosition) -> Result<Segments, OpenError> {
         let segments = self.read_headers()?;
         self.read_usages()?;
         let highest = self.highest(&segments).max(synced.segment);
         let mut active = None;
         for (number, mark) in segments {
             // The store may have more segments than files that may be open at once.
-            let file = self.reader.files().open(number).map_err(Failure::to(|| reading(number)))?;
-            let segment = Segment { number, mark, file: Retrying::new(file) };
-            let file_bytes = segment.file.length().map_err(Failure::to(|| reading(number)))?;
+            let file = self.reader.files().open(number).map_err(StoreFailure::to(|| reading(number)))?;
+            let segment = Segment { number, mark, file: RetryingFile::new(file) };
+            let file_bytes = segment.file.length().map_err(StoreFailure::to(|| reading(number)))?;
             if self.is_indexed(number)
-                && let Some(trailer) = read_trailer(&segment.file, mark).map_err(Failure::to(|| reading(number)))?
+                && let Some(trailer) = read_trailer(&segment.file, mark).map_err(StoreFailure::to(|| reading(number)))?
             {
                 self.space.seal(number, trailer.table_from.saturating_sub(RECORDS_FROM), file_bytes);
                 continue;
             }
-            let table = read_table(&segment.file, segment.mark).map_err(Failure::to(|| reading(segment.number)))?;
+            let table = read_table(&segment.file, segment.mark).map_err(StoreFailure::to(|| reading(segment.number)))?;
             match table {
                 Some(table) => {
                     self.space.seal(segment.number, table.tail.saturating_sub(RECORDS_FROM), file_bytes);
@@ -207,12 +207,12 @@ impl Opening {
                 None => self.replay_without_footer(&segment)?,
             }
         }
-        self.report_damage().map_err(Failure::of_index("read"))?;
+        self.report_damage().map_err(StoreFailure::of_index("read"))?;
         self.note_lost_segments();
         let active = match active {
             Some(active) => active,
             None => {
-                let active = Active::create(&*self.disk, highest.saturating_add(1))?;
+                let active = ActiveSegment::create(&*self.disk, highest.saturating_add(1))?;
                 self.reader.files().add(active.number(), active.file().clone());
                 active
             }
@@ -222,13 +222,13 @@ impl Opening {
         self.reader.set_lost(self.lost_stretches(active.tail()));
         let Self { disk, index, reader, options, covered, space, recovered, .. } = self;
         let blocks = covered.blocks;
-        Ok(Segments::from_parts(Parts { disk, index, reader, options, active, space, blocks, recovered }))
+        Ok(Segments::from_parts(SegmentsInit { disk, index, reader, options, active, space, blocks, recovered }))
     }
 
     /// The gaps, and all that lies beyond the ends of files. New records will be written from `tail` on.
-    fn lost_stretches(&self, tail: Place) -> BTreeMap<Place, u64> {
-        let gaps = self.recovered.gaps.iter().map(|&Gap { segment, offset, bytes }| {
-            (Place { segment, offset }, Place { segment, offset: offset + bytes }.min(tail).offset)
+    fn lost_stretches(&self, tail: RecordPosition) -> BTreeMap<RecordPosition, u64> {
+        let gaps = self.recovered.gaps.iter().map(|&DamagedRange { segment, offset, bytes }| {
+            (RecordPosition { segment, offset }, RecordPosition { segment, offset: offset + bytes }.min(tail).offset)
         });
         gaps.chain(self.ends.iter().map(|end| (*end, u64::MAX))).collect()
     }
@@ -241,37 +241,37 @@ impl Opening {
     }
 
     /// The numbers and marks of all segments with a readable header, in order.
-    fn read_headers(&mut self) -> Result<Vec<(u64, Mark)>, OpenError> {
+    fn read_headers(&mut self) -> Result<Vec<(u64, RecordMagic)>, OpenError> {
         // After a mere crash of the process, names may exist that a power cut would still take.
-        self.disk.sync_directory().map_err(Failure::to(|| "sync the directory"))?;
-        let names = self.disk.list().map_err(Failure::to(|| "list the directory"))?;
+        self.disk.sync_directory().map_err(StoreFailure::to(|| "sync the directory"))?;
+        let names = self.disk.list().map_err(StoreFailure::to(|| "list the directory"))?;
         let mut numbers: Vec<u64> = names.iter().filter_map(|name| segment_of(name)).collect();
         numbers.sort_unstable();
         let last = numbers.last().copied();
         let mut segments = Vec::with_capacity(numbers.len());
         for number in numbers {
             let name = file_name(number);
-            let file = self.disk.open(&name).map_err(Failure::to(|| reading(number)))?;
+            let file = self.disk.open(&name).map_err(StoreFailure::to(|| reading(number)))?;
             if Some(number) == last {
                 // Every other segment was synced before its successor was created.
                 let synced = if self.covered.up_to.segment == number { self.covered.up_to.offset } else { 0 };
-                file.reconcile(synced).map_err(Failure::to(|| format!("sync segment {number}")))?;
+                file.reconcile(synced).map_err(StoreFailure::to(|| format!("sync segment {number}")))?;
             }
-            match read_any_header(&Retrying::new(file.clone())).map_err(Failure::to(|| reading(number)))? {
+            match read_any_header(&RetryingFile::new(file.clone())).map_err(StoreFailure::to(|| reading(number)))? {
                 HeaderFound::Current(header) if header.number == number => {
                     self.reader.files().add(number, file);
                     segments.push((number, header.mark));
                 }
                 HeaderFound::Newer { version } => return Err(OpenError::Newer { file: name, version }),
                 HeaderFound::Current(_) | HeaderFound::Damaged => {
-                    let file_bytes = file.length().map_err(Failure::to(|| reading(number)))?;
+                    let file_bytes = file.length().map_err(StoreFailure::to(|| reading(number)))?;
                     let is_torn =
                         Some(number) == last && file_bytes <= RECORDS_FROM && self.covered.up_to.segment < number;
                     if is_torn {
                         // The header is synced before the first record is written.
                         let remove = || format!("remove the unfinished segment {number}");
-                        self.disk.remove(&name).map_err(Failure::to(remove))?;
-                        self.disk.sync_directory().map_err(Failure::to(remove))?;
+                        self.disk.remove(&name).map_err(StoreFailure::to(remove))?;
+                        self.disk.sync_directory().map_err(StoreFailure::to(remove))?;
                     } else {
                         self.recovered.lost_segments.push(number);
                     }
@@ -282,42 +282,42 @@ impl Opening {
     }
 
     /// Takes the accounts of the segments from the index, once the headers are read.
-    fn read_usages(&mut self) -> Result<(), Failure> {
+    fn read_usages(&mut self) -> Result<(), StoreFailure> {
         let unreadable = self.recovered.lost_segments.clone();
-        for (segment, mut usage) in self.index.usages().map_err(Failure::of_index("read"))? {
+        for (segment, mut usage) in self.index.usages().map_err(StoreFailure::of_index("read"))? {
             if !self.reader.files().contains(segment) && !unreadable.contains(&segment) {
                 // The row of a removed segment may outlive a crash.
-                usage.tracking = Tracking::Complete;
+                usage.tracking = DeadRecordTracking::Complete;
             }
             self.space.set_usage(segment, usage);
         }
-        unreadable.into_iter().try_for_each(|segment| self.note_unread(Place { segment, offset: u64::MAX }))
+        unreadable.into_iter().try_for_each(|segment| self.note_unread(RecordPosition { segment, offset: u64::MAX }))
     }
 
     /// Marks a segment with an unreadable stretch before `end`, unless the index knows the records there.
-    fn note_unread(&mut self, end: Place) -> Result<(), Failure> {
+    fn note_unread(&mut self, end: RecordPosition) -> Result<(), StoreFailure> {
         if end <= self.covered.up_to {
             return Ok(());
         }
-        self.set_tracking(end.segment, Tracking::Unread)
+        self.set_tracking(end.segment, DeadRecordTracking::Unread)
     }
 
-    fn set_tracking(&mut self, segment: u64, tracking: Tracking) -> Result<(), Failure> {
-        let mut batch = Batch::new(&self.index);
+    fn set_tracking(&mut self, segment: u64, tracking: DeadRecordTracking) -> Result<(), StoreFailure> {
+        let mut batch = IndexBatch::new(&self.index);
         batch.set_tracking(segment, tracking);
         self.write(batch)
     }
 
-    fn write(&mut self, batch: Batch) -> Result<(), Failure> {
+    fn write(&mut self, batch: IndexBatch) -> Result<(), StoreFailure> {
         batch.write(&mut self.space, &mut self.covered.blocks, self.covered.up_to).map(drop)
     }
 
     /// Takes the marks off the segments that the index knows whole by now. All records end at `tail`.
-    fn end_backfill(&mut self, tail: Place) -> Result<(), Failure> {
+    fn end_backfill(&mut self, tail: RecordPosition) -> Result<(), StoreFailure> {
         self.covered.up_to = tail;
         // Newest first: a change of the oldest untracked segment ranks all segments again.
         for (segment, tracking) in std::mem::take(&mut self.backfilled).into_iter().rev() {
-            let lacks_tombstones = self.space.tracking(segment) == Tracking::Unread
+            let lacks_tombstones = self.space.tracking(segment) == DeadRecordTracking::Unread
                 && self.failing.last().is_some_and(|failing| segment < *failing);
             if !lacks_tombstones && !self.failing.contains(&segment) {
                 self.set_tracking(segment, tracking)?;
@@ -330,7 +330,7 @@ impl Opening {
     fn hold_unread(&mut self) {
         let is_held = |segment: &u64| {
             let usage = self.space.usage(*segment).unwrap_or_default();
-            usage.tracking == Tracking::Unread
+            usage.tracking == DeadRecordTracking::Unread
                 || self.failing.contains(segment)
                 || (0 < usage.tombstone_bytes && self.space.has_unread_from(*segment))
         };
@@ -344,7 +344,7 @@ impl Opening {
     }
 
     /// The highest segment number ever used, according to files and index. Numbers are never reused.
-    fn highest(&self, segments: &[(u64, Mark)]) -> u64 {
+    fn highest(&self, segments: &[(u64, RecordMagic)]) -> u64 {
         let listed = segments.iter().map(|(number, _)| *number).chain(self.recovered.lost_segments.iter().copied());
         let indexed = self.space.usages().keys().copied().chain([self.covered.up_to.segment]);
         listed.chain(indexed).max().unwrap_or_default()
@@ -354,31 +354,31 @@ impl Opening {
     fn replay_without_footer(&mut self, segment: &Segment) -> Result<(), OpenError> {
         let bodies_from = self.bodies_from(segment.number);
         let scanned =
-            scan(&segment.file, segment.mark, bodies_from).map_err(Failure::to(|| reading(segment.number)))?;
+            scan(&segment.file, segment.mark, bodies_from).map_err(StoreFailure::to(|| reading(segment.number)))?;
         self.replay_scanned(segment, scanned, RECORDS_FROM)
     }
 
     /// Replays a segment that takes no more records, and leaves its file as it is. It was synced up to `covered` at least.
-    fn replay_scanned(&mut self, segment: &Segment, mut scanned: Scanned, covered: u64) -> Result<(), OpenError> {
+    fn replay_scanned(&mut self, segment: &Segment, mut scanned: SegmentScan, covered: u64) -> Result<(), OpenError> {
         let synced = scanned.synced();
         if let Some(offset) = hidden_end(&segment.file, &scanned, synced) {
             self.failing.push(segment.number);
-            self.note_unread(Place { segment: segment.number, offset })?;
+            self.note_unread(RecordPosition { segment: segment.number, offset })?;
         }
-        let file_bytes = segment.file.length().map_err(Failure::to(|| reading(segment.number)))?;
-        scanned.found.extend(scanned.lost_end(file_bytes, covered).map(Found::Gap));
-        self.ends.push(Place { segment: segment.number, offset: file_bytes });
+        let file_bytes = segment.file.length().map_err(StoreFailure::to(|| reading(segment.number)))?;
+        scanned.found.extend(scanned.lost_end(file_bytes, covered).map(ScannedRegion::Gap));
+        self.ends.push(RecordPosition { segment: segment.number, offset: file_bytes });
         let mut entries = Vec::new();
         for found in scanned.found {
             self.note_damage(segment.number, &found);
-            let Found::Record { entry, body, .. } = found else { continue };
-            if body == Body::Damaged
+            let ScannedRegion::Record { entry, body, .. } = found else { continue };
+            if body == BodyStatus::Damaged
                 && synced <= entry.offset
                 && let Some(multihash) = entry.kind.multihash()
-                && self.index.get(multihash).map_err(Failure::of_index("read"))?.is_some()
+                && self.index.get(multihash).map_err(StoreFailure::of_index("read"))?.is_some()
             {
                 // A copy that may be torn must not replace its original.
-                let mut batch = Batch::new(&self.index);
+                let mut batch = IndexBatch::new(&self.index);
                 batch.add_dead(multihash, segment.number)?;
                 self.write(batch)?;
             } else {
@@ -391,20 +391,20 @@ impl Opening {
     }
 
     /// Recovers the last segment: finds and repairs its tail, and resumes appending. `None` if records are hidden or cut off.
-    fn resume(&mut self, segment: Segment, synced: Place) -> Result<Option<Active>, OpenError> {
+    fn resume(&mut self, segment: Segment, synced: RecordPosition) -> Result<Option<ActiveSegment>, OpenError> {
         let Segment { number, mark, file } = segment;
         let resume = || format!("recover segment {number}");
-        let file_bytes = file.length().map_err(Failure::to(resume))?;
-        let scanned = scan(&file, mark, self.bodies_from(number)).map_err(Failure::to(resume))?;
+        let file_bytes = file.length().map_err(StoreFailure::to(resume))?;
+        let scanned = scan(&file, mark, self.bodies_from(number)).map_err(StoreFailure::to(resume))?;
         let covered = if synced.segment == number { synced.offset } else { RECORDS_FROM };
         let synced = scanned.synced().max(covered);
         if hidden_end(&file, &scanned, synced).is_some() || scanned.lost_end(file_bytes, synced).is_some() {
             for found in scanned.found.iter().filter(|found| found.is_intact() && synced <= found.range().start) {
-                if let Found::Record { entry, .. } = found {
-                    rewrite(&file, entry).map_err(Failure::to(resume))?;
+                if let ScannedRegion::Record { entry, .. } = found {
+                    rewrite(&file, entry).map_err(StoreFailure::to(resume))?;
                 }
             }
-            file.sync_data().map_err(Failure::to(resume))?;
+            file.sync_data().map_err(StoreFailure::to(resume))?;
             self.replay_scanned(&Segment { number, mark, file }, scanned, synced)?;
             return Ok(None);
         }
@@ -415,71 +415,71 @@ impl Opening {
             let range = found.range();
             let is_torn = !found.is_intact() && range.start >= synced;
             match found {
-                Found::Record { entry, .. } if !is_torn => {
+                ScannedRegion::Record { entry, .. } if !is_torn => {
                     self.note_damage(number, &found);
                     if range.start >= synced {
-                        rewrite(&file, &entry).map_err(Failure::to(resume))?;
+                        rewrite(&file, &entry).map_err(StoreFailure::to(resume))?;
                     }
                     entries.push(entry);
                 }
-                Found::Gap(_) if !is_torn => self.note_damage(number, &found),
-                Found::Record { .. } | Found::Gap(_) => {
+                ScannedRegion::Gap(_) if !is_torn => self.note_damage(number, &found),
+                ScannedRegion::Record { .. } | ScannedRegion::Gap(_) => {
                     self.recovered.torn_bytes += range.end.min(file_bytes).saturating_sub(range.start);
                     if range.start < tail {
-                        void(&file, mark, &range, synced).map_err(Failure::to(resume))?;
+                        void(&file, mark, &range, synced).map_err(StoreFailure::to(resume))?;
                     }
                 }
             }
         }
         if file_bytes > tail {
-            file.truncate(tail).map_err(Failure::to(resume))?;
+            file.truncate(tail).map_err(StoreFailure::to(resume))?;
         }
         if synced == RECORDS_FROM {
             // Perhaps not even the header was synced.
-            file.write_at(&SegmentHeader { number, mark }.encode(), 0).map_err(Failure::to(resume))?;
+            file.write_at(&SegmentHeader { number, mark }.encode(), 0).map_err(StoreFailure::to(resume))?;
         }
         // After a mere crash of the process, the file may hold unsynced data, which must be durable before the index
         // learns of it.
-        file.sync_data().map_err(Failure::to(resume))?;
+        file.sync_data().map_err(StoreFailure::to(resume))?;
         self.replay(number, &entries, tail)?;
-        Ok(Some(Active::resume(number, mark, file.into_inner(), tail, &entries)))
+        Ok(Some(ActiveSegment::resume(number, mark, file.into_inner(), tail, &entries)))
     }
 
     fn bodies_from(&self, segment: u64) -> u64 {
         match self.covered.up_to {
-            _ if self.space.tracking(segment) == Tracking::Unread => RECORDS_FROM,
+            _ if self.space.tracking(segment) == DeadRecordTracking::Unread => RECORDS_FROM,
             up_to if up_to.segment > segment => u64::MAX,
             up_to if up_to.segment == segment => up_to.offset,
             _ => RECORDS_FROM,
         }
     }
 
-    fn note_damage(&mut self, segment: u64, found: &Found) {
+    fn note_damage(&mut self, segment: u64, found: &ScannedRegion) {
         match found {
-            Found::Record { entry, body: Body::Damaged, .. } => {
-                let at = Location { segment, offset: entry.offset, length: entry.length };
+            ScannedRegion::Record { entry, body: BodyStatus::Damaged, .. } => {
+                let at = BlockLocation { segment, offset: entry.offset, length: entry.length };
                 self.damaged.extend(entry.kind.multihash().map(|multihash| (*multihash, at)));
             }
-            Found::Record { .. } => {}
-            Found::Gap(range) => {
-                self.recovered.gaps.push(Gap { segment, offset: range.start, bytes: range.end - range.start });
+            ScannedRegion::Record { .. } => {}
+            ScannedRegion::Gap(range) => {
+                self.recovered.gaps.push(DamagedRange { segment, offset: range.start, bytes: range.end - range.start });
             }
         }
     }
 
     /// Adds the records that the index lacks. The segment's records are all durable, and end at `tail`.
     fn replay(&mut self, segment: u64, entries: &[FooterEntry], tail: u64) -> Result<(), OpenError> {
-        let is_covered = |entry: &FooterEntry| Place { segment, offset: entry.offset } < self.covered.up_to;
+        let is_covered = |entry: &FooterEntry| RecordPosition { segment, offset: entry.offset } < self.covered.up_to;
         let (covered, mut entries) = entries.split_at(entries.partition_point(is_covered));
         if self.space.usage(segment).is_none() && covered.iter().any(|entry| entry.kind.multihash().is_some()) {
             // The file was missing when the index was built.
-            self.set_tracking(segment, Tracking::Unread)?;
+            self.set_tracking(segment, DeadRecordTracking::Unread)?;
         }
         let gap = self.recovered.gaps.last().filter(|gap| gap.segment == segment);
         if self.space.tracking(segment).needs_backfill() {
-            self.backfilled.push((segment, if gap.is_some() { Tracking::Gaps } else { Tracking::Complete }));
-        } else if gap.is_some_and(|gap| self.covered.up_to < Place { segment, offset: gap.offset + gap.bytes }) {
-            self.set_tracking(segment, Tracking::Gaps)?;
+            self.backfilled.push((segment, if gap.is_some() { DeadRecordTracking::Gaps } else { DeadRecordTracking::Complete }));
+        } else if gap.is_some_and(|gap| self.covered.up_to < RecordPosition { segment, offset: gap.offset + gap.bytes }) {
+            self.set_tracking(segment, DeadRecordTracking::Gaps)?;
         }
         if !self.backfilled.is_empty() {
             self.backfill(segment, covered)?;
@@ -493,31 +493,31 @@ impl Opening {
         Ok(())
     }
 
-    fn backfill(&mut self, segment: u64, entries: &[FooterEntry]) -> Result<(), Failure> {
+    fn backfill(&mut self, segment: u64, entries: &[FooterEntry]) -> Result<(), StoreFailure> {
         for some in entries.chunks(REPLAY_RECORDS) {
             self.write(backfill(&self.index, &self.space, segment, some)?)?;
         }
         let tombstones = entries.iter().filter(|entry| matches!(entry.kind, RecordKind::Tombstone(_)));
         let bytes: u64 = tombstones.map(|entry| entry.kind.record_bytes(0)).sum();
         let counted = self.space.usage(segment).unwrap_or_default().tombstone_bytes;
-        let mut batch = Batch::new(&self.index);
+        let mut batch = IndexBatch::new(&self.index);
         if counted < bytes {
             batch.add_tombstone_bytes(segment, bytes - counted);
         }
         self.write(batch)
     }
 
-    fn replay_some(&mut self, segment: u64, entries: &[FooterEntry], up_to: u64) -> Result<(), Failure> {
-        let mut batch = Batch::new(&self.index);
+    fn replay_some(&mut self, segment: u64, entries: &[FooterEntry], up_to: u64) -> Result<(), StoreFailure> {
+        let mut batch = IndexBatch::new(&self.index);
         for &FooterEntry { kind, offset, length } in entries {
             match kind {
-                RecordKind::Block(multihash) => batch.add_block(&multihash, Location { segment, offset, length })?,
+                RecordKind::Block(multihash) => batch.add_block(&multihash, BlockLocation { segment, offset, length })?,
                 RecordKind::Tombstone(multihash) => batch.add_tombstone(&multihash, segment)?,
                 RecordKind::Void => {}
             }
         }
         self.recovered.replayed_records += entries.len() as u64;
-        self.covered.up_to = self.covered.up_to.max(Place { segment, offset: up_to });
+        self.covered.up_to = self.covered.up_to.max(RecordPosition { segment, offset: up_to });
         self.write(batch)
     }
 
@@ -543,10 +543,10 @@ impl Opening {
 }
 
 /// The end of the last stretch that a read error may have turned into a gap or a torn record.
-fn hidden_end(file: &Retrying, scanned: &Scanned, synced: u64) -> Option<u64> {
-    let is_hidden = |found: &&Found| match found {
-        Found::Record { entry, body, .. } => *body == Body::Damaged && synced <= entry.offset,
-        Found::Gap(_) => true,
+fn hidden_end(file: &RetryingFile, scanned: &SegmentScan, synced: u64) -> Option<u64> {
+    let is_hidden = |found: &&ScannedRegion| match found {
+        ScannedRegion::Record { entry, body, .. } => *body == BodyStatus::Damaged && synced <= entry.offset,
+        ScannedRegion::Gap(_) => true,
     };
     file.has_failed().then(|| scanned.found.iter().rfind(is_hidden)).flatten().map(|found| found.range().end)
 }
@@ -565,7 +565,7 @@ fn rewrite(file: &dyn DiskFile, entry: &FooterEntry) -> io::Result<()> {
 }
 
 /// Turns a torn stretch into a void record, so that later scans skip it.
-fn void(file: &dyn DiskFile, mark: Mark, range: &std::ops::Range<u64>, synced: u64) -> io::Result<()> {
+fn void(file: &dyn DiskFile, mark: RecordMagic, range: &std::ops::Range<u64>, synced: u64) -> io::Result<()> {
     let bytes = range.end - range.start;
     if bytes < FIXED_BYTES as u64 {
         return Ok(());
@@ -579,8 +579,8 @@ fn reading(segment: u64) -> String {
     format!("read segment {segment}")
 }
 
-impl From<Failure> for OpenError {
-    fn from(failure: Failure) -> Self {
+impl From<StoreFailure> for OpenError {
+    fn from(failure: StoreFailure) -> Self {
         Self::Failed { attempt: failure.attempt, source: failure.source }
     }
 }

@@ -5,9 +5,9 @@
 use blockraft_blocks::WriteError;
 use tracing::warn;
 
-use crate::active::Room;
-use crate::compaction::Thoroughness;
-use crate::failure::Failure;
+use crate::active::SpaceCheck;
+use crate::compaction::CompactionThreshold;
+use crate::failure::StoreFailure;
 use crate::segments::{MoreFiles, Segments};
 
 impl Segments {
@@ -17,14 +17,14 @@ impl Segments {
         self.guarded(|segments| segments.try_rescue(segment))
     }
 
-    fn try_rescue(&mut self, segment: u64) -> Result<(), Failure> {
+    fn try_rescue(&mut self, segment: u64) -> Result<(), StoreFailure> {
         if !self.reader.files().is_missing(segment) {
             return Ok(());
         }
         if self.more_files == MoreFiles::Refused {
             self.more_files = MoreFiles::Doubtful;
         }
-        self.room_to_compact = Room::Expected;
+        self.room_to_compact = SpaceCheck::Expected;
         let is_active = segment == self.active.number();
         let file = if is_active { Some(self.active.file().clone()) } else { self.reader.files().open(segment).ok() };
         // No copy may go into another removed file.
@@ -39,10 +39,10 @@ impl Segments {
             self.compaction = file.map(|file| self.enumerate(segment, file)).transpose()?.flatten();
         }
         while self.compaction.is_some() {
-            if !self.has_compaction_due(Thoroughness::Lazy) {
+            if !self.has_compaction_due(CompactionThreshold::Lazy) {
                 return Ok(());
             }
-            self.compact_step(Thoroughness::Lazy)?;
+            self.compact_step(CompactionThreshold::Lazy)?;
         }
         if self.reader.files().contains(segment) {
             warn!(segment, "segment_lost");

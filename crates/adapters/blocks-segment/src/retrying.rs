@@ -8,12 +8,12 @@ use crate::disk::DiskFile;
 
 /// A file that repeats failed reads, and remembers whether an error stayed.
 #[derive(Debug)]
-pub(crate) struct Retrying {
+pub(crate) struct RetryingFile {
     file: Arc<dyn DiskFile>,
     has_failed: AtomicBool,
 }
 
-impl Retrying {
+impl RetryingFile {
     pub(crate) fn new(file: Arc<dyn DiskFile>) -> Self {
         Self { file, has_failed: AtomicBool::new(false) }
     }
@@ -27,7 +27,7 @@ impl Retrying {
     }
 }
 
-impl DiskFile for Retrying {
+impl DiskFile for RetryingFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         for _ in 1..READS_MAX {
             if let Ok(read) = self.file.read_at(buffer, offset) {

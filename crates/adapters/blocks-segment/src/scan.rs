@@ -8,26 +8,26 @@ use blockraft_platform::Errno;
 use crate::disk::DiskFile;
 use crate::format::record::HEADER_BYTES_MAX;
 use crate::format::segment::RECORDS_FROM;
-use crate::format::{ALIGNMENT, FooterEntry, Mark, RecordHeader, RecordKind};
+use crate::format::{ALIGNMENT, FooterEntry, RecordMagic, RecordHeader, RecordKind};
 
 /// The contents of a segment, in the order of offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Scanned {
-    pub(crate) found: Vec<Found>,
+pub(crate) struct SegmentScan {
+    pub(crate) found: Vec<ScannedRegion>,
 }
 
 /// A stretch of a segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Found {
+pub(crate) enum ScannedRegion {
     /// A record with an intact header.
-    Record { entry: FooterEntry, synced: u64, body: Body },
+    Record { entry: FooterEntry, synced: u64, body: BodyStatus },
     /// Bytes without an intact record header.
     Gap(Range<u64>),
 }
 
 /// The state of a record's body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Body {
+pub(crate) enum BodyStatus {
     Intact,
     /// The checksum is wrong, or the file ends within the body.
     Damaged,
@@ -35,7 +35,7 @@ pub(crate) enum Body {
     Unread,
 }
 
-impl Found {
+impl ScannedRegion {
     pub(crate) fn range(&self) -> Range<u64> {
         match self {
             Self::Record { entry, .. } => entry.offset..entry.offset + entry.kind.record_bytes(entry.length),
@@ -44,16 +44,16 @@ impl Found {
     }
 
     pub(crate) fn is_intact(&self) -> bool {
-        matches!(self, Self::Record { body: Body::Intact | Body::Unread, .. })
+        matches!(self, Self::Record { body: BodyStatus::Intact | BodyStatus::Unread, .. })
     }
 }
 
-impl Scanned {
+impl SegmentScan {
     /// The offset up to which the segment was synced once, according to intact records.
     pub(crate) fn synced(&self) -> u64 {
         let claims = self.found.iter().filter_map(|found| match found {
-            Found::Record { synced, .. } => Some(*synced),
-            Found::Gap(_) => None,
+            ScannedRegion::Record { synced, .. } => Some(*synced),
+            ScannedRegion::Gap(_) => None,
         });
         claims.max().unwrap_or(RECORDS_FROM)
     }
@@ -62,11 +62,11 @@ impl Scanned {
     /// body wasn't read counts as synced. A torn write may leave the last record without its padding, which is no loss.
     pub(crate) fn lost_end(&self, file_bytes: u64, mut synced: u64) -> Option<Range<u64>> {
         let mut end = file_bytes.max(RECORDS_FROM);
-        if let Some(last @ Found::Record { entry, body, .. }) = self.found.last() {
+        if let Some(last @ ScannedRegion::Record { entry, body, .. }) = self.found.last() {
             let body_end = entry.offset + entry.kind.header_bytes() + u64::from(entry.length);
             if entry.kind == RecordKind::Void || body_end <= file_bytes {
                 end = end.max(last.range().end);
-            } else if *body == Body::Unread {
+            } else if *body == BodyStatus::Unread {
                 synced = synced.max(last.range().end);
             }
         }
@@ -75,9 +75,9 @@ impl Scanned {
 }
 
 /// Scans the records of a segment. Bodies are read from `bodies_from` on.
-pub(crate) fn scan(file: &dyn DiskFile, mark: Mark, bodies_from: u64) -> io::Result<Scanned> {
+pub(crate) fn scan(file: &dyn DiskFile, mark: RecordMagic, bodies_from: u64) -> io::Result<SegmentScan> {
     let file_bytes = file.length()?;
-    let mut scanned = Scanned::default();
+    let mut scanned = SegmentScan::default();
     let mut offset = RECORDS_FROM;
     let mut small_records = 0;
     while offset < file_bytes {
@@ -90,20 +90,20 @@ pub(crate) fn scan(file: &dyn DiskFile, mark: Mark, bodies_from: u64) -> io::Res
         }
         let Some(header) = header_at(file, mark, offset)? else {
             let next = next_header(file, mark, offset + ALIGNMENT, file_bytes)?;
-            scanned.found.push(Found::Gap(offset..next));
+            scanned.found.push(ScannedRegion::Gap(offset..next));
             offset = next;
             continue;
         };
         let entry = FooterEntry { kind: header.kind, offset, length: header.length };
         let body_from = offset + header.kind.header_bytes();
         let body = match header.kind {
-            RecordKind::Tombstone(_) | RecordKind::Void => Body::Intact,
-            RecordKind::Block(_) if offset < bodies_from => Body::Unread,
-            RecordKind::Block(_) if body_from + u64::from(header.length) > file_bytes => Body::Damaged,
-            RecordKind::Block(_) if body_crc(file, body_from, header.length)? == header.body_crc => Body::Intact,
-            RecordKind::Block(_) => Body::Damaged,
+            RecordKind::Tombstone(_) | RecordKind::Void => BodyStatus::Intact,
+            RecordKind::Block(_) if offset < bodies_from => BodyStatus::Unread,
+            RecordKind::Block(_) if body_from + u64::from(header.length) > file_bytes => BodyStatus::Damaged,
+            RecordKind::Block(_) if body_crc(file, body_from, header.length)? == header.body_crc => BodyStatus::Intact,
+            RecordKind::Block(_) => BodyStatus::Damaged,
         };
-        scanned.found.push(Found::Record { entry, synced: header.synced, body });
+        scanned.found.push(ScannedRegion::Record { entry, synced: header.synced, body });
         offset += header.record_bytes();
         small_records = if header.length <= SMALL_BYTES_MAX { small_records + 1 } else { 0 };
     }
@@ -111,7 +111,7 @@ pub(crate) fn scan(file: &dyn DiskFile, mark: Mark, bodies_from: u64) -> io::Res
 }
 
 /// The intact records that one read at `from` yields. Errors and damage are left to the reads of single records.
-fn read_ahead(file: &dyn DiskFile, mark: Mark, from: u64, bodies_from: u64) -> Vec<Found> {
+fn read_ahead(file: &dyn DiskFile, mark: RecordMagic, from: u64, bodies_from: u64) -> Vec<ScannedRegion> {
     let mut window = vec![0; READ_AHEAD_BYTES];
     let read = file.read_at(&mut window, from).unwrap_or(0);
     let record_at = |offset: u64| {
@@ -119,18 +119,18 @@ fn read_ahead(file: &dyn DiskFile, mark: Mark, from: u64, bodies_from: u64) -> V
         let header = RecordHeader::decode(bytes, mark, offset)?;
         let body = bytes.get(header.kind.header_bytes() as usize..)?.get(..header.length as usize)?;
         let body = match header.kind {
-            RecordKind::Block(_) if offset < bodies_from => Body::Unread,
+            RecordKind::Block(_) if offset < bodies_from => BodyStatus::Unread,
             RecordKind::Block(_) if crc32c::crc32c(body) != header.body_crc => return None,
-            RecordKind::Block(_) | RecordKind::Tombstone(_) | RecordKind::Void => Body::Intact,
+            RecordKind::Block(_) | RecordKind::Tombstone(_) | RecordKind::Void => BodyStatus::Intact,
         };
         let entry = FooterEntry { kind: header.kind, offset, length: header.length };
-        Some(Found::Record { entry, synced: header.synced, body })
+        Some(ScannedRegion::Record { entry, synced: header.synced, body })
     };
     core::iter::successors(record_at(from), |found| record_at(found.range().end)).collect()
 }
 
 /// The record header at `offset`, if intact.
-pub(crate) fn header_at(file: &dyn DiskFile, mark: Mark, offset: u64) -> io::Result<Option<RecordHeader>> {
+pub(crate) fn header_at(file: &dyn DiskFile, mark: RecordMagic, offset: u64) -> io::Result<Option<RecordHeader>> {
     let mut bytes = [0; HEADER_BYTES_MAX];
     let read = read_or_zero(file, &mut bytes, offset)?;
     Ok(RecordHeader::decode(bytes.get(..read).unwrap_or_default(), mark, offset))
@@ -165,7 +165,7 @@ fn body_crc(file: &dyn DiskFile, from: u64, length: u32) -> io::Result<u32> {
 }
 
 /// The offset of the next intact header, from `from` on; the end of the file if there is none.
-fn next_header(file: &dyn DiskFile, mark: Mark, from: u64, file_bytes: u64) -> io::Result<u64> {
+fn next_header(file: &dyn DiskFile, mark: RecordMagic, from: u64, file_bytes: u64) -> io::Result<u64> {
     let mut window = vec![0; WINDOW_BYTES];
     let mut window_from = from;
     while window_from < file_bytes {

@@ -10,19 +10,19 @@ use blockraft_blocks::{Block, Multihash, VouchedBlock, WriteError};
 use bytes::Bytes;
 use tracing::warn;
 
-use crate::active::{Active, Room};
-use crate::batch::Batch;
-use crate::bound::Bound;
+use crate::active::{ActiveSegment, SpaceCheck};
+use crate::batch::IndexBatch;
+use crate::bound::SizeLimit;
 use crate::disk::{Disk, are_too_many_open};
-use crate::emptying::Emptying;
-use crate::failure::Failure;
+use crate::emptying::CompactionSource;
+use crate::failure::StoreFailure;
 use crate::format::RecordKind;
 use crate::format::segment::RECORDS_FROM;
-use crate::index::{Index, Location};
+use crate::index::{BlockIndex, BlockLocation};
 use crate::options::Options;
-use crate::reader::Reader;
-use crate::recovered::Recovered;
-use crate::space::Space;
+use crate::reader::SegmentReader;
+use crate::recovered::RecoveryReport;
+use crate::space::SpaceAccounting;
 use crate::status::Status;
 
 /// A write in a batch.
@@ -93,19 +93,19 @@ pub enum Written {
 #[derive(Debug)]
 pub struct Segments {
     pub(crate) disk: Arc<dyn Disk>,
-    pub(crate) index: Index,
-    pub(crate) reader: Arc<Reader>,
+    pub(crate) index: BlockIndex,
+    pub(crate) reader: Arc<SegmentReader>,
     pub(crate) options: Options,
-    pub(crate) active: Active,
-    pub(crate) space: Space,
+    pub(crate) active: ActiveSegment,
+    pub(crate) space: SpaceAccounting,
     pub(crate) blocks: u64,
-    pub(crate) bound: Option<Bound>,
-    pub(crate) compaction: Option<Emptying>,
-    pub(crate) recovered: Recovered,
+    pub(crate) bound: Option<SizeLimit>,
+    pub(crate) compaction: Option<CompactionSource>,
+    pub(crate) recovered: RecoveryReport,
     pub(crate) status: Status,
     pub(crate) more_files: MoreFiles,
     /// After a refusal, compaction is put off until the next write.
-    pub(crate) room_to_compact: Room,
+    pub(crate) room_to_compact: SpaceCheck,
     flush_due: bool,
     pub(crate) tight: bool,
     pub(crate) poisoned_by: Option<String>,
@@ -125,20 +125,20 @@ pub(crate) enum MoreFiles {
 }
 
 /// The parts from which opening a store makes [`Segments`].
-pub(crate) struct Parts {
+pub(crate) struct SegmentsInit {
     pub(crate) disk: Arc<dyn Disk>,
-    pub(crate) index: Index,
-    pub(crate) reader: Arc<Reader>,
+    pub(crate) index: BlockIndex,
+    pub(crate) reader: Arc<SegmentReader>,
     pub(crate) options: Options,
-    pub(crate) active: Active,
-    pub(crate) space: Space,
+    pub(crate) active: ActiveSegment,
+    pub(crate) space: SpaceAccounting,
     pub(crate) blocks: u64,
-    pub(crate) recovered: Recovered,
+    pub(crate) recovered: RecoveryReport,
 }
 
 impl Segments {
-    pub(crate) fn from_parts(parts: Parts) -> Self {
-        let Parts { disk, index, reader, options, active, space, blocks, recovered } = parts;
+    pub(crate) fn from_parts(parts: SegmentsInit) -> Self {
+        let SegmentsInit { disk, index, reader, options, active, space, blocks, recovered } = parts;
         Self {
             disk,
             index,
@@ -152,7 +152,7 @@ impl Segments {
             recovered,
             status: Status::default(),
             more_files: MoreFiles::Allowed,
-            room_to_compact: Room::Expected,
+            room_to_compact: SpaceCheck::Expected,
             flush_due: false,
             tight: false,
             poisoned_by: None,
@@ -162,13 +162,13 @@ impl Segments {
 
     /// The reading half, to be used from any thread.
     #[must_use]
-    pub fn reader(&self) -> Arc<Reader> {
+    pub fn reader(&self) -> Arc<SegmentReader> {
         self.reader.clone()
     }
 
     /// The report of opening the store.
     #[must_use]
-    pub fn recovered(&self) -> &Recovered {
+    pub fn recovered(&self) -> &RecoveryReport {
         &self.recovered
     }
 
@@ -215,7 +215,7 @@ impl Segments {
     }
 
     /// Runs `work` unless the store is poisoned. If `work` fails, the store is poisoned.
-    pub(crate) fn guarded<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T, Failure>) -> Result<T, WriteError> {
+    pub(crate) fn guarded<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T, StoreFailure>) -> Result<T, WriteError> {
         if let Some(attempt) = &self.poisoned_by {
             return Err(WriteError::Poisoned { attempt: attempt.clone() });
         }
@@ -227,7 +227,7 @@ impl Segments {
     }
 
     /// Appends a tombstone.
-    pub(crate) fn bury(&mut self, batch: &mut Batch, multihash: &Multihash) -> Result<(), Failure> {
+    pub(crate) fn bury(&mut self, batch: &mut IndexBatch, multihash: &Multihash) -> Result<(), StoreFailure> {
         let kind = RecordKind::Tombstone(*multihash);
         let location = self.append(kind, &Bytes::new(), 0)?;
         batch.add_tombstone(multihash, location.segment)
@@ -236,7 +236,7 @@ impl Segments {
     /// Appends a record to the active segment, or to a new segment if the active one is full. While too many files are
     /// open for a new segment, tombstones and the copies of compaction may outgrow the active one: the number of stored
     /// blocks bounds their size.
-    pub(crate) fn append(&mut self, kind: RecordKind, body: &Bytes, body_crc: u32) -> Result<Location, Failure> {
+    pub(crate) fn append(&mut self, kind: RecordKind, body: &Bytes, body_crc: u32) -> Result<BlockLocation, StoreFailure> {
         let bytes = kind.record_bytes(body.len() as u32);
         self.roll_if_outgrown(bytes)?;
         if self.active.reserved_bytes() < bytes {
@@ -249,10 +249,10 @@ impl Segments {
     }
 
     /// Reserves space for records of `bytes`, and for the change to a new segment.
-    pub(crate) fn reserve(&mut self, bytes: u64) -> Result<Room, Failure> {
+    pub(crate) fn reserve(&mut self, bytes: u64) -> Result<SpaceCheck, StoreFailure> {
         let bytes = bytes + self.active.rolling_bytes();
         if bytes <= self.active.reserved_bytes() {
-            return Ok(Room::Expected);
+            return Ok(SpaceCheck::Expected);
         }
         // Extents must not eat into the reserve, though the record itself may.
         let spare = self.disk_free_bytes()?.saturating_sub(self.options.reserve_bytes);
@@ -260,16 +260,16 @@ impl Segments {
         self.active.reserve(bytes, self.options.extent_bytes.min(spare).min(bounded))
     }
 
-    pub(crate) fn disk_free_bytes(&self) -> Result<u64, Failure> {
-        self.disk.free_bytes().map_err(Failure::to(|| "ask for free space"))
+    pub(crate) fn disk_free_bytes(&self) -> Result<u64, StoreFailure> {
+        self.disk.free_bytes().map_err(StoreFailure::to(|| "ask for free space"))
     }
 
     fn segment_bytes_max(&self) -> u64 {
-        self.options.segment_bytes_max.min(self.bound.map_or(u64::MAX, Bound::segment_bytes))
+        self.options.segment_bytes_max.min(self.bound.map_or(u64::MAX, SizeLimit::segment_bytes))
     }
 
     /// Sets the bound on the segment files. An extent from before may be too large for it, and is released.
-    pub(crate) fn set_bound(&mut self, bound: Option<Bound>) -> Result<(), WriteError> {
+    pub(crate) fn set_bound(&mut self, bound: Option<SizeLimit>) -> Result<(), WriteError> {
         self.bound = bound;
         if bound.is_some() { self.guarded(|segments| segments.active.release()) } else { Ok(()) }
     }
@@ -286,13 +286,13 @@ impl Segments {
     }
 
     /// Begins a new segment if the active one has no room for `bytes`, unless too many files are open.
-    pub(crate) fn roll_if_outgrown(&mut self, bytes: u64) -> Result<(), Failure> {
+    pub(crate) fn roll_if_outgrown(&mut self, bytes: u64) -> Result<(), StoreFailure> {
         // After a refusal, the rest of the group commit doesn't ask again.
         if self.more_files != MoreFiles::Refused && self.is_outgrown(bytes) { self.roll() } else { Ok(()) }
     }
 
     /// Seals the active segment and begins the next. While too many files are open, only `more_files` changes.
-    pub(crate) fn roll(&mut self) -> Result<(), Failure> {
+    pub(crate) fn roll(&mut self) -> Result<(), StoreFailure> {
         let (last, next) = (self.active.number(), self.active.number() + 1);
         // The file is created first, since too many files may be open. Without a header the file is not a segment yet;
         // the header follows once the last segment is sealed.
@@ -301,12 +301,12 @@ impl Segments {
                 self.put_off_files();
                 return Ok(());
             }
-            created => created.map_err(Failure::to(|| format!("create segment {next}")))?,
+            created => created.map_err(StoreFailure::to(|| format!("create segment {next}")))?,
         };
         self.more_files = MoreFiles::Allowed;
         self.status.bytes_written += self.active.seal()?;
         self.space.seal(last, self.active.record_bytes(), self.active.file_bytes());
-        self.active = Active::begin(&*self.disk, next, file)?;
+        self.active = ActiveSegment::begin(&*self.disk, next, file)?;
         self.status.bytes_written += RECORDS_FROM;
         self.status.syncs += 3;
         self.reader.files().add(next, self.active.file().clone());
@@ -323,7 +323,7 @@ impl Segments {
     }
 
     /// Syncs the appended records, then updates the index.
-    pub(crate) fn commit(&mut self, batch: Batch) -> Result<(), Failure> {
+    pub(crate) fn commit(&mut self, batch: IndexBatch) -> Result<(), StoreFailure> {
         if self.active.is_dirty() {
             self.active.pad(self.segment_bytes_max());
             self.status.bytes_written += self.active.sync()?;
@@ -340,22 +340,22 @@ impl Segments {
     }
 
     /// Makes the index durable. While too many files are open, the flush stays due.
-    pub(crate) fn flush_index(&mut self) -> Result<Flushed, Failure> {
+    pub(crate) fn flush_index(&mut self) -> Result<IndexFlush, StoreFailure> {
         self.flush_due = true;
         let spare = self.reader.files().open_spare(self.active.number());
         if spare.is_err_and(|error| are_too_many_open(&error)) {
             self.put_off_files();
-            return Ok(Flushed::Later);
+            return Ok(IndexFlush::Later);
         }
-        self.index.flush().map_err(Failure::of_index("flush"))?;
+        self.index.flush().map_err(StoreFailure::of_index("flush"))?;
         self.flush_due = false;
-        Ok(Flushed::Now)
+        Ok(IndexFlush::Now)
     }
 }
 
 /// When the index is durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Flushed {
+pub(crate) enum IndexFlush {
     Now,
     /// Once fewer files are open.
     Later,

@@ -7,16 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
 
-use crate::index::{Tracking, Usage};
+use crate::index::{DeadRecordTracking, SegmentUsage};
 
 /// The accounts of all segments.
 #[derive(Debug, Default)]
-pub(crate) struct Space {
+pub(crate) struct SpaceAccounting {
     /// The number of record bytes in each sealed segment with a readable header.
     sealed: BTreeMap<u64, u64>,
     /// The length of the file of each segment in `sealed`.
     lengths: BTreeMap<u64, u64>,
-    usages: BTreeMap<u64, Usage>,
+    usages: BTreeMap<u64, SegmentUsage>,
     /// Segments that compaction keeps since a part can't be read: the given block, or an unknown part.
     held: BTreeMap<u64, Option<Multihash>>,
     /// Segments with a file whose tracking is not complete.
@@ -24,7 +24,7 @@ pub(crate) struct Space {
     /// The [lastingly untracked](Self::lastingly_untracked) segment that the ranking assumes.
     tombstones_kept_behind: Option<u64>,
     /// The rank of each sealed segment that is not held.
-    ranking: BTreeSet<Rank>,
+    ranking: BTreeSet<CompactionPriority>,
     live_bytes: u64,
     sealed_bytes: u64,
     sealed_file_bytes: u64,
@@ -33,23 +33,23 @@ pub(crate) struct Space {
 }
 
 /// The percentage of dead bytes, and the segment. The highest rank is compacted first.
-type Rank = (u64, Reverse<u64>);
+type CompactionPriority = (u64, Reverse<u64>);
 
-impl Space {
-    pub(crate) fn usage(&self, segment: u64) -> Option<Usage> {
+impl SpaceAccounting {
+    pub(crate) fn usage(&self, segment: u64) -> Option<SegmentUsage> {
         self.usages.get(&segment).copied()
     }
 
-    pub(crate) fn tracking(&self, segment: u64) -> Tracking {
+    pub(crate) fn tracking(&self, segment: u64) -> DeadRecordTracking {
         self.usage(segment).unwrap_or_default().tracking
     }
 
     /// Whether the index may lack records of `segment` or of a later one.
     pub(crate) fn has_unread_from(&self, segment: u64) -> bool {
-        self.untracked.range(segment..).any(|untracked| self.tracking(*untracked) == Tracking::Unread)
+        self.untracked.range(segment..).any(|untracked| self.tracking(*untracked) == DeadRecordTracking::Unread)
     }
 
-    pub(crate) fn usages(&self) -> &BTreeMap<u64, Usage> {
+    pub(crate) fn usages(&self) -> &BTreeMap<u64, SegmentUsage> {
         &self.usages
     }
 
@@ -79,12 +79,12 @@ impl Space {
         self.untracked.first().is_some_and(|untracked| *untracked < segment)
     }
 
-    pub(crate) fn set_usage(&mut self, segment: u64, usage: Usage) {
+    pub(crate) fn set_usage(&mut self, segment: u64, usage: SegmentUsage) {
         self.change(segment, |space| {
             space.usages.insert(segment, usage);
             match usage.tracking {
-                Tracking::Complete => space.untracked.remove(&segment),
-                Tracking::Emptying | Tracking::Gaps | Tracking::Unlisted | Tracking::Unread => {
+                DeadRecordTracking::Complete => space.untracked.remove(&segment),
+                DeadRecordTracking::Emptying | DeadRecordTracking::Gaps | DeadRecordTracking::Unlisted | DeadRecordTracking::Unread => {
                     space.untracked.insert(segment)
                 }
             }
@@ -155,7 +155,7 @@ impl Space {
     }
 
     /// `None` for a held segment.
-    fn rank(&self, segment: u64, bytes: u64) -> Option<Rank> {
+    fn rank(&self, segment: u64, bytes: u64) -> Option<CompactionPriority> {
         #[cfg(test)]
         {
             *self.ranks_computed.lock() += 1;
@@ -166,8 +166,8 @@ impl Space {
         let dead_bytes = bytes.saturating_sub(usage.live_bytes + tombstone_bytes);
         let percent = match usage.tracking {
             // An interrupted compaction goes first, since it keeps all later tombstones.
-            Tracking::Emptying => u64::MAX,
-            Tracking::Complete | Tracking::Gaps | Tracking::Unlisted | Tracking::Unread => {
+            DeadRecordTracking::Emptying => u64::MAX,
+            DeadRecordTracking::Complete | DeadRecordTracking::Gaps | DeadRecordTracking::Unlisted | DeadRecordTracking::Unread => {
                 (dead_bytes * 100).checked_div(bytes).unwrap_or(100)
             }
         };
@@ -177,7 +177,7 @@ impl Space {
     /// The oldest untracked segment that compaction won't remove first.
     fn lastingly_untracked(&self) -> Option<u64> {
         self.untracked.iter().copied().find(|segment| {
-            let is_emptying = self.usage(*segment).is_some_and(|usage| usage.tracking == Tracking::Emptying);
+            let is_emptying = self.usage(*segment).is_some_and(|usage| usage.tracking == DeadRecordTracking::Emptying);
             !is_emptying || self.held.contains_key(segment) || !self.sealed.contains_key(segment)
         })
     }

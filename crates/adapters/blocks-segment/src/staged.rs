@@ -4,14 +4,14 @@ use bytes::Bytes;
 
 /// A run of bytes. Short pieces are copied; long pieces stay in their owners' memory.
 #[derive(Debug, Default)]
-pub(crate) struct Staged {
+pub(crate) struct StagedBytes {
     copied: Vec<u8>,
     /// Each long piece, with its position in `copied`.
     shared: Vec<(usize, Bytes)>,
     shared_bytes: usize,
 }
 
-impl Staged {
+impl StagedBytes {
     pub(crate) fn len(&self) -> usize {
         self.copied.len() + self.shared_bytes
     }
@@ -62,11 +62,11 @@ const COPIED_BYTES_MAX: usize = 64 << 10;
 
 #[cfg(test)]
 mod tests {
-    use super::{Bytes, COPIED_BYTES_MAX, Staged};
+    use super::{Bytes, COPIED_BYTES_MAX, StagedBytes};
 
     #[test]
     fn short_and_long_pieces_keep_their_order() {
-        let (mut staged, mut expected) = (Staged::default(), Vec::new());
+        let (mut staged, mut expected) = (StagedBytes::default(), Vec::new());
         let long = COPIED_BYTES_MAX + 1;
         for (byte, length) in (1..).zip([long, long, 0, 5, COPIED_BYTES_MAX, long, 3, long]) {
             staged.push(&Bytes::from(vec![byte; length]));

@@ -18,28 +18,28 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Semaphore, mpsc as bounded, oneshot};
 
 use crate::active::segment_of;
-use crate::bound::Bound;
+use crate::bound::SizeLimit;
 use crate::disk::{DirectoryDisk, Disk};
 use crate::options::{InvalidOption, OpenFiles, Options};
-use crate::reader::Reader;
-use crate::rebuilder::{CurrentReader, Rebuilder};
-use crate::recovered::Recovered;
+use crate::reader::SegmentReader;
+use crate::rebuilder::{CurrentReader, IndexRebuilder};
+use crate::recovered::RecoveryReport;
 use crate::recovery::OpenError;
 use crate::segments::{Segments, VouchedWrite, Written};
 use crate::status::Status;
-use crate::writer::{Reply, Request, Writer};
+use crate::writer::{ReplySender, WriterRequest, WriterThread};
 
 /// Blocks in append-only segment files.
 ///
 /// See the crate page for the design, and [`BlockStore`] for the guarantees.
 #[derive(Debug)]
 pub struct SegmentStore {
-    requests: Mutex<Sender<Request>>,
+    requests: Mutex<Sender<WriterRequest>>,
     /// `None` once closed. Locked only for the time of a look-up in the index.
-    reads: RwLock<Option<Reads>>,
+    reads: RwLock<Option<ReadPool>>,
     queue: Arc<Semaphore>,
     status: Arc<Mutex<Status>>,
-    recovered: Recovered,
+    recovered: RecoveryReport,
     reserve_bytes: u64,
     can_rebuild: bool,
     writer: Mutex<Option<JoinHandle<()>>>,
@@ -51,7 +51,7 @@ impl UnwindSafe for SegmentStore {}
 impl RefUnwindSafe for SegmentStore {}
 
 #[derive(Debug)]
-struct Reads {
+struct ReadPool {
     reader: CurrentReader,
     jobs: bounded::Sender<ReadJob>,
 }
@@ -94,7 +94,7 @@ impl SegmentStore {
             io::ErrorKind::WouldBlock => OpenError::Locked { path: path.display().to_string() },
             _ => failed("open the directory", error),
         })?;
-        let rebuilder = Rebuilder::new(Arc::new(disk), &path.join(INDEX), options, files);
+        let rebuilder = IndexRebuilder::new(Arc::new(disk), &path.join(INDEX), options, files);
         Self::run(rebuilder.open()?, Some(rebuilder))
     }
 
@@ -139,13 +139,13 @@ impl SegmentStore {
     }
 
     /// Starts the threads of a store.
-    pub(crate) fn run(segments: Segments, rebuilder: Option<Rebuilder>) -> Result<Self, OpenError> {
+    pub(crate) fn run(segments: Segments, rebuilder: Option<IndexRebuilder>) -> Result<Self, OpenError> {
         let can_rebuild = rebuilder.is_some();
         let reserve_bytes = segments.options.reserve_bytes;
         let (reader, recovered) = (CurrentReader::new(segments.reader()), segments.recovered().clone());
         let status = Arc::new(Mutex::new(segments.status()));
         let (requests, received) = mpsc::channel();
-        let writer = Writer::new(segments, reader.clone(), rebuilder, received, status.clone());
+        let writer = WriterThread::new(segments, reader.clone(), rebuilder, received, status.clone());
         let spawn = |name: String, body: Box<dyn FnOnce() + Send>| {
             let thread = thread::Builder::new().name(name.clone()).spawn(body);
             thread.map_err(|source| OpenError::Failed { attempt: format!("start thread {name}"), source })
@@ -161,7 +161,7 @@ impl SegmentStore {
         }
         Ok(Self {
             requests: Mutex::new(requests),
-            reads: RwLock::new(Some(Reads { reader, jobs })),
+            reads: RwLock::new(Some(ReadPool { reader, jobs })),
             queue: Arc::new(Semaphore::new(QUEUE_BYTES_MAX as usize)),
             status,
             recovered,
@@ -174,7 +174,7 @@ impl SegmentStore {
 
     /// The report of opening the store, with any damage.
     #[must_use]
-    pub fn recovered(&self) -> &Recovered {
+    pub fn recovered(&self) -> &RecoveryReport {
         &self.recovered
     }
 
@@ -203,7 +203,7 @@ impl SegmentStore {
     /// [`InvalidOption`] if the bound is below 2 MiB.
     pub fn bound_bytes(&self, bytes: Option<u64>) -> Result<(), InvalidOption> {
         // A closed store has no writes to bound.
-        let _ = self.send(Request::Bound(bytes.map(Bound::new).transpose()?));
+        let _ = self.send(WriterRequest::Bound(bytes.map(SizeLimit::new).transpose()?));
         Ok(())
     }
 
@@ -215,7 +215,7 @@ impl SegmentStore {
     ///
     /// [`WriteError`] if a write or sync fails.
     pub async fn reclaim(&self) -> Result<(), WriteError> {
-        self.ask(|reply| Request::Reclaim { reply }).await
+        self.ask(|reply| WriterRequest::Reclaim { reply }).await
     }
 
     /// The segments whose files were removed since the store was opened, newest first.
@@ -237,16 +237,16 @@ impl SegmentStore {
     ///
     /// [`WriteError`] if a write or sync fails.
     pub async fn rescue_segment(&self, segment: u64) -> Result<(), WriteError> {
-        self.ask(|reply| Request::Rescue { segment, reply }).await
+        self.ask(|reply| WriterRequest::Rescue { segment, reply }).await
     }
 
-    async fn ask(&self, request: impl FnOnce(Reply) -> Request) -> Result<(), WriteError> {
+    async fn ask(&self, request: impl FnOnce(ReplySender) -> WriterRequest) -> Result<(), WriteError> {
         let (reply, answer) = oneshot::channel();
         self.send(request(reply))?;
         answer.await.map_err(|_| WriteError::Closed)?
     }
 
-    fn send(&self, request: Request) -> Result<(), WriteError> {
+    fn send(&self, request: WriterRequest) -> Result<(), WriteError> {
         let requests = self.requests.lock();
         requests.send(request).map_err(|_| WriteError::Closed)
     }
@@ -267,7 +267,7 @@ impl SegmentStore {
             let room = self.queue.clone().acquire_many_owned(bytes.min(QUEUE_BYTES_MAX)).await;
             let room = room.map_err(|_| WriteError::Closed)?;
             let (reply, answer) = oneshot::channel();
-            self.send(Request::Write { writes: chunk, _room: room, reply })?;
+            self.send(WriterRequest::Write { writes: chunk, _room: room, reply })?;
             answers.push(answer);
         }
         let mut written = Vec::new();
@@ -308,12 +308,12 @@ impl SegmentStore {
             Err(ReadError::Failed { .. }) if self.can_rebuild => {}
             result => return result,
         }
-        self.ask(|reply| Request::Rebuild { reply }).await.map_err(|_| ReadError::Closed)?;
+        self.ask(|reply| WriterRequest::Rebuild { reply }).await.map_err(|_| ReadError::Closed)?;
         read().await
     }
 
     /// Reads on the caller's thread.
-    async fn with_reader<T>(&self, read: impl Fn(&Reader) -> Result<T, ReadError>) -> Result<T, ReadError> {
+    async fn with_reader<T>(&self, read: impl Fn(&SegmentReader) -> Result<T, ReadError>) -> Result<T, ReadError> {
         let once = || self.reads.read().as_ref().ok_or(ReadError::Closed)?.reader.with(&read);
         self.with_sound_index(|| core::future::ready(once())).await
     }
@@ -412,11 +412,11 @@ impl BlockStore for SegmentStore {
     }
 
     async fn flush(&self) -> Result<(), WriteError> {
-        self.ask(|reply| Request::Flush { reply }).await
+        self.ask(|reply| WriterRequest::Flush { reply }).await
     }
 
     async fn close(&self) -> Result<(), WriteError> {
-        let closed = match self.ask(|reply| Request::Close { reply }).await {
+        let closed = match self.ask(|reply| WriterRequest::Close { reply }).await {
             Err(WriteError::Closed) => Ok(()),
             closed => closed,
         };

@@ -42,9 +42,9 @@ fn block(n: u64) -> Block {
 
 /// A seeded sequence of numbers.
 #[derive(Clone, Debug)]
-struct Chance(SplitMix64);
+struct TestRng(SplitMix64);
 
-impl Chance {
+impl TestRng {
     fn new(seed: u64) -> Self {
         Self(SplitMix64::seed_from_u64(seed))
     }

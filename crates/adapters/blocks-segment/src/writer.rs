@@ -11,61 +11,61 @@ use blockraft_blocks::WriteError;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use crate::bound::Bound;
-use crate::compaction::Thoroughness;
-use crate::rebuilder::{CurrentReader, Rebuilder};
+use crate::bound::SizeLimit;
+use crate::compaction::CompactionThreshold;
+use crate::rebuilder::{CurrentReader, IndexRebuilder};
 use crate::segments::{Segments, VouchedWrite, Written};
 use crate::status::Status;
-use crate::writer::delay::Delay;
+use crate::writer::delay::CompactionDelay;
 
-pub(crate) enum Request {
+pub(crate) enum WriterRequest {
     Write {
         writes: Vec<VouchedWrite>,
         _room: OwnedSemaphorePermit,
         reply: oneshot::Sender<Result<Vec<Written>, WriteError>>,
     },
     Flush {
-        reply: Reply,
+        reply: ReplySender,
     },
     Reclaim {
-        reply: Reply,
+        reply: ReplySender,
     },
-    Bound(Option<Bound>),
+    Bound(Option<SizeLimit>),
     Rescue {
         segment: u64,
-        reply: Reply,
+        reply: ReplySender,
     },
     /// Rebuilds the index if it is damaged.
     Rebuild {
-        reply: Reply,
+        reply: ReplySender,
     },
     Close {
-        reply: Reply,
+        reply: ReplySender,
     },
 }
 
-pub(crate) type Reply = oneshot::Sender<Result<(), WriteError>>;
+pub(crate) type ReplySender = oneshot::Sender<Result<(), WriteError>>;
 
 /// The thread `blocks-write`: writes all waiting requests with one sync, and compacts in between.
-pub(crate) struct Writer {
+pub(crate) struct WriterThread {
     segments: Segments,
     reader: CurrentReader,
     /// `None` if the index is in a table of the caller.
-    rebuilder: Option<Rebuilder>,
-    received: Receiver<Request>,
+    rebuilder: Option<IndexRebuilder>,
+    received: Receiver<WriterRequest>,
     status: Arc<Mutex<Status>>,
-    reclaiming: Vec<Reply>,
-    delay: Delay,
+    reclaiming: Vec<ReplySender>,
+    delay: CompactionDelay,
     /// How many further batches begin with a yield.
     yields_left: u8,
 }
 
-impl Writer {
+impl WriterThread {
     pub(crate) fn new(
         segments: Segments,
         reader: CurrentReader,
-        rebuilder: Option<Rebuilder>,
-        received: Receiver<Request>,
+        rebuilder: Option<IndexRebuilder>,
+        received: Receiver<WriterRequest>,
         status: Arc<Mutex<Status>>,
     ) -> Self {
         Self {
@@ -75,7 +75,7 @@ impl Writer {
             received,
             status,
             reclaiming: Vec::new(),
-            delay: Delay::default(),
+            delay: CompactionDelay::default(),
             yields_left: 0,
         }
     }
@@ -118,26 +118,26 @@ impl Writer {
     ///
     /// Every sync costs processor time. So with concurrent callers, this thread first yields its core to waiting threads,
     /// which may add requests. If no thread waits, the batch begins at once.
-    fn gather(&mut self, first: Option<Request>) -> Vec<Request> {
+    fn gather(&mut self, first: Option<WriterRequest>) -> Vec<WriterRequest> {
         if 0 < self.yields_left {
             thread::yield_now();
         }
-        let requests: Vec<Request> = first.into_iter().chain(self.received.try_iter()).collect();
+        let requests: Vec<WriterRequest> = first.into_iter().chain(self.received.try_iter()).collect();
         self.yields_left = if 1 < requests.len() { YIELDS_MAX } else { self.yields_left.saturating_sub(1) };
         requests
     }
 
     /// Answers requests in order. At a close, returns early with the channel for the close's answer.
-    fn serve(&mut self, requests: Vec<Request>) -> Option<Reply> {
+    fn serve(&mut self, requests: Vec<WriterRequest>) -> Option<ReplySender> {
         let mut writes = Vec::new();
         let mut waiting = Vec::new();
         for request in requests {
             match request {
-                Request::Write { writes: more, _room: room, reply } => {
+                WriterRequest::Write { writes: more, _room: room, reply } => {
                     waiting.push((more.len(), room, reply));
                     if writes.is_empty() { writes = more } else { writes.extend(more) }
                 }
-                Request::Flush { reply } => {
+                WriterRequest::Flush { reply } => {
                     self.commit(&mut writes, &mut waiting);
                     if self.segments.is_tight() && !self.segments.is_poisoned() {
                         self.reclaiming.push(reply);
@@ -145,26 +145,26 @@ impl Writer {
                         let _ = reply.send(self.with_sound_index(Segments::flush));
                     }
                 }
-                Request::Reclaim { reply } => {
+                WriterRequest::Reclaim { reply } => {
                     self.commit(&mut writes, &mut waiting);
                     self.reclaiming.push(reply);
                 }
-                Request::Bound(bound) => {
+                WriterRequest::Bound(bound) => {
                     self.commit(&mut writes, &mut waiting);
                     // A failure poisons the store, and the next write reports it.
                     let _ = self.segments.set_bound(bound);
                 }
-                Request::Rescue { segment, reply } => {
+                WriterRequest::Rescue { segment, reply } => {
                     let rescued = self.with_sound_index(|segments| segments.rescue(segment));
                     self.publish();
                     let _ = reply.send(rescued);
                 }
-                Request::Rebuild { reply } => {
+                WriterRequest::Rebuild { reply } => {
                     self.rebuild();
                     self.publish();
                     let _ = reply.send(Ok(()));
                 }
-                Request::Close { reply } => {
+                WriterRequest::Close { reply } => {
                     self.commit(&mut writes, &mut waiting);
                     return Some(reply);
                 }
@@ -208,18 +208,18 @@ impl Writer {
         self.rebuilder.as_mut().is_some_and(|rebuilder| rebuilder.rebuild(&mut self.segments, &self.reader))
     }
 
-    fn thoroughness(&self) -> Thoroughness {
+    fn thoroughness(&self) -> CompactionThreshold {
         if self.segments.is_tight() || !self.reclaiming.is_empty() {
-            Thoroughness::Thorough
+            CompactionThreshold::Thorough
         } else {
-            Thoroughness::Lazy
+            CompactionThreshold::Lazy
         }
     }
 
     fn delay_left(&self) -> Duration {
         match self.thoroughness() {
-            Thoroughness::Lazy => self.delay.left(Instant::now(), &self.segments),
-            Thoroughness::Thorough => Duration::ZERO,
+            CompactionThreshold::Lazy => self.delay.left(Instant::now(), &self.segments),
+            CompactionThreshold::Thorough => Duration::ZERO,
         }
     }
 

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_table_rocksdb::{Missing, RocksTable};
+use blockraft_table_rocksdb::{IfMissing, RocksTable};
 use rocksdb::{ErrorKind, IteratorMode, WriteOptions};
 use thiserror::Error;
 
@@ -114,10 +114,10 @@ pub enum OpenError {
 /// Formats the database at `path` and returns its table.
 pub(crate) fn create(path: &Path, options: &RocksTableOptions) -> Result<RocksTable, CreateError> {
     let failed = |source: rocksdb::Error| match trouble(&source) {
-        Trouble::Locked => CreateError::Locked { path: path.into() },
-        Trouble::Damage | Trouble::Other => CreateError::Failed { path: path.into(), source },
+        OpenFailureKind::Locked => CreateError::Locked { path: path.into() },
+        OpenFailureKind::Damage | OpenFailureKind::Other => CreateError::Failed { path: path.into(), source },
     };
-    let table = RocksTable::open(path, &options.with_open_files(OPEN_FILES_MAX), Missing::Made).map_err(failed)?;
+    let table = RocksTable::open(path, &options.with_open_files(OPEN_FILES_MAX), IfMissing::Made).map_err(failed)?;
     let database = table.database();
     if database.get_pinned(VERSION_KEY).map_err(failed)?.is_some() {
         return Err(CreateError::Exists { path: path.into() });
@@ -141,11 +141,11 @@ pub(crate) fn open(path: &Path, options: &RocksTableOptions, open_files_max: u32
         return Err(OpenError::Missing { path: path.into() });
     }
     let failed = |source: rocksdb::Error| match trouble(&source) {
-        Trouble::Locked => OpenError::Locked { path: path.into() },
-        Trouble::Damage => OpenError::Damaged { path: path.into(), source },
-        Trouble::Other => OpenError::Failed { path: path.into(), source },
+        OpenFailureKind::Locked => OpenError::Locked { path: path.into() },
+        OpenFailureKind::Damage => OpenError::Damaged { path: path.into(), source },
+        OpenFailureKind::Other => OpenError::Failed { path: path.into(), source },
     };
-    let table = RocksTable::open(path, &options.with_open_files(open_files_max), Missing::Refused).map_err(failed)?;
+    let table = RocksTable::open(path, &options.with_open_files(open_files_max), IfMissing::Refused).map_err(failed)?;
     let record = table.database().get(VERSION_KEY).map_err(failed)?;
     match record.as_deref().and_then(version_of) {
         Some(VERSION) => Ok(table.behind(KEY_PREFIX)),
@@ -155,17 +155,17 @@ pub(crate) fn open(path: &Path, options: &RocksTableOptions, open_files_max: u32
     }
 }
 
-enum Trouble {
+enum OpenFailureKind {
     Locked,
     Damage,
     Other,
 }
 
-fn trouble(error: &rocksdb::Error) -> Trouble {
+fn trouble(error: &rocksdb::Error) -> OpenFailureKind {
     match error.kind() {
-        ErrorKind::IOError if is_held_by_somebody(error.as_ref()) => Trouble::Locked,
-        ErrorKind::Corruption => Trouble::Damage,
-        _ => Trouble::Other,
+        ErrorKind::IOError if is_held_by_somebody(error.as_ref()) => OpenFailureKind::Locked,
+        ErrorKind::Corruption => OpenFailureKind::Damage,
+        _ => OpenFailureKind::Other,
     }
 }
 

@@ -8,7 +8,7 @@ use std::thread;
 
 use blockraft_blocks::kubo_layout::entries::Entries;
 use blockraft_blocks::kubo_layout::names::SHARDING;
-use blockraft_blocks::kubo_layout::sharding::Place;
+use blockraft_blocks::kubo_layout::sharding::BlockPaths;
 use parking_lot::Mutex;
 
 use crate::access::Access;
@@ -18,10 +18,10 @@ use crate::root::sync_path;
 
 /// The files and shard directories that changed since the last flush. `None` stands for all.
 #[derive(Debug, Default)]
-pub(crate) struct Changes(Mutex<Option<BTreeSet<String>>>);
+pub(crate) struct UnflushedChanges(Mutex<Option<BTreeSet<String>>>);
 
-impl Changes {
-    pub(crate) fn note(&self, place: &Place) {
+impl UnflushedChanges {
+    pub(crate) fn note(&self, place: &BlockPaths) {
         let mut changes = self.0.lock();
         changes.take_if(|paths| PATHS_MAX <= paths.len());
         if let Some(paths) = changes.as_mut() {

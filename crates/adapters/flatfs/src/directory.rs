@@ -6,7 +6,7 @@ use std::path::{self, Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use blockraft_blocks::kubo_layout::names::{LOST_AND_FOUND, SHARDING};
-use blockraft_blocks::kubo_layout::sharding::{self, DEFAULT_SHARDING, Place, Sharding};
+use blockraft_blocks::kubo_layout::sharding::{self, DEFAULT_SHARDING, BlockPaths, Sharding};
 use blockraft_platform::{DataPath, LockFile, durable_file};
 
 use crate::access::Access;
@@ -14,7 +14,7 @@ use crate::file_system::FileSystem;
 use crate::layout::{TEMPORARY, check_writable, spans_volumes};
 use crate::page_cache::PageCache;
 use crate::repo_lock::RepoLock;
-use crate::root::Root;
+use crate::root::RootDirectory;
 
 #[derive(Debug)]
 pub(crate) struct Directory {
@@ -22,7 +22,7 @@ pub(crate) struct Directory {
     /// Dropped before `root`, so that the next holder of that lock finds this one free.
     _lock_file: Option<LockFile>,
     _data: DataPath,
-    pub(crate) root: Root,
+    pub(crate) root: RootDirectory,
     pub(crate) sharding: Sharding,
     pub(crate) access: Access,
     pub(crate) file_system: FileSystem,
@@ -34,7 +34,7 @@ pub(crate) struct Directory {
 
 /// The content of a block's file.
 #[derive(Debug)]
-pub(crate) struct Content {
+pub(crate) struct FileContent {
     pub(crate) bytes: Vec<u8>,
     /// Whether the bytes may come from a cache that has kept them after a failed write.
     pub(crate) is_suspect: bool,
@@ -42,7 +42,7 @@ pub(crate) struct Content {
 
 /// When a written file is synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Durability {
+pub(crate) enum SyncMode {
     AtFlush,
     /// For replacing a file that may be durable, which a power cut must not tear.
     BeforeRename,
@@ -54,7 +54,7 @@ impl Directory {
         if access == Access::ReadWrite {
             fs::create_dir_all(&path)?;
         }
-        let root = Root::lock(&path, access).map_err(not_locked)?;
+        let root = RootDirectory::lock(&path, access).map_err(not_locked)?;
         let repo_locks = lock_repositories(&path, access)?;
         let sharding = read_sharding(&path, access)?;
         // Only now, since a foreign directory must stay unchanged.
@@ -79,11 +79,11 @@ impl Directory {
     }
 
     /// The length of a block's file, if there is one.
-    pub(crate) fn length(&self, place: &Place) -> io::Result<Option<u64>> {
+    pub(crate) fn length(&self, place: &BlockPaths) -> io::Result<Option<u64>> {
         found(self.root.length(&place.file))?.map(|length| length.ok_or_else(not_a_file)).transpose()
     }
 
-    pub(crate) fn read(&self, place: &Place) -> io::Result<Option<Content>> {
+    pub(crate) fn read(&self, place: &BlockPaths) -> io::Result<Option<FileContent>> {
         let Some(mut file) = found(self.root.open_to_read(&place.file))? else { return Ok(None) };
         let metadata = file.metadata()?;
         if !metadata.is_file() {
@@ -100,24 +100,24 @@ impl Directory {
         }
         let mut bytes = vec![0; length as usize];
         file.read_exact(&mut bytes)?;
-        Ok(Some(Content { bytes, is_suspect }))
+        Ok(Some(FileContent { bytes, is_suspect }))
     }
 
     /// Writes the bytes that a file already has, and syncs them. Only a copy-on-write file system needs space for that.
-    pub(crate) fn rewrite_in_place(&self, place: &Place, bytes: &[u8]) -> io::Result<()> {
+    pub(crate) fn rewrite_in_place(&self, place: &BlockPaths, bytes: &[u8]) -> io::Result<()> {
         let mut file = self.root.open_to_write(&place.file)?;
         file.write_all(bytes)?;
         file.sync_all()
     }
 
     /// Replaces a block's file atomically.
-    pub(crate) fn write(&self, place: &Place, bytes: &[u8], durability: Durability) -> io::Result<()> {
+    pub(crate) fn write(&self, place: &BlockPaths, bytes: &[u8], durability: SyncMode) -> io::Result<()> {
         self.announce_change()?;
         self.replace(&place.shard, &place.file, bytes, durability)
     }
 
     /// Replaces a file atomically, and creates its `parent` if necessary. Both paths are relative to the store.
-    pub(crate) fn replace(&self, parent: &str, path: &str, bytes: &[u8], durability: Durability) -> io::Result<()> {
+    pub(crate) fn replace(&self, parent: &str, path: &str, bytes: &[u8], durability: SyncMode) -> io::Result<()> {
         let temporary = format!("{TEMPORARY}/{}", self.temporary_files.fetch_add(1, Ordering::Relaxed));
         let file = self.within(TEMPORARY, || self.root.create_new(&temporary))?;
         fill(file, bytes, durability)
@@ -126,7 +126,7 @@ impl Directory {
             .inspect_err(|_| drop(self.unlink(&temporary)))
     }
 
-    pub(crate) fn delete(&self, place: &Place) -> io::Result<()> {
+    pub(crate) fn delete(&self, place: &BlockPaths) -> io::Result<()> {
         self.announce_change()?;
         self.unlink(&place.file)
     }
@@ -159,17 +159,17 @@ impl Directory {
     }
 }
 
-fn fill(mut file: File, bytes: &[u8], durability: Durability) -> io::Result<()> {
+fn fill(mut file: File, bytes: &[u8], durability: SyncMode) -> io::Result<()> {
     file.write_all(bytes)?;
     match durability {
-        Durability::AtFlush => Ok(()),
-        Durability::BeforeRename => file.sync_all(),
+        SyncMode::AtFlush => Ok(()),
+        SyncMode::BeforeRename => file.sync_all(),
     }
 }
 
-/// Takes a lock that also works on NFS, unless [`Root`] has locked a file itself.
+/// Takes a lock that also works on NFS, unless [`RootDirectory`] has locked a file itself.
 fn lock_other_machines_out(path: &Path, access: Access) -> Result<Option<LockFile>, TryLockError> {
-    match (Root::LOCK_FILE, access) {
+    match (RootDirectory::LOCK_FILE, access) {
         (Some(_), _) => Ok(None),
         (None, Access::ReadWrite) => LockFile::exclusive(&path.join(LOCK)),
         (None, Access::ReadOnly) => LockFile::shared(&path.join(LOCK)),
@@ -209,7 +209,7 @@ fn read_sharding(path: &Path, access: Access) -> io::Result<Sharding> {
 }
 
 /// Refuses a store in which a write or a flush would fail, and finds out how to flush it.
-fn examine(path: &Path, root: &Root, sharding: Sharding, access: Access) -> io::Result<FileSystem> {
+fn examine(path: &Path, root: &RootDirectory, sharding: Sharding, access: Access) -> io::Result<FileSystem> {
     let file_system = FileSystem::of(root)?;
     if access == Access::ReadOnly {
         // `syncfs` covers one volume.

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::root::Root;
+use crate::root::RootDirectory;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FileSystem {
@@ -14,13 +14,13 @@ pub(crate) enum FileSystem {
 
 impl FileSystem {
     #[cfg(target_os = "linux")]
-    pub(crate) fn of(root: &Root) -> io::Result<Self> {
+    pub(crate) fn of(root: &RootDirectory) -> io::Result<Self> {
         // The field's width and sign depend on the architecture, but every type has 32 bits.
         Ok(Self::from_magic(rustix::fs::fstatfs(&root.0)?.f_type as u32))
     }
 
     #[cfg(not(target_os = "linux"))]
-    pub(crate) const fn of(_: &Root) -> io::Result<Self> {
+    pub(crate) const fn of(_: &RootDirectory) -> io::Result<Self> {
         Ok(Self::Other)
     }
 

@@ -2,11 +2,11 @@
 
 use std::io;
 
-use blockraft_blocks::kubo_layout::sharding::Place;
+use blockraft_blocks::kubo_layout::sharding::BlockPaths;
 use parking_lot::Mutex;
 
 use crate::access::Access;
-use crate::changes::Changes;
+use crate::changes::UnflushedChanges;
 use crate::directory::Directory;
 use crate::file_system::FileSystem;
 
@@ -15,7 +15,7 @@ pub(crate) struct Flusher {
     /// The system reports a failed write only once, so flushes take turns, and a failure is final.
     has_failed: Mutex<bool>,
     /// `None` where `syncfs` is used, which needs no record of the changed files.
-    changes: Option<Changes>,
+    changes: Option<UnflushedChanges>,
 }
 
 impl Flusher {
@@ -28,7 +28,7 @@ impl Flusher {
         }
         let changes = match directory.file_system {
             FileSystem::Local => None,
-            FileSystem::Other => Some(Changes::default()),
+            FileSystem::Other => Some(UnflushedChanges::default()),
         };
         Self { has_failed: Mutex::new(false), changes }
     }
@@ -56,7 +56,7 @@ impl Flusher {
     }
 
     /// Records a file that the next flush must cover.
-    pub(crate) fn note(&self, place: &Place) {
+    pub(crate) fn note(&self, place: &BlockPaths) {
         if let Some(changes) = &self.changes {
             changes.note(place);
         }
@@ -70,5 +70,5 @@ fn sync_volume(directory: &Directory) -> io::Result<()> {
 
 #[cfg(not(target_os = "linux"))]
 fn sync_volume(directory: &Directory) -> io::Result<()> {
-    Changes::default().sync(directory)
+    UnflushedChanges::default().sync(directory)
 }

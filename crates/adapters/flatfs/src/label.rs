@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind, Read};
 
 use blockraft_blocks::kubo_layout::names::OWNER;
 
-use crate::directory::{Directory, Durability, found};
+use crate::directory::{Directory, SyncMode, found};
 
 /// Returns [`DAMAGED`] for a damaged file, because a part of a label could look like the label of another group.
 pub(crate) fn read(directory: &Directory) -> io::Result<Option<String>> {
@@ -23,7 +23,7 @@ pub(crate) fn write(directory: &Directory, label: &str) -> io::Result<()> {
         let text = format!("a label must be one line of at most {LABEL_BYTES_MAX} bytes");
         return Err(io::Error::new(ErrorKind::InvalidInput, text));
     }
-    directory.replace(".", OWNER, format!("{label}\n").as_bytes(), Durability::BeforeRename)
+    directory.replace(".", OWNER, format!("{label}\n").as_bytes(), SyncMode::BeforeRename)
 }
 
 pub(crate) fn parse(bytes: &[u8]) -> Option<&str> {

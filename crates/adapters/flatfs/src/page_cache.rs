@@ -9,7 +9,7 @@ use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
 use std::time::SystemTime;
 
-use blockraft_blocks::kubo_layout::sharding::Place;
+use blockraft_blocks::kubo_layout::sharding::BlockPaths;
 use parking_lot::Mutex;
 
 #[derive(Debug)]
@@ -33,7 +33,7 @@ impl PageCache {
     /// Evicts a file's clean pages, unless that was done before. Returns whether they are known to be gone.
     ///
     /// Dirty pages stay, and the next flush reports it if they can't be written.
-    pub(crate) fn evict_once(&self, place: &Place, file: &File) -> bool {
+    pub(crate) fn evict_once(&self, place: &BlockPaths, file: &File) -> bool {
         if self.was_evicted(place) {
             return true;
         }
@@ -48,7 +48,7 @@ impl PageCache {
         true
     }
 
-    pub(crate) fn was_evicted(&self, place: &Place) -> bool {
+    pub(crate) fn was_evicted(&self, place: &BlockPaths) -> bool {
         let hash = self.hasher.hash_one(&place.file);
         self.evicted.lock().contains(&hash)
     }

@@ -6,6 +6,6 @@ mod unix;
 mod windows;
 
 #[cfg(unix)]
-pub(crate) use unix::{Root, sync_path};
+pub(crate) use unix::{RootDirectory, sync_path};
 #[cfg(windows)]
-pub(crate) use windows::{Root, sync_path};
+pub(crate) use windows::{RootDirectory, sync_path};

@@ -2,19 +2,19 @@
 
 use std::io::{self, ErrorKind};
 
-use blockraft_platform::Volume;
+use blockraft_platform::VolumeSpace;
 
 /// What a batch of puts may still use, from one measurement of the volume.
 #[derive(Debug)]
-pub(crate) struct Space {
+pub(crate) struct SpaceBudget {
     reserve: u64,
     bytes: u64,
     inodes: u64,
     unit: u64,
 }
 
-impl Space {
-    pub(crate) fn new(volume: Volume, reserve: Option<u64>) -> Self {
+impl SpaceBudget {
+    pub(crate) fn new(volume: VolumeSpace, reserve: Option<u64>) -> Self {
         let reserve = reserve.unwrap_or(RESERVE_BYTES.min(volume.bytes / 4));
         let inode_reserve = if reserve == 0 { 0 } else { RESERVE_INODES.min(volume.inodes / 4) };
         Self {

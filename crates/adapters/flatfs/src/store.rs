@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use blockraft_blocks::kubo_layout::names::OWNER;
-use blockraft_blocks::kubo_layout::sharding::Place;
+use blockraft_blocks::kubo_layout::sharding::BlockPaths;
 use blockraft_blocks::{CidStore, StoreResult};
 use bytes::Bytes;
 use cid::Cid;
@@ -13,12 +13,12 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
 use crate::access::Access;
-use crate::directory::{BLOCK_BYTES_MAX, Directory, Durability};
+use crate::directory::{BLOCK_BYTES_MAX, Directory, SyncMode};
 use crate::flusher::Flusher;
 use crate::label;
 use crate::layout::at;
 use crate::listing::{Listing, RAW};
-use crate::space::Space;
+use crate::space::SpaceBudget;
 use crate::truncation::is_truncated;
 
 /// A block store in the layout of Kubo's `blocks` directory. Clones share the directory and its lock.
@@ -33,12 +33,12 @@ use crate::truncation::is_truncated;
 /// [reserve](Self::with_reserve). Earlier blocks of that batch stay, and no partial file does.
 #[derive(Clone, Debug)]
 pub struct Flatfs {
-    shared: Arc<Shared>,
+    shared: Arc<StoreShared>,
     reserve: Option<u64>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct StoreShared {
     directory: Directory,
     flusher: Flusher,
     /// One permit for each read in the blocking pool.
@@ -81,7 +81,7 @@ impl Flatfs {
     pub(crate) fn new(directory: Directory) -> Self {
         let flusher = Flusher::new(&directory);
         let reads = Arc::new(Semaphore::new(POOLED_READS_MAX));
-        Self { shared: Arc::new(Shared { directory, flusher, reads }), reserve: None }
+        Self { shared: Arc::new(StoreShared { directory, flusher, reads }), reserve: None }
     }
 
     #[cfg(test)]
@@ -128,7 +128,7 @@ impl Flatfs {
     }
 
     /// Runs a call on a block's file, and names the file in its error.
-    fn on_file<T>(&self, cid: &Cid, call: impl FnOnce(&Directory, &Place) -> io::Result<T>) -> StoreResult<T> {
+    fn on_file<T>(&self, cid: &Cid, call: impl FnOnce(&Directory, &BlockPaths) -> io::Result<T>) -> StoreResult<T> {
         let directory = &self.shared.directory;
         let place = directory.sharding.place(cid);
         call(directory, &place).map_err(|error| at(&directory.path.join(&place.file), &error).into())
@@ -139,12 +139,12 @@ impl Flatfs {
         Ok(bytes.filter(|bytes| !is_truncated(cid, bytes.len() as u64)))
     }
 
-    fn put(&self, place: &Place, bytes: &[u8], space: &mut Space) -> io::Result<()> {
+    fn put(&self, place: &BlockPaths, bytes: &[u8], space: &mut SpaceBudget) -> io::Result<()> {
         let (directory, length) = (&self.shared.directory, bytes.len() as u64);
         if BLOCK_BYTES_MAX < length {
             return Err(io::Error::new(ErrorKind::InvalidInput, format!("{length} bytes are too many for a block")));
         }
-        let mut durability = Durability::AtFlush;
+        let mut durability = SyncMode::AtFlush;
         if directory.length(place)? != Some(length) {
             space.take(length)?;
         } else if let Ok(Some(stored)) = directory.read(place)
@@ -156,11 +156,11 @@ impl Flatfs {
                 self.shared.flusher.note(place);
                 return Ok(());
             }
-            durability = Durability::BeforeRename;
+            durability = SyncMode::BeforeRename;
         }
         match directory.write(place, bytes, durability).map_err(quota_as_full) {
             // A member must be able to replay its log on a full volume.
-            Err(error) if error.kind() == ErrorKind::StorageFull && durability == Durability::BeforeRename => {
+            Err(error) if error.kind() == ErrorKind::StorageFull && durability == SyncMode::BeforeRename => {
                 directory.rewrite_in_place(place, bytes).map_err(quota_as_full)?;
             }
             written => written?,
@@ -179,7 +179,7 @@ fn quota_as_full(error: io::Error) -> io::Error {
 
 impl CidStore for Flatfs {
     async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
-        let mut space = Space::new(self.shared.directory.root.volume()?, self.reserve);
+        let mut space = SpaceBudget::new(self.shared.directory.root.volume()?, self.reserve);
         blocks.iter().try_for_each(|(cid, bytes)| self.on_file(cid, |_, place| self.put(place, bytes, &mut space)))
     }
 
@@ -207,12 +207,12 @@ impl CidStore for Flatfs {
 
     async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {
         let delete =
-            |directory: &Directory, place: &Place| directory.delete(place).map(|()| self.shared.flusher.note(place));
+            |directory: &Directory, place: &BlockPaths| directory.delete(place).map(|()| self.shared.flusher.note(place));
         cids.iter().try_for_each(|cid| self.on_file(cid, delete))
     }
 
     async fn flush(&self) -> StoreResult<()> {
-        let Shared { directory, flusher, .. } = &*self.shared;
+        let StoreShared { directory, flusher, .. } = &*self.shared;
         flusher.flush(directory).map_err(|error| at(&directory.path, &error).into())
     }
 
@@ -226,7 +226,7 @@ impl CidStore for Flatfs {
     }
 
     async fn set_owner(&self, label: &str) -> StoreResult<()> {
-        let Shared { directory, flusher, .. } = &*self.shared;
+        let StoreShared { directory, flusher, .. } = &*self.shared;
         if directory.access == Access::ReadOnly {
             return Ok(());
         }

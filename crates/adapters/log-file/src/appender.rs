@@ -5,36 +5,36 @@ use std::io::{self, IoSlice};
 use std::sync::Arc;
 
 use blockraft_log::WriteTotals;
-use blockraft_log::directory::{Urgency, Watermark};
+use blockraft_log::directory::{SyncUrgency, Watermark};
 
-use crate::frame::{Change, Frame, Salt};
-use crate::reader::Reader;
+use crate::frame::{GroupChange, Frame, ChecksumSalt};
+use crate::reader::EntryReader;
 use crate::segment::{Segment, SegmentName};
 
 /// The end of the log. It must not be used after an error.
 #[derive(Debug)]
 pub(crate) struct Appender {
     /// `None` until the first frame of a new log.
-    tail: Option<Tail>,
+    tail: Option<TailSegment>,
     frames: u64,
     /// The first frame of the oldest segment that the log needs. Each frame records it.
     pub(crate) oldest: u64,
     /// The length of the frames since the last large one. It limits the zeros, which a large frame would waste.
     small_bytes: u64,
     watermark: Watermark,
-    tuning: Tuning,
+    tuning: AppenderOptions,
     pub(crate) totals: WriteTotals,
 }
 
 impl Appender {
     /// Continues after the last of `frames` intact frames, and cuts off the bytes after it.
-    pub(crate) fn resume(reader: &Reader, frames: u64, watermark: Watermark, tuning: Tuning) -> io::Result<Self> {
+    pub(crate) fn resume(reader: &EntryReader, frames: u64, watermark: Watermark, tuning: AppenderOptions) -> io::Result<Self> {
         let index = reader.index.read();
         let oldest = index.segments.keys().next().copied().unwrap_or(1);
         let last = index.segments.values().next_back();
-        let tail = last.map(|last| Tail { segment: Arc::clone(&last.segment), end: last.bytes, length: last.bytes });
+        let tail = last.map(|last| TailSegment { segment: Arc::clone(&last.segment), end: last.bytes, length: last.bytes });
         drop(index);
-        if let Some(Tail { segment, end, .. }) = &tail {
+        if let Some(TailSegment { segment, end, .. }) = &tail {
             // Otherwise the sectors of a torn frame could mix with those of the next frame, which gets the same number.
             segment.file.truncate(*end)?;
             segment.file.sync()?;
@@ -43,7 +43,7 @@ impl Appender {
     }
 
     /// Makes `changes` durable in one frame, and then visible to readers.
-    pub(crate) fn append(&mut self, reader: &Reader, changes: &[Change<'_>], mut urgency: Urgency) -> io::Result<()> {
+    pub(crate) fn append(&mut self, reader: &EntryReader, changes: &[GroupChange<'_>], mut urgency: SyncUrgency) -> io::Result<()> {
         self.frames += 1;
         let segment_bytes = self.tuning.segment_limit(reader.index.read().live_bytes());
         let tail = match &mut self.tail {
@@ -53,12 +53,12 @@ impl Appender {
                 let segment = Arc::new(Segment::create(&*reader.volume, name)?);
                 self.totals.syncs += 2;
                 reader.index.write().add_segment(Arc::clone(&segment));
-                full.insert(Tail { segment, end: 0, length: 0 })
+                full.insert(TailSegment { segment, end: 0, length: 0 })
             }
         };
         if tail.end == 0 {
             // Only the watermark can show that the last segment is missing.
-            urgency = Urgency::Now;
+            urgency = SyncUrgency::Now;
         }
         let frame = Frame::encode(tail.segment.name.salt, self.frames, self.oldest, changes);
         let mut parts = frame.parts();
@@ -84,31 +84,31 @@ impl Appender {
 
 /// What tests change.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Tuning {
+pub(crate) struct AppenderOptions {
     /// A segment that holds this many bytes takes no more frames.
     pub(crate) segment_bytes: u64,
     /// The size of the frames in which entries are copied out of old segments, and the least that a call may copy.
     pub(crate) copy_bytes: u64,
     /// Chooses the salt of the segment with this first frame.
-    pub(crate) salt: fn(u64) -> Salt,
+    pub(crate) salt: fn(u64) -> ChecksumSalt,
 }
 
-impl Tuning {
+impl AppenderOptions {
     /// Only whole segments are freed, so a small log, as on a small volume, needs small ones.
     fn segment_limit(&self, live_bytes: u64) -> u64 {
         (live_bytes / 4).max(SEGMENT_BYTES_MIN).min(self.segment_bytes)
     }
 }
 
-impl Default for Tuning {
+impl Default for AppenderOptions {
     fn default() -> Self {
-        Self { segment_bytes: 64 << 20, copy_bytes: 4 << 20, salt: |first| Salt(RandomState::new().hash_one(first)) }
+        Self { segment_bytes: 64 << 20, copy_bytes: 4 << 20, salt: |first| ChecksumSalt(RandomState::new().hash_one(first)) }
     }
 }
 
 /// The last segment.
 #[derive(Debug)]
-struct Tail {
+struct TailSegment {
     segment: Arc<Segment>,
     /// The end of the last frame.
     end: u64,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 /// A frame that is ready to be written. It borrows the bodies.
 pub(crate) struct Frame<'a> {
-    pub(crate) table: Vec<Row>,
+    pub(crate) table: Vec<GroupRow>,
     /// The header and the table.
     front: Vec<u8>,
     /// The sealed heads, one after the other.
@@ -19,20 +19,20 @@ pub(crate) struct Frame<'a> {
 }
 
 impl<'a> Frame<'a> {
-    pub(crate) fn encode(salt: Salt, number: u64, oldest: u64, changes: &[Change<'a>]) -> Self {
+    pub(crate) fn encode(salt: ChecksumSalt, number: u64, oldest: u64, changes: &[GroupChange<'a>]) -> Self {
         let mut table = Vec::with_capacity(changes.len());
         let mut heads = Vec::new();
         let mut bodies = Vec::new();
-        for Change { group, state, entries } in changes {
+        for GroupChange { group, state, entries } in changes {
             let mut sizes = Vec::with_capacity(entries.len());
             for Entry { head, body } in entries {
                 let head_bytes = salt.seal(head, &mut heads) as u32;
-                sizes.push((head.position.index, Size { head_bytes, body_bytes: head.body_bytes }));
+                sizes.push((head.position.index, EntrySize { head_bytes, body_bytes: head.body_bytes }));
                 bodies.push(body.as_ref());
             }
             let anchor = (state.anchor.position, state.anchor.chain);
             let last = (state.last.position, state.last.chain);
-            table.push(Row { group: *group, record: Record { hard_state: state.hard_state, anchor, last }, sizes });
+            table.push(GroupRow { group: *group, record: GroupRecord { hard_state: state.hard_state, anchor, last }, sizes });
         }
         let mut sealed_table = Vec::new();
         let table_bytes = salt.seal(&table, &mut sealed_table) as u64;
@@ -60,22 +60,22 @@ impl<'a> Frame<'a> {
 }
 
 /// A group's new state, and the entries to write with it.
-pub(crate) struct Change<'a> {
+pub(crate) struct GroupChange<'a> {
     pub(crate) group: GroupId,
     pub(crate) state: LogState,
     pub(crate) entries: Vec<&'a Entry>,
 }
 
 /// The start of a frame.
-pub(crate) struct Header {
+pub(crate) struct FrameHeader {
     pub(crate) number: u64,
     /// The first frame of the oldest segment that the log needs.
     pub(crate) oldest: u64,
     pub(crate) table_bytes: u64,
 }
 
-impl Header {
-    pub(crate) fn decode(salt: Salt, bytes: &[u8]) -> Option<Self> {
+impl FrameHeader {
+    pub(crate) fn decode(salt: ChecksumSalt, bytes: &[u8]) -> Option<Self> {
         // Recovery tries every offset, so reject most of them without a digest.
         bytes.starts_with(&salt.0.to_le_bytes()).then_some(())?;
         let [_, number, oldest, table_bytes] = salt.unseal::<[[u8; 8]; 4]>(bytes)?.map(u64::from_le_bytes);
@@ -85,22 +85,22 @@ impl Header {
 
 /// What a frame's table says about one group.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Row {
+pub(crate) struct GroupRow {
     pub(crate) group: GroupId,
-    pub(crate) record: Record,
+    pub(crate) record: GroupRecord,
     /// The group's entries in the frame, in their order there.
-    pub(crate) sizes: Vec<(LogIndex, Size)>,
+    pub(crate) sizes: Vec<(LogIndex, EntrySize)>,
 }
 
 /// The state of a group besides its entries.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Record {
+pub(crate) struct GroupRecord {
     pub(crate) hard_state: HardState,
     anchor: (Position, ChainDigest),
     last: (Position, ChainDigest),
 }
 
-impl Record {
+impl GroupRecord {
     pub(crate) const fn anchor(&self) -> Anchor {
         Anchor { position: self.anchor.0, chain: self.anchor.1 }
     }
@@ -112,29 +112,29 @@ impl Record {
 
 /// The lengths of a stored entry's parts.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Size {
+pub(crate) struct EntrySize {
     /// Includes the seal.
     pub(crate) head_bytes: u32,
     pub(crate) body_bytes: u32,
 }
 
-impl Size {
+impl EntrySize {
     pub(crate) fn bytes(self) -> u64 {
         u64::from(self.head_bytes) + u64::from(self.body_bytes)
     }
 }
 
 /// Verifies the head and the index, but not the body.
-pub(crate) fn decode_entry(salt: Salt, index: LogIndex, size: Size, stored: &Bytes) -> Option<Entry> {
+pub(crate) fn decode_entry(salt: ChecksumSalt, index: LogIndex, size: EntrySize, stored: &Bytes) -> Option<Entry> {
     let head: EntryHead = salt.unseal(stored.get(..size.head_bytes as usize)?)?;
     (head.position.index == index).then(|| Entry { head, body: stored.slice(size.head_bytes as usize..) })
 }
 
 /// The random number that all checksums of a segment include.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Salt(pub(crate) u64);
+pub(crate) struct ChecksumSalt(pub(crate) u64);
 
-impl Salt {
+impl ChecksumSalt {
     /// Appends `value` and its seal to `out`, and returns their length.
     pub(crate) fn seal(self, value: &impl Serialize, out: &mut Vec<u8>) -> usize {
         let start = out.len();

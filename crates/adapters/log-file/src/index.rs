@@ -5,31 +5,31 @@ use std::sync::Arc;
 
 use blockraft_types::{GroupId, LogIndex};
 
-use crate::frame::{Record, Row, Size};
+use crate::frame::{GroupRecord, GroupRow, EntrySize};
 use crate::segment::Segment;
 
 /// The groups and segments of a log.
 #[derive(Debug, Default)]
-pub(crate) struct Index {
-    pub(crate) groups: BTreeMap<GroupId, Group>,
+pub(crate) struct LogFileIndex {
+    pub(crate) groups: BTreeMap<GroupId, GroupIndex>,
     /// By first frame. Includes the segment of every slot.
-    pub(crate) segments: BTreeMap<u64, Usage>,
+    pub(crate) segments: BTreeMap<u64, SegmentUsage>,
 }
 
-impl Index {
+impl LogFileIndex {
     pub(crate) fn add_segment(&mut self, segment: Arc<Segment>) {
-        self.segments.insert(segment.name.first, Usage { segment, bytes: 0, live_bytes: 0 });
+        self.segments.insert(segment.name.first, SegmentUsage { segment, bytes: 0, live_bytes: 0 });
     }
 
     /// Applies a frame of `segment`, whose first entry is at `offset`.
-    pub(crate) fn apply(&mut self, segment: u64, mut offset: u64, table: &[Row]) {
+    pub(crate) fn apply(&mut self, segment: u64, mut offset: u64, table: &[GroupRow]) {
         let start = offset;
         let mut dropped = Vec::new();
-        for Row { group, record, sizes } in table {
-            let group = self.groups.entry(*group).or_insert_with(|| Group { record: *record, slots: BTreeMap::new() });
+        for GroupRow { group, record, sizes } in table {
+            let group = self.groups.entry(*group).or_insert_with(|| GroupIndex { record: *record, slots: BTreeMap::new() });
             group.record = *record;
             for (index, size) in sizes {
-                dropped.extend(group.slots.insert(*index, Slot { segment, offset, size: *size }));
+                dropped.extend(group.slots.insert(*index, EntryLocation { segment, offset, size: *size }));
                 offset += size.bytes();
             }
             while let Some(slot) = group.slots.first_entry().filter(|at| *at.key() <= record.anchor().position.index) {
@@ -61,20 +61,20 @@ impl Index {
 
 /// One group's part of the index.
 #[derive(Debug)]
-pub(crate) struct Group {
-    pub(crate) record: Record,
-    pub(crate) slots: BTreeMap<LogIndex, Slot>,
+pub(crate) struct GroupIndex {
+    pub(crate) record: GroupRecord,
+    pub(crate) slots: BTreeMap<LogIndex, EntryLocation>,
 }
 
 /// The location of an entry.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Slot {
+pub(crate) struct EntryLocation {
     pub(crate) segment: u64,
     pub(crate) offset: u64,
-    pub(crate) size: Size,
+    pub(crate) size: EntrySize,
 }
 
-impl Slot {
+impl EntryLocation {
     pub(crate) fn end(self) -> u64 {
         self.offset + self.size.bytes()
     }
@@ -82,7 +82,7 @@ impl Slot {
 
 /// A segment, and how much of it is in use.
 #[derive(Debug)]
-pub(crate) struct Usage {
+pub(crate) struct SegmentUsage {
     pub(crate) segment: Arc<Segment>,
     /// The length of all frames.
     pub(crate) bytes: u64,

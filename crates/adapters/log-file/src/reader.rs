@@ -11,21 +11,21 @@ use bytes::Bytes;
 use parking_lot::RwLock;
 
 use crate::frame::decode_entry;
-use crate::index::{Index, Slot};
+use crate::index::{LogFileIndex, EntryLocation};
 use crate::segment::Segment;
 
 /// Reads entries. Frames are never overwritten, so a read needs the index only to find them.
 #[derive(Debug)]
-pub(crate) struct Reader {
+pub(crate) struct EntryReader {
     /// Never locked during I/O.
-    pub(crate) index: RwLock<Index>,
+    pub(crate) index: RwLock<LogFileIndex>,
     poisoned: AtomicBool,
     /// Holds the directory's lock until the last reader is dropped.
     pub(crate) volume: Arc<dyn Volume>,
 }
 
-impl Reader {
-    pub(crate) const fn new(volume: Arc<dyn Volume>, index: Index) -> Self {
+impl EntryReader {
+    pub(crate) const fn new(volume: Arc<dyn Volume>, index: LogFileIndex) -> Self {
         Self { index: RwLock::new(index), poisoned: AtomicBool::new(false), volume }
     }
 
@@ -46,7 +46,7 @@ impl Reader {
         bytes_max: u64,
     ) -> Result<Vec<Entry>, ReadError> {
         let mut entries = Vec::new();
-        for Run { segment, start, end, slots } in self.locate(group, first, last, bytes_max)? {
+        for EntryRun { segment, start, end, slots } in self.locate(group, first, last, bytes_max)? {
             let bytes = Bytes::from(segment.read(start, end - start).map_err(|error| match segment.file.length() {
                 Ok(length) if error.kind() == io::ErrorKind::UnexpectedEof => {
                     let complete = slots.partition_point(|slot| slot.end() <= length);
@@ -64,14 +64,14 @@ impl Reader {
         Ok(entries)
     }
 
-    fn locate(&self, group: GroupId, first: LogIndex, last: LogIndex, bytes_max: u64) -> Result<Vec<Run>, ReadError> {
+    fn locate(&self, group: GroupId, first: LogIndex, last: LogIndex, bytes_max: u64) -> Result<Vec<EntryRun>, ReadError> {
         let log = self.index.read();
         let found = log.groups.get(&group).ok_or(ReadError::UnknownGroup { group })?;
         let anchor = found.record.anchor().position;
         if first <= anchor.index {
             return Err(ReadError::Compacted { group, first, anchor });
         }
-        let mut runs = Vec::<Run>::new();
+        let mut runs = Vec::<EntryRun>::new();
         let mut bytes = 0_u64;
         let mut slots = found.slots.range(first..);
         for index in (first.0..=last.min(found.record.last().position.index).0).map(LogIndex) {
@@ -86,14 +86,14 @@ impl Reader {
             } else {
                 let segment =
                     Arc::clone(&log.segments.get(&slot.segment).ok_or_else(|| damaged(group, index))?.segment);
-                runs.push(Run { segment, start: slot.offset, end: slot.end(), slots: vec![*slot] });
+                runs.push(EntryRun { segment, start: slot.offset, end: slot.end(), slots: vec![*slot] });
             }
         }
         Ok(runs)
     }
 }
 
-impl LogReader for Reader {
+impl LogReader for EntryReader {
     fn entries(
         &self,
         group: GroupId,
@@ -118,15 +118,15 @@ impl LogReader for Reader {
 }
 
 /// Neighbouring entries, which take one read and share one buffer.
-struct Run {
+struct EntryRun {
     segment: Arc<Segment>,
     start: u64,
     end: u64,
-    slots: Vec<Slot>,
+    slots: Vec<EntryLocation>,
 }
 
-impl Run {
-    fn can_take(&self, slot: Slot) -> bool {
+impl EntryRun {
+    fn can_take(&self, slot: EntryLocation) -> bool {
         slot.segment == self.segment.name.first
             && (self.end..=self.end + GAP_BYTES_MAX).contains(&slot.offset)
             && slot.end() - self.start <= RUN_BYTES_MAX

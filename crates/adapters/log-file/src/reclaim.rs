@@ -2,12 +2,12 @@
 
 use blockraft_types::{GroupId, LogIndex};
 
-use crate::index::Index;
+use crate::index::LogFileIndex;
 
 /// The new oldest segment, if those before it are worth deleting. Their remaining entries must be copied first.
 ///
 /// The last segment always stays.
-pub(crate) fn next_oldest(index: &Index) -> Option<u64> {
+pub(crate) fn next_oldest(index: &LogFileIndex) -> Option<u64> {
     let mut oldest = None;
     let mut segments = 0;
     let mut bytes = 0;
@@ -29,7 +29,7 @@ pub(crate) fn next_oldest(index: &Index) -> Option<u64> {
 /// The next ranges of entries to copy out of the segments before `oldest`, each with its first and last index.
 ///
 /// They hold at most `bytes_max`, or a single larger entry.
-pub(crate) fn entries_before(index: &Index, oldest: u64, bytes_max: u64) -> Vec<(GroupId, LogIndex, LogIndex)> {
+pub(crate) fn entries_before(index: &LogFileIndex, oldest: u64, bytes_max: u64) -> Vec<(GroupId, LogIndex, LogIndex)> {
     // Oldest segment first, or successive calls could copy the same entries again and again.
     let segments = index.segments.range(..oldest).filter(|(_, usage)| usage.live_bytes != 0);
     let slots = || index.groups.iter().flat_map(|(id, group)| group.slots.iter().map(|(at, slot)| (*id, *at, slot)));
@@ -48,6 +48,6 @@ pub(crate) fn entries_before(index: &Index, oldest: u64, bytes_max: u64) -> Vec<
 }
 
 /// The first segment that still holds an entry, or `limit` if that is earlier.
-pub(crate) fn first_in_use(index: &Index, limit: u64) -> u64 {
+pub(crate) fn first_in_use(index: &LogFileIndex, limit: u64) -> u64 {
     index.segments.range(..limit).find(|(_, usage)| usage.live_bytes != 0).map_or(limit, |(first, _)| *first)
 }

@@ -9,14 +9,14 @@ use blockraft_log::{LogState, ReadError};
 use blockraft_types::GroupId;
 
 use crate::error::OpenError;
-use crate::frame::{HEADER_BYTES, Header, Row, decode_entry};
-use crate::index::Index;
-use crate::reader::{Reader, damaged};
+use crate::frame::{HEADER_BYTES, FrameHeader, GroupRow, decode_entry};
+use crate::index::LogFileIndex;
+use crate::reader::{EntryReader, damaged};
 use crate::segment::{Segment, SegmentName};
 
 /// What the segments hold.
-pub(crate) struct Replay {
-    pub(crate) index: Index,
+pub(crate) struct ReplayedLog {
+    pub(crate) index: LogFileIndex,
     /// The number of the last intact frame.
     pub(crate) frames: u64,
     /// The segments whose deletion a crash has interrupted.
@@ -24,10 +24,10 @@ pub(crate) struct Replay {
 }
 
 /// Builds the index from the tables of all frames.
-pub(crate) fn replay(volume: &dyn Volume) -> Result<Replay, OpenError> {
+pub(crate) fn replay(volume: &dyn Volume) -> Result<ReplayedLog, OpenError> {
     let mut names: Vec<_> = volume.names()?.iter().filter_map(|name| SegmentName::parse(name)).collect();
     names.sort_unstable();
-    let mut index = Index::default();
+    let mut index = LogFileIndex::default();
     let mut frames = 0;
     let mut oldest = 1;
     // Deletions can become durable in any order, so a gap is harmless if a later frame needs nothing before it.
@@ -49,7 +49,7 @@ pub(crate) fn replay(volume: &dyn Volume) -> Result<Replay, OpenError> {
             // A frame whose sync failed would pass all checks in the page cache. No segment is created after a failure.
             segment.file.reconcile()?;
         }
-        let scan = Scan { segment: &segment, length: segment.file.length()? };
+        let scan = SegmentScan { segment: &segment, length: segment.file.length()? };
         let mut end = 0;
         let mut next = scan.frame_at(0, name.first)?;
         while let Some(frame) = next {
@@ -72,11 +72,11 @@ pub(crate) fn replay(volume: &dyn Volume) -> Result<Replay, OpenError> {
         return Err(OpenError::Damaged(loss.into()));
     }
     obsolete.extend(index.take_segments_before(oldest.min(names.last().map_or(0, |name| name.first))));
-    Ok(Replay { index, frames, obsolete })
+    Ok(ReplayedLog { index, frames, obsolete })
 }
 
 /// Verifies all entries, and returns the state of each group.
-pub(crate) fn load(reader: &Reader) -> Result<BTreeMap<GroupId, LogState>, ReadError> {
+pub(crate) fn load(reader: &EntryReader) -> Result<BTreeMap<GroupId, LogState>, ReadError> {
     let records: Vec<_> = reader.index.read().groups.iter().map(|(id, group)| (*id, group.record)).collect();
     let mut states = BTreeMap::new();
     for (group, record) in records {
@@ -97,19 +97,19 @@ pub(crate) fn load(reader: &Reader) -> Result<BTreeMap<GroupId, LogState>, ReadE
 }
 
 /// A segment under inspection.
-struct Scan<'a> {
+struct SegmentScan<'a> {
     segment: &'a Segment,
     length: u64,
 }
 
-impl Scan<'_> {
+impl SegmentScan<'_> {
     /// The frame at `offset`, if it has this number, an intact header and table, and fits in the file.
     fn frame_at(&self, offset: u64, number: u64) -> io::Result<Option<StoredFrame>> {
         let salt = self.segment.name.salt;
-        let header = self.read(offset, HEADER_BYTES as u64)?.and_then(|bytes| Header::decode(salt, &bytes));
+        let header = self.read(offset, HEADER_BYTES as u64)?.and_then(|bytes| FrameHeader::decode(salt, &bytes));
         let Some(header) = header.filter(|header| header.number == number) else { return Ok(None) };
         let table_offset = offset + HEADER_BYTES as u64;
-        let table = self.read(table_offset, header.table_bytes)?.and_then(|bytes| salt.unseal::<Vec<Row>>(&bytes));
+        let table = self.read(table_offset, header.table_bytes)?.and_then(|bytes| salt.unseal::<Vec<GroupRow>>(&bytes));
         let Some(table) = table else { return Ok(None) };
         let entries_offset = table_offset + header.table_bytes;
         let sizes = table.iter().flat_map(|row| &row.sizes);
@@ -135,7 +135,7 @@ impl Scan<'_> {
         let salt = self.segment.name.salt;
         for offset in (start..self.length).step_by(CHUNK_BYTES as usize) {
             let bytes = self.segment.read(offset, (self.length - offset).min(CHUNK_BYTES + HEADER_BYTES as u64))?;
-            let mut headers = bytes.windows(HEADER_BYTES).filter_map(|bytes| Header::decode(salt, bytes));
+            let mut headers = bytes.windows(HEADER_BYTES).filter_map(|bytes| FrameHeader::decode(salt, bytes));
             if headers.any(|header| number < header.number) {
                 return Ok(true);
             }
@@ -150,8 +150,8 @@ impl Scan<'_> {
 }
 
 struct StoredFrame {
-    header: Header,
-    table: Vec<Row>,
+    header: FrameHeader,
+    table: Vec<GroupRow>,
     entries_offset: u64,
     end: u64,
 }

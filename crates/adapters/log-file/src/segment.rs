@@ -4,7 +4,7 @@ use std::io;
 
 use blockraft_log::directory::{Engine, Volume, VolumeFile};
 
-use crate::frame::Salt;
+use crate::frame::ChecksumSalt;
 
 /// An open segment.
 #[derive(Debug)]
@@ -37,14 +37,14 @@ impl Segment {
 pub(crate) struct SegmentName {
     /// The number of the first frame, which also identifies the segment.
     pub(crate) first: u64,
-    pub(crate) salt: Salt,
+    pub(crate) salt: ChecksumSalt,
 }
 
 impl SegmentName {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (first, salt) = text.strip_suffix(Engine::SEGMENT_SUFFIX)?.split_once('-')?;
         let number = |digits| u64::from_str_radix(digits, 16).ok();
-        let name = Self { first: number(first)?, salt: Salt(number(salt)?) };
+        let name = Self { first: number(first)?, salt: ChecksumSalt(number(salt)?) };
         ((1..=FIRST_MAX).contains(&name.first) && name.text() == text).then_some(name)
     }
 

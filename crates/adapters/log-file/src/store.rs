@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use blockraft_log::directory::{Directory, Engine, Urgency, Volume, Watermark, open_format, open_or_migrate};
+use blockraft_log::directory::{Directory, Engine, SyncUrgency, Volume, Watermark, open_format, open_or_migrate};
 use blockraft_log::{
-    Admission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
+    BatchAdmission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
     PersistError, ReadError, ResetError, WriteTotals,
 };
 use blockraft_page_cache::reconcile;
 use blockraft_types::{Entry, GroupId, HardState, LogIndex, PersistReceipt};
 
-use crate::appender::{Appender, Tuning};
+use crate::appender::{Appender, AppenderOptions};
 use crate::error::OpenError;
-use crate::frame::Change;
-use crate::reader::{Reader, damaged};
+use crate::frame::GroupChange;
+use crate::reader::{EntryReader, damaged};
 use crate::reclaim::{entries_before, first_in_use, next_oldest};
-use crate::recovery::{Replay, load, replay};
+use crate::recovery::{ReplayedLog, load, replay};
 use crate::segment::Segment;
 
 /// A [`LogStore`] in append-only segment files.
@@ -30,7 +30,7 @@ pub struct FileLog {
     obsolete: Vec<Arc<Segment>>,
     copy_bytes: u64,
     /// Last, so that the other files are closed before the lock is released.
-    pub(crate) reader: Arc<Reader>,
+    pub(crate) reader: Arc<EntryReader>,
 }
 
 impl FileLog {
@@ -63,15 +63,15 @@ impl FileLog {
     /// See [`OpenError`].
     pub fn open(directory: impl AsRef<Path>) -> Result<Self, OpenError> {
         let directory = Directory::lock(directory.as_ref(), |file| reconcile(file, ..)).map_err(OpenError::refused)?;
-        Self::open_with(Arc::new(directory), Tuning::default())
+        Self::open_with(Arc::new(directory), AppenderOptions::default())
     }
 
-    pub(crate) fn open_with(volume: Arc<dyn Volume>, tuning: Tuning) -> Result<Self, OpenError> {
+    pub(crate) fn open_with(volume: Arc<dyn Volume>, tuning: AppenderOptions) -> Result<Self, OpenError> {
         let create = || Watermark::create(&*volume, Engine::File);
         open_format(&*volume, Engine::File, VERSION, create).map_err(OpenError::refused)??;
         let mut watermark = Watermark::open(&*volume, Engine::File).map_err(OpenError::refused)?;
-        let Replay { index, frames, obsolete } = replay(&*volume)?;
-        let reader = Arc::new(Reader::new(volume, index));
+        let ReplayedLog { index, frames, obsolete } = replay(&*volume)?;
+        let reader = Arc::new(EntryReader::new(volume, index));
         let groups = load(&reader).map_err(|error| match error {
             ReadError::Failed { source, .. } => OpenError::Io(std::io::Error::other(source)),
             error => OpenError::Damaged(blockraft_log::Damage::new(error)),
@@ -84,10 +84,10 @@ impl FileLog {
     }
 
     /// Writes one frame. An error poisons the store.
-    fn write(&mut self, changes: Vec<Change<'_>>) -> Result<(), Cause> {
+    fn write(&mut self, changes: Vec<GroupChange<'_>>) -> Result<(), Cause> {
         let old_vote = |group| self.groups.get(group).map(|old| old.hard_state);
         let has_new_vote = changes.iter().any(|new| old_vote(&new.group) != Some(new.state.hard_state));
-        let urgency = if has_new_vote { Urgency::Now } else { Urgency::MayLag };
+        let urgency = if has_new_vote { SyncUrgency::Now } else { SyncUrgency::MayLag };
         self.appender.append(&self.reader, &changes, urgency).map_err(|error| self.fail(error))?;
         self.groups.extend(changes.into_iter().map(|change| (change.group, change.state)));
         self.obsolete.extend(self.reader.index.write().take_segments_before(self.appender.oldest));
@@ -98,7 +98,7 @@ impl FileLog {
     /// Stores a group's state after a compaction or reset, and frees segments. An error poisons the store.
     fn shrink(&mut self, group: GroupId, state: LogState) -> Result<(), Cause> {
         let live_bytes = self.reader.index.read().live_bytes();
-        self.write(vec![Change { group, state, entries: Vec::new() }])?;
+        self.write(vec![GroupChange { group, state, entries: Vec::new() }])?;
         let dropped_bytes = live_bytes - self.reader.index.read().live_bytes();
         let Some(wanted) = next_oldest(&self.reader.index.read()) else { return Ok(()) };
         // In proportion to the new garbage, so that large compactions don't outrun the copying.
@@ -112,7 +112,7 @@ impl FileLog {
                 };
                 first = first.plus(entries.len() as u64);
                 let state = self.groups.get(&group).expect("the index has the same groups").clone();
-                self.write(vec![Change { group, state, entries: entries.iter().collect() }])?;
+                self.write(vec![GroupChange { group, state, entries: entries.iter().collect() }])?;
             }
         }
         let oldest = first_in_use(&self.reader.index.read(), wanted);
@@ -121,7 +121,7 @@ impl FileLog {
         }
         // The only record of an idle group may be in one of the old segments.
         let restate =
-            |(group, state): (&GroupId, &LogState)| Change { group: *group, state: state.clone(), entries: vec![] };
+            |(group, state): (&GroupId, &LogState)| GroupChange { group: *group, state: state.clone(), entries: vec![] };
         self.appender.oldest = oldest;
         self.write(self.groups.iter().map(restate).collect())
     }
@@ -152,19 +152,19 @@ impl FileLog {
     }
 
     /// The change of each group that `batches` make.
-    fn admit<'a>(&self, batches: &'a [Batch]) -> Result<Vec<Change<'a>>, PersistError> {
+    fn admit<'a>(&self, batches: &'a [Batch]) -> Result<Vec<GroupChange<'a>>, PersistError> {
         let mut admitted = BTreeMap::new();
         for batch in batches {
             let group = batch.group();
             let state = self.groups.get(&group).ok_or(PersistError::UnknownGroup { group })?;
-            let (admission, entries) = admitted.entry(group).or_insert_with(|| (Admission::new(state.clone()), vec![]));
+            let (admission, entries) = admitted.entry(group).or_insert_with(|| (BatchAdmission::new(state.clone()), vec![]));
             admission
                 .admit(batch, |index| self.anchor_at(group, state, index))
                 .map_err(|error| PersistError::Failed { source: self.fail(error) })?
                 .map_err(|source| PersistError::Misfit { group, source })?;
             entries.extend(&batch.entries);
         }
-        let change = |(group, (admission, entries))| Change { group, state: Admission::into_state(admission), entries };
+        let change = |(group, (admission, entries))| GroupChange { group, state: BatchAdmission::into_state(admission), entries };
         Ok(admitted.into_iter().map(change).collect())
     }
 }
@@ -178,7 +178,7 @@ impl LogStore for FileLog {
         if self.load(group).map_err(|_| CreateGroupError::Poisoned)?.is_some() {
             return Err(CreateGroupError::Exists { group });
         }
-        self.write(vec![Change { group, state: LogState::empty(HardState::default(), anchor), entries: Vec::new() }])
+        self.write(vec![GroupChange { group, state: LogState::empty(HardState::default(), anchor), entries: Vec::new() }])
             .map_err(|source| CreateGroupError::Failed { group, source })
     }
 
@@ -222,7 +222,7 @@ impl LogStore for FileLog {
     }
 
     fn reader(&self) -> Arc<dyn LogReader> {
-        Arc::<Reader>::clone(&self.reader)
+        Arc::<EntryReader>::clone(&self.reader)
     }
 
     fn totals(&self) -> WriteTotals {

@@ -11,19 +11,19 @@ use parking_lot::Mutex;
 use redb::{BackendError, StorageBackend};
 
 /// A file whose pages must read as they were last written, or first read.
-pub(crate) struct Checked<F> {
+pub(crate) struct CheckedFile<F> {
     file: F,
     /// By page number.
     digests: Mutex<HashMap<u64, BodyDigest>>,
 }
 
-impl<F> Checked<F> {
+impl<F> CheckedFile<F> {
     pub(crate) fn new(file: F) -> Self {
         Self { file, digests: Mutex::default() }
     }
 }
 
-impl<F: StorageBackend> StorageBackend for Checked<F> {
+impl<F: StorageBackend> StorageBackend for CheckedFile<F> {
     fn len(&self) -> Result<u64, BackendError> {
         self.file.len()
     }
@@ -58,7 +58,7 @@ impl<F: StorageBackend> StorageBackend for Checked<F> {
     }
 }
 
-impl<F> fmt::Debug for Checked<F> {
+impl<F> fmt::Debug for CheckedFile<F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Checked").finish_non_exhaustive()
     }

@@ -17,12 +17,12 @@ use crate::error::OpenError;
 
 /// The lock on a log's directory, and its format version.
 #[derive(Debug)]
-pub(crate) struct Directory {
+pub(crate) struct LockedDirectory {
     files: shared::Directory,
     allows_pieces: AtomicBool,
 }
 
-impl Directory {
+impl LockedDirectory {
     /// Locks the directory. If it has no log yet, `create` makes the database at the given path.
     pub(crate) fn open(path: &Path, create: impl FnOnce(&Path) -> Result<(), OpenError>) -> Result<Self, OpenError> {
         let files = shared::Directory::lock(path, |file| reconcile(file, ..)).map_err(OpenError::refused)?;

@@ -9,17 +9,17 @@ use blockraft_log::{Anchor, ENTRY_OVERHEAD_BYTES, LogReader, LogState, ReadError
 use blockraft_types::{Entry, GroupId, LogIndex};
 use redb::{Builder, Database, ReadableDatabase, ReadableTable, StorageBackend};
 
-use crate::checked::Checked;
-use crate::directory::Directory;
+use crate::checked::CheckedFile;
+use crate::directory::LockedDirectory;
 use crate::error::{OpenError, cause_of};
 use crate::record::GroupRecord;
-use crate::tables::{Joiner, RECORD, ROWS, Writer};
+use crate::tables::{EntryJoiner, RECORD, ROWS, TableWriter};
 
 #[derive(Debug)]
 pub(crate) struct Engine {
     database: Database,
     poisoned: AtomicBool,
-    directory: Directory,
+    directory: LockedDirectory,
 }
 
 impl Engine {
@@ -30,11 +30,11 @@ impl Engine {
         transaction.commit().map_err(OpenError::of)
     }
 
-    pub(crate) fn open(directory: Directory, file: impl StorageBackend, cache_bytes: usize) -> Result<Self, OpenError> {
+    pub(crate) fn open(directory: LockedDirectory, file: impl StorageBackend, cache_bytes: usize) -> Result<Self, OpenError> {
         let mut builder = Builder::new();
         builder.set_cache_size(cache_bytes).set_check_integrity_on_open(true);
         // This is the only call in which redb sees unverified bytes.
-        let opened = catch_unwind(AssertUnwindSafe(|| builder.create_with_backend(Checked::new(file))));
+        let opened = catch_unwind(AssertUnwindSafe(|| builder.create_with_backend(CheckedFile::new(file))));
         let database = opened.map_err(|_| OpenError::Damaged("redb panicked".into()))?.map_err(OpenError::of)?;
         Ok(Self { database, poisoned: AtomicBool::new(false), directory })
     }
@@ -50,10 +50,10 @@ impl Engine {
     /// Makes `change` durable, with one sync.
     pub(crate) fn write(
         &self,
-        change: impl FnOnce(&mut Writer<'_>) -> Result<(), redb::Error>,
+        change: impl FnOnce(&mut TableWriter<'_>) -> Result<(), redb::Error>,
     ) -> Result<(), redb::Error> {
         let transaction = self.database.begin_write()?;
-        change(&mut Writer::new(&transaction, &self.directory)?)?;
+        change(&mut TableWriter::new(&transaction, &self.directory)?)?;
         Ok(transaction.commit()?)
     }
 
@@ -61,7 +61,7 @@ impl Engine {
     pub(crate) fn load(&self) -> Result<(BTreeMap<GroupId, LogState>, u64), redb::Error> {
         let (mut groups, mut transactions) = (BTreeMap::new(), 0);
         let transaction = self.database.begin_read()?;
-        let (table, mut joiner) = (transaction.open_table(ROWS)?, Joiner::new(&transaction));
+        let (table, mut joiner) = (transaction.open_table(ROWS)?, EntryJoiner::new(&transaction));
         let mut rows = table.iter()?;
         while let Some((key, row)) = rows.next().transpose()? {
             let group = GroupId(key.value().0);
@@ -109,7 +109,7 @@ impl LogReader for Engine {
         let transaction = self.database.begin_read().map_err(|error| failed(error.into()))?;
         let rows = transaction.open_table(ROWS).map_err(|error| failed(error.into()))?;
         let row = |index| rows.get((group.0, index)).map_err(|error| failed(error.into()));
-        let mut joiner = Joiner::new(&transaction);
+        let mut joiner = EntryJoiner::new(&transaction);
         let mut entry_at = |index: LogIndex| {
             let row = row(index.0)?.ok_or_else(|| damaged(group, index))?;
             joiner.entry(group, index, row.value()).map_err(failed)?.ok_or_else(|| damaged(group, index))

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use blockraft_log::directory::Refusal;
+use blockraft_log::directory::OpenRefusal;
 use blockraft_log::{Cause, Damage};
 use thiserror::Error;
 
@@ -37,13 +37,13 @@ pub enum OpenError {
 }
 
 impl OpenError {
-    pub(crate) fn refused(refusal: Refusal) -> Self {
+    pub(crate) fn refused(refusal: OpenRefusal) -> Self {
         match refusal {
-            Refusal::Locked => Self::Locked,
-            Refusal::Foreign => Self::Foreign,
-            Refusal::Newer { found } => Self::Newer { found },
-            Refusal::Damaged(cause) => Self::Damaged(Damage::new(cause)),
-            Refusal::Io(error) => Self::Io(error),
+            OpenRefusal::Locked => Self::Locked,
+            OpenRefusal::Foreign => Self::Foreign,
+            OpenRefusal::Newer { found } => Self::Newer { found },
+            OpenRefusal::Damaged(cause) => Self::Damaged(Damage::new(cause)),
+            OpenRefusal::Io(error) => Self::Io(error),
         }
     }
 

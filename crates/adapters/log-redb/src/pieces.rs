@@ -13,9 +13,9 @@ pub(crate) const PIECES: TableDefinition<'_, PieceKey, &[u8]> = TableDefinition:
 
 /// Given the lengths of a sealed head, of its body and of all bodies in the transaction, returns the lengths of the pieces.
 /// The row holds the rest.
-pub(crate) type Layout = fn(usize, usize, usize) -> Vec<usize>;
+pub(crate) type PieceLayout = fn(usize, usize, usize) -> Vec<usize>;
 
-/// The [`Layout`] of every log outside tests.
+/// The [`PieceLayout`] of every log outside tests.
 pub(crate) fn fill_pages(head_bytes: usize, body_bytes: usize, transaction_bytes: usize) -> Vec<usize> {
     let leaf_bytes = |rest: usize| ROW_OVERHEAD_BYTES + head_bytes + rest;
     let (mut pieces, mut rest, mut pages_bytes) = (Vec::new(), body_bytes, 0);

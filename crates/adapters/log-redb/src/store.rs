@@ -6,9 +6,9 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use blockraft_log::directory::{self as shared, Urgency, Watermark, open_or_migrate};
+use blockraft_log::directory::{self as shared, SyncUrgency, Watermark, open_or_migrate};
 use blockraft_log::{
-    Admission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
+    BatchAdmission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
     PersistError, ReadError, ResetError, WriteTotals,
 };
 use blockraft_page_cache::reconcile;
@@ -16,19 +16,19 @@ use blockraft_types::{GroupId, HardState, LogIndex, PersistReceipt};
 use redb::StorageBackend;
 use redb::backends::FileBackend;
 
-use crate::directory::{DATABASE, Directory};
+use crate::directory::{DATABASE, LockedDirectory};
 use crate::engine::Engine;
 use crate::error::{OpenError, cause_of};
-use crate::pieces::{Layout, fill_pages};
+use crate::pieces::{PieceLayout, fill_pages};
 use crate::record::GroupRecord;
-use crate::tables::{RECORD, Writer};
+use crate::tables::{RECORD, TableWriter};
 
 /// A [`LogStore`] in a redb database.
 #[derive(Debug)]
 #[doc(alias = "BoltStore")]
 pub struct RedbLog {
     pub(crate) engine: Arc<Engine>,
-    pub(crate) layout: Layout,
+    pub(crate) layout: PieceLayout,
     groups: BTreeMap<GroupId, LogState>,
     transactions: u64,
     watermark: Watermark,
@@ -75,7 +75,7 @@ impl RedbLog {
         file: impl FnOnce() -> io::Result<F>,
         cache_bytes: usize,
     ) -> Result<Self, OpenError> {
-        let directory = Directory::open(path, Engine::create)?;
+        let directory = LockedDirectory::open(path, Engine::create)?;
         let mut watermark = directory.watermark()?;
         let engine = Arc::new(Engine::open(directory, file().map_err(OpenError::of)?, cache_bytes)?);
         let (groups, transactions) = engine.load().map_err(OpenError::of)?;
@@ -87,7 +87,7 @@ impl RedbLog {
     fn write(
         &mut self,
         states: Vec<(GroupId, LogState)>,
-        change: impl FnOnce(&mut Writer<'_>) -> Result<(), redb::Error>,
+        change: impl FnOnce(&mut TableWriter<'_>) -> Result<(), redb::Error>,
     ) -> Result<(), Cause> {
         self.transactions += 1;
         let written = self.engine.write(|writer| {
@@ -103,7 +103,7 @@ impl RedbLog {
         self.totals.syncs += 1;
         let old_vote = |group| self.groups.get(group).map(|old| old.hard_state);
         let has_new_vote = states.iter().any(|(group, new)| old_vote(group) != Some(new.hard_state));
-        let urgency = if has_new_vote { Urgency::Now } else { Urgency::MayLag };
+        let urgency = if has_new_vote { SyncUrgency::Now } else { SyncUrgency::MayLag };
         self.totals.syncs += self.watermark.raise(self.transactions, urgency).map_err(|error| self.fail(error))?;
         self.groups.extend(states);
         Ok(())
@@ -120,7 +120,7 @@ impl RedbLog {
         for batch in batches {
             let group = batch.group();
             let state = self.groups.get(&group).ok_or(PersistError::UnknownGroup { group })?;
-            let admission = admissions.entry(group).or_insert_with(|| Admission::new(state.clone()));
+            let admission = admissions.entry(group).or_insert_with(|| BatchAdmission::new(state.clone()));
             admission
                 .admit(batch, |index| self.engine.anchor_at(group, state, index))
                 .map_err(|error| PersistError::Failed { source: self.fail(error) })?

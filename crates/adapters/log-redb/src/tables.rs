@@ -9,7 +9,7 @@ use redb::{
     WriteTransaction,
 };
 
-use crate::directory::Directory;
+use crate::directory::LockedDirectory;
 use crate::pieces::{PIECES, PieceKey};
 use crate::record::{decode_head, seal, verify_body};
 
@@ -20,15 +20,15 @@ pub(crate) const ROWS: TableDefinition<'_, (u32, u64), &[u8]> = TableDefinition:
 pub(crate) const RECORD: u64 = 0;
 
 /// The tables of a write transaction. One that only appends small entries never opens the table of pieces.
-pub(crate) struct Writer<'a> {
+pub(crate) struct TableWriter<'a> {
     pub(crate) rows: Table<'a, (u32, u64), &'static [u8]>,
     pieces: Option<Table<'a, PieceKey, &'static [u8]>>,
     transaction: &'a WriteTransaction,
-    directory: &'a Directory,
+    directory: &'a LockedDirectory,
 }
 
-impl<'a> Writer<'a> {
-    pub(crate) fn new(transaction: &'a WriteTransaction, directory: &'a Directory) -> Result<Self, redb::Error> {
+impl<'a> TableWriter<'a> {
+    pub(crate) fn new(transaction: &'a WriteTransaction, directory: &'a LockedDirectory) -> Result<Self, redb::Error> {
         Ok(Self { rows: transaction.open_table(ROWS)?, pieces: None, transaction, directory })
     }
 
@@ -76,13 +76,13 @@ impl<'a> Writer<'a> {
 }
 
 /// Joins entries from their rows and pieces. It opens the table of pieces for the first entry that has any.
-pub(crate) struct Joiner<'a> {
+pub(crate) struct EntryJoiner<'a> {
     transaction: &'a ReadTransaction,
     pieces: Option<ReadOnlyTable<PieceKey, &'static [u8]>>,
     pieces_read: u64,
 }
 
-impl<'a> Joiner<'a> {
+impl<'a> EntryJoiner<'a> {
     pub(crate) const fn new(transaction: &'a ReadTransaction) -> Self {
         Self { transaction, pieces: None, pieces_read: 0 }
     }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_log::{Cause, LogState, Misfit};
+use blockraft_log::{Cause, LogState, InvalidChange};
 use blockraft_types::{GroupId, LogIndex};
 use rocksdb::{DB, IteratorMode};
 
-use crate::key::{self, Key};
-use crate::record::{Damage, GroupRecord, decode_entry};
+use crate::key::{self, ParsedKey};
+use crate::record::{RecordDamage, GroupRecord, decode_entry};
 
 /// Why a database isn't a valid log.
 #[derive(Debug)]
@@ -31,13 +31,13 @@ pub(crate) fn audit(db: &DB) -> Result<BTreeMap<GroupId, LogState>, AuditError> 
     for item in db.iterator(IteratorMode::Start) {
         let (key, value) = item.map_err(failed)?;
         let (group, index) = match key::parse(&key) {
-            Some(Key::Entry(group, index)) => (group, index),
-            Some(Key::Group(_)) => break,
+            Some(ParsedKey::Entry(group, index)) => (group, index),
+            Some(ParsedKey::Group(_)) => break,
             None => return Err(AuditError::ForeignKey),
         };
         let damaged = |what| AuditError::Damaged { group, index, what };
         let state = states.get_mut(&group).ok_or_else(|| damaged("the entry's group has no record"))?;
-        let entry = decode_entry(group, index, &value).map_err(|Damage(what)| damaged(what))?;
+        let entry = decode_entry(group, index, &value).map_err(|RecordDamage(what)| damaged(what))?;
         state.append(&entry).map_err(|misfit| damaged(what_breaks(&misfit)))?;
     }
     for (group, record) in records {
@@ -57,9 +57,9 @@ pub(crate) fn records(db: &DB) -> Result<BTreeMap<GroupId, GroupRecord>, AuditEr
     let first = key::group(GroupId(0));
     for item in db.iterator(IteratorMode::From(&first, rocksdb::Direction::Forward)) {
         let (key, value) = item.map_err(failed)?;
-        let Some(Key::Group(group)) = key::parse(&key) else { return Err(AuditError::ForeignKey) };
+        let Some(ParsedKey::Group(group)) = key::parse(&key) else { return Err(AuditError::ForeignKey) };
         let record = GroupRecord::decode(group, &value);
-        let damaged = |Damage(what)| AuditError::Damaged { group, index: LogIndex::ZERO, what };
+        let damaged = |RecordDamage(what)| AuditError::Damaged { group, index: LogIndex::ZERO, what };
         records.insert(group, record.map_err(damaged)?);
     }
     Ok(records)
@@ -69,10 +69,10 @@ fn failed(error: rocksdb::Error) -> AuditError {
     AuditError::Failed(error.into())
 }
 
-fn what_breaks(misfit: &Misfit) -> &'static str {
+fn what_breaks(misfit: &InvalidChange) -> &'static str {
     match misfit {
-        Misfit::OutOfOrder { .. } => "it doesn't follow the entry before it",
-        Misfit::BreaksChain { .. } => "it breaks the digest chain",
+        InvalidChange::OutOfOrder { .. } => "it doesn't follow the entry before it",
+        InvalidChange::BreaksChain { .. } => "it breaks the digest chain",
         _ => "it isn't the entry that was written",
     }
 }

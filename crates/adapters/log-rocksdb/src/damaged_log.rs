@@ -4,7 +4,7 @@ use blockraft_log::{Anchor, Cause, LogState};
 use blockraft_types::{Entry, GroupId, HardState, LogIndex};
 use rocksdb::{DB, Direction, ErrorKind, IteratorMode};
 
-use crate::key::{self, Key};
+use crate::key::{self, ParsedKey};
 use crate::record::{GroupRecord, decode_entry};
 
 /// Reads a group's log. A damaged value counts as missing; any other failure is an error.
@@ -17,7 +17,7 @@ pub(crate) struct DamagedLog<'a> {
 
 /// Sound entries that continue the digest chain from `anchor` to `last`; none if the two are equal.
 #[derive(Clone, Copy)]
-pub(crate) struct Run {
+pub(crate) struct IntactRun {
     pub(crate) anchor: Anchor,
     pub(crate) last: Anchor,
 }
@@ -35,7 +35,7 @@ impl DamagedLog<'_> {
     ///
     /// A log has no gaps, so only one run can be saved: the run around `applied`, or else the first. Applied entries
     /// are saved too, since their bodies may hold the only copy of some data.
-    pub(crate) fn best_run(self, recorded: Option<Anchor>, applied: Option<Anchor>) -> Result<Option<Run>, Cause> {
+    pub(crate) fn best_run(self, recorded: Option<Anchor>, applied: Option<Anchor>) -> Result<Option<IntactRun>, Cause> {
         let Some(applied) = applied else { return recorded.map(|anchor| self.run_after(anchor)).transpose() };
         let beginning = match recorded {
             Some(anchor) => anchor,
@@ -49,14 +49,14 @@ impl DamagedLog<'_> {
         Ok(Some(if around.anchor == around.last { first } else { around }))
     }
 
-    fn run_after(self, anchor: Anchor) -> Result<Run, Cause> {
+    fn run_after(self, anchor: Anchor) -> Result<IntactRun, Cause> {
         let mut sound = LogState::empty(HardState::default(), anchor);
         while let Some(entry) = self.entry(sound.last.position.index.next())? {
             if sound.append(&entry).is_err() {
                 break;
             }
         }
-        Ok(Run { anchor, last: sound.last })
+        Ok(IntactRun { anchor, last: sound.last })
     }
 
     /// The earliest entry from which the digest chain leads to `end` without a gap.
@@ -78,8 +78,8 @@ impl DamagedLog<'_> {
         let start = key::entry(self.group, LogIndex::ZERO);
         let found = db.iterator(IteratorMode::From(&start, Direction::Forward)).next().transpose();
         match unless_damaged(found)?.flatten().and_then(|(found, _)| key::parse(&found)) {
-            Some(Key::Entry(group, index)) if group == self.group => Ok(self.entry(index)?.as_ref().map(place_of)),
-            Some(Key::Entry(..) | Key::Group(_)) | None => Ok(None),
+            Some(ParsedKey::Entry(group, index)) if group == self.group => Ok(self.entry(index)?.as_ref().map(place_of)),
+            Some(ParsedKey::Entry(..) | ParsedKey::Group(_)) | None => Ok(None),
         }
     }
 

@@ -18,13 +18,13 @@ use crate::watermark;
 
 /// A locked log directory; dropping the value releases the lock.
 #[derive(Debug)]
-pub(crate) struct Directory {
+pub(crate) struct LockedDirectory {
     path: PathBuf,
     lock: File,
     _data: DataPath,
 }
 
-impl Drop for Directory {
+impl Drop for LockedDirectory {
     fn drop(&mut self) {
         // Closing the file isn't enough: a child process during its start holds a copy of the file, and thereby the
         // lock, until it runs its own program. If unlocking fails, only closing the file is left.
@@ -34,7 +34,7 @@ impl Drop for Directory {
 
 /// The content of the version record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Format {
+pub(crate) enum FormatRecord {
     /// The version written by this program.
     Ours,
     /// A later version.
@@ -52,7 +52,7 @@ pub(crate) enum LockError {
     Io(io::Error),
 }
 
-impl Directory {
+impl LockedDirectory {
     /// Locks an existing directory, without waiting.
     pub(crate) fn lock(path: &Path) -> Result<Self, LockError> {
         let lock = open_lock_file(&path.join("LOCK")).map_err(LockError::Io)?;
@@ -97,20 +97,20 @@ impl Directory {
 }
 
 /// Reads the version record of the directory at `path`.
-pub(crate) fn read_format(path: &Path) -> io::Result<Format> {
+pub(crate) fn read_format(path: &Path) -> io::Result<FormatRecord> {
     let bytes = match fs::read(format_path(path)) {
         Ok(bytes) => bytes,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Format::Missing),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(FormatRecord::Missing),
         Err(error) => return Err(error),
     };
-    let Some((record, checksum)) = bytes.split_last_chunk::<4>() else { return Ok(Format::Foreign) };
+    let Some((record, checksum)) = bytes.split_last_chunk::<4>() else { return Ok(FormatRecord::Foreign) };
     let whole = crc32c::crc32c(record) == u32::from_le_bytes(*checksum);
     Ok(match record.strip_prefix(MAGIC).and_then(|version| version.first_chunk::<4>()) {
         Some(version) if whole => match u32::from_le_bytes(*version) {
-            VERSION => Format::Ours,
-            newer => Format::Newer(newer),
+            VERSION => FormatRecord::Ours,
+            newer => FormatRecord::Newer(newer),
         },
-        _ => Format::Foreign,
+        _ => FormatRecord::Foreign,
     })
 }
 

@@ -27,19 +27,19 @@ pub(crate) fn group(group: GroupId) -> [u8; GROUP_KEY_BYTES] {
 
 /// A parsed key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Key {
+pub(crate) enum ParsedKey {
     Entry(GroupId, LogIndex),
     Group(GroupId),
 }
 
 /// Parses a key; `None` if the key isn't part of a log.
-pub(crate) fn parse(key: &[u8]) -> Option<Key> {
+pub(crate) fn parse(key: &[u8]) -> Option<ParsedKey> {
     match key {
         [ENTRY, g0, g1, g2, g3, index @ ..] => {
             let index = u64::from_be_bytes(index.try_into().ok()?);
-            Some(Key::Entry(GroupId(u32::from_be_bytes([*g0, *g1, *g2, *g3])), LogIndex(index)))
+            Some(ParsedKey::Entry(GroupId(u32::from_be_bytes([*g0, *g1, *g2, *g3])), LogIndex(index)))
         }
-        [GROUP, g0, g1, g2, g3] => Some(Key::Group(GroupId(u32::from_be_bytes([*g0, *g1, *g2, *g3])))),
+        [GROUP, g0, g1, g2, g3] => Some(ParsedKey::Group(GroupId(u32::from_be_bytes([*g0, *g1, *g2, *g3])))),
         _ => None,
     }
 }

@@ -12,11 +12,11 @@ use thiserror::Error;
 
 use crate::audit::{AuditError, audit, records};
 use crate::config::RocksLogConfig;
-use crate::directory::{self, Directory, Format, LockError};
+use crate::directory::{self, LockedDirectory, FormatRecord, LockError};
 use crate::engine;
-use crate::reader::Shared;
+use crate::reader::SharedDatabase;
 use crate::record::GroupRecord;
-use crate::watermark::{self, Mark, Stage, Testimony, Watermark};
+use crate::watermark::{self, WatermarkRecord, CreationStage, WatermarkContents, Watermark};
 
 /// Why a directory couldn't be made a log.
 #[derive(Debug, Error)]
@@ -209,16 +209,16 @@ impl OpenError {
 
 /// A group of an open log: its state and its watermark.
 #[derive(Debug)]
-pub(crate) struct Member {
+pub(crate) struct OpenGroup {
     pub(crate) state: LogState,
     pub(crate) watermark: Watermark,
 }
 
 /// An open, fully verified log.
 #[derive(Debug)]
-pub(crate) struct Opened {
-    pub(crate) shared: Shared,
-    pub(crate) members: BTreeMap<GroupId, Member>,
+pub(crate) struct OpenedLog {
+    pub(crate) shared: SharedDatabase,
+    pub(crate) members: BTreeMap<GroupId, OpenGroup>,
 }
 
 /// Makes the directory at `path` an empty log. Durable on return; an interrupted earlier attempt is started anew.
@@ -231,12 +231,12 @@ pub(crate) fn format(path: &Path) -> Result<(), FormatError> {
     if directory::has_foreign_log(path).map_err(io)? {
         return Err(formatted);
     }
-    let directory = Directory::lock(path).map_err(|error| match error {
+    let directory = LockedDirectory::lock(path).map_err(|error| match error {
         LockError::Held => FormatError::Locked { path: path.to_path_buf() },
         LockError::Io(source) => io(source),
     })?;
     // A log without its version record must not be taken for an unfinished attempt.
-    if directory::read_format(path).map_err(io)? != Format::Missing || !directory.watermarks().map_err(io)?.is_empty() {
+    if directory::read_format(path).map_err(io)? != FormatRecord::Missing || !directory.watermarks().map_err(io)?.is_empty() {
         return Err(formatted);
     }
     let db = engine::create(&directory.database(), RocksLogConfig::default()).map_err(database)?;
@@ -250,28 +250,28 @@ pub(crate) fn format(path: &Path) -> Result<(), FormatError> {
 }
 
 /// Decides whether a group may go on with only the beginning of its log, and gives the reason if not.
-pub(crate) type JudgeOfLoss<'a> = &'a mut dyn FnMut(GroupId, &LogState) -> Result<(), Cause>;
+pub(crate) type LossCheck<'a> = &'a mut dyn FnMut(GroupId, &LogState) -> Result<(), Cause>;
 
 /// Opens the log at `path`: all data is read and compared with the watermarks before RocksDB may change a file.
 pub(crate) fn open(
     path: &Path,
     config: RocksLogConfig,
     open_files_max: usize,
-    may_go_on: JudgeOfLoss<'_>,
-) -> Result<Opened, OpenError> {
+    may_go_on: LossCheck<'_>,
+) -> Result<OpenedLog, OpenError> {
     let io = |source| OpenError::Io { path: path.to_path_buf(), source };
     match directory::read_format(path).map_err(io)? {
-        Format::Ours => {}
-        Format::Missing => return Err(OpenError::Missing { path: path.to_path_buf() }),
-        Format::Foreign
+        FormatRecord::Ours => {}
+        FormatRecord::Missing => return Err(OpenError::Missing { path: path.to_path_buf() }),
+        FormatRecord::Foreign
             if !directory::has_foreign_log(path).map_err(io)? && path.join("db").try_exists().map_err(io)? =>
         {
             return Err(OpenError::VersionRecordDamaged { path: path.to_path_buf() });
         }
-        Format::Foreign => return Err(OpenError::NotALog { path: path.to_path_buf() }),
-        Format::Newer(found) => return Err(newer(path, found)),
+        FormatRecord::Foreign => return Err(OpenError::NotALog { path: path.to_path_buf() }),
+        FormatRecord::Newer(found) => return Err(newer(path, found)),
     }
-    let directory = Directory::lock(path).map_err(|error| match error {
+    let directory = LockedDirectory::lock(path).map_err(|error| match error {
         LockError::Held => OpenError::Locked { path: path.to_path_buf() },
         LockError::Io(source) => io(source),
     })?;
@@ -300,28 +300,28 @@ pub(crate) fn open(
     for (group, state) in states {
         let seen = seen(&state);
         let watermark = Watermark::open(directory.path(), group, seen).map_err(io)?;
-        members.insert(group, Member { state, watermark });
+        members.insert(group, OpenGroup { state, watermark });
     }
-    Ok(Opened { shared: Shared::new(db, directory), members })
+    Ok(OpenedLog { shared: SharedDatabase::new(db, directory), members })
 }
 
 /// The marks of all watermarks in the directory.
-fn testimonies(directory: &Directory) -> Result<BTreeMap<GroupId, Mark>, OpenError> {
+fn testimonies(directory: &LockedDirectory) -> Result<BTreeMap<GroupId, WatermarkRecord>, OpenError> {
     let path = directory.path();
     let io = |source| OpenError::Io { path: path.to_path_buf(), source };
     let mut marks = BTreeMap::new();
     for group in directory.watermarks().map_err(io)? {
         match watermark::read(path, group).map_err(io)? {
-            Testimony::Mark(mark) => marks.insert(group, mark),
-            Testimony::Newer(found) => return Err(newer(path, found)),
-            Testimony::Damaged => return Err(OpenError::WatermarkDamaged { group }),
+            WatermarkContents::Mark(mark) => marks.insert(group, mark),
+            WatermarkContents::Newer(found) => return Err(newer(path, found)),
+            WatermarkContents::Damaged => return Err(OpenError::WatermarkDamaged { group }),
         };
     }
     Ok(marks)
 }
 
 /// Compares the database with the acknowledged state, and records losses in the states of the groups.
-fn confront(states: &mut BTreeMap<GroupId, LogState>, marks: &BTreeMap<GroupId, Mark>) -> Result<(), OpenError> {
+fn confront(states: &mut BTreeMap<GroupId, LogState>, marks: &BTreeMap<GroupId, WatermarkRecord>) -> Result<(), OpenError> {
     for group in states.keys() {
         if !marks.contains_key(group) {
             return Err(OpenError::WatermarkMissing { group: *group });
@@ -330,7 +330,7 @@ fn confront(states: &mut BTreeMap<GroupId, LogState>, marks: &BTreeMap<GroupId, 
     for (&group, mark) in marks {
         match states.get_mut(&group) {
             Some(state) => confront_one(group, state, mark)?,
-            None if mark.stage == Stage::Creating => {}
+            None if mark.stage == CreationStage::Creating => {}
             None => return Err(OpenError::LostGroup { group, acknowledged: mark.position }),
         }
     }
@@ -339,7 +339,7 @@ fn confront(states: &mut BTreeMap<GroupId, LogState>, marks: &BTreeMap<GroupId, 
 
 /// The database is in its current or in an earlier state: replay may end early, but never skips a record. Term and vote
 /// are in the watermark before the node answers with them, so no acknowledged vote is lost with the end of the log.
-fn confront_one(group: GroupId, state: &mut LogState, mark: &Mark) -> Result<(), OpenError> {
+fn confront_one(group: GroupId, state: &mut LogState, mark: &WatermarkRecord) -> Result<(), OpenError> {
     let (acknowledged, found) = (mark.hard_state, state.hard_state);
     let is_older = found.term < acknowledged.term || found == HardState { voted_for: None, ..acknowledged };
     let mut is_cut = is_older && found != acknowledged;
@@ -368,9 +368,9 @@ fn confront_one(group: GroupId, state: &mut LogState, mark: &Mark) -> Result<(),
 }
 
 /// The mark for the watermark of an open group.
-pub(crate) fn seen(state: &LogState) -> Mark {
+pub(crate) fn seen(state: &LogState) -> WatermarkRecord {
     let LogState { hard_state, lost_tail, last, .. } = *state;
-    Mark { stage: Stage::Live, hard_state, position: last.position, lost_tail }
+    WatermarkRecord { stage: CreationStage::Live, hard_state, position: last.position, lost_tail }
 }
 
 fn record_of((group, state): (&GroupId, &LogState)) -> (GroupId, GroupRecord) {

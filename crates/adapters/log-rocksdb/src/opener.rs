@@ -48,12 +48,12 @@ fn open_or_format(path: &Path) -> Result<RocksLog, Cause> {
 }
 
 fn damaged(source: OpenError) -> Cause {
-    Damage::new(Damaged { source }).into()
+    Damage::new(DamagedLogError { source }).into()
 }
 
 #[derive(Debug, thiserror::Error)]
 #[error("the log is damaged: {REMEDY}")]
-struct Damaged {
+struct DamagedLogError {
     source: OpenError,
 }
 

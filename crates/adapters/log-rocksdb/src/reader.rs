@@ -8,21 +8,21 @@ use blockraft_log::{Anchor, Cause, ENTRY_OVERHEAD_BYTES, LogReader, ReadError};
 use blockraft_types::{Entry, GroupId, LogIndex};
 use rocksdb::{DB, ReadOptions, Snapshot};
 
-use crate::directory::Directory;
+use crate::directory::LockedDirectory;
 use crate::key;
-use crate::record::{Damage, GroupRecord, decode_entry};
+use crate::record::{RecordDamage, GroupRecord, decode_entry};
 
 /// An open database, shared by a single writer and all readers; every clone keeps the database open.
 #[derive(Clone)]
-pub(crate) struct Shared {
+pub(crate) struct SharedDatabase {
     // Fields are dropped in order of declaration: the database is closed before the directory's lock is released.
     pub(crate) db: Arc<DB>,
-    pub(crate) directory: Arc<Directory>,
+    pub(crate) directory: Arc<LockedDirectory>,
     pub(crate) poisoned: Arc<AtomicBool>,
 }
 
-impl Shared {
-    pub(crate) fn new(db: DB, directory: Directory) -> Self {
+impl SharedDatabase {
+    pub(crate) fn new(db: DB, directory: LockedDirectory) -> Self {
         Self { db: Arc::new(db), directory: Arc::new(directory), poisoned: Arc::default() }
     }
 
@@ -36,7 +36,7 @@ impl Shared {
     }
 }
 
-impl LogReader for Shared {
+impl LogReader for SharedDatabase {
     fn entries(
         &self,
         group: GroupId,
@@ -51,7 +51,7 @@ impl LogReader for Shared {
         let record = view.get_pinned(key::group(group)).map_err(|error| failed(group, error.into()))?;
         let record = record.ok_or(ReadError::UnknownGroup { group })?;
         let damaged = |index, what| ReadError::Damaged { group, index, what };
-        let record = GroupRecord::decode(group, &record).map_err(|Damage(what)| damaged(LogIndex::ZERO, what))?;
+        let record = GroupRecord::decode(group, &record).map_err(|RecordDamage(what)| damaged(LogIndex::ZERO, what))?;
         let anchor = record.anchor.position;
         if first <= anchor.index {
             return Err(ReadError::Compacted { group, first, anchor });
@@ -78,7 +78,7 @@ impl LogReader for Shared {
             if key != key::entry(group, index) {
                 return Err(damaged(index, "the entry is missing"));
             }
-            let entry = decode_entry(group, index, value).map_err(|Damage(what)| damaged(index, what))?;
+            let entry = decode_entry(group, index, value).map_err(|RecordDamage(what)| damaged(index, what))?;
             if !entry.head.follows(previous.chain) {
                 return Err(damaged(index, "it breaks the digest chain"));
             }
@@ -95,7 +95,7 @@ impl LogReader for Shared {
     }
 }
 
-impl fmt::Debug for Shared {
+impl fmt::Debug for SharedDatabase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { db: _, directory, poisoned } = self;
         f.debug_struct("Shared").field("directory", directory).field("poisoned", poisoned).finish_non_exhaustive()
@@ -106,7 +106,7 @@ fn anchor_at(view: &Snapshot<'_>, group: GroupId, index: LogIndex) -> Result<Anc
     let damaged = |what| ReadError::Damaged { group, index, what };
     let value = view.get_pinned(key::entry(group, index)).map_err(|error| failed(group, error.into()))?;
     let value = value.ok_or_else(|| damaged("the entry is missing"))?;
-    let entry = decode_entry(group, index, &value).map_err(|Damage(what)| damaged(what))?;
+    let entry = decode_entry(group, index, &value).map_err(|RecordDamage(what)| damaged(what))?;
     Ok(Anchor { position: entry.head.position, chain: entry.head.chain })
 }
 

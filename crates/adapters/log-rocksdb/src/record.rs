@@ -22,7 +22,7 @@ pub(crate) struct GroupRecord {
 
 /// Why bytes aren't a valid value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Damage(pub(crate) &'static str);
+pub(crate) struct RecordDamage(pub(crate) &'static str);
 
 impl GroupRecord {
     pub(crate) fn encode(&self, group: GroupId) -> Vec<u8> {
@@ -36,7 +36,7 @@ impl GroupRecord {
         seal(&key::group(group), value)
     }
 
-    pub(crate) fn decode(group: GroupId, value: &[u8]) -> Result<Self, Damage> {
+    pub(crate) fn decode(group: GroupId, value: &[u8]) -> Result<Self, RecordDamage> {
         let mut rest = unseal(&key::group(group), value)?;
         let record = Self {
             hard_state: take_hard_state(&mut rest)?,
@@ -69,7 +69,7 @@ pub(crate) fn encode_entry(group: GroupId, entry: &Entry) -> Vec<u8> {
 }
 
 /// Decodes an entry and checks the body against the head; the caller has to check the digest chain.
-pub(crate) fn decode_entry(group: GroupId, index: LogIndex, value: &[u8]) -> Result<Entry, Damage> {
+pub(crate) fn decode_entry(group: GroupId, index: LogIndex, value: &[u8]) -> Result<Entry, RecordDamage> {
     let mut rest = unseal(&key::entry(group, index), value)?;
     let kind = take::<1>(&mut rest)?;
     let position = Position { term: Term(take_u64(&mut rest)?), index };
@@ -82,13 +82,13 @@ pub(crate) fn decode_entry(group: GroupId, index: LogIndex, value: &[u8]) -> Res
         [MEMBERSHIP] => {
             // Membership entries have no body: the rest is the configuration.
             let membership = Membership::decode(core::mem::take(&mut rest));
-            EntryKind::Membership(Box::new(membership.map_err(|_| Damage("no configuration"))?))
+            EntryKind::Membership(Box::new(membership.map_err(|_| RecordDamage("no configuration"))?))
         }
-        _ => return Err(Damage("unknown kind of entry")),
+        _ => return Err(RecordDamage("unknown kind of entry")),
     };
     let head = EntryHead { position, kind, body_bytes, body_digest, chain };
     let entry = Entry { head, body: Bytes::copy_from_slice(rest) };
-    if entry.body_matches_head() { Ok(entry) } else { Err(Damage("the body isn't the one its head describes")) }
+    if entry.body_matches_head() { Ok(entry) } else { Err(RecordDamage("the body isn't the one its head describes")) }
 }
 
 pub(crate) fn put_hard_state(bytes: &mut Vec<u8>, hard_state: HardState) {
@@ -97,28 +97,28 @@ pub(crate) fn put_hard_state(bytes: &mut Vec<u8>, hard_state: HardState) {
     bytes.extend_from_slice(&hard_state.voted_for.map_or(0, |node| node.0).to_le_bytes());
 }
 
-pub(crate) fn take_hard_state(rest: &mut &[u8]) -> Result<HardState, Damage> {
+pub(crate) fn take_hard_state(rest: &mut &[u8]) -> Result<HardState, RecordDamage> {
     let term = Term(take_u64(rest)?);
     let voted = take::<1>(rest)?;
     let node = NodeId(take_u64(rest)?);
     match voted {
         [0] => Ok(HardState { term, voted_for: None }),
         [1] => Ok(HardState { term, voted_for: Some(node) }),
-        _ => Err(Damage("a vote neither given nor kept")),
+        _ => Err(RecordDamage("a vote neither given nor kept")),
     }
 }
 
-pub(crate) fn take<const N: usize>(rest: &mut &[u8]) -> Result<[u8; N], Damage> {
-    let (taken, left) = rest.split_first_chunk::<N>().ok_or(Damage("the value is too short"))?;
+pub(crate) fn take<const N: usize>(rest: &mut &[u8]) -> Result<[u8; N], RecordDamage> {
+    let (taken, left) = rest.split_first_chunk::<N>().ok_or(RecordDamage("the value is too short"))?;
     *rest = left;
     Ok(*taken)
 }
 
-pub(crate) fn take_u64(rest: &mut &[u8]) -> Result<u64, Damage> {
+pub(crate) fn take_u64(rest: &mut &[u8]) -> Result<u64, RecordDamage> {
     take(rest).map(u64::from_le_bytes)
 }
 
-fn take_anchor(rest: &mut &[u8]) -> Result<Anchor, Damage> {
+fn take_anchor(rest: &mut &[u8]) -> Result<Anchor, RecordDamage> {
     let position = Position { term: Term(take_u64(rest)?), index: LogIndex(take_u64(rest)?) };
     Ok(Anchor { position, chain: ChainDigest::from_bytes(take(rest)?) })
 }
@@ -130,19 +130,19 @@ fn seal(key: &[u8], mut value: Vec<u8>) -> Vec<u8> {
 }
 
 /// The bytes between version and checksum, once version and checksum are verified.
-fn unseal<'a>(key: &[u8], value: &'a [u8]) -> Result<&'a [u8], Damage> {
-    let (sealed, checksum) = value.split_last_chunk::<4>().ok_or(Damage("the value is too short"))?;
+fn unseal<'a>(key: &[u8], value: &'a [u8]) -> Result<&'a [u8], RecordDamage> {
+    let (sealed, checksum) = value.split_last_chunk::<4>().ok_or(RecordDamage("the value is too short"))?;
     if crc32c::crc32c_append(crc32c::crc32c(key), sealed) != u32::from_le_bytes(*checksum) {
-        return Err(Damage("the checksum doesn't match"));
+        return Err(RecordDamage("the checksum doesn't match"));
     }
     match sealed {
         [VERSION, rest @ ..] => Ok(rest),
-        _ => Err(Damage("a value of a version that this program doesn't know")),
+        _ => Err(RecordDamage("a value of a version that this program doesn't know")),
     }
 }
 
-fn end(rest: &[u8]) -> Result<(), Damage> {
-    if rest.is_empty() { Ok(()) } else { Err(Damage("the value is too long")) }
+fn end(rest: &[u8]) -> Result<(), RecordDamage> {
+    if rest.is_empty() { Ok(()) } else { Err(RecordDamage("the value is too long")) }
 }
 
 const VERSION: u8 = 1;

@@ -13,12 +13,12 @@ use thiserror::Error;
 
 use crate::audit::{AuditError, records};
 use crate::config::OPEN_FILES_MAX;
-use crate::damaged_log::{DamagedLog, Run, unless_damaged};
-use crate::directory::{self, Directory, Format, LockError};
+use crate::damaged_log::{DamagedLog, IntactRun, unless_damaged};
+use crate::directory::{self, LockedDirectory, FormatRecord, LockError};
 use crate::engine;
 use crate::record::GroupRecord;
 use crate::store::RocksLog;
-use crate::watermark::{self, Mark, Stage, Testimony};
+use crate::watermark::{self, WatermarkRecord, CreationStage, WatermarkContents};
 
 /// Why a damaged log wasn't salvaged; the log is unchanged.
 #[derive(Debug, Error)]
@@ -94,10 +94,10 @@ impl RocksLog {
 fn salvage(damaged: &Path, to: &Path, applied: &BTreeMap<GroupId, Anchor>) -> Result<(), SalvageError> {
     let unreadable = |source: Cause| SalvageError::Unreadable { path: damaged.to_path_buf(), source };
     let unwritable = |source: Cause| SalvageError::Unwritable { path: to.to_path_buf(), source };
-    if let Format::Newer(_) = directory::read_format(damaged).map_err(|error| unreadable(error.into()))? {
+    if let FormatRecord::Newer(_) = directory::read_format(damaged).map_err(|error| unreadable(error.into()))? {
         return Err(SalvageError::Newer { path: damaged.to_path_buf() });
     }
-    let directory = Directory::lock(damaged).map_err(|error| match error {
+    let directory = LockedDirectory::lock(damaged).map_err(|error| match error {
         LockError::Held => SalvageError::Locked { path: damaged.to_path_buf() },
         LockError::Io(source) => unreadable(source.into()),
     })?;
@@ -119,15 +119,15 @@ fn salvage(damaged: &Path, to: &Path, applied: &BTreeMap<GroupId, Anchor>) -> Re
     let mut log = RocksLog::open(to).map_err(|error| unwritable(error.into()))?;
     for group in groups {
         let mark = match watermark::read(damaged, group) {
-            Ok(Testimony::Mark(mark)) => Some(mark),
-            Ok(Testimony::Newer(_)) => return Err(SalvageError::Newer { path: damaged.to_path_buf() }),
-            Ok(Testimony::Damaged) => None,
+            Ok(WatermarkContents::Mark(mark)) => Some(mark),
+            Ok(WatermarkContents::Newer(_)) => return Err(SalvageError::Newer { path: damaged.to_path_buf() }),
+            Ok(WatermarkContents::Damaged) => None,
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(unreadable(error.into())),
         };
         let old = DamagedLog { db: db.as_ref(), group };
         let record = old.record().map_err(unreadable)?;
-        if record.is_none() && mark.is_some_and(|mark| mark.stage == Stage::Creating) {
+        if record.is_none() && mark.is_some_and(|mark| mark.stage == CreationStage::Creating) {
             continue;
         }
         let run = old.best_run(record.map(|record| record.anchor), applied.get(&group).copied()).map_err(unreadable)?;
@@ -135,14 +135,14 @@ fn salvage(damaged: &Path, to: &Path, applied: &BTreeMap<GroupId, Anchor>) -> Re
         log.create_group(group, run.anchor).map_err(|error| unwritable(error.into()))?;
         let applied_term = applied.get(&group).map_or(Term(0), |anchor| anchor.position.term);
         copy(old, run, applied_term, record, mark, &mut log).map_err(|error| match error {
-            Trouble::Read(source) => unreadable(source),
-            Trouble::Write(source) => unwritable(source),
+            CopyFailure::Read(source) => unreadable(source),
+            CopyFailure::Write(source) => unwritable(source),
         })?;
     }
     Ok(())
 }
 
-enum Trouble {
+enum CopyFailure {
     Read(Cause),
     Write(Cause),
 }
@@ -150,32 +150,32 @@ enum Trouble {
 /// Copies the entries of `run`, and records the loss.
 fn copy(
     old: DamagedLog<'_>,
-    run: Run,
+    run: IntactRun,
     applied_term: Term,
     record: Option<GroupRecord>,
-    mark: Option<Mark>,
+    mark: Option<WatermarkRecord>,
     log: &mut RocksLog,
-) -> Result<(), Trouble> {
+) -> Result<(), CopyFailure> {
     let (group, last) = (old.group, run.last.position);
     // A reset to the applied position would make the log forget a loss of an earlier term.
     let least = HardState { term: last.term.max(applied_term), voted_for: None };
     let recorded = newest(least, record.map(|record| record.hard_state));
     let hard_state = newest(recorded, mark.map(|mark| mark.hard_state));
-    let mut batches = Batches { group, number: 0, hard_state: Some(hard_state), entries: Vec::new(), bytes: 0 };
+    let mut batches = SalvageBatches { group, number: 0, hard_state: Some(hard_state), entries: Vec::new(), bytes: 0 };
     for before in run.anchor.position.index.0..last.index.0 {
-        let entry = old.entry(LogIndex(before).next()).map_err(Trouble::Read)?;
-        let entry = entry.ok_or_else(|| Trouble::Read("an entry changed between two reads".into()))?;
+        let entry = old.entry(LogIndex(before).next()).map_err(CopyFailure::Read)?;
+        let entry = entry.ok_or_else(|| CopyFailure::Read("an entry changed between two reads".into()))?;
         let bytes = size_of::<Entry>() + entry.body.len();
         batches.add(entry, bytes, log)?;
     }
     batches.write(log)?;
     let marked = mark.map(|mark| mark.position.index.max(mark.lost_tail.map_or(LogIndex::ZERO, |lost| lost.index)));
     let ends = record.map(|record| record.last.position.index).into_iter().chain(marked);
-    log.lose_tail(group, ends.fold(last.index, LogIndex::max)).map_err(Trouble::Write)
+    log.lose_tail(group, ends.fold(last.index, LogIndex::max)).map_err(CopyFailure::Write)
 }
 
 /// The next batch to write.
-struct Batches {
+struct SalvageBatches {
     group: GroupId,
     number: u64,
     hard_state: Option<HardState>,
@@ -183,20 +183,20 @@ struct Batches {
     bytes: usize,
 }
 
-impl Batches {
-    fn add(&mut self, entry: Entry, bytes: usize, log: &mut RocksLog) -> Result<(), Trouble> {
+impl SalvageBatches {
+    fn add(&mut self, entry: Entry, bytes: usize, log: &mut RocksLog) -> Result<(), CopyFailure> {
         self.entries.push(entry);
         self.bytes += bytes;
         if BATCH_BYTES <= self.bytes { self.write(log) } else { Ok(()) }
     }
 
-    fn write(&mut self, log: &mut RocksLog) -> Result<(), Trouble> {
+    fn write(&mut self, log: &mut RocksLog) -> Result<(), CopyFailure> {
         self.number += 1;
         self.bytes = 0;
         let ticket = PersistTicket::new(self.group, PersistNumber(self.number));
         let (hard_state, entries) = (self.hard_state.take(), core::mem::take(&mut self.entries));
         let batch = Batch { hard_state, entries, ..Batch::new(ticket) };
-        log.persist(vec![batch]).map(drop).map_err(|error| Trouble::Write(error.into()))
+        log.persist(vec![batch]).map(drop).map_err(|error| CopyFailure::Write(error.into()))
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use blockraft_log::{
-    Admission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
+    BatchAdmission, Anchor, Batch, Cause, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore,
     PersistError, ReadError, ResetError, WriteTotals,
 };
 use blockraft_types::{GroupId, HardState, LogIndex, PersistNumber, PersistReceipt, PersistTicket, Position};
@@ -18,21 +18,21 @@ use thiserror::Error;
 use crate::config::{OPEN_FILES_MAX, RocksLogConfig};
 use crate::engine;
 use crate::key;
-use crate::open::{self, FormatError, Member, OpenError};
-use crate::reader::Shared;
+use crate::open::{self, FormatError, OpenGroup, OpenError};
+use crate::reader::SharedDatabase;
 use crate::record::{GroupRecord, encode_entry};
 use crate::table_eviction::TableEviction;
-use crate::watermark::{MARK_BYTES, Mark, Watermark, Written};
+use crate::watermark::{MARK_BYTES, WatermarkRecord, Watermark, WriteDurability};
 
 /// A [`LogStore`] in its own directory.
 ///
 /// The log is closed when the store and all its readers are dropped; another process can then open the directory.
 pub struct RocksLog {
-    members: BTreeMap<GroupId, Member>,
+    members: BTreeMap<GroupId, OpenGroup>,
     totals: WriteTotals,
     synced: WriteOptions,
     eviction: TableEviction,
-    pub(crate) shared: Shared,
+    pub(crate) shared: SharedDatabase,
 }
 
 /// RocksDB couldn't flush or compact.
@@ -162,12 +162,12 @@ impl RocksLog {
     }
 
     /// Checks all batches and computes the next state of each group, before any write.
-    fn admit(&self, batches: &[Batch]) -> Result<BTreeMap<GroupId, Admission>, PersistError> {
-        let mut admissions = BTreeMap::<GroupId, Admission>::new();
+    fn admit(&self, batches: &[Batch]) -> Result<BTreeMap<GroupId, BatchAdmission>, PersistError> {
+        let mut admissions = BTreeMap::<GroupId, BatchAdmission>::new();
         for batch in batches {
             let group = batch.group();
             let member = self.members.get(&group).ok_or(PersistError::UnknownGroup { group })?;
-            let admission = admissions.entry(group).or_insert_with(|| Admission::new(member.state.clone()));
+            let admission = admissions.entry(group).or_insert_with(|| BatchAdmission::new(member.state.clone()));
             let verdict = admission.admit(batch, |index| self.stored(group, &member.state, index));
             let verdict = self.fatal(verdict.map_err(Cause::from)).map_err(|source| PersistError::Failed { source })?;
             verdict.map_err(|source| PersistError::Misfit { group, source })?;
@@ -183,7 +183,7 @@ impl RocksLog {
     fn write(
         &mut self,
         batches: Vec<Batch>,
-        admissions: BTreeMap<GroupId, Admission>,
+        admissions: BTreeMap<GroupId, BatchAdmission>,
     ) -> Result<Vec<PersistTicket>, Cause> {
         self.lower_marks(&admissions)?;
         let mut writes = WriteBatch::default();
@@ -213,7 +213,7 @@ impl RocksLog {
 
     /// Lowers watermarks before a truncation, which must not reach the log while a watermark still vouches for dropped
     /// entries.
-    fn lower_marks(&mut self, admissions: &BTreeMap<GroupId, Admission>) -> io::Result<()> {
+    fn lower_marks(&mut self, admissions: &BTreeMap<GroupId, BatchAdmission>) -> io::Result<()> {
         for (&group, admission) in admissions {
             let member = self.members.get_mut(&group).expect("admissions are made of members");
             let mark = member.watermark.mark();
@@ -221,8 +221,8 @@ impl RocksLog {
             let index = from.previous();
             let term = member.state.term_at(index).expect("the entry before a truncation is in the log");
             let position = Position { term, index };
-            member.watermark.put_synced(group, Mark { position, ..mark })?;
-            self.count_mark(Written::Synced);
+            member.watermark.put_synced(group, WatermarkRecord { position, ..mark })?;
+            self.count_mark(WriteDurability::Synced);
         }
         Ok(())
     }
@@ -233,12 +233,12 @@ impl RocksLog {
         let (mark, seen) = (member.watermark.mark(), open::seen(&member.state));
         let written = if seen == mark {
             return Ok(());
-        } else if seen == (Mark { position: seen.position, ..mark }) {
+        } else if seen == (WatermarkRecord { position: seen.position, ..mark }) {
             member.watermark.raise(group, seen.position)?
         } else {
             // Term and vote are never late: they are on the device before the caller gets the receipt.
             member.watermark.put_synced(group, seen)?;
-            Written::Synced
+            WriteDurability::Synced
         };
         self.count_mark(written);
         Ok(())
@@ -258,11 +258,11 @@ impl RocksLog {
         Ok(())
     }
 
-    fn count_mark(&mut self, written: Written) {
+    fn count_mark(&mut self, written: WriteDurability) {
         let (syncs, marks) = match written {
             // A synced mark is copied into the other slot.
-            Written::Synced => (1, 2),
-            Written::Unsynced => (0, 1),
+            WriteDurability::Synced => (1, 2),
+            WriteDurability::Unsynced => (0, 1),
         };
         self.totals.syncs += syncs;
         self.totals.bytes_written += marks * MARK_BYTES as u64;
@@ -277,9 +277,9 @@ impl RocksLog {
         put_record(&mut writes, group, &state);
         self.write_synced(writes)?;
         watermark.put_synced(group, open::seen(&state))?;
-        self.count_mark(Written::Synced);
-        self.count_mark(Written::Synced);
-        self.members.insert(group, Member { state, watermark });
+        self.count_mark(WriteDurability::Synced);
+        self.count_mark(WriteDurability::Synced);
+        self.members.insert(group, OpenGroup { state, watermark });
         Ok(())
     }
 
@@ -296,7 +296,7 @@ impl RocksLog {
     fn write_reset(&mut self, group: GroupId, anchor: Anchor) -> Result<(), Cause> {
         let member = self.members.get_mut(&group).expect("the caller found this member");
         let mark = member.watermark.mark();
-        member.watermark.put_synced(group, Mark { position: Position::ZERO, ..mark })?;
+        member.watermark.put_synced(group, WatermarkRecord { position: Position::ZERO, ..mark })?;
         member.state.reset(anchor);
         let mut writes = WriteBatch::default();
         writes.delete_range(key::entry(group, LogIndex::ZERO), key::entries_end(group));
@@ -304,8 +304,8 @@ impl RocksLog {
         self.write_synced(writes)?;
         let member = self.members.get_mut(&group).expect("the caller found this member");
         member.watermark.put_synced(group, open::seen(&member.state))?;
-        self.count_mark(Written::Synced);
-        self.count_mark(Written::Synced);
+        self.count_mark(WriteDurability::Synced);
+        self.count_mark(WriteDurability::Synced);
         Ok(())
     }
 }

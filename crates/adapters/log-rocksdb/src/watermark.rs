@@ -18,12 +18,12 @@ use blockraft_page_cache::reconcile;
 use blockraft_platform::FileExt;
 use blockraft_types::{GroupId, HardState, LogIndex, LostTail, Position, Term};
 
-use crate::record::{Damage, put_hard_state, take, take_hard_state, take_u64};
+use crate::record::{RecordDamage, put_hard_state, take, take_hard_state, take_u64};
 
 /// The acknowledged state of a group, as recorded in the watermark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Mark {
-    pub(crate) stage: Stage,
+pub(crate) struct WatermarkRecord {
+    pub(crate) stage: CreationStage,
     pub(crate) hard_state: HardState,
     /// All entries up to here were durable. The position may lag.
     pub(crate) position: Position,
@@ -33,7 +33,7 @@ pub(crate) struct Mark {
 
 /// How far the creation of a group came.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub(crate) enum CreationStage {
     /// The group may or may not be in the database, and no entry or vote was acknowledged.
     Creating,
     /// The group is in the database.
@@ -44,18 +44,18 @@ pub(crate) enum Stage {
 #[derive(Debug)]
 pub(crate) struct Watermark {
     file: File,
-    mark: Mark,
+    mark: WatermarkRecord,
     sequence: u64,
     /// The slot that may be overwritten; the other slot is synced.
-    spare: Slot,
+    spare: WatermarkSlot,
     unsynced_raises: u32,
 }
 
 /// The content of a watermark file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Testimony {
+pub(crate) enum WatermarkContents {
     /// The valid mark.
-    Mark(Mark),
+    Mark(WatermarkRecord),
     /// Written by a later version of the program.
     Newer(u32),
     /// No slot verifies.
@@ -64,20 +64,20 @@ pub(crate) enum Testimony {
 
 /// Whether a write to the file waited for the device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Written {
+pub(crate) enum WriteDurability {
     Synced,
     Unsynced,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Slot {
+enum WatermarkSlot {
     First,
     Second,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Content {
-    Mark(u64, Mark),
+enum SlotContent {
+    Mark(u64, WatermarkRecord),
     Newer(u32),
     Damaged,
 }
@@ -94,7 +94,7 @@ pub(crate) fn group_of(name: &str) -> Option<GroupId> {
 }
 
 /// Reads a watermark without changing the file.
-pub(crate) fn read(directory: &Path, group: GroupId) -> io::Result<Testimony> {
+pub(crate) fn read(directory: &Path, group: GroupId) -> io::Result<WatermarkContents> {
     let file = File::open(path(directory, group))?;
     Ok(judge(read_slots(&file, group)?))
 }
@@ -107,32 +107,32 @@ impl Watermark {
         let unfinished = path(directory, group).with_extension("new");
         let file = options.open(&unfinished)?;
         file.set_len(2 * SLOT_BYTES)?;
-        let mark = Mark {
-            stage: Stage::Creating,
+        let mark = WatermarkRecord {
+            stage: CreationStage::Creating,
             hard_state: HardState::default(),
             position: Position::ZERO,
             lost_tail: None,
         };
-        let mut watermark = Self { file, mark, sequence: 0, spare: Slot::First, unsynced_raises: 0 };
+        let mut watermark = Self { file, mark, sequence: 0, spare: WatermarkSlot::First, unsynced_raises: 0 };
         watermark.put_synced(group, mark)?;
         fs::rename(unfinished, path(directory, group))?;
         Ok(watermark)
     }
 
     /// Opens an existing watermark, and leaves `mark` in both slots, synced.
-    pub(crate) fn open(directory: &Path, group: GroupId, mark: Mark) -> io::Result<Self> {
+    pub(crate) fn open(directory: &Path, group: GroupId, mark: WatermarkRecord) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).open(path(directory, group))?;
         // A slot may be in the page cache only, because it is unsynced or its write failed.
         reconcile(&file, ..)?;
         let slots = read_slots(&file, group)?;
         let [first, second] = slots.map(|content| match content {
-            Content::Mark(sequence, _) => sequence,
-            Content::Newer(_) | Content::Damaged => 0,
+            SlotContent::Mark(sequence, _) => sequence,
+            SlotContent::Newer(_) | SlotContent::Damaged => 0,
         });
-        let spare = if first < second { Slot::First } else { Slot::Second };
+        let spare = if first < second { WatermarkSlot::First } else { WatermarkSlot::Second };
         let mut watermark = Self { file, mark, sequence: first.max(second), spare, unsynced_raises: 0 };
         let is_level =
-            matches!(slots, [Content::Mark(_, one), Content::Mark(_, other)] if one == mark && other == mark);
+            matches!(slots, [SlotContent::Mark(_, one), SlotContent::Mark(_, other)] if one == mark && other == mark);
         if !is_level {
             // Written twice: the first write leaves a synced slot beside the slot that counted so far, and the second
             // replaces the latter.
@@ -142,17 +142,17 @@ impl Watermark {
         Ok(watermark)
     }
 
-    pub(crate) fn mark(&self) -> Mark {
+    pub(crate) fn mark(&self) -> WatermarkRecord {
         self.mark
     }
 
     /// Replaces the mark and waits for the device.
-    pub(crate) fn put_synced(&mut self, group: GroupId, mark: Mark) -> io::Result<()> {
+    pub(crate) fn put_synced(&mut self, group: GroupId, mark: WatermarkRecord) -> io::Result<()> {
         self.put(group, mark)?;
         self.file.sync_data()?;
         self.spare = match self.spare {
-            Slot::First => Slot::Second,
-            Slot::Second => Slot::First,
+            WatermarkSlot::First => WatermarkSlot::Second,
+            WatermarkSlot::Second => WatermarkSlot::First,
         };
         self.unsynced_raises = 0;
         // The copy needs no sync: until it arrives the other slot counts.
@@ -160,18 +160,18 @@ impl Watermark {
     }
 
     /// Raises the position. Only one in [`RAISES_PER_SYNC`] calls waits for the device.
-    pub(crate) fn raise(&mut self, group: GroupId, position: Position) -> io::Result<Written> {
-        let mark = Mark { position, ..self.mark };
+    pub(crate) fn raise(&mut self, group: GroupId, position: Position) -> io::Result<WriteDurability> {
+        let mark = WatermarkRecord { position, ..self.mark };
         self.unsynced_raises += 1;
         if self.unsynced_raises < RAISES_PER_SYNC {
             self.put(group, mark)?;
-            return Ok(Written::Unsynced);
+            return Ok(WriteDurability::Unsynced);
         }
         self.put_synced(group, mark)?;
-        Ok(Written::Synced)
+        Ok(WriteDurability::Synced)
     }
 
-    fn put(&mut self, group: GroupId, mark: Mark) -> io::Result<()> {
+    fn put(&mut self, group: GroupId, mark: WatermarkRecord) -> io::Result<()> {
         self.sequence += 1;
         self.file.write_all_at(&encode(group, self.sequence, mark), self.spare.offset())?;
         self.mark = mark;
@@ -179,7 +179,7 @@ impl Watermark {
     }
 }
 
-impl Slot {
+impl WatermarkSlot {
     const fn offset(self) -> u64 {
         match self {
             Self::First => 0,
@@ -188,32 +188,32 @@ impl Slot {
     }
 }
 
-fn read_slots(file: &File, group: GroupId) -> io::Result<[Content; 2]> {
-    let read = |slot: Slot| {
+fn read_slots(file: &File, group: GroupId) -> io::Result<[SlotContent; 2]> {
+    let read = |slot: WatermarkSlot| {
         let mut bytes = [0; MARK_BYTES + LOSS_BYTES];
         match file.read_exact_at(&mut bytes, slot.offset()) {
-            Ok(()) => Ok(parse(group, &bytes).unwrap_or(Content::Damaged)),
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(Content::Damaged),
+            Ok(()) => Ok(parse(group, &bytes).unwrap_or(SlotContent::Damaged)),
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(SlotContent::Damaged),
             Err(error) => Err(error),
         }
     };
-    Ok([read(Slot::First)?, read(Slot::Second)?])
+    Ok([read(WatermarkSlot::First)?, read(WatermarkSlot::Second)?])
 }
 
-fn judge(slots: [Content; 2]) -> Testimony {
+fn judge(slots: [SlotContent; 2]) -> WatermarkContents {
     match slots {
-        [Content::Newer(version), _] | [_, Content::Newer(version)] => Testimony::Newer(version),
-        [Content::Mark(one, first), Content::Mark(two, second)] => {
-            Testimony::Mark(if one < two { second } else { first })
+        [SlotContent::Newer(version), _] | [_, SlotContent::Newer(version)] => WatermarkContents::Newer(version),
+        [SlotContent::Mark(one, first), SlotContent::Mark(two, second)] => {
+            WatermarkContents::Mark(if one < two { second } else { first })
         }
-        [Content::Mark(_, mark), Content::Damaged] | [Content::Damaged, Content::Mark(_, mark)] => {
-            Testimony::Mark(mark)
+        [SlotContent::Mark(_, mark), SlotContent::Damaged] | [SlotContent::Damaged, SlotContent::Mark(_, mark)] => {
+            WatermarkContents::Mark(mark)
         }
-        [Content::Damaged, Content::Damaged] => Testimony::Damaged,
+        [SlotContent::Damaged, SlotContent::Damaged] => WatermarkContents::Damaged,
     }
 }
 
-fn encode(group: GroupId, sequence: u64, mark: Mark) -> Vec<u8> {
+fn encode(group: GroupId, sequence: u64, mark: WatermarkRecord) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(MARK_BYTES);
     bytes.extend_from_slice(MAGIC);
     let version = if mark.lost_tail.is_some() { VERSION } else { VERSION_WITHOUT_LOSS };
@@ -221,8 +221,8 @@ fn encode(group: GroupId, sequence: u64, mark: Mark) -> Vec<u8> {
     bytes.extend_from_slice(&group.0.to_le_bytes());
     bytes.extend_from_slice(&sequence.to_le_bytes());
     bytes.push(match mark.stage {
-        Stage::Creating => 0,
-        Stage::Live => 1,
+        CreationStage::Creating => 0,
+        CreationStage::Live => 1,
     });
     put_hard_state(&mut bytes, mark.hard_state);
     bytes.extend_from_slice(&mark.position.term.0.to_le_bytes());
@@ -239,27 +239,27 @@ fn encode(group: GroupId, sequence: u64, mark: Mark) -> Vec<u8> {
 }
 
 /// The bytes before a valid checksum.
-fn checked(bytes: &[u8]) -> Result<&[u8], Damage> {
+fn checked(bytes: &[u8]) -> Result<&[u8], RecordDamage> {
     let (marked, checksum) = bytes.split_last_chunk::<4>().ok_or(WRONG)?;
     if crc32c::crc32c(marked) == u32::from_le_bytes(*checksum) { Ok(marked) } else { Err(WRONG) }
 }
 
-fn parse(group: GroupId, bytes: &[u8]) -> Result<Content, Damage> {
+fn parse(group: GroupId, bytes: &[u8]) -> Result<SlotContent, RecordDamage> {
     let mut rest = checked(bytes.get(..MARK_BYTES).ok_or(WRONG)?)?;
     if take::<8>(&mut rest)? != *MAGIC {
         return Err(WRONG);
     }
     let version = u32::from_le_bytes(take(&mut rest)?);
     if VERSION < version {
-        return Ok(Content::Newer(version));
+        return Ok(SlotContent::Newer(version));
     }
     if u32::from_le_bytes(take(&mut rest)?) != group.0 {
         return Err(WRONG);
     }
     let sequence = take_u64(&mut rest)?;
     let stage = match take(&mut rest)? {
-        [0] => Stage::Creating,
-        [1] => Stage::Live,
+        [0] => CreationStage::Creating,
+        [1] => CreationStage::Live,
         _ => return Err(WRONG),
     };
     let hard_state = take_hard_state(&mut rest)?;
@@ -271,7 +271,7 @@ fn parse(group: GroupId, bytes: &[u8]) -> Result<Content, Damage> {
         }
         _ => None,
     };
-    Ok(Content::Mark(sequence, Mark { stage, hard_state, position, lost_tail }))
+    Ok(SlotContent::Mark(sequence, WatermarkRecord { stage, hard_state, position, lost_tail }))
 }
 
 const NAME: &str = "watermark-";
@@ -279,7 +279,7 @@ const MAGIC: &[u8; 8] = b"brlogmrk";
 /// The latest version, for marks with a loss.
 const VERSION: u32 = 2;
 const VERSION_WITHOUT_LOSS: u32 = 1;
-const WRONG: Damage = Damage("not a mark of this group");
+const WRONG: RecordDamage = RecordDamage("not a mark of this group");
 /// Length of a mark without a loss.
 pub(crate) const MARK_BYTES: usize = 62;
 /// Additional length of a loss: term, index, checksum.

@@ -13,7 +13,7 @@ use crate::key::EncryptionKey;
 
 /// An authentic header.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Header {
+pub(crate) struct AgeHeader {
     /// All bytes before the first chunk, including the nonce.
     pub(crate) bytes: Bytes,
     /// The length of the plaintext.
@@ -22,7 +22,7 @@ pub(crate) struct Header {
 
 /// Why a header is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Rejected {
+pub(crate) enum HeaderError {
     /// It is altered, or not an age header.
     Invalid,
     /// It is for another key, or its key stanza is altered.
@@ -31,22 +31,22 @@ pub(crate) enum Rejected {
     OtherName,
 }
 
-impl Header {
+impl AgeHeader {
     /// Checks the header at the start of the object `name`.
-    pub(crate) fn parse(key: &EncryptionKey, name: &str, start: &[u8]) -> Result<Self, Rejected> {
-        let bytes = start.get(..length_needed(start)).ok_or(Rejected::Invalid)?;
+    pub(crate) fn parse(key: &EncryptionKey, name: &str, start: &[u8]) -> Result<Self, HeaderError> {
+        let bytes = start.get(..length_needed(start)).ok_or(HeaderError::Invalid)?;
         let reader = LabelReader { identity: key.identity(), label: RefCell::default() };
         match Decryptor::new_buffered(bytes).and_then(|it| it.decrypt([&reader as &dyn Identity].into_iter())) {
             Ok(_) => {}
-            Err(DecryptError::NoMatchingKeys) => return Err(Rejected::OtherKey),
-            Err(_) => return Err(Rejected::Invalid),
+            Err(DecryptError::NoMatchingKeys) => return Err(HeaderError::OtherKey),
+            Err(_) => return Err(HeaderError::Invalid),
         }
         let label = reader.label.take();
         match label.split_first_chunk::<4>() {
             Some((length, labelled)) if labelled == name.as_bytes() => {
                 Ok(Self { bytes: Bytes::copy_from_slice(bytes), length: u32::from_be_bytes(*length).into() })
             }
-            _ => Err(Rejected::OtherName),
+            _ => Err(HeaderError::OtherName),
         }
     }
 }
@@ -62,13 +62,13 @@ pub(crate) fn length_needed(start: &[u8]) -> usize {
 
 /// An encryptor for the object `name` with `length` bytes.
 pub(crate) fn encryptor(key: &EncryptionKey, name: &str, length: u32) -> Result<Encryptor, EncryptError> {
-    let label = Label([length.to_be_bytes().as_slice(), name.as_bytes()].concat());
+    let label = HeaderLabel([length.to_be_bytes().as_slice(), name.as_bytes()].concat());
     Encryptor::with_recipients([key.recipient(), &label as &dyn Recipient].into_iter())
 }
 
-struct Label(Vec<u8>);
+struct HeaderLabel(Vec<u8>);
 
-impl Recipient for Label {
+impl Recipient for HeaderLabel {
     fn wrap_file_key(&self, _: &FileKey) -> Result<(Vec<Stanza>, HashSet<String>), EncryptError> {
         Ok((vec![Stanza { tag: LABEL_TAG.to_owned(), args: Vec::new(), body: self.0.clone() }], HashSet::new()))
     }

@@ -6,14 +6,14 @@ use std::ops::Range;
 
 use age::{Decryptor, Encryptor};
 
-use crate::header::Header;
+use crate::header::AgeHeader;
 use crate::key::EncryptionKey;
 
 /// Overwrites the plaintext with the ciphertext, so that a large object isn't in memory twice.
 pub(crate) fn encrypt(encryptor: Encryptor, mut object: Vec<u8>) -> io::Result<Vec<u8>> {
     // Ciphertext waits here until the plaintext in its place has been read.
     let pending = RefCell::new(Vec::new());
-    let mut writer = encryptor.wrap_output(Pending(&pending))?;
+    let mut writer = encryptor.wrap_output(PendingBytes(&pending))?;
     let (mut read, mut written) = (0, 0);
     while read < object.len() {
         let end = object.len().min(read + CHUNK_BYTES as usize);
@@ -34,14 +34,14 @@ pub(crate) fn encrypt(encryptor: Encryptor, mut object: Vec<u8>) -> io::Result<V
 }
 
 /// The stored bytes of the chunks that hold `range`, which must be within the plaintext.
-pub(crate) fn stored_range(header: &Header, range: &Range<u64>) -> Range<u64> {
+pub(crate) fn stored_range(header: &AgeHeader, range: &Range<u64>) -> Range<u64> {
     let start_of = |chunk: u64| header.bytes.len() as u64 + chunk * (CHUNK_BYTES + TAG_BYTES);
     start_of(range.start / CHUNK_BYTES)..start_of(range.end.div_ceil(CHUNK_BYTES)).min(stored_length(header))
 }
 
 /// The plaintext length of an object that has `stored` bytes. If those are too few or too many, the length of the chunks
 /// before the damage.
-pub(crate) fn plain_length(header: &Header, stored: u64) -> u64 {
+pub(crate) fn plain_length(header: &AgeHeader, stored: u64) -> u64 {
     if stored == stored_length(header) {
         return header.length;
     }
@@ -49,12 +49,12 @@ pub(crate) fn plain_length(header: &Header, stored: u64) -> u64 {
     chunks.min(header.length.saturating_sub(1) / CHUNK_BYTES) * CHUNK_BYTES
 }
 
-fn stored_length(header: &Header) -> u64 {
+fn stored_length(header: &AgeHeader) -> u64 {
     header.bytes.len() as u64 + header.length + header.length.div_ceil(CHUNK_BYTES).max(1) * TAG_BYTES
 }
 
 /// Overwrites the `chunks` in the [`stored_range`] of `range` with its plaintext. `None` if a chunk isn't authentic.
-pub(crate) fn decrypt(key: &EncryptionKey, header: &Header, chunks: Vec<u8>, range: &Range<u64>) -> Option<Vec<u8>> {
+pub(crate) fn decrypt(key: &EncryptionKey, header: &AgeHeader, chunks: Vec<u8>, range: &Range<u64>) -> Option<Vec<u8>> {
     let (object, offset) = (RefCell::new(chunks), stored_range(header, range).start);
     let file = PartialFile { header: &header.bytes, chunks: &object, offset, position: 0 };
     let mut reader = Decryptor::new_buffered(BufReader::with_capacity(header.bytes.len(), file))
@@ -77,9 +77,9 @@ pub(crate) fn decrypt(key: &EncryptionKey, header: &Header, chunks: Vec<u8>, ran
     Some(plain)
 }
 
-struct Pending<'a>(&'a RefCell<Vec<u8>>);
+struct PendingBytes<'a>(&'a RefCell<Vec<u8>>);
 
-impl Write for Pending<'_> {
+impl Write for PendingBytes<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.borrow_mut().write(bytes)
     }

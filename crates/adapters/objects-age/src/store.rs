@@ -14,7 +14,7 @@ use futures::{StreamExt, TryStreamExt, future};
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
 
-use crate::header::{HEADER_BYTES_MAX, Header, NAME_BYTES_MAX, Rejected, encryptor, length_needed};
+use crate::header::{HEADER_BYTES_MAX, AgeHeader, NAME_BYTES_MAX, HeaderError, encryptor, length_needed};
 use crate::key::EncryptionKey;
 use crate::payload::{decrypt, encrypt, plain_length, stored_range};
 
@@ -31,7 +31,7 @@ pub struct EncryptedObjects {
     inner: Arc<dyn ObjectStore>,
     key: EncryptionKey,
     /// Saves requests. An entry is outdated once its object is replaced.
-    headers: Arc<Mutex<HashMap<String, Header>>>,
+    headers: Arc<Mutex<HashMap<String, AgeHeader>>>,
 }
 
 impl EncryptedObjects {
@@ -49,16 +49,16 @@ impl EncryptedObjects {
     /// A request failed.
     pub async fn key_matches(&self, name: &str) -> Result<Option<bool>, ObjectError> {
         match self.read_header(name, None).await {
-            Ok(Ok(_) | Err(Rejected::OtherName)) => Ok(Some(true)),
-            Ok(Err(Rejected::OtherKey)) => Ok(Some(false)),
-            Ok(Err(Rejected::Invalid)) => Ok(None),
+            Ok(Ok(_) | Err(HeaderError::OtherName)) => Ok(Some(true)),
+            Ok(Err(HeaderError::OtherKey)) => Ok(Some(false)),
+            Ok(Err(HeaderError::Invalid)) => Ok(None),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
         }
     }
 
     /// `stored` is the object's length in a listing, if there was one.
-    async fn read_header(&self, name: &str, stored: Option<u64>) -> Result<Result<Header, Rejected>, ObjectError> {
+    async fn read_header(&self, name: &str, stored: Option<u64>) -> Result<Result<AgeHeader, HeaderError>, ObjectError> {
         let guess = stored.unwrap_or(u64::MAX).clamp(1, HEADER_BYTES_MAX as u64);
         let mut start = self.read_stored(name, 0..guess, &|_| ()).await?.unwrap_or_default();
         // A get fails beyond the end of an object, so a short one of unknown length is read in steps.
@@ -69,14 +69,14 @@ impl EncryptedObjects {
                 _ => break,
             }
         }
-        let header = Header::parse(&self.key, name, &start);
+        let header = AgeHeader::parse(&self.key, name, &start);
         if let Ok(header) = &header {
             self.remember(name, header.clone());
         }
         Ok(header)
     }
 
-    fn remember(&self, name: &str, header: Header) {
+    fn remember(&self, name: &str, header: AgeHeader) {
         let mut headers = self.headers.lock();
         if HEADERS_MAX <= headers.len() {
             headers.clear();
@@ -89,7 +89,7 @@ impl EncryptedObjects {
         &self,
         name: &str,
         range: Range<u64>,
-        progress: Progress<'_>,
+        progress: ProgressCallback<'_>,
     ) -> Result<Option<Bytes>, ObjectError> {
         match self.inner.get_watched(&stored_name(name), range, progress).await {
             Err(error) if error.kind() == ErrorKind::OutOfRange => Ok(None),
@@ -100,9 +100,9 @@ impl EncryptedObjects {
     async fn read_range(
         &self,
         name: &str,
-        header: Header,
+        header: AgeHeader,
         range: Range<u64>,
-        progress: Progress<'_>,
+        progress: ProgressCallback<'_>,
     ) -> Result<Bytes, ObjectError> {
         if range.is_empty() || header.length < range.end {
             return Err(ObjectError::new(ErrorKind::OutOfRange, format!("{name} has no bytes {range:?}")));
@@ -143,7 +143,7 @@ impl ObjectStore for EncryptedObjects {
         let stored = stored.map_err(|error| failed("encrypt", name, &error))?;
         let header = Bytes::copy_from_slice(&stored[..length_needed(&stored)]);
         self.inner.put(&stored_name(name), stored.into()).await?;
-        self.remember(name, Header { bytes: header, length: length.into() });
+        self.remember(name, AgeHeader { bytes: header, length: length.into() });
         Ok(())
     }
 
@@ -205,7 +205,7 @@ impl fmt::Debug for EncryptedObjects {
     }
 }
 
-type Progress<'a> = &'a (dyn Fn(usize) + Send + Sync);
+type ProgressCallback<'a> = &'a (dyn Fn(usize) + Send + Sync);
 
 fn stored_name(name: &str) -> String {
     format!("{name}{SUFFIX}")

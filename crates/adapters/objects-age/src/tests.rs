@@ -8,7 +8,7 @@ use blockraft_test_inputs::check_parser;
 use bytes::Bytes;
 use futures::TryStreamExt;
 
-use crate::header::Header;
+use crate::header::AgeHeader;
 use crate::key::EncryptionKey;
 use crate::store::EncryptedObjects;
 
@@ -107,11 +107,11 @@ async fn only_an_object_with_the_right_key_and_name_is_read() {
 #[test]
 fn mutated_headers_are_rejected() {
     let key: EncryptionKey = KEY_FILE.parse().unwrap();
-    let golden = Header::parse(&key, "packs/golden", LABELLED).unwrap();
+    let golden = AgeHeader::parse(&key, "packs/golden", LABELLED).unwrap();
     // The chunks authenticate the nonce.
     let nonce_start = golden.bytes.len() - 16;
     check_parser(&[LABELLED], |bytes| {
-        let Ok(header) = Header::parse(&key, "packs/golden", bytes) else { return false };
+        let Ok(header) = AgeHeader::parse(&key, "packs/golden", bytes) else { return false };
         assert_eq!((header.length, &header.bytes[..nonce_start]), (15, &golden.bytes[..nonce_start]));
         true
     });

@@ -9,27 +9,27 @@ use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{BackoffConfig, RetryConfig};
 
-use crate::connection::{Connection, RETRY_TIME_MAX, Route};
-use crate::failure::{Server, Site, refused};
-use crate::keys::Keys;
-use crate::objects::Objects;
-use crate::settings::{Access, Identity, S3Settings};
+use crate::connection::{Connection, RETRY_TIME_MAX, ProxyMode};
+use crate::failure::{ServerInfo, StoreLocation, refused};
+use crate::keys::RefreshingCredentials;
+use crate::objects::ObjectStoreAdapter;
+use crate::settings::{ResolvedSettings, CredentialSource, S3Settings};
 
-pub(crate) fn open(name: &str, prefix: &Path, settings: &S3Settings) -> Result<Objects, ObjectError> {
-    let Access { endpoint, identity, options, region, ca_bundle } = settings.check()?;
+pub(crate) fn open(name: &str, prefix: &Path, settings: &S3Settings) -> Result<ObjectStoreAdapter, ObjectError> {
+    let ResolvedSettings { endpoint, identity, options, region, ca_bundle } = settings.check()?;
     let (url, endpoint) = (url(name, prefix), options.endpoint(endpoint, name)?);
     let base = endpoint.as_str().trim_end_matches('/');
-    let mut server = Server::new(base.to_owned());
-    server.uses_role = matches!(identity, Identity::Role(_));
+    let mut server = ServerInfo::new(base.to_owned());
+    server.uses_role = matches!(identity, CredentialSource::Role(_));
     let credentials = match identity {
-        Identity::Role(role) => role.provider(ca_bundle, RETRY)?,
-        Identity::Keys(first) => {
+        CredentialSource::Role(role) => role.provider(ca_bundle, RETRY)?,
+        CredentialSource::Keys(first) => {
             let settings = settings.clone();
-            Arc::new(Keys::new(first, move || settings.renewed_keys()))
+            Arc::new(RefreshingCredentials::new(first, move || settings.renewed_keys()))
         }
     };
     let builder = AmazonS3Builder::new()
-        .with_http_connector(Connection::new(&endpoint, Route::Proxied, ca_bundle, server.clone())?)
+        .with_http_connector(Connection::new(&endpoint, ProxyMode::Proxied, ca_bundle, server.clone())?)
         .with_endpoint(base)
         .with_credentials(credentials)
         .with_region(region)
@@ -39,7 +39,7 @@ pub(crate) fn open(name: &str, prefix: &Path, settings: &S3Settings) -> Result<O
         .with_disable_bulk_delete(true);
     let bucket = options.apply(builder).and_then(AmazonS3Builder::build);
     let bucket = bucket.map_err(|error| refused(format!("can't open {url}: {error}")))?;
-    let objects = Objects::new(PrefixStore::new(bucket, prefix.clone()), Site::Bucket { url, server });
+    let objects = ObjectStoreAdapter::new(PrefixStore::new(bucket, prefix.clone()), StoreLocation::Bucket { url, server });
     Ok(objects.in_class(options.storage_class))
 }
 

@@ -26,7 +26,7 @@ use reqwest::redirect::Policy;
 use reqwest::{Certificate, Client, ClientBuilder, StatusCode, Url};
 use tokio::time::{Instant, timeout};
 
-use crate::failure::{Server, element, refused, root_cause};
+use crate::failure::{ServerInfo, element, refused, root_cause};
 use crate::{listing, short_body, upload};
 
 /// Two clients, since reqwest's limit on a pause in an answer also runs during an upload.
@@ -36,12 +36,12 @@ pub(crate) struct Connection {
     uploads: Client,
     /// Requests to any other origin are refused.
     endpoint: Url,
-    server: Server,
+    server: ServerInfo,
 }
 
 /// Whether the environment's proxy applies. It never does on loopback.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Route {
+pub(crate) enum ProxyMode {
     Proxied,
     Direct,
 }
@@ -49,9 +49,9 @@ pub(crate) enum Route {
 impl Connection {
     pub(crate) fn new(
         endpoint: &Url,
-        route: Route,
+        route: ProxyMode,
         ca_bundle: Option<&Path>,
-        server: Server,
+        server: ServerInfo,
     ) -> Result<Self, ObjectError> {
         // An error means that the process has a provider already.
         #[expect(deprecated, reason = "the IPFS node uses ring, although it has no post-quantum key exchange")]
@@ -71,7 +71,7 @@ impl Connection {
             if host.ends_with(".localhost") {
                 // RFC 6761 reserves these names for loopback, which not every resolver knows.
                 builder = builder.resolve(host, (Ipv4Addr::LOCALHOST, 0).into()).no_proxy();
-            } else if loopback || route == Route::Direct {
+            } else if loopback || route == ProxyMode::Direct {
                 builder = builder.no_proxy();
             }
             builder.no_gzip().no_brotli().no_zstd().no_deflate().user_agent(AGENT).build().map_err(|error| {

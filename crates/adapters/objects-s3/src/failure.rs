@@ -14,12 +14,12 @@ use object_store::path::Error as PathError;
 
 /// Where a store is, for messages.
 #[derive(Clone, Debug)]
-pub(crate) enum Site {
+pub(crate) enum StoreLocation {
     Folder(PathBuf),
-    Bucket { url: String, server: Server },
+    Bucket { url: String, server: ServerInfo },
 }
 
-impl Site {
+impl StoreLocation {
     pub(crate) fn name(&self, key: &str) -> String {
         let root = match self {
             Self::Folder(root) => root.display().to_string(),
@@ -34,7 +34,7 @@ impl Site {
             (_, Some(known)) if known.is_outage() => return ObjectError::outage(say(&known.to_string())),
             (_, Some(known)) => (known.kind(), known.to_string()),
             (Self::Folder(root), None) => of_disk(root, error),
-            (Self::Bucket { server: server @ Server { endpoint, .. }, .. }, None) => {
+            (Self::Bucket { server: server @ ServerInfo { endpoint, .. }, .. }, None) => {
                 match of_server(endpoint, verb, error) {
                     // The server took the bucket's name for a key, so it had found a bucket in the URL before.
                     (NotFound, _) if verb == "list" => {
@@ -55,14 +55,14 @@ impl Site {
 
 /// The server of a bucket or of a role.
 #[derive(Clone, Debug)]
-pub(crate) struct Server {
+pub(crate) struct ServerInfo {
     endpoint: String,
     has_answered: Arc<AtomicBool>,
     /// Whether requests are signed with the credentials of a role.
     pub(crate) uses_role: bool,
 }
 
-impl Server {
+impl ServerInfo {
     pub(crate) fn new(endpoint: String) -> Self {
         Self { endpoint, has_answered: Arc::default(), uses_role: false }
     }

@@ -13,21 +13,21 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryFutureExt, TryStreamExt};
 use object_store::local::LocalFileSystem;
 
-use crate::failure::{Site, refused};
-use crate::objects::{Objects, folder_path};
-use crate::walk::{Walk, staged_name};
+use crate::failure::{StoreLocation, refused};
+use crate::objects::{ObjectStoreAdapter, folder_path};
+use crate::walk::{DirectoryWalk, staged_name};
 
 /// The library's local store, plus private subfolders, synced deletes and the removal of staging files. A root that
 /// vanishes is an error, and is neither taken for empty nor created again.
 #[derive(Debug)]
-pub(crate) struct Folder {
+pub(crate) struct DirectoryStore {
     root: PathBuf,
-    objects: Objects,
+    objects: ObjectStoreAdapter,
 }
 
-impl Folder {
+impl DirectoryStore {
     pub(crate) fn create(root: &Path) -> Result<(), ObjectError> {
-        if root.try_exists().map_err(|error| Site::Folder(root.to_owned()).explain("create", "", &error))? {
+        if root.try_exists().map_err(|error| StoreLocation::Folder(root.to_owned()).explain("create", "", &error))? {
             return Ok(());
         }
         create_private(root).map_err(|error| match error.kind() {
@@ -35,16 +35,16 @@ impl Folder {
                 "can't create {}: its parent folder is missing; check the path, and that the disk is mounted",
                 root.display()
             )),
-            _ => Site::Folder(root.to_owned()).explain("create", "", &error),
+            _ => StoreLocation::Folder(root.to_owned()).explain("create", "", &error),
         })
     }
 
     pub(crate) fn open(root: &Path) -> Result<Self, ObjectError> {
-        let site = Site::Folder(root.to_owned());
+        let site = StoreLocation::Folder(root.to_owned());
         let root = fs::read_dir(root).and_then(|_| root.canonicalize());
         let root = root.map_err(|error| site.explain("open", "", &error))?;
         let files = LocalFileSystem::new_with_prefix(&root).map_err(|error| site.explain("open", "", &error))?;
-        Ok(Self { objects: Objects::new(files.with_fsync(true), Site::Folder(root.clone())), root })
+        Ok(Self { objects: ObjectStoreAdapter::new(files.with_fsync(true), StoreLocation::Folder(root.clone())), root })
     }
 
     /// Runs `work` with the root and `key` on a thread that may block.
@@ -54,7 +54,7 @@ impl Folder {
         key: &str,
         work: W,
     ) -> impl Future<Output = Result<T, ObjectError>> + use<T, W> {
-        let (site, root, key) = (Site::Folder(self.root.clone()), self.root.clone(), key.to_owned());
+        let (site, root, key) = (StoreLocation::Folder(self.root.clone()), self.root.clone(), key.to_owned());
         async move {
             let below = String::from(folder_path(&key)?);
             let done = tokio::task::spawn_blocking(move || fs::metadata(&root).and_then(|_| work(&root, &below))).await;
@@ -64,7 +64,7 @@ impl Folder {
 }
 
 #[async_trait]
-impl ObjectStore for Folder {
+impl ObjectStore for DirectoryStore {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
         self.on_disk("write", key, create_parents).await?;
         self.objects.put(key, bytes).await
@@ -75,9 +75,9 @@ impl ObjectStore for Folder {
     }
 
     fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
-        let opened = self.on_disk("list", folder, Walk::new);
+        let opened = self.on_disk("list", folder, DirectoryWalk::new);
         let pages = |walk| stream::try_unfold(walk, next_page);
-        let (site, folder) = (Site::Folder(self.root.clone()), folder.to_owned());
+        let (site, folder) = (StoreLocation::Folder(self.root.clone()), folder.to_owned());
         let pages = opened.map_ok(move |walk| pages(walk).map_err(move |error| site.explain("list", &folder, &error)));
         pages.try_flatten_stream().map_ok(|page| stream::iter(page).map(Ok)).try_flatten().boxed()
     }
@@ -100,7 +100,7 @@ impl ObjectStore for Folder {
     }
 }
 
-async fn next_page(mut walk: Walk) -> io::Result<Option<(Vec<ObjectInfo>, Walk)>> {
+async fn next_page(mut walk: DirectoryWalk) -> io::Result<Option<(Vec<ObjectInfo>, DirectoryWalk)>> {
     tokio::task::spawn_blocking(move || walk.page().map(|page| (!page.is_empty()).then_some((page, walk)))).await?
 }
 

@@ -13,20 +13,20 @@ use object_store::aws::AwsCredential;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-pub(crate) struct Keys<R> {
+pub(crate) struct RefreshingCredentials<R> {
     last: Mutex<(Instant, Arc<AwsCredential>)>,
     /// With `None`, the last keys stay.
     read: R,
 }
 
-impl<R> Keys<R> {
+impl<R> RefreshingCredentials<R> {
     pub(crate) fn new(first: AwsCredential, read: R) -> Self {
         Self { last: Mutex::new((Instant::now(), Arc::new(first))), read }
     }
 }
 
 #[async_trait]
-impl<R: Fn() -> Option<AwsCredential> + Send + Sync> CredentialProvider for Keys<R> {
+impl<R: Fn() -> Option<AwsCredential> + Send + Sync> CredentialProvider for RefreshingCredentials<R> {
     type Credential = AwsCredential;
 
     async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
@@ -41,7 +41,7 @@ impl<R: Fn() -> Option<AwsCredential> + Send + Sync> CredentialProvider for Keys
     }
 }
 
-impl<R> fmt::Debug for Keys<R> {
+impl<R> fmt::Debug for RefreshingCredentials<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Keys").finish_non_exhaustive()
     }

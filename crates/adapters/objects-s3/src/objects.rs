@@ -12,17 +12,17 @@ use object_store::client::HttpError;
 use object_store::path::Path;
 use object_store::{Attribute, GetOptions, GetResult, GetResultPayload, ObjectStoreExt, PutOptions, RetryError};
 
-use crate::failure::{Site, cause, refused};
+use crate::failure::{StoreLocation, cause, refused};
 
 /// A store of the library, with errors for operators.
-pub(crate) struct Objects {
+pub(crate) struct ObjectStoreAdapter {
     inner: Box<dyn object_store::ObjectStore>,
-    site: Site,
+    site: StoreLocation,
     storage_class: Option<String>,
 }
 
-impl Objects {
-    pub(crate) fn new(inner: impl object_store::ObjectStore, site: Site) -> Self {
+impl ObjectStoreAdapter {
+    pub(crate) fn new(inner: impl object_store::ObjectStore, site: StoreLocation) -> Self {
         Self { inner: Box::new(inner), site, storage_class: None }
     }
 
@@ -60,14 +60,14 @@ impl Objects {
     }
 }
 
-impl fmt::Debug for Objects {
+impl fmt::Debug for ObjectStoreAdapter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.site.fmt(f)
     }
 }
 
 #[async_trait]
-impl ObjectStore for Objects {
+impl ObjectStore for ObjectStoreAdapter {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
         let mut options = PutOptions::default();
         if let Some(class) = self.storage_class.clone().filter(|_| CLASS_BYTES_MIN <= bytes.len()) {

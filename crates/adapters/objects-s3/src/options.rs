@@ -5,9 +5,9 @@ use object_store::aws::{AmazonS3Builder, Checksum};
 use reqwest::Url;
 
 use crate::failure::refused;
-use crate::variables::{Variables, header};
+use crate::variables::{EnvironmentVariables, header};
 
-pub(crate) struct Options<'a> {
+pub(crate) struct RequestOptions<'a> {
     is_virtual: bool,
     has_checksum: bool,
     encryption: Option<&'static str>,
@@ -15,8 +15,8 @@ pub(crate) struct Options<'a> {
     pub(crate) storage_class: Option<String>,
 }
 
-impl<'a> Options<'a> {
-    pub(crate) fn read(variables: &'a Variables) -> Result<Self, ObjectError> {
+impl<'a> RequestOptions<'a> {
+    pub(crate) fn read(variables: &'a EnvironmentVariables) -> Result<Self, ObjectError> {
         let options = Self {
             is_virtual: variables.choice(STYLE, &["path", "virtual"])? == Some("virtual"),
             has_checksum: variables.choice(CHECKSUM, &["none", "sha256"])? == Some("sha256"),

@@ -15,21 +15,21 @@ use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential
 use object_store::{CredentialProvider, RetryConfig};
 use reqwest::Url;
 
-use crate::connection::{Connection, Route};
-use crate::failure::{Server, refused};
-use crate::variables::{URL_FORM, Variables, plain_url};
+use crate::connection::{Connection, ProxyMode};
+use crate::failure::{ServerInfo, refused};
+use crate::variables::{URL_FORM, EnvironmentVariables, plain_url};
 
-pub(crate) struct Role<'a> {
+pub(crate) struct RoleSettings<'a> {
     service: Url,
-    route: Route,
+    route: ProxyMode,
     /// The library's name for the address of the service.
     service_key: Key,
     config: Vec<(Key, &'a str)>,
 }
 
-impl<'a> Role<'a> {
+impl<'a> RoleSettings<'a> {
     /// `None` unless the operator has chosen a role. Platforms set the other variables unasked.
-    pub(crate) fn read(variables: &'a Variables) -> Result<Option<Self>, ObjectError> {
+    pub(crate) fn read(variables: &'a EnvironmentVariables) -> Result<Option<Self>, ObjectError> {
         let source = variables.choice(SOURCE, &["keys", "web-identity", "container", "instance"])?.unwrap_or("keys");
         let need = |name: &str| {
             variables.get(name).ok_or_else(|| refused(format!("{SOURCE}={source} has no default for {name}: set it")))
@@ -41,14 +41,14 @@ impl<'a> Role<'a> {
                     (Key::WebIdentityTokenFile, need(IDENTITY_FILE)?),
                     (Key::RoleSessionName, variables.get(SESSION).unwrap_or("blockraft")),
                 ];
-                (STS, Key::StsEndpoint, Route::Proxied, config)
+                (STS, Key::StsEndpoint, ProxyMode::Proxied, config)
             }
             "container" => {
                 // The library takes a full URI only together with a file, and ECS has none.
                 let file = (Key::ContainerAuthorizationTokenFile, variables.get(CONTAINER_FILE).unwrap_or("/dev/null"));
-                (CONTAINER, Key::ContainerCredentialsFullUri, Route::Direct, vec![file])
+                (CONTAINER, Key::ContainerCredentialsFullUri, ProxyMode::Direct, vec![file])
             }
-            "instance" => (INSTANCE, Key::MetadataEndpoint, Route::Direct, Vec::new()),
+            "instance" => (INSTANCE, Key::MetadataEndpoint, ProxyMode::Direct, Vec::new()),
             _ => return Ok(None),
         };
         let service = plain_url(need(name)?).ok_or_else(|| refused(format!("write {name} as {URL_FORM}")))?;
@@ -61,7 +61,7 @@ impl<'a> Role<'a> {
         retry: RetryConfig,
     ) -> Result<AwsCredentialProvider, ObjectError> {
         // The path of a container's URI is a secret.
-        let server = Server::new(self.service.origin().ascii_serialization());
+        let server = ServerInfo::new(self.service.origin().ascii_serialization());
         let base = self.service.as_str().trim_end_matches('/');
         // The library's providers are private, so a client is built for the sake of its provider.
         let builder = AmazonS3Builder::new()
@@ -81,7 +81,7 @@ impl<'a> Role<'a> {
 #[derive(Debug)]
 struct RoleKeys {
     inner: AwsCredentialProvider,
-    server: Server,
+    server: ServerInfo,
 }
 
 #[async_trait]

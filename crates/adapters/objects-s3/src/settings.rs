@@ -11,9 +11,9 @@ use object_store::aws::AwsCredential;
 use reqwest::Url;
 
 use crate::failure::refused;
-use crate::options::{self, Options};
-use crate::role::{self, Role};
-use crate::variables::{URL_FORM, Variables, header, plain_url};
+use crate::options::{self, RequestOptions};
+use crate::role::{self, RoleSettings};
+use crate::variables::{URL_FORM, EnvironmentVariables, header, plain_url};
 
 /// How to reach an S3 server. An endpoint is required, and keys or a role. `Debug` shows no key or token.
 #[derive(Clone, Default)]
@@ -25,7 +25,7 @@ pub struct S3Settings {
     session_token: Option<String>,
     region: Option<String>,
     ca_bundle: Option<PathBuf>,
-    more: Variables,
+    more: EnvironmentVariables,
     renewal: Option<Arc<dyn Fn() -> Option<Self> + Send + Sync + RefUnwindSafe>>,
 }
 
@@ -50,7 +50,7 @@ impl S3Settings {
             session_token: read("AWS_SESSION_TOKEN"),
             region: read("AWS_REGION").or_else(|| read("AWS_DEFAULT_REGION")),
             ca_bundle: read("AWS_CA_BUNDLE").map(PathBuf::from),
-            more: Variables(more.filter_map(|name| Some((name, read(name)?))).collect()),
+            more: EnvironmentVariables(more.filter_map(|name| Some((name, read(name)?))).collect()),
             renewal: None,
         }
     }
@@ -90,13 +90,13 @@ impl S3Settings {
     pub(crate) fn renewed_keys(&self) -> Option<AwsCredential> {
         let new = self.renewal.as_ref()?().filter(|new| new.endpoint == self.endpoint)?;
         match new.check().ok()?.identity {
-            Identity::Keys(keys) => Some(keys),
-            Identity::Role(_) => None,
+            CredentialSource::Keys(keys) => Some(keys),
+            CredentialSource::Role(_) => None,
         }
     }
 
-    pub(crate) fn check(&self) -> Result<Access<'_>, ObjectError> {
-        let role = Role::read(&self.more)?;
+    pub(crate) fn check(&self) -> Result<ResolvedSettings<'_>, ObjectError> {
+        let role = RoleSettings::read(&self.more)?;
         let values = [
             ("AWS_ENDPOINT_URL", &self.endpoint),
             ("AWS_ACCESS_KEY_ID", &self.key_id),
@@ -106,9 +106,9 @@ impl S3Settings {
         let (endpoint, identity) = match (values.map(|(_, value)| value.clone()), role) {
             ([Some(endpoint), Some(key_id), Some(secret_key)], None) => {
                 header("AWS_ACCESS_KEY_ID", Some(&key_id))?;
-                (endpoint, Identity::Keys(AwsCredential { key_id, secret_key, token }))
+                (endpoint, CredentialSource::Keys(AwsCredential { key_id, secret_key, token }))
             }
-            ([Some(endpoint), None, None], Some(role)) if token.is_none() => (endpoint, Identity::Role(role)),
+            ([Some(endpoint), None, None], Some(role)) if token.is_none() => (endpoint, CredentialSource::Role(role)),
             ([None, ..], Some(_)) => return Err(refused("a bucket needs the server's URL: set AWS_ENDPOINT_URL")),
             (_, Some(_)) => {
                 return Err(refused(
@@ -128,12 +128,12 @@ impl S3Settings {
             }
         };
         let malformed = || refused(format!("write the S3 endpoint (AWS_ENDPOINT_URL) as {URL_FORM}"));
-        Ok(Access {
+        Ok(ResolvedSettings {
             endpoint: plain_url(&endpoint).ok_or_else(malformed)?,
             identity,
             region: header("AWS_REGION", self.region.as_deref())?.unwrap_or("us-east-1"),
             ca_bundle: self.ca_bundle.as_deref(),
-            options: Options::read(&self.more)?,
+            options: RequestOptions::read(&self.more)?,
         })
     }
 }
@@ -149,17 +149,17 @@ impl fmt::Debug for S3Settings {
 }
 
 /// Complete settings. A client needs this type, so the library never falls back to its default addresses.
-pub(crate) struct Access<'a> {
+pub(crate) struct ResolvedSettings<'a> {
     pub(crate) endpoint: Url,
-    pub(crate) identity: Identity<'a>,
-    pub(crate) options: Options<'a>,
+    pub(crate) identity: CredentialSource<'a>,
+    pub(crate) options: RequestOptions<'a>,
     pub(crate) region: &'a str,
     pub(crate) ca_bundle: Option<&'a Path>,
 }
 
-pub(crate) enum Identity<'a> {
+pub(crate) enum CredentialSource<'a> {
     Keys(AwsCredential),
-    Role(Role<'a>),
+    Role(RoleSettings<'a>),
 }
 
 fn trimmed(value: &str) -> Option<String> {

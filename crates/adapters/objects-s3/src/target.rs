@@ -11,12 +11,12 @@ use reqwest::Url;
 
 use crate::bucket;
 use crate::failure::refused;
-use crate::folder::Folder;
+use crate::folder::DirectoryStore;
 use crate::settings::S3Settings;
 
 /// A folder, `file:///folder`, `s3://bucket` or `s3://bucket/prefix`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target(Place);
+pub struct Target(ParsedStoreUrl);
 
 impl Target {
     /// Opens the store without a request to a server. A folder needs no `settings`.
@@ -27,8 +27,8 @@ impl Target {
     /// The folder is missing, or the settings for a bucket are incomplete or malformed.
     pub fn open(&self, settings: &S3Settings) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         Ok(match &self.0 {
-            Place::Folder(path) => Arc::new(Folder::open(path)?),
-            Place::Bucket { name, prefix } => Arc::new(bucket::open(name, prefix, settings)?),
+            ParsedStoreUrl::Folder(path) => Arc::new(DirectoryStore::open(path)?),
+            ParsedStoreUrl::Bucket { name, prefix } => Arc::new(bucket::open(name, prefix, settings)?),
         })
     }
 
@@ -37,15 +37,15 @@ impl Target {
     /// # Errors
     /// Also if the folder's parent is missing, as with a disk that isn't mounted.
     pub fn create(&self, settings: &S3Settings) -> Result<Arc<dyn ObjectStore>, ObjectError> {
-        if let Place::Folder(path) = &self.0 {
-            Folder::create(path)?;
+        if let ParsedStoreUrl::Folder(path) = &self.0 {
+            DirectoryStore::create(path)?;
         }
         self.open(settings)
     }
 
     /// Whether the target is in a bucket, and so uses [`S3Settings`].
     pub fn is_bucket(&self) -> bool {
-        matches!(self.0, Place::Bucket { .. })
+        matches!(self.0, ParsedStoreUrl::Bucket { .. })
     }
 }
 
@@ -61,14 +61,14 @@ impl FromStr for Target {
         let scheme = text.split_once(':').filter(|(scheme, _)| !scheme.contains('/'));
         let place = match scheme {
             None if text.starts_with("s3//") => Err(S3_FORM),
-            None => Ok(Place::Folder(text.into())),
+            None => Ok(ParsedStoreUrl::Folder(text.into())),
             Some((scheme, rest)) => match scheme.to_ascii_lowercase().as_str() {
                 "s3" => in_bucket(rest),
                 "file" => Url::parse(text)
                     .ok()
                     .filter(|url| rest.starts_with("//") && rest != "//" && url.query().or(url.fragment()).is_none())
                     .and_then(|url| url.to_file_path().ok())
-                    .map(Place::Folder)
+                    .map(ParsedStoreUrl::Folder)
                     .ok_or("write a folder as a plain path, or as file:///absolute/path"),
                 "http" | "https" => Err("write s3://bucket/prefix, and put the server's URL into AWS_ENDPOINT_URL"),
                 _ => Err("a target is a folder or s3://bucket/prefix; put ./ before a folder with a colon in its name"),
@@ -81,19 +81,19 @@ impl FromStr for Target {
 impl fmt::Display for Target {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            Place::Folder(path) => write!(f, "{}", path.display()),
-            Place::Bucket { name, prefix } => f.write_str(&bucket::url(name, prefix)),
+            ParsedStoreUrl::Folder(path) => write!(f, "{}", path.display()),
+            ParsedStoreUrl::Bucket { name, prefix } => f.write_str(&bucket::url(name, prefix)),
         }
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Place {
+enum ParsedStoreUrl {
     Folder(PathBuf),
     Bucket { name: String, prefix: Path },
 }
 
-fn in_bucket(text: &str) -> Result<Place, &'static str> {
+fn in_bucket(text: &str) -> Result<ParsedStoreUrl, &'static str> {
     let text = text.strip_prefix("//").ok_or(S3_FORM)?;
     let (name, prefix) = text.split_at(text.find('/').unwrap_or(text.len()));
     if name.contains([':', '@']) || text.contains('?') {
@@ -107,7 +107,7 @@ fn in_bucket(text: &str) -> Result<Place, &'static str> {
         return Err("write s3://bucket/prefix, with a bucket name of letters, digits, dots and hyphens");
     }
     let prefix = Path::parse(prefix).map_err(|_| "write the prefix without `//`, `.`, `..` and control characters")?;
-    Ok(Place::Bucket { name: name.to_owned(), prefix })
+    Ok(ParsedStoreUrl::Bucket { name: name.to_owned(), prefix })
 }
 
 const S3_FORM: &str = "write s3://bucket/prefix, with a colon and two slashes";

@@ -16,8 +16,8 @@ use std::{fs, io};
 use blockraft_objects::{ErrorKind, ObjectError, suite};
 use futures::StreamExt;
 
-use crate::failure::{Server, Site, of_answer};
-use crate::settings::{Identity, S3Settings};
+use crate::failure::{ServerInfo, StoreLocation, of_answer};
+use crate::settings::{CredentialSource, S3Settings};
 use crate::target::Target;
 
 #[test]
@@ -92,7 +92,7 @@ fn the_more_specific_setting_wins() {
 
 #[test]
 fn a_foreign_key_that_fails_a_listing_is_named() {
-    let site = Site::Bucket { url: "s3://b".into(), server: Server::new("http://localhost".into()) };
+    let site = StoreLocation::Bucket { url: "s3://b".into(), server: ServerInfo::new("http://localhost".into()) };
     for key in ["packs//a", "packs/Icon\r", "packs/../a"] {
         let error = object_store::Error::from(object_store::path::Path::parse(key).unwrap_err());
         let said = site.explain("list", "packs", &error).to_string();
@@ -103,7 +103,7 @@ fn a_foreign_key_that_fails_a_listing_is_named() {
 #[test]
 fn a_self_signed_certificate_of_a_ca_names_its_cure() {
     use object_store::client::{HttpError, HttpErrorKind};
-    let site = Site::Bucket { url: "s3://b".into(), server: Server::new("https://localhost".into()) };
+    let site = StoreLocation::Bucket { url: "s3://b".into(), server: ServerInfo::new("https://localhost".into()) };
     for (why, advice) in [("CaUsedAsEndEntity", "CA:FALSE"), ("UnknownIssuer", "AWS_CA_BUNDLE")] {
         let cause = io::Error::other(format!("invalid peer certificate: {why}"));
         is_refused::<()>(Err(site.explain("list", "", &HttpError::new(HttpErrorKind::Connect, cause))), advice);
@@ -204,7 +204,7 @@ fn failures_of_disks_name_their_cure() {
         (io::ErrorKind::PermissionDenied, "owner and mode"),
     ] {
         let error = object_store::Error::Generic { store: "", source: Box::new(io::Error::from(kind)) };
-        assert!(Site::Folder("root".into()).explain("write", "x", &error).to_string().contains(advice));
+        assert!(StoreLocation::Folder("root".into()).explain("write", "x", &error).to_string().contains(advice));
     }
 }
 
@@ -213,7 +213,7 @@ fn a_directory_that_cannot_be_examined_is_not_called_absent() {
     let parent = tempfile::tempdir().unwrap();
     let root = parent.path().join("loop");
     symlink(&root, &root).unwrap();
-    let error = Site::Folder(root).explain("read", "x", &io::Error::from(io::ErrorKind::NotFound));
+    let error = StoreLocation::Folder(root).explain("read", "x", &io::Error::from(io::ErrorKind::NotFound));
     assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
 }
 
@@ -248,7 +248,7 @@ fn answers_of_servers_name_their_cure_and_no_secret() {
 #[test]
 fn quotes_around_a_variable_are_dropped() {
     let settings = settings(&[("AWS_SECRET_ACCESS_KEY", "\"hush\"\r")]);
-    assert!(matches!(settings.check().unwrap().identity, Identity::Keys(keys) if keys.secret_key == "hush"));
+    assert!(matches!(settings.check().unwrap().identity, CredentialSource::Keys(keys) if keys.secret_key == "hush"));
 }
 
 #[tokio::test]

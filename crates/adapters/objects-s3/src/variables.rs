@@ -9,9 +9,9 @@ use crate::failure::refused;
 
 /// Values by name. No error quotes a value, which may be a misplaced secret.
 #[derive(Clone, Default)]
-pub(crate) struct Variables(pub(crate) BTreeMap<&'static str, String>);
+pub(crate) struct EnvironmentVariables(pub(crate) BTreeMap<&'static str, String>);
 
-impl Variables {
+impl EnvironmentVariables {
     pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(String::as_str)
     }

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use blockraft_objects::ObjectInfo;
 
 /// Follows links. Leaves out staging files, names that no key can have, links upwards, and forbidden subfolders.
-pub(crate) struct Walk {
-    open: Vec<Level>,
+pub(crate) struct DirectoryWalk {
+    open: Vec<OpenDirectory>,
 }
 
-struct Level {
+struct OpenDirectory {
     entries: ReadDir,
     /// The path without links.
     path: PathBuf,
@@ -19,7 +19,7 @@ struct Level {
     prefix: String,
 }
 
-impl Walk {
+impl DirectoryWalk {
     pub(crate) fn new(root: &Path, folder: &str) -> io::Result<Self> {
         let mut walk = Self { open: Vec::new() };
         match walk.enter(&root.join(folder), folder) {
@@ -69,7 +69,7 @@ impl Walk {
         let path = path.canonicalize()?;
         if !self.open.iter().any(|level| level.path.starts_with(&path)) {
             let prefix = if folder.is_empty() { String::new() } else { format!("{folder}/") };
-            self.open.push(Level { entries: fs::read_dir(&path)?, path, prefix });
+            self.open.push(OpenDirectory { entries: fs::read_dir(&path)?, path, prefix });
         }
         Ok(())
     }

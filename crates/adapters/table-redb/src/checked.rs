@@ -21,12 +21,12 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The file as redb sees it, without the checksums.
 #[derive(Debug)]
-pub(crate) struct Checked<F> {
+pub(crate) struct ChecksummedFile<F> {
     file: F,
     unsynced_bytes: AtomicUsize,
 }
 
-impl<F: StorageBackend> Checked<F> {
+impl<F: StorageBackend> ChecksummedFile<F> {
     /// Starts a table in an empty file.
     pub(crate) fn create(file: F) -> io::Result<Self> {
         file.set_len(PAGE_BYTES).and_then(|()| file.write(0, &FORMAT)).map_err(to_io)?;
@@ -58,7 +58,7 @@ impl<F: StorageBackend> Checked<F> {
     }
 }
 
-impl<F: StorageBackend> StorageBackend for Checked<F> {
+impl<F: StorageBackend> StorageBackend for ChecksummedFile<F> {
     fn len(&self) -> Result<u64, BackendError> {
         let length = self.file.len()?;
         Ok(length.saturating_sub(length.div_ceil(GROUP_BYTES) * PAGE_BYTES))

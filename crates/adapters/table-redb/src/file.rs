@@ -5,15 +5,15 @@ use std::io;
 use std::path::{self, Path, PathBuf};
 
 use blockraft_page_cache::reconcile;
-use blockraft_platform::{Volume, allocated_bytes, sync_with_ancestors};
+use blockraft_platform::{VolumeSpace, allocated_bytes, sync_with_ancestors};
 
 use crate::checked::HEADER_END;
 
 /// An open file that nobody else can lock, and its directory.
 #[derive(Debug)]
-pub(crate) struct Locked(File, PathBuf);
+pub(crate) struct LockedFile(File, PathBuf);
 
-impl Locked {
+impl LockedFile {
     /// Opens the file. If it doesn't exist, `create` fills and syncs it under another name, so that an incomplete file at
     /// `path` is always damage.
     pub(crate) fn open(path: &Path, create: impl FnOnce(File) -> io::Result<()>) -> io::Result<Self> {
@@ -46,8 +46,8 @@ impl Locked {
     }
 
     /// The file's volume, and how much of it the file takes. `None` on a file system that doesn't know its size.
-    pub(crate) fn measure(&self) -> Option<(Volume, u64)> {
-        let volume = Volume::at(&self.1).ok().filter(|volume| volume.bytes != 0)?;
+    pub(crate) fn measure(&self) -> Option<(VolumeSpace, u64)> {
+        let volume = VolumeSpace::at(&self.1).ok().filter(|volume| volume.bytes != 0)?;
         Some((volume, allocated_bytes(&self.0.metadata().ok()?)))
     }
 
@@ -63,7 +63,7 @@ impl Locked {
     }
 }
 
-impl Drop for Locked {
+impl Drop for LockedFile {
     fn drop(&mut self) {
         // A child process that is just starting holds a copy of the file, and would keep the lock.
         let _ = self.0.unlock();

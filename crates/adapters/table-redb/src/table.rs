@@ -8,7 +8,7 @@ use std::{fmt, io};
 
 use blockraft_platform::DataPath;
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_table::{Change, KeyRange, PageLimit, Space, Table, View, WriteBatch};
+use blockraft_table::{Change, KeyRange, PageLimit, TableSpace, Table, View, WriteBatch};
 use parking_lot::{Mutex, RwLock};
 use redb::backends::FileBackend;
 use redb::{
@@ -16,19 +16,19 @@ use redb::{
     StorageBackend, TableDefinition,
 };
 
-use crate::checked::Checked;
-use crate::file::Locked;
-use crate::usage::Usage;
+use crate::checked::ChecksummedFile;
+use crate::file::LockedFile;
+use crate::usage::SpaceUsage;
 
 /// An ordered table in one file. The source of each of its errors is an [`io::Error`].
 pub struct RedbTable {
     /// The latest commit, which all new views share. The fields are dropped in this order.
-    latest: RwLock<Snapshot>,
+    latest: RwLock<RedbView>,
     /// Held during a commit, so that `latest` changes in the order of commits.
-    state: Mutex<State>,
-    usage: Mutex<Usage>,
+    state: Mutex<FlushState>,
+    usage: Mutex<SpaceUsage>,
     database: Database,
-    lock: Option<Locked>,
+    lock: Option<LockedFile>,
     data: Option<DataPath>,
 }
 
@@ -41,7 +41,7 @@ impl RedbTable {
     pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
         let path = path.as_ref();
         let open = || {
-            let lock = Locked::open(path, |file| Self::create(FileBackend::new(file)))?;
+            let lock = LockedFile::open(path, |file| Self::create(FileBackend::new(file)))?;
             let mut table = Self::open_with(FileBackend::new(lock.handle()?), CACHE_BYTES)?;
             table.lock = Some(lock);
             table.data = Some(DataPath::mark(path)?);
@@ -52,7 +52,7 @@ impl RedbTable {
     }
 
     pub(crate) fn create(file: impl StorageBackend) -> io::Result<()> {
-        let file = Checked::create(file)?;
+        let file = ChecksummedFile::create(file)?;
         guarded(|| {
             let database = Builder::new().create_with_backend(file)?;
             apply(&database, &[])?;
@@ -62,13 +62,13 @@ impl RedbTable {
     }
 
     pub(crate) fn open_with(file: impl StorageBackend, cache_bytes: usize) -> io::Result<Self> {
-        let file = Checked::open(file)?;
+        let file = ChecksummedFile::open(file)?;
         guarded(|| {
             let database = Builder::new().set_cache_size(cache_bytes).create_with_backend(file)?;
-            let latest = RwLock::new(Snapshot::of(&database)?);
+            let latest = RwLock::new(RedbView::of(&database)?);
             Ok(Self {
                 latest,
-                state: Mutex::new(State::Unflushed),
+                state: Mutex::new(FlushState::Unflushed),
                 usage: Mutex::default(),
                 database,
                 lock: None,
@@ -77,14 +77,14 @@ impl RedbTable {
         })
     }
 
-    fn commit(&self, after: State, commit: impl FnOnce(&Database) -> Result<(), redb::Error>) -> io::Result<()> {
+    fn commit(&self, after: FlushState, commit: impl FnOnce(&Database) -> Result<(), redb::Error>) -> io::Result<()> {
         let mut state = self.state.lock();
         match (*state, after) {
-            (State::Failed, _) => return Err(io::Error::other("an earlier write or flush failed: reopen the table")),
-            (State::Flushed, State::Flushed) => return Ok(()),
-            (State::Flushed | State::Unflushed, _) => *state = State::Failed,
+            (FlushState::Failed, _) => return Err(io::Error::other("an earlier write or flush failed: reopen the table")),
+            (FlushState::Flushed, FlushState::Flushed) => return Ok(()),
+            (FlushState::Flushed | FlushState::Unflushed, _) => *state = FlushState::Failed,
         }
-        let latest = guarded(|| commit(&self.database).and_then(|()| Snapshot::of(&self.database)))?;
+        let latest = guarded(|| commit(&self.database).and_then(|()| RedbView::of(&self.database)))?;
         *self.latest.write() = latest;
         *state = after;
         Ok(())
@@ -102,16 +102,16 @@ impl Table for RedbTable {
     }
 
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
-        self.commit(State::Unflushed, |database| {
+        self.commit(FlushState::Unflushed, |database| {
             self.usage.lock().add(&batch.changes);
             apply(database, &batch.changes)
         })
         .map_err(|error| WriteError { source: error.into() })
     }
 
-    fn space(&self) -> Option<Space> {
+    fn space(&self) -> Option<TableSpace> {
         let (volume, allocated) = self.lock.as_ref()?.measure()?;
-        let mut space = Space::default();
+        let mut space = TableSpace::default();
         space.volume_bytes = volume.bytes;
         space.free_bytes = volume.free_bytes;
         space.reusable_bytes = self.usage.lock().reusable_bytes(allocated);
@@ -133,7 +133,7 @@ impl Table for RedbTable {
     }
 
     fn flush(&self) -> Result<(), FlushError> {
-        self.commit(State::Flushed, make_durable).map_err(|error| FlushError { source: error.into() })
+        self.commit(FlushState::Flushed, make_durable).map_err(|error| FlushError { source: error.into() })
     }
 }
 
@@ -144,22 +144,22 @@ impl fmt::Debug for RedbTable {
 }
 
 #[derive(Clone, Copy)]
-enum State {
+enum FlushState {
     Flushed,
     Unflushed,
     Failed,
 }
 
 #[derive(Clone)]
-struct Snapshot(Arc<ReadOnlyTable<&'static [u8], &'static [u8]>>);
+struct RedbView(Arc<ReadOnlyTable<&'static [u8], &'static [u8]>>);
 
-impl Snapshot {
+impl RedbView {
     fn of(database: &Database) -> Result<Self, redb::Error> {
         Ok(Self(Arc::new(database.begin_read()?.open_table(ROWS)?)))
     }
 }
 
-impl View for Snapshot {
+impl View for RedbView {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
         guarded(|| Ok(self.0.get(key)?.map(|value| value.value().to_vec())))
             .map_err(|error| ReadError { source: error.into() })

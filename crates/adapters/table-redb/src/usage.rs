@@ -5,14 +5,14 @@ use std::time::Instant;
 use blockraft_table::Change;
 
 #[derive(Default)]
-pub(crate) struct Usage {
+pub(crate) struct SpaceUsage {
     /// An upper bound of the tree's size; `None` before the first count.
     tree_bytes_max: Option<u64>,
     is_exact: bool,
     next_count: Option<Instant>,
 }
 
-impl Usage {
+impl SpaceUsage {
     /// Each new row may split a page, and a large one is rounded up to a power of two.
     pub(crate) fn add(&mut self, changes: &[Change]) {
         self.is_exact = false;

@@ -6,7 +6,7 @@ use core::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use foldhash::quality::RandomState;
 
 /// A superset of the inserted keys. Readers see an insertion once they have synchronised with its thread.
-pub(crate) struct Bloom {
+pub(crate) struct BloomFilter {
     /// Never empty.
     words: Box<[AtomicU64]>,
     /// The insertions that set a new bit.
@@ -14,7 +14,7 @@ pub(crate) struct Bloom {
     hasher: RandomState,
 }
 
-impl Bloom {
+impl BloomFilter {
     pub(crate) fn new(bytes: usize) -> Self {
         let words = (0..=bytes.saturating_sub(1) / size_of::<u64>()).map(|_| AtomicU64::new(0)).collect();
         Self { words, keys: AtomicUsize::new(0), hasher: RandomState::default() }

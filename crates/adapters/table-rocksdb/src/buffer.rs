@@ -12,25 +12,25 @@ use parking_lot::Mutex;
 
 /// Changes in the order of their arrival. A *version* of the buffer is a number of its first changes.
 #[derive(Default)]
-pub(crate) struct Buffer {
+pub(crate) struct WriteBuffer {
     /// The key and then the value of each record.
     bytes: Vec<u8>,
-    records: Vec<Record>,
+    records: Vec<BufferRecord>,
     /// The number of the newest record of each key.
     newest: HashTable<u32>,
     hasher: RandomState,
     /// Built only if the buffer is scanned often.
-    ordered: Mutex<Ordered>,
+    ordered: Mutex<SortedKeys>,
 }
 
 /// The value of a changed key; `None` if the key is removed.
-pub(crate) type Value<'a> = Option<&'a [u8]>;
+pub(crate) type BufferedValue<'a> = Option<&'a [u8]>;
 
-/// A key and its [`Value`], copied.
-type Changed = (Vec<u8>, Option<Vec<u8>>);
+/// A key and its [`BufferedValue`], copied.
+type BufferedChange = (Vec<u8>, Option<Vec<u8>>);
 
 #[derive(Clone, Copy)]
-struct Record {
+struct BufferRecord {
     key_from: u32,
     value_from: u32,
     value_end: u32,
@@ -43,14 +43,14 @@ struct Record {
 
 /// The keys of the first `records` records.
 #[derive(Default)]
-struct Ordered {
+struct SortedKeys {
     keys: BTreeSet<Box<[u8]>>,
     records: usize,
     /// The scans that did without these keys.
     unordered_scans: usize,
 }
 
-impl Buffer {
+impl WriteBuffer {
     /// An empty buffer with room for somewhat more changes than `self` has.
     pub(crate) fn successor(&self) -> Self {
         Self {
@@ -68,12 +68,12 @@ impl Buffer {
 
     /// The bytes of all records.
     pub(crate) const fn bytes(&self) -> usize {
-        self.bytes.len() + self.records.len() * size_of::<Record>()
+        self.bytes.len() + self.records.len() * size_of::<BufferRecord>()
     }
 
     /// What `change` adds to [`bytes`](Self::bytes). A buffer can't take the removal of a range.
     pub(crate) fn bytes_of(change: &Change) -> Option<usize> {
-        key_and_value(change).map(|(key, value)| key.len() + value.map_or(0, <[u8]>::len) + size_of::<Record>())
+        key_and_value(change).map(|(key, value)| key.len() + value.map_or(0, <[u8]>::len) + size_of::<BufferRecord>())
     }
 
     /// Adds changes that have [a size](Self::bytes_of). The caller keeps the buffer below 4 GiB.
@@ -103,11 +103,11 @@ impl Buffer {
             bytes.extend_from_slice(value.unwrap_or_default());
             let value_end = bytes.len() as u32;
             let is_removal = value.is_none();
-            records.push(Record { key_from, value_from, value_end, is_removal, is_replaced: false, earlier });
+            records.push(BufferRecord { key_from, value_from, value_end, is_removal, is_replaced: false, earlier });
         }
     }
 
-    /// A copy of the key's [`Value`], if `version` changes the key.
+    /// A copy of the key's [`BufferedValue`], if `version` changes the key.
     #[expect(clippy::option_option, reason = "a key is unchanged, removed or set")]
     pub(crate) fn copy(&self, version: usize, key: &[u8]) -> Option<Option<Vec<u8>>> {
         let record = |number: u32| self.records[number as usize];
@@ -123,7 +123,7 @@ impl Buffer {
     /// end must not be before its first key.
     ///
     /// `None` if the call has only ordered some more keys. The caller releases its lock, and calls again.
-    pub(crate) fn scan(&self, version: usize, range: KeyRange<'_>, sets_max: usize) -> Option<Vec<Changed>> {
+    pub(crate) fn scan(&self, version: usize, range: KeyRange<'_>, sets_max: usize) -> Option<Vec<BufferedChange>> {
         let mut ordered = self.ordered.lock();
         if ordered.unordered_scans < UNORDERED_SCANS_MAX {
             ordered.unordered_scans += 1;
@@ -145,7 +145,7 @@ impl Buffer {
         firsts.map(|record| record.key(&self.bytes))
     }
 
-    fn changes<'a>(&self, version: usize, keys: impl IntoIterator<Item = &'a [u8]>, sets_max: usize) -> Vec<Changed> {
+    fn changes<'a>(&self, version: usize, keys: impl IntoIterator<Item = &'a [u8]>, sets_max: usize) -> Vec<BufferedChange> {
         let (mut found, mut sets) = (Vec::new(), 0);
         for key in keys {
             if sets == sets_max {
@@ -160,7 +160,7 @@ impl Buffer {
     }
 
     /// The newest change of each key, by key.
-    pub(crate) fn sorted(&self) -> Vec<(&[u8], Value<'_>)> {
+    pub(crate) fn sorted(&self) -> Vec<(&[u8], BufferedValue<'_>)> {
         let newest = self.records.iter().filter(|record| !record.is_replaced);
         let mut newest: Vec<_> = newest.map(|record| (head(record.key(&self.bytes)), record)).collect();
         newest.sort_unstable_by(|(left_head, left), (right_head, right)| {
@@ -170,12 +170,12 @@ impl Buffer {
     }
 }
 
-impl Record {
+impl BufferRecord {
     fn key(self, bytes: &[u8]) -> &[u8] {
         &bytes[self.key_from as usize..self.value_from as usize]
     }
 
-    fn value(self, bytes: &[u8]) -> Value<'_> {
+    fn value(self, bytes: &[u8]) -> BufferedValue<'_> {
         (!self.is_removal).then(|| &bytes[self.value_from as usize..self.value_end as usize])
     }
 }
@@ -187,7 +187,7 @@ fn head(key: &[u8]) -> u128 {
     u128::from_be_bytes(head)
 }
 
-fn key_and_value(change: &Change) -> Option<(&[u8], Value<'_>)> {
+fn key_and_value(change: &Change) -> Option<(&[u8], BufferedValue<'_>)> {
     match change {
         Change::Set { key, value } => Some((key, Some(value))),
         Change::Remove { key } => Some((key, None)),

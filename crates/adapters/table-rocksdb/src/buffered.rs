@@ -8,13 +8,13 @@ use std::fmt;
 use std::sync::Arc;
 
 use blockraft_table::table::{FlushError, ReadError, WriteError};
-use blockraft_table::{Space, Table, View, WriteBatch};
+use blockraft_table::{TableSpace, Table, View, WriteBatch};
 use parking_lot::{Mutex, RwLock};
 
-use crate::buffer::{Buffer, Value};
+use crate::buffer::{WriteBuffer, BufferedValue};
 use crate::buffered_view::BufferedView;
 use crate::table::RocksTable;
-use crate::worker::Worker;
+use crate::worker::WriterThread;
 
 /// A [`Table`] with a write-behind buffer. Reads see the buffer.
 ///
@@ -22,33 +22,33 @@ use crate::worker::Worker;
 /// thread's error, and from then on every write fails. A flush and the drop pass all changes on. So does a batch that
 /// removes a range or is as large as a buffer, and then goes straight to the table.
 pub struct BufferedTable<T: Table = RocksTable> {
-    shared: Arc<Shared<T>>,
+    shared: Arc<SharedTable<T>>,
     /// Locked for every write.
-    writing: Mutex<Writing>,
+    writing: Mutex<WriterState>,
     bytes_max: usize,
 }
 
 #[derive(Default)]
-struct Writing {
+struct WriterState {
     /// Passes the full buffer on. Started when the first buffer is full.
-    worker: Option<Worker>,
+    worker: Option<WriterThread>,
     has_failed: bool,
 }
 
 /// Writes borrowed changes as one batch.
-type WriteBorrowed<T> = fn(&T, &[(&[u8], Value<'_>)]) -> Result<(), WriteError>;
+type WriteBorrowed<T> = fn(&T, &[(&[u8], BufferedValue<'_>)]) -> Result<(), WriteError>;
 
-struct Shared<T> {
+struct SharedTable<T> {
     table: T,
     write: WriteBorrowed<T>,
-    buffers: RwLock<Buffers>,
+    buffers: RwLock<BufferPair>,
 }
 
 #[derive(Default)]
-struct Buffers {
-    filling: Arc<RwLock<Buffer>>,
+struct BufferPair {
+    filling: Arc<RwLock<WriteBuffer>>,
     /// Older than `filling`. Kept until the table has its changes, and so also after a failure.
-    full: Option<Arc<RwLock<Buffer>>>,
+    full: Option<Arc<RwLock<WriteBuffer>>>,
 }
 
 // Safe to use after a panic of the table, which leaves the buffers as they were.
@@ -74,12 +74,12 @@ impl BufferedTable {
 
 impl<T: Table> BufferedTable<T> {
     fn over(table: T, write: WriteBorrowed<T>, bytes_max: usize) -> Self {
-        let shared = Arc::new(Shared { table, write, buffers: RwLock::default() });
+        let shared = Arc::new(SharedTable { table, write, buffers: RwLock::default() });
         Self { shared, writing: Mutex::default(), bytes_max: bytes_max.min(BYTES_MAX) }
     }
 
     /// Runs `write` unless a write has failed.
-    fn guarded(&self, write: impl FnOnce(&mut Option<Worker>) -> Result<(), WriteError>) -> Result<(), WriteError> {
+    fn guarded(&self, write: impl FnOnce(&mut Option<WriterThread>) -> Result<(), WriteError>) -> Result<(), WriteError> {
         let mut writing = self.writing.lock();
         if writing.has_failed {
             return Err(WriteError { source: "an earlier write to the table failed".into() });
@@ -89,39 +89,39 @@ impl<T: Table> BufferedTable<T> {
         write(&mut writing.worker).inspect(|()| writing.has_failed = false)
     }
 
-    fn add(&self, worker: &mut Option<Worker>, batch: WriteBatch) -> Result<(), WriteError> {
-        let bytes: Option<usize> = batch.changes.iter().map(Buffer::bytes_of).sum();
+    fn add(&self, worker: &mut Option<WriterThread>, batch: WriteBatch) -> Result<(), WriteError> {
+        let bytes: Option<usize> = batch.changes.iter().map(WriteBuffer::bytes_of).sum();
         if bytes.is_none_or(|bytes| self.bytes_max <= bytes) {
             self.pass_all_on(worker)?;
             return self.shared.table.write(batch);
         }
-        worker.as_mut().map_or(Ok(()), Worker::check)?;
+        worker.as_mut().map_or(Ok(()), WriterThread::check)?;
         if self.is_full() {
             self.rotate(worker)?;
             if worker.is_none() {
                 let shared = Arc::clone(&self.shared);
-                *worker = Worker::start(move || shared.pass_on());
+                *worker = WriterThread::start(move || shared.pass_on());
             }
             // If no thread can be started, the next rotation passes the buffer on.
-            worker.iter_mut().for_each(Worker::run);
+            worker.iter_mut().for_each(WriterThread::run);
         }
         self.shared.buffers.read().filling.write().add(&batch.changes);
         Ok(())
     }
 
     /// Waits until the table has the full buffer, and then makes the filling buffer the full one.
-    fn rotate(&self, worker: &mut Option<Worker>) -> Result<(), WriteError> {
-        worker.as_mut().map_or(Ok(()), Worker::wait)?;
+    fn rotate(&self, worker: &mut Option<WriterThread>) -> Result<(), WriteError> {
+        worker.as_mut().map_or(Ok(()), WriterThread::wait)?;
         self.shared.pass_on()?;
         let filling = Arc::clone(&self.shared.buffers.read().filling);
         if filling.read().version() != 0 {
             let next = Arc::new(RwLock::new(filling.read().successor()));
-            *self.shared.buffers.write() = Buffers { filling: next, full: Some(filling) };
+            *self.shared.buffers.write() = BufferPair { filling: next, full: Some(filling) };
         }
         Ok(())
     }
 
-    fn pass_all_on(&self, worker: &mut Option<Worker>) -> Result<(), WriteError> {
+    fn pass_all_on(&self, worker: &mut Option<WriterThread>) -> Result<(), WriteError> {
         self.rotate(worker)?;
         self.shared.pass_on()
     }
@@ -131,7 +131,7 @@ impl<T: Table> BufferedTable<T> {
     }
 }
 
-impl<T: Table> Shared<T> {
+impl<T: Table> SharedTable<T> {
     /// Moves the changes of the full buffer, if any, to the table.
     fn pass_on(&self) -> Result<(), WriteError> {
         let Some(full) = self.buffers.read().full.clone() else { return Ok(()) };
@@ -172,7 +172,7 @@ impl<T: Table> Table for BufferedTable<T> {
         !is_read && !self.writing.is_locked() && !self.is_full()
     }
 
-    fn space(&self) -> Option<Space> {
+    fn space(&self) -> Option<TableSpace> {
         self.shared.table.space()
     }
 

@@ -7,18 +7,18 @@ use blockraft_table::table::{Pair, ReadError};
 use blockraft_table::{KeyRange, View};
 use parking_lot::RwLock;
 
-use crate::buffer::Buffer;
+use crate::buffer::WriteBuffer;
 
 /// Never holds the buffer's lock while it reads from `below`, which may wait for the disk.
 pub(crate) struct BufferedView<'a> {
     below: Box<dyn View + 'a>,
-    buffer: Arc<RwLock<Buffer>>,
+    buffer: Arc<RwLock<WriteBuffer>>,
     version: usize,
 }
 
 impl<'a> BufferedView<'a> {
     /// `below` with the changes of `version`.
-    pub(crate) fn over(below: Box<dyn View + 'a>, buffer: &Arc<RwLock<Buffer>>, version: usize) -> Box<dyn View + 'a> {
+    pub(crate) fn over(below: Box<dyn View + 'a>, buffer: &Arc<RwLock<WriteBuffer>>, version: usize) -> Box<dyn View + 'a> {
         if version == 0 { below } else { Box::new(Self { below, buffer: Arc::clone(buffer), version }) }
     }
 }

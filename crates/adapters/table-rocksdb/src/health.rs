@@ -11,12 +11,12 @@ use rocksdb::ErrorKind;
 
 /// Whether a database was found damaged. A file beside its folder keeps the finding for the next process.
 #[derive(Debug)]
-pub struct Health {
+pub struct DatabaseHealth {
     path: PathBuf,
     is_damaged: AtomicBool,
 }
 
-impl Health {
+impl DatabaseHealth {
     /// The health of the database in the folder `path`, with the finding of an earlier process.
     #[must_use]
     pub fn of(path: &Path) -> Self {

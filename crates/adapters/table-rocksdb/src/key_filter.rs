@@ -13,28 +13,28 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
 
-use crate::bloom::Bloom;
+use crate::bloom::BloomFilter;
 
 pub(crate) struct KeyFilter {
     /// The smallest and the largest size.
     bytes: RangeInclusive<usize>,
     /// Has every key of the table.
-    complete: RwLock<Option<Arc<Bloom>>>,
+    complete: RwLock<Option<Arc<BloomFilter>>>,
     /// Locked for every write to the table.
-    stage: Mutex<Stage>,
+    stage: Mutex<FilterState>,
 }
 
-enum Stage {
+enum FilterState {
     /// A scan begins after so many further keys are written.
     Waiting(usize),
     /// The filter has the keys before `next`, and all keys written since the scan began.
-    Scanning { bloom: Arc<Bloom>, next: Vec<u8> },
+    Scanning { bloom: Arc<BloomFilter>, next: Vec<u8> },
     /// The complete filter has room.
     Complete,
 }
 
 /// How a part of a scan ended.
-pub(crate) enum Scanned {
+pub(crate) enum ScanOutcome {
     /// Before this key.
     Until(Vec<u8>),
     All,
@@ -49,7 +49,7 @@ impl RefUnwindSafe for KeyFilter {}
 impl KeyFilter {
     /// A filter that grows within `bytes`, for up to a key per byte.
     pub(crate) fn new(bytes: RangeInclusive<usize>) -> Self {
-        let stage = Mutex::new(Stage::Waiting(bytes.start() / BYTES_PER_FIRST_KEY));
+        let stage = Mutex::new(FilterState::Waiting(bytes.start() / BYTES_PER_FIRST_KEY));
         Self { bytes, complete: RwLock::default(), stage }
     }
 
@@ -59,7 +59,7 @@ impl KeyFilter {
     }
 
     /// Takes a snapshot of the table, and returns a filter with all of its keys, if there is one.
-    pub(crate) fn with_snapshot<S>(&self, snapshot: impl FnOnce() -> S) -> (S, Option<Arc<Bloom>>) {
+    pub(crate) fn with_snapshot<S>(&self, snapshot: impl FnOnce() -> S) -> (S, Option<Arc<BloomFilter>>) {
         // An earlier filter could lack keys written since, and a later one keys removed since.
         let complete = self.complete.read();
         (snapshot(), complete.clone())
@@ -71,35 +71,35 @@ impl KeyFilter {
         &self,
         keys: impl Iterator<Item = &'a [u8]>,
         write: impl FnOnce() -> T,
-        scan: impl FnOnce(&[u8], usize, &Bloom) -> Scanned,
+        scan: impl FnOnce(&[u8], usize, &BloomFilter) -> ScanOutcome,
         estimate: impl FnOnce() -> usize,
     ) -> T {
         let mut stage = self.stage.lock();
         let complete = self.complete.read().clone();
-        let successor = if let Stage::Scanning { bloom, .. } = &*stage { Some(bloom) } else { None };
+        let successor = if let FilterState::Scanning { bloom, .. } = &*stage { Some(bloom) } else { None };
         let count = keys.inspect(|key| complete.iter().chain(successor).for_each(|bloom| bloom.insert(key))).count();
         let written = write();
         match &mut *stage {
-            Stage::Waiting(left) if count < *left => *left -= count,
-            Stage::Complete if complete.is_some_and(|bloom| !bloom.is_full()) => {}
-            Stage::Waiting(_) | Stage::Complete => *stage = self.scan_for(estimate()),
-            Stage::Scanning { .. } => {}
+            FilterState::Waiting(left) if count < *left => *left -= count,
+            FilterState::Complete if complete.is_some_and(|bloom| !bloom.is_full()) => {}
+            FilterState::Waiting(_) | FilterState::Complete => *stage = self.scan_for(estimate()),
+            FilterState::Scanning { .. } => {}
         }
-        if let Stage::Scanning { bloom, next } = &mut *stage
+        if let FilterState::Scanning { bloom, next } = &mut *stage
             && 0 < count
         {
             let wait = |keys| {
                 *self.complete.write() = None;
-                Stage::Waiting(keys)
+                FilterState::Waiting(keys)
             };
             match scan(next, count.saturating_mul(SCANNED_PER_KEY), bloom) {
-                Scanned::Until(key) if bloom.has_headroom() => *next = key,
-                Scanned::All if bloom.has_headroom() => {
+                ScanOutcome::Until(key) if bloom.has_headroom() => *next = key,
+                ScanOutcome::All if bloom.has_headroom() => {
                     *self.complete.write() = Some(Arc::clone(bloom));
-                    *stage = Stage::Complete;
+                    *stage = FilterState::Complete;
                 }
                 // Without a filter, the reads report any damage themselves.
-                Scanned::Failed => *stage = wait(bloom.bytes()),
+                ScanOutcome::Failed => *stage = wait(bloom.bytes()),
                 // A filter without headroom would soon have to be built again.
                 _ if bloom.bytes() < *self.bytes.end() => *stage = self.scan_for(bloom.bytes()),
                 _ => *stage = wait(bloom.bytes().saturating_mul(RETRY_KEYS_PER_BYTE)),
@@ -109,9 +109,9 @@ impl KeyFilter {
     }
 
     /// Begins a scan into a filter for twice so many keys.
-    fn scan_for(&self, keys: usize) -> Stage {
+    fn scan_for(&self, keys: usize) -> FilterState {
         let bytes = keys.saturating_mul(2).max(*self.bytes.start()).min(*self.bytes.end());
-        Stage::Scanning { bloom: Arc::new(Bloom::new(bytes)), next: Vec::new() }
+        FilterState::Scanning { bloom: Arc::new(BloomFilter::new(bytes)), next: Vec::new() }
     }
 }
 

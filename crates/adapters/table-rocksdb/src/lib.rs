@@ -16,10 +16,10 @@
 //!
 //! ```
 //! use blockraft_table::{Change, Table, WriteBatch};
-//! use blockraft_table_rocksdb::{Missing, Options, RocksTable};
+//! use blockraft_table_rocksdb::{IfMissing, Options, RocksTable};
 //!
 //! let folder = tempfile::tempdir()?;
-//! let table = RocksTable::open(folder.path(), &Options::default(), Missing::Made)?;
+//! let table = RocksTable::open(folder.path(), &Options::default(), IfMissing::Made)?;
 //! table.write(WriteBatch { changes: vec![Change::Set { key: b"a key".to_vec(), value: vec![7] }] })?;
 //! assert_eq!(table.get(b"a key")?, Some(vec![7]));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
@@ -52,9 +52,9 @@ mod watched;
 mod worker;
 
 pub use buffered::BufferedTable;
-pub use health::Health;
+pub use health::DatabaseHealth;
 pub use options::{BackgroundErrors, Options};
-pub use table::{Missing, RocksTable};
+pub use table::{IfMissing, RocksTable};
 pub use watched::WatchedTable;
 
 #[cfg(test)]

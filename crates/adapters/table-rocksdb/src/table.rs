@@ -7,14 +7,14 @@ use std::sync::Arc;
 
 use blockraft_platform::DataPath;
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_table::{Change, KeyRange, PageLimit, Space, Table, View, WriteBatch};
+use blockraft_table::{Change, KeyRange, PageLimit, TableSpace, Table, View, WriteBatch};
 use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 use rocksdb::{DB, DEFAULT_COLUMN_FAMILY_NAME, Direction, IteratorMode, ReadOptions, Snapshot};
 use smallvec::SmallVec;
 
-use crate::bloom::Bloom;
-use crate::buffer::Value;
-use crate::key_filter::{KeyFilter, Scanned};
+use crate::bloom::BloomFilter;
+use crate::buffer::BufferedValue;
+use crate::key_filter::{KeyFilter, ScanOutcome};
 use crate::options::{Options, without_wal};
 
 /// A [`Table`] in its own RocksDB database.
@@ -33,7 +33,7 @@ pub struct RocksTable {
 
 /// What to do if no database exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Missing {
+pub enum IfMissing {
     /// Create an empty database.
     Made,
     /// Return an error.
@@ -46,7 +46,7 @@ struct RocksView<'a> {
     options: ReadOptions,
     snapshot: Snapshot<'a>,
     /// Has every key of the snapshot.
-    bloom: Option<Arc<Bloom>>,
+    bloom: Option<Arc<BloomFilter>>,
 }
 
 impl RocksTable {
@@ -54,9 +54,9 @@ impl RocksTable {
     ///
     /// # Errors
     /// The database doesn't exist and must not be created, is damaged or in use, or RocksDB failed.
-    pub fn open(path: &Path, options: &Options, missing: Missing) -> Result<Self, rocksdb::Error> {
+    pub fn open(path: &Path, options: &Options, missing: IfMissing) -> Result<Self, rocksdb::Error> {
         let mut rocksdb = options.rocksdb()?;
-        rocksdb.create_if_missing(missing == Missing::Made);
+        rocksdb.create_if_missing(missing == IfMissing::Made);
         // Batched reads need a handle of the column family, which `DB::open` doesn't keep.
         let database = DB::open_cf_with_opts(&rocksdb, path, [(DEFAULT_COLUMN_FAMILY_NAME, rocksdb.clone())])?;
         let data = DataPath::mark(path).ok().map(Arc::new);
@@ -81,7 +81,7 @@ impl RocksTable {
     }
 
     /// As [`Table::write`], without an allocation for each change.
-    pub(crate) fn write_borrowed(&self, changes: &[(&[u8], Value<'_>)]) -> Result<(), WriteError> {
+    pub(crate) fn write_borrowed(&self, changes: &[(&[u8], BufferedValue<'_>)]) -> Result<(), WriteError> {
         let bytes = changes.iter().map(|(key, value)| CHANGE_BYTES + key.len() + value.map_or(0, <[u8]>::len)).sum();
         let mut rocksdb = rocksdb::WriteBatch::with_capacity_bytes(bytes);
         for (key, value) in changes {
@@ -118,7 +118,7 @@ impl RocksTable {
     }
 
     /// Inserts up to `count` keys from `first` on into `bloom`.
-    fn scan_keys(&self, first: &[u8], mut count: usize, bloom: &Bloom) -> Scanned {
+    fn scan_keys(&self, first: &[u8], mut count: usize, bloom: &BloomFilter) -> ScanOutcome {
         let mut options = ReadOptions::default();
         options.fill_cache(false);
         options.set_max_skippable_internal_keys(SKIPPED_KEYS_MAX);
@@ -139,7 +139,7 @@ impl RocksTable {
             rows.next();
         }
         set_perf_stats(PerfStatsLevel::Disable);
-        if rows.status().is_ok() { next.map_or(Scanned::All, Scanned::Until) } else { Scanned::Failed }
+        if rows.status().is_ok() { next.map_or(ScanOutcome::All, ScanOutcome::Until) } else { ScanOutcome::Failed }
     }
 
     fn get_with(&self, key: &[u8], options: &ReadOptions) -> Result<Option<Vec<u8>>, ReadError> {
@@ -187,9 +187,9 @@ impl Table for RocksTable {
     }
 
     /// Writes out and syncs the memtable.
-    fn space(&self) -> Option<Space> {
-        let volume = blockraft_platform::Volume::at(self.database.path()).ok().filter(|volume| volume.bytes != 0)?;
-        let mut space = Space::default();
+    fn space(&self) -> Option<TableSpace> {
+        let volume = blockraft_platform::VolumeSpace::at(self.database.path()).ok().filter(|volume| volume.bytes != 0)?;
+        let mut space = TableSpace::default();
         space.volume_bytes = volume.bytes;
         space.free_bytes = volume.free_bytes;
         Some(space)

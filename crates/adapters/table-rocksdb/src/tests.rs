@@ -8,13 +8,13 @@ use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 use rocksdb::{BlockBasedOptions, SstFileWriter};
 use tempfile::TempDir;
 
-use crate::{BufferedTable, Missing, Options, RocksTable};
+use crate::{BufferedTable, IfMissing, Options, RocksTable};
 
-struct Place(TempDir, Option<u8>);
+struct TestDirectory(TempDir, Option<u8>);
 
-impl suite::Directory for Place {
+impl suite::Directory for TestDirectory {
     fn open(&self) -> Box<dyn Table> {
-        let table = RocksTable::open(self.0.path(), &Options::default(), Missing::Made).unwrap();
+        let table = RocksTable::open(self.0.path(), &Options::default(), IfMissing::Made).unwrap();
         Box::new(self.1.map_or_else(|| table.clone(), |prefix| table.clone().behind(prefix)))
     }
 }
@@ -22,7 +22,7 @@ impl suite::Directory for Place {
 #[test]
 fn it_keeps_every_claim_of_the_seam() {
     for prefix in [None, Some(0), Some(1), Some(u8::MAX - 1)] {
-        suite::run(&|| Box::new(Place(tempfile::tempdir().unwrap(), prefix))).unwrap();
+        suite::run(&|| Box::new(TestDirectory(tempfile::tempdir().unwrap(), prefix))).unwrap();
     }
 }
 
@@ -32,7 +32,7 @@ fn it_keeps_every_claim_behind_a_buffer() {
 
     impl suite::Directory for Buffered {
         fn open(&self) -> Box<dyn Table> {
-            let table = RocksTable::open(self.0.path(), &Options::default(), Missing::Made).unwrap();
+            let table = RocksTable::open(self.0.path(), &Options::default(), IfMissing::Made).unwrap();
             Box::new(BufferedTable::new(table.behind(1), 500))
         }
     }
@@ -62,7 +62,7 @@ fn no_more_files_are_open_than_asked_for() {
     let place = tempfile::tempdir().unwrap();
     let (file, path) = (place.path().join("row"), place.path().join("table"));
     let options = Options { open_files_max: 20, ..Options::default() };
-    let table = RocksTable::open(&path, &options, Missing::Made).unwrap();
+    let table = RocksTable::open(&path, &options, IfMissing::Made).unwrap();
     for number in 0..30 {
         let written_with = rocksdb::Options::default();
         let mut writer = SstFileWriter::create(&written_with);
@@ -83,7 +83,7 @@ fn no_more_files_are_open_than_asked_for() {
 #[test]
 fn text_logs_and_compactions_are_bounded() {
     let folder = tempfile::tempdir().unwrap();
-    RocksTable::open(folder.path(), &Options::default(), Missing::Made).unwrap();
+    RocksTable::open(folder.path(), &Options::default(), IfMissing::Made).unwrap();
     let files = fs::read_dir(folder.path()).unwrap().map(Result::unwrap);
     let options = files.filter(|file| file.file_name().to_string_lossy().starts_with("OPTIONS"));
     let options = fs::read_to_string(options.map(|file| file.path()).max().unwrap()).unwrap();
@@ -106,7 +106,7 @@ fn table_of_one_file(written_with: &rocksdb::Options) -> (TempDir, RocksTable) {
         writer.put(key(2 * number), [7; 20]).unwrap();
     }
     writer.finish().unwrap();
-    let table = RocksTable::open(&place.path().join("table"), &Options::default(), Missing::Made).unwrap();
+    let table = RocksTable::open(&place.path().join("table"), &Options::default(), IfMissing::Made).unwrap();
     table.database().ingest_external_file(vec![file]).unwrap();
     (place, table)
 }

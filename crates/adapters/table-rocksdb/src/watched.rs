@@ -3,33 +3,33 @@
 use std::sync::Arc;
 
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
-use blockraft_table::{KeyRange, PageLimit, Space, Table, View, WriteBatch};
+use blockraft_table::{KeyRange, PageLimit, TableSpace, Table, View, WriteBatch};
 
-use crate::health::Health;
+use crate::health::DatabaseHealth;
 
-/// A table in RocksDB whose failures are judged by a [`Health`].
+/// A table in RocksDB whose failures are judged by a [`DatabaseHealth`].
 #[derive(Debug)]
 pub struct WatchedTable<T> {
     table: T,
-    health: Arc<Health>,
+    health: Arc<DatabaseHealth>,
 }
 
-struct Watched<'a> {
+struct HealthTrackingView<'a> {
     view: Box<dyn View + 'a>,
-    health: &'a Health,
+    health: &'a DatabaseHealth,
 }
 
 impl<T: Table> WatchedTable<T> {
     /// Reports the failures of `table` to `health`.
     #[must_use]
-    pub const fn new(table: T, health: Arc<Health>) -> Self {
+    pub const fn new(table: T, health: Arc<DatabaseHealth>) -> Self {
         Self { table, health }
     }
 }
 
 impl<T: Table> Table for WatchedTable<T> {
     fn view(&self) -> Box<dyn View + '_> {
-        Box::new(Watched { view: self.table.view(), health: &self.health })
+        Box::new(HealthTrackingView { view: self.table.view(), health: &self.health })
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
@@ -44,7 +44,7 @@ impl<T: Table> Table for WatchedTable<T> {
         self.table.has_room_in_memory()
     }
 
-    fn space(&self) -> Option<Space> {
+    fn space(&self) -> Option<TableSpace> {
         self.table.space()
     }
 
@@ -57,7 +57,7 @@ impl<T: Table> Table for WatchedTable<T> {
     }
 }
 
-impl View for Watched<'_> {
+impl View for HealthTrackingView<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
         self.health.read(|| self.view.get(key))
     }

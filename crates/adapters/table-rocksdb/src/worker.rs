@@ -9,24 +9,24 @@ use blockraft_table::table::WriteError;
 ///
 /// One thread serves all runs: an allocator keeps freed memory per thread, so changing threads would each keep the
 /// memory of a memtable.
-pub(crate) struct Worker {
+pub(crate) struct WriterThread {
     // Dropped first, which ends the thread.
     requests: SyncSender<()>,
     results: Receiver<Result<(), WriteError>>,
     is_running: bool,
-    _thread: Joined,
+    _thread: JoinOnDrop,
 }
 
 /// Waits for the thread on drop, so that the job's table is closed afterwards.
-struct Joined(Option<JoinHandle<()>>);
+struct JoinOnDrop(Option<JoinHandle<()>>);
 
-impl Worker {
+impl WriterThread {
     /// `None` if no thread can be started.
     pub(crate) fn start(job: impl Fn() -> Result<(), WriteError> + Send + 'static) -> Option<Self> {
         let ((requests, requested), (done, results)) = (sync_channel(1), sync_channel(1));
         let serve = move || while requested.recv().is_ok() && done.send(job()).is_ok() {};
         let thread = Builder::new().name("table-write".into()).spawn(serve).ok()?;
-        Some(Self { requests, results, is_running: false, _thread: Joined(Some(thread)) })
+        Some(Self { requests, results, is_running: false, _thread: JoinOnDrop(Some(thread)) })
     }
 
     /// Begins a run. The caller has [waited](Self::wait) for the previous run.
@@ -53,7 +53,7 @@ impl Worker {
     }
 }
 
-impl Drop for Joined {
+impl Drop for JoinOnDrop {
     fn drop(&mut self) {
         // A panic of the job was reported as the result of its run.
         let _ = self.0.take().map(JoinHandle::join);

@@ -10,18 +10,18 @@ use parking_lot::Mutex;
 
 /// A buffer for received bytes, which returns to the pool after its last use.
 #[derive(Debug)]
-pub(crate) struct Buffer {
+pub(crate) struct PooledBuffer {
     bytes: Vec<u8>,
 }
 
 /// The pool of idle buffers.
 #[derive(Debug)]
-struct Idle {
+struct IdleBuffers {
     by_capacity: BTreeMap<usize, Vec<Vec<u8>>>,
     capacity: usize,
 }
 
-impl Buffer {
+impl PooledBuffer {
     /// An empty buffer with room for so many bytes.
     pub(crate) fn for_bytes(length: usize) -> Self {
         let reused = if length < REUSED_BYTES_MIN { None } else { IDLE.lock().take(length) };
@@ -46,13 +46,13 @@ impl Buffer {
     }
 }
 
-impl AsRef<[u8]> for Buffer {
+impl AsRef<[u8]> for PooledBuffer {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-impl Drop for Buffer {
+impl Drop for PooledBuffer {
     fn drop(&mut self) {
         if REUSED_BYTES_MIN <= self.bytes.capacity() {
             IDLE.lock().give_back(std::mem::take(&mut self.bytes));
@@ -60,7 +60,7 @@ impl Drop for Buffer {
     }
 }
 
-impl Idle {
+impl IdleBuffers {
     /// The smallest idle buffer with room for `length` bytes, and at most a quarter more.
     fn take(&mut self, length: usize) -> Option<Vec<u8>> {
         let (&capacity, buffers) = self.by_capacity.range_mut(length..=length + length / 4).next()?;
@@ -82,7 +82,7 @@ impl Idle {
     }
 }
 
-static IDLE: Mutex<Idle> = Mutex::new(Idle { by_capacity: BTreeMap::new(), capacity: 0 });
+static IDLE: Mutex<IdleBuffers> = Mutex::new(IdleBuffers { by_capacity: BTreeMap::new(), capacity: 0 });
 
 /// The smallest reused buffer in bytes: below, the allocator has memory ready.
 const REUSED_BYTES_MIN: usize = 64 << 10;

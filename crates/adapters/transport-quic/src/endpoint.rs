@@ -50,7 +50,7 @@ impl core::fmt::Debug for ResetKey {
 
 /// The purpose of a connection, which decides the windows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum ConnectionPurpose {
     /// Accepted, with unknown purpose: a single stream, for the Hello.
     Unknown,
     Control,
@@ -94,7 +94,7 @@ pub(crate) fn server_config(
 ) -> Result<ServerConfig, NoInitialCipherSuite> {
     let mut config = ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from(tls)?));
     config
-        .transport_config(transport_config(Purpose::Unknown, limits))
+        .transport_config(transport_config(ConnectionPurpose::Unknown, limits))
         // Clients change address with the network, and routers forget port mappings.
         .migration(true)
         .max_incoming(limits.handshakes_max)
@@ -105,7 +105,7 @@ pub(crate) fn server_config(
 
 pub(crate) fn client_config(
     tls: rustls::ClientConfig,
-    purpose: Purpose,
+    purpose: ConnectionPurpose,
     limits: &QuicLimits,
 ) -> Result<ClientConfig, NoInitialCipherSuite> {
     let mut config = ClientConfig::new(Arc::new(QuicClientConfig::try_from(tls)?));
@@ -114,7 +114,7 @@ pub(crate) fn client_config(
 }
 
 /// Sets the limits of an accepted connection once its purpose is known.
-pub(crate) fn widen(connection: &quinn::Connection, purpose: Purpose) {
+pub(crate) fn widen(connection: &quinn::Connection, purpose: ConnectionPurpose) {
     connection.set_receive_window(window(purpose));
     connection.set_max_concurrent_bi_streams(bidirectional_streams(purpose));
     connection.set_max_concurrent_uni_streams(unidirectional_streams(purpose));
@@ -123,7 +123,7 @@ pub(crate) fn widen(connection: &quinn::Connection, purpose: Purpose) {
 /// Congestion control is CUBIC: between nodes of a local network BBR gains nothing, and on a lossy path it starves
 /// beside other traffic. The initial window is ten datagrams of our largest size, more than RFC 9002 recommends.
 /// A window of two datagrams lets only one leave, and the receiver delays the acknowledgement of a single datagram.
-fn transport_config(purpose: Purpose, limits: &QuicLimits) -> Arc<TransportConfig> {
+fn transport_config(purpose: ConnectionPurpose, limits: &QuicLimits) -> Arc<TransportConfig> {
     let mut mtu = MtuDiscoveryConfig::default();
     mtu.upper_bound(MTU_BYTES_MAX);
     let mut congestion = CubicConfig::default();
@@ -144,36 +144,36 @@ fn transport_config(purpose: Purpose, limits: &QuicLimits) -> Arc<TransportConfi
     Arc::new(config)
 }
 
-fn window(purpose: Purpose) -> VarInt {
+fn window(purpose: ConnectionPurpose) -> VarInt {
     VarInt::from_u32(match purpose {
-        Purpose::Unknown => 64 << 10,
-        Purpose::Control => CONTROL_WINDOW_BYTES,
-        Purpose::Bulk => BULK_WINDOW_BYTES,
-        Purpose::Client => CLIENT_WINDOW_BYTES,
+        ConnectionPurpose::Unknown => 64 << 10,
+        ConnectionPurpose::Control => CONTROL_WINDOW_BYTES,
+        ConnectionPurpose::Bulk => BULK_WINDOW_BYTES,
+        ConnectionPurpose::Client => CLIENT_WINDOW_BYTES,
     })
 }
 
 /// Credit of each stream. The purpose of an accepted connection is known only after its start, when quinn can no longer
 /// change the credit per stream. So every accepted connection starts with the credit for a control connection, whose
 /// only stream needs all of it. The window of the connection bounds the rest.
-fn stream_window(purpose: Purpose) -> VarInt {
+fn stream_window(purpose: ConnectionPurpose) -> VarInt {
     VarInt::from_u32(match purpose {
-        Purpose::Unknown | Purpose::Control => CONTROL_WINDOW_BYTES,
-        Purpose::Bulk => STREAM_WINDOW_BYTES,
-        Purpose::Client => CLIENT_STREAM_WINDOW_BYTES,
+        ConnectionPurpose::Unknown | ConnectionPurpose::Control => CONTROL_WINDOW_BYTES,
+        ConnectionPurpose::Bulk => STREAM_WINDOW_BYTES,
+        ConnectionPurpose::Client => CLIENT_STREAM_WINDOW_BYTES,
     })
 }
 
-fn bidirectional_streams(purpose: Purpose) -> VarInt {
+fn bidirectional_streams(purpose: ConnectionPurpose) -> VarInt {
     VarInt::from_u32(match purpose {
-        Purpose::Unknown | Purpose::Control | Purpose::Bulk => 1,
-        Purpose::Client => STREAMS_MAX,
+        ConnectionPurpose::Unknown | ConnectionPurpose::Control | ConnectionPurpose::Bulk => 1,
+        ConnectionPurpose::Client => STREAMS_MAX,
     })
 }
 
-fn unidirectional_streams(purpose: Purpose) -> VarInt {
+fn unidirectional_streams(purpose: ConnectionPurpose) -> VarInt {
     VarInt::from_u32(match purpose {
-        Purpose::Unknown | Purpose::Control | Purpose::Client => 0,
-        Purpose::Bulk => STREAMS_MAX,
+        ConnectionPurpose::Unknown | ConnectionPurpose::Control | ConnectionPurpose::Client => 0,
+        ConnectionPurpose::Bulk => STREAMS_MAX,
     })
 }

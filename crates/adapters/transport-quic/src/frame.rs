@@ -8,7 +8,7 @@ use quinn::{ReadError, ReadExactError, RecvStream};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::buffers::Buffer;
+use crate::buffers::PooledBuffer;
 
 /// The lengths before a transfer, request or answer: one length byte, the preamble in postcard, then header and body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,7 +84,7 @@ pub(crate) async fn read_counted(
     bytes: usize,
     received: &AtomicU64,
 ) -> Result<Bytes, StreamError> {
-    let mut buffer = Buffer::for_bytes(bytes);
+    let mut buffer = PooledBuffer::for_bytes(bytes);
     while buffer.len() < bytes {
         let chunk = receive.read_chunk(bytes - buffer.len(), true).await?.ok_or(StreamError::Ended)?;
         buffer.extend(&chunk.bytes);

@@ -15,13 +15,13 @@ use crate::limits::QuicLimits;
 
 /// The handshakes under way.
 #[derive(Debug)]
-pub(crate) struct Handshakes {
+pub(crate) struct HandshakeLimiter {
     limits: QuicLimits,
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<HandshakeCounts>>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct HandshakeCounts {
     under_way: usize,
     of_address: BTreeMap<IpAddr, usize>,
     members: BTreeMap<NodeId, Vec<SocketAddr>>,
@@ -29,9 +29,9 @@ struct State {
 
 /// The decision about an incoming connection.
 #[derive(Debug)]
-pub(crate) enum Admission {
+pub(crate) enum HandshakeAdmission {
     /// Shake hands.
-    Begin(Place),
+    Begin(HandshakePermit),
     /// Let the dialler prove its address first, at no cost to the node.
     Prove,
     /// No place is free.
@@ -40,20 +40,20 @@ pub(crate) enum Admission {
 
 /// Whether the dialler has proved that datagrams to its address arrive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Address {
+pub(crate) enum AddressValidation {
     Claimed,
     Proven,
 }
 
 /// The place of one handshake, given back when dropped.
 #[derive(Debug)]
-pub(crate) struct Place {
-    state: Arc<Mutex<State>>,
+pub(crate) struct HandshakePermit {
+    state: Arc<Mutex<HandshakeCounts>>,
     /// The address whose share is used. `None` for a claimed address, which may belong to another host.
     address: Option<IpAddr>,
 }
 
-impl Handshakes {
+impl HandshakeLimiter {
     pub(crate) fn new(limits: &QuicLimits) -> Self {
         Self { limits: *limits, state: Arc::default() }
     }
@@ -69,30 +69,30 @@ impl Handshakes {
     }
 
     /// Decides about a connection from `remote`.
-    pub(crate) fn admit(&self, remote: SocketAddr, address: Address) -> Admission {
+    pub(crate) fn admit(&self, remote: SocketAddr, address: AddressValidation) -> HandshakeAdmission {
         let QuicLimits { handshakes_max, handshakes_per_address_max, handshakes_of_members, .. } = self.limits;
         let remote = canonical(remote);
         let mut state = self.state.lock();
         let member = state.members.values().flatten().any(|member| *member == remote);
         let of_address = state.of_address.get(&remote.ip()).copied().unwrap_or(0);
         let crowded = !member && handshakes_per_address_max <= of_address;
-        if address == Address::Claimed && (crowded || handshakes_max / 4 < state.under_way) {
-            return Admission::Prove;
+        if address == AddressValidation::Claimed && (crowded || handshakes_max / 4 < state.under_way) {
+            return HandshakeAdmission::Prove;
         }
         let kept_for_members = if member { 0 } else { handshakes_of_members };
         if crowded || handshakes_max.saturating_sub(kept_for_members) <= state.under_way {
-            return Admission::Refuse;
+            return HandshakeAdmission::Refuse;
         }
         state.under_way += 1;
-        let counted = (address == Address::Proven).then_some(remote.ip());
+        let counted = (address == AddressValidation::Proven).then_some(remote.ip());
         if let Some(ip) = counted {
             *state.of_address.entry(ip).or_default() += 1;
         }
-        Admission::Begin(Place { state: Arc::clone(&self.state), address: counted })
+        HandshakeAdmission::Begin(HandshakePermit { state: Arc::clone(&self.state), address: counted })
     }
 }
 
-impl Drop for Place {
+impl Drop for HandshakePermit {
     fn drop(&mut self) {
         let mut state = self.state.lock();
         state.under_way -= 1;

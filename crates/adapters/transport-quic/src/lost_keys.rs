@@ -78,11 +78,11 @@ impl FromStr for KeyFingerprint {
 
 /// The refused keys, shared by all connections of a node.
 #[derive(Clone, Debug)]
-pub(crate) struct LostKeys {
+pub(crate) struct RevokedKeys {
     keys: Arc<watch::Sender<BTreeSet<KeyFingerprint>>>,
 }
 
-impl LostKeys {
+impl RevokedKeys {
     pub(crate) fn new() -> Self {
         Self { keys: Arc::new(watch::Sender::default()) }
     }

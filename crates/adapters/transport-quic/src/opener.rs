@@ -17,7 +17,7 @@ use crate::pki::authority::{Authority, IssueError};
 use crate::provider::hkdf::{HKDF_SHA256, KeyType, Prk, Salt};
 use crate::subject::Subject;
 use crate::transport::{BindError, QuicConfig, QuicTransport};
-use crate::trust::Trust;
+use crate::trust::TrustSource;
 
 /// Opens a [`QuicTransport`] between members that share a secret.
 ///
@@ -76,7 +76,7 @@ impl Quic {
 
     pub(crate) fn bind(&self, binding: &Binding) -> io::Result<QuicTransport> {
         let config = self.config(binding).map_err(io::Error::other)?;
-        match QuicTransport::bind_trusting(config, Trust::SharedSecret) {
+        match QuicTransport::bind_trusting(config, TrustSource::SharedSecret) {
             Ok((transport, _no_clients)) => Ok(transport),
             Err(BindError::Listen { listen, source }) => {
                 let advice = match source.kind() {
@@ -113,7 +113,7 @@ impl Quic {
 
     fn derive<const BYTES: usize>(&self, label: &[&[u8]]) -> [u8; BYTES] {
         let mut bytes = [0; BYTES];
-        let filled = self.secret.expand(label, Length(BYTES)).and_then(|key| key.fill(&mut bytes));
+        let filled = self.secret.expand(label, SecretLength(BYTES)).and_then(|key| key.fill(&mut bytes));
         filled.expect("HKDF gives up to 255 digests, and our keys take at most two");
         bytes
     }
@@ -138,9 +138,9 @@ impl fmt::Debug for ShortSecret {
     }
 }
 
-struct Length(usize);
+struct SecretLength(usize);
 
-impl KeyType for Length {
+impl KeyType for SecretLength {
     fn len(&self) -> usize {
         self.0
     }

@@ -55,8 +55,8 @@ pub enum Refusal {
 /// Counts refusals by reason and traces at most [`TRACES_PER_SECOND_MAX`] a second, so that an attacker can't fill a
 /// disk.
 #[derive(Debug)]
-pub(crate) struct Refusals {
-    state: Mutex<State>,
+pub(crate) struct RefusalCounter {
+    state: Mutex<RefusalCounts>,
 }
 
 impl Refusal {
@@ -173,9 +173,9 @@ impl fmt::Display for Refusal {
     }
 }
 
-impl Refusals {
+impl RefusalCounter {
     pub(crate) fn new() -> Self {
-        let state = State { counts: BTreeMap::new(), second: Instant::now(), traced: 0 };
+        let state = RefusalCounts { counts: BTreeMap::new(), second: Instant::now(), traced: 0 };
         Self { state: Mutex::new(state) }
     }
 
@@ -205,7 +205,7 @@ impl Refusals {
 }
 
 #[derive(Debug)]
-struct State {
+struct RefusalCounts {
     counts: BTreeMap<Refusal, u64>,
     second: Instant,
     traced: u32,

@@ -5,11 +5,11 @@ use tokio::task::{AbortHandle, JoinSet};
 
 #[derive(Debug, Default)]
 pub(crate) struct Tasks {
-    running: Mutex<Running>,
+    running: Mutex<RunningTasks>,
 }
 
 #[derive(Debug, Default)]
-struct Running {
+struct RunningTasks {
     tasks: JoinSet<()>,
     ended: bool,
 }

@@ -23,25 +23,25 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
-use crate::client::listener::{Admissions, ClientListener};
-use crate::endpoint::{self, Purpose, ResetKey};
-use crate::handshakes::{Address, Admission, Handshakes, Place};
+use crate::client::listener::{ClientAdmission, ClientListener};
+use crate::endpoint::{self, ConnectionPurpose, ResetKey};
+use crate::handshakes::{AddressValidation, HandshakeAdmission, HandshakeLimiter, HandshakePermit};
 use crate::limits::QuicLimits;
-use crate::lost_keys::{KeyFingerprint, LostKeys};
-use crate::peer::dialling::{DialConfigs, Dialling};
+use crate::lost_keys::{KeyFingerprint, RevokedKeys};
+use crate::peer::dialling::{DialConfigs, DialContext};
 use crate::peer::handshake;
-use crate::peer::handshake::Ourselves;
-use crate::peer::link::{self, Route};
+use crate::peer::handshake::LocalIdentity;
+use crate::peer::link::{self, LinkRoute};
 use crate::peer::liveness::responds;
-use crate::peer::pairing::{Pair, Pairing};
+use crate::peer::pairing::{ConnectionPair, LanePairing};
 use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::policy::IdentityPolicy;
-use crate::refusal::{Refusal, Refusals};
+use crate::refusal::{Refusal, RefusalCounter};
 use crate::socket::PortReleased;
 use crate::subject::Subject;
 use crate::tasks::Tasks;
 use crate::tls;
-use crate::trust::Trust;
+use crate::trust::TrustSource;
 
 /// Configuration of a [`QuicTransport`].
 #[derive(Clone, Debug)]
@@ -112,7 +112,7 @@ pub struct SocketFailed {
 /// port while the answer is under way.
 #[derive(Debug)]
 pub struct QuicTransport {
-    shared: Arc<Shared>,
+    shared: Arc<TransportShared>,
 }
 
 impl QuicTransport {
@@ -124,20 +124,20 @@ impl QuicTransport {
     ///
     /// [`BindError`].
     pub fn bind(config: QuicConfig) -> Result<(Self, ClientListener), BindError> {
-        Self::bind_trusting(config, Trust::Issued)
+        Self::bind_trusting(config, TrustSource::Issued)
     }
 
-    pub(crate) fn bind_trusting(config: QuicConfig, trust: Trust) -> Result<(Self, ClientListener), BindError> {
+    pub(crate) fn bind_trusting(config: QuicConfig, trust: TrustSource) -> Result<(Self, ClientListener), BindError> {
         let QuicConfig { listen, credentials, cluster, node, incarnation, boot, limits, .. } = config;
-        let Tls { server, control, bulk } = Tls::of_node(&credentials, cluster, (node, incarnation), trust, &limits)?;
+        let TlsConfigs { server, control, bulk } = TlsConfigs::of_node(&credentials, cluster, (node, incarnation), trust, &limits)?;
         let (endpoint, released) = endpoint::endpoint(listen, &config.reset_key, Some(server), &limits)
             .map_err(|source| BindError::Listen { listen, source })?;
         let local = endpoint.local_addr().map_err(|source| BindError::Listen { listen, source })?;
         let peer = Peer { node, incarnation, boot };
-        let lost_keys = LostKeys::new();
-        let (admissions, clients) = Admissions::new(cluster, &limits, lost_keys.clone());
-        let shared = Arc::new(Shared {
-            ourselves: Ourselves {
+        let lost_keys = RevokedKeys::new();
+        let (admissions, clients) = ClientAdmission::new(cluster, &limits, lost_keys.clone());
+        let shared = Arc::new(TransportShared {
+            ourselves: LocalIdentity {
                 cluster,
                 peer,
                 wire_versions: config.wire_versions,
@@ -151,10 +151,10 @@ impl QuicTransport {
             certificate_ends: Mutex::new(credentials.ends()),
             connections: Connections::new(node, limits.connections),
             bulks: BulkInbox::new(limits.bulk_unread_bytes_max),
-            pairing: Pairing::default(),
-            handshakes: Handshakes::new(&limits),
+            pairing: LanePairing::default(),
+            handshakes: HandshakeLimiter::new(&limits),
             admissions,
-            refusals: Refusals::new(),
+            refusals: RefusalCounter::new(),
             dialers: Mutex::default(),
             failures: Mutex::default(),
             tasks: Tasks::default(),
@@ -177,9 +177,9 @@ impl QuicTransport {
     /// [`BindError::Credentials`]: the credentials are another node's, or unreadable; the old credentials stay.
     pub fn renew(&self, credentials: &Credentials) -> Result<(), BindError> {
         let shared = &self.shared;
-        let Ourselves { cluster, peer, .. } = &shared.ourselves;
-        let tls = Tls::of_node(credentials, *cluster, (peer.node, peer.incarnation), shared.trust, &shared.limits)?;
-        let Tls { server, control, bulk } = tls;
+        let LocalIdentity { cluster, peer, .. } = &shared.ourselves;
+        let tls = TlsConfigs::of_node(credentials, *cluster, (peer.node, peer.incarnation), shared.trust, &shared.limits)?;
+        let TlsConfigs { server, control, bulk } = tls;
         *shared.dials.lock() = DialConfigs { control, bulk };
         *shared.certificate_ends.lock() = credentials.ends();
         if let Some(endpoint) = shared.endpoint() {
@@ -250,7 +250,7 @@ impl Transport for QuicTransport {
     }
 
     async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
-        let give = |route: Route, transfer| async move { route.bulk.give(to, transfer).await };
+        let give = |route: LinkRoute, transfer| async move { route.bulk.give(to, transfer).await };
         self.shared.connections.carry_bulk(to, transfer, give).await
     }
 
@@ -348,8 +348,8 @@ impl Drop for QuicTransport {
     }
 }
 
-struct Shared {
-    ourselves: Ourselves,
+struct TransportShared {
+    ourselves: LocalIdentity,
     /// `None` once closed.
     endpoint: Mutex<Option<quinn::Endpoint>>,
     /// The runtime of the endpoint's task.
@@ -358,22 +358,22 @@ struct Shared {
     local: SocketAddr,
     dials: Mutex<DialConfigs>,
     certificate_ends: Mutex<Option<CertificateEnds>>,
-    connections: Connections<Route>,
+    connections: Connections<LinkRoute>,
     bulks: BulkInbox,
-    pairing: Pairing,
-    handshakes: Handshakes,
-    admissions: Admissions,
-    refusals: Refusals,
+    pairing: LanePairing,
+    handshakes: HandshakeLimiter,
+    admissions: ClientAdmission,
+    refusals: RefusalCounter,
     dialers: Mutex<BTreeMap<NodeId, AbortHandle>>,
     failures: Mutex<BTreeMap<NodeId, ConnectFailure>>,
     tasks: Tasks,
     /// Whether the endpoint has ended by itself.
     is_deaf: watch::Sender<bool>,
     limits: QuicLimits,
-    trust: Trust,
+    trust: TrustSource,
 }
 
-impl Shared {
+impl TransportShared {
     /// The endpoint, unless the transport is closed.
     fn endpoint(&self) -> Option<quinn::Endpoint> {
         self.endpoint.lock().clone()
@@ -383,15 +383,15 @@ impl Shared {
         let Some(endpoint) = self.endpoint() else { return };
         while let Some(incoming) = endpoint.accept().await {
             let remote = incoming.remote_address();
-            let address = if incoming.remote_address_validated() { Address::Proven } else { Address::Claimed };
+            let address = if incoming.remote_address_validated() { AddressValidation::Proven } else { AddressValidation::Claimed };
             match self.handshakes.admit(remote, address) {
-                Admission::Begin(place) => {
+                HandshakeAdmission::Begin(place) => {
                     let greeting = Arc::clone(&self);
                     self.tasks.spawn(async move { greeting.greet(incoming, place).await });
                 }
                 // A retry fails only for an address already proven.
-                Admission::Prove => drop(incoming.retry()),
-                Admission::Refuse => {
+                HandshakeAdmission::Prove => drop(incoming.retry()),
+                HandshakeAdmission::Refuse => {
                     self.refusals.note(Refusal::TooMany, remote, &"handshakes");
                     incoming.refuse();
                 }
@@ -400,7 +400,7 @@ impl Shared {
         if self.endpoint().is_some() {
             tracing::error!(listen = %self.local, "socket_failed");
             self.is_deaf.send_replace(true);
-            if self.trust == Trust::SharedSecret {
+            if self.trust == TrustSource::SharedSecret {
                 // The owner can't call `failed`.
                 self.connections.close();
                 self.bulks.close();
@@ -409,7 +409,7 @@ impl Shared {
     }
 
     /// Finishes a handshake begun by the other end, and hands the connection to its lane.
-    async fn greet(self: Arc<Self>, incoming: quinn::Incoming, place: Place) {
+    async fn greet(self: Arc<Self>, incoming: quinn::Incoming, place: HandshakePermit) {
         let remote = incoming.remote_address();
         let connection = match timeout(self.limits.handshake_time_max, incoming.into_future()).await {
             Ok(Ok(connection)) => connection,
@@ -438,7 +438,7 @@ impl Shared {
         }
     }
 
-    async fn greet_peer(self: &Arc<Self>, connection: &quinn::Connection, place: Place) -> Result<(), Refusal> {
+    async fn greet_peer(self: &Arc<Self>, connection: &quinn::Connection, place: HandshakePermit) -> Result<(), Refusal> {
         let patience = self.limits.handshake_time_max;
         let half = timeout(patience, self.ourselves.accept(connection.clone()));
         let half = half.await.map_err(|_elapsed| Refusal::MalformedHello)??;
@@ -482,15 +482,15 @@ impl Shared {
         Ok(())
     }
 
-    async fn answer(&self, pair: &mut Pair) -> Result<(), Refusal> {
+    async fn answer(&self, pair: &mut ConnectionPair) -> Result<(), Refusal> {
         for half in [&mut pair.control, &mut pair.bulk] {
             self.ourselves.say(&mut half.send, half.hello.lane, half.hello.dial).await?;
         }
         Ok(())
     }
 
-    fn dialling(&self) -> Dialling<'_> {
-        Dialling {
+    fn dialling(&self) -> DialContext<'_> {
+        DialContext {
             ourselves: &self.ourselves,
             endpoint: &self.endpoint,
             local: self.local,
@@ -504,7 +504,7 @@ impl Shared {
         }
     }
 
-    fn carry(self: &Arc<Self>, link: blockraft_transport::connections::Connection<Route>, pair: Pair) {
+    fn carry(self: &Arc<Self>, link: blockraft_transport::connections::Connection<LinkRoute>, pair: ConnectionPair) {
         let peer = link.peer();
         self.failures.lock().remove(&peer.node);
         let remote = pair.control.connection.remote_address();
@@ -518,13 +518,13 @@ impl Shared {
     }
 }
 
-impl fmt::Debug for Shared {
+impl fmt::Debug for TransportShared {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Shared").field("ourselves", &self.ourselves).field("local", &self.local).finish_non_exhaustive()
     }
 }
 
-struct Tls {
+struct TlsConfigs {
     server: quinn::ServerConfig,
     control: quinn::ClientConfig,
     bulk: quinn::ClientConfig,
@@ -538,12 +538,12 @@ enum TlsError {
     Quic(#[from] quinn::crypto::rustls::NoInitialCipherSuite),
 }
 
-impl Tls {
+impl TlsConfigs {
     fn of_node(
         credentials: &Credentials,
         cluster: ClusterId,
         (node, incarnation): (NodeId, Incarnation),
-        trust: Trust,
+        trust: TrustSource,
         limits: &QuicLimits,
     ) -> Result<Self, BindError> {
         Self::new(credentials, Subject::Node { cluster, node, incarnation }, trust, limits).map_err(|error| match error
@@ -553,19 +553,19 @@ impl Tls {
         })
     }
 
-    fn new(credentials: &Credentials, subject: Subject, trust: Trust, limits: &QuicLimits) -> Result<Self, TlsError> {
+    fn new(credentials: &Credentials, subject: Subject, trust: TrustSource, limits: &QuicLimits) -> Result<Self, TlsError> {
         let cluster = subject.cluster();
         credentials.check_subject(subject)?;
         let client = tls::config::client(credentials, cluster, tls::config::PEER_ALPN)?;
         let mut server = tls::config::server(credentials, cluster)?;
-        if trust == Trust::SharedSecret {
+        if trust == TrustSource::SharedSecret {
             // A client is refused at its first message, before any signature.
             server.alpn_protocols.retain(|protocol| protocol == tls::config::PEER_ALPN);
         }
         Ok(Self {
             server: endpoint::server_config(server, limits)?,
-            control: endpoint::client_config(client.clone(), Purpose::Control, limits)?,
-            bulk: endpoint::client_config(client, Purpose::Bulk, limits)?,
+            control: endpoint::client_config(client.clone(), ConnectionPurpose::Control, limits)?,
+            bulk: endpoint::client_config(client, ConnectionPurpose::Bulk, limits)?,
         })
     }
 }
@@ -574,7 +574,7 @@ fn protocol(connection: &quinn::Connection) -> Option<Vec<u8>> {
     connection.handshake_data()?.downcast::<HandshakeData>().ok()?.protocol
 }
 
-fn path(route: &Route) -> PathStatus {
+fn path(route: &LinkRoute) -> PathStatus {
     let mtu = route.bulk.connection.stats().path.current_mtu;
     PathStatus { round_trip: route.control.rtt(), mtu_bytes: mtu }
 }

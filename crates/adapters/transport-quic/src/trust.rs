@@ -4,14 +4,14 @@ use quinn::{ConnectionError, TransportErrorCode};
 
 /// Where the certificates of a cluster come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Trust {
+pub(crate) enum TrustSource {
     /// An authority has issued them to nodes and clients.
     Issued,
     /// Each node derives the authority from a secret. There are no clients, and the owner sees only a `dyn Transport`.
     SharedSecret,
 }
 
-impl Trust {
+impl TrustSource {
     /// The warning for a handshake that failed, at either end, because the secrets differ.
     pub(crate) fn other_secret(self, error: &ConnectionError) -> Option<&'static str> {
         let differs = self == Self::SharedSecret && HandshakeFailure::of(error) == Some(HandshakeFailure::Untrusted);

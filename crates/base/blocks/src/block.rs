@@ -42,7 +42,7 @@ impl Block {
     /// Makes a block of `bytes`, named by their `hash`.
     #[must_use]
     pub fn hash(hash: HashCode, bytes: impl Into<Bytes>) -> Self {
-        let Summed { bytes, checksum } = Summed::of(bytes.into());
+        let ChecksummedBytes { bytes, checksum } = ChecksummedBytes::of(bytes.into());
         Self { multihash: Multihash::of(hash, &bytes), bytes, checksum }
     }
 
@@ -52,7 +52,7 @@ impl Block {
     ///
     /// [`VerifyError::Mismatch`] if the bytes have another hash.
     pub fn verify(multihash: Multihash, bytes: impl Into<Bytes>) -> Result<Self, VerifyError> {
-        let body = Summed::of(bytes.into());
+        let body = ChecksummedBytes::of(bytes.into());
         let found = Multihash::of(multihash.hash_code(), &body.bytes);
         Self::found(found, multihash, body)
     }
@@ -60,9 +60,9 @@ impl Block {
     /// Makes blocks of `bodies`, in order, in much less time than one after the other.
     #[must_use]
     pub fn hash_many(hash: HashCode, bodies: impl IntoIterator<Item = impl Into<Bytes>>) -> Vec<Self> {
-        let bodies: Vec<Summed> = bodies.into_iter().map(|bytes| Summed::of(bytes.into())).collect();
+        let bodies: Vec<ChecksummedBytes> = bodies.into_iter().map(|bytes| ChecksummedBytes::of(bytes.into())).collect();
         let names = Multihash::of_many(hash, &bodies.iter().map(|body| body.bytes.as_ref()).collect::<Vec<_>>());
-        let named = |(multihash, Summed { bytes, checksum })| Self { multihash, bytes, checksum };
+        let named = |(multihash, ChecksummedBytes { bytes, checksum })| Self { multihash, bytes, checksum };
         names.into_iter().zip(bodies).map(named).collect()
     }
 
@@ -71,12 +71,12 @@ impl Block {
     /// The results are in order, as of [`verify`](Self::verify).
     #[must_use]
     pub fn verify_many(said: Vec<(Multihash, Bytes)>) -> Vec<Result<Self, VerifyError>> {
-        let said: Vec<(Multihash, Summed)> =
-            said.into_iter().map(|(multihash, bytes)| (multihash, Summed::of(bytes))).collect();
-        let is_usual = |said: &&(Multihash, Summed)| said.0.hash_code() == HashCode::Sha2_256;
+        let said: Vec<(Multihash, ChecksummedBytes)> =
+            said.into_iter().map(|(multihash, bytes)| (multihash, ChecksummedBytes::of(bytes))).collect();
+        let is_usual = |said: &&(Multihash, ChecksummedBytes)| said.0.hash_code() == HashCode::Sha2_256;
         let usual: Vec<&[u8]> = said.iter().filter(is_usual).map(|(_, body)| body.bytes.as_ref()).collect();
         let mut usual = Multihash::of_many(HashCode::Sha2_256, &usual).into_iter();
-        let verify = |(multihash, body): (Multihash, Summed)| {
+        let verify = |(multihash, body): (Multihash, ChecksummedBytes)| {
             let found = match multihash.hash_code() {
                 HashCode::Sha2_256 => usual.next().expect("each of them was hashed"),
                 other => Multihash::of(other, &body.bytes),
@@ -86,11 +86,11 @@ impl Block {
         said.into_iter().map(verify).collect()
     }
 
-    fn found(found: Multihash, multihash: Multihash, body: Summed) -> Result<Self, VerifyError> {
+    fn found(found: Multihash, multihash: Multihash, body: ChecksummedBytes) -> Result<Self, VerifyError> {
         if found != multihash {
             return Err(VerifyError::Mismatch { found });
         }
-        let Summed { bytes, checksum } = body;
+        let ChecksummedBytes { bytes, checksum } = body;
         Ok(Self { multihash, bytes, checksum })
     }
 
@@ -116,7 +116,7 @@ impl Block {
     /// `None` unless the copy equals the block's bytes and still has their [checksum](Self::checksum).
     #[must_use]
     pub fn with_copy(&self, copy: Bytes) -> Option<Self> {
-        let Summed { bytes, checksum } = Summed::of(copy);
+        let ChecksummedBytes { bytes, checksum } = ChecksummedBytes::of(copy);
         (checksum == self.checksum && bytes == self.bytes).then_some(Self {
             multihash: self.multihash,
             bytes,
@@ -160,12 +160,12 @@ impl Block {
 }
 
 /// Bytes with their checksum, not hashed yet.
-struct Summed {
+struct ChecksummedBytes {
     bytes: Bytes,
     checksum: u32,
 }
 
-impl Summed {
+impl ChecksummedBytes {
     fn of(bytes: Bytes) -> Self {
         Self { checksum: crc_fast::crc32_iscsi(&bytes), bytes }
     }

@@ -15,7 +15,7 @@ use crate::block::Block;
 use crate::limits::check_storable;
 use crate::multihash::Multihash;
 use crate::store::{
-    BlockStore, DeleteOutcome, LIST_LIMIT_MAX, Listed, Lookup, Page, PutOutcome, ReadError, WriteError,
+    BlockStore, DeleteOutcome, LIST_LIMIT_MAX, ListedBlock, Lookup, Page, PutOutcome, ReadError, WriteError,
 };
 
 /// Wraps a store and lets some of its calls fail.
@@ -24,15 +24,15 @@ use crate::store::{
 #[derive(Debug)]
 pub struct FaultyStore {
     inner: Arc<dyn BlockStore>,
-    faults: Faults,
-    state: Mutex<State>,
+    faults: FaultConfig,
+    state: Mutex<FaultState>,
 }
 
 /// The kinds of faults, and how often they happen.
 ///
 /// All off by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Faults {
+pub struct FaultConfig {
     /// The seed of the random numbers.
     pub seed: u64,
     /// Of 1,000 writes, how many fail and poison the store. Half of the failed writes take effect nevertheless.
@@ -42,12 +42,12 @@ pub struct Faults {
     /// Of 1,000 blocks read, how many are found damaged; another read may succeed.
     pub damaged_reads: u16,
     /// Whether acknowledged writes are durable.
-    pub syncs: Syncs,
+    pub syncs: SyncBehavior,
 }
 
 /// Whether writes reach the wrapped store before they are acknowledged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Syncs {
+pub enum SyncBehavior {
     /// Writes reach the wrapped store first.
     #[default]
     Honest,
@@ -57,7 +57,7 @@ pub enum Syncs {
 }
 
 #[derive(Debug)]
-struct State {
+struct FaultState {
     chance: SplitMix64,
     poisoned_by: Option<&'static str>,
     unsynced: BTreeMap<Multihash, Option<Block>>,
@@ -68,23 +68,23 @@ impl FaultyStore {
     ///
     /// Wrapping the same store again later is like opening it anew.
     #[must_use]
-    pub fn new(inner: Arc<dyn BlockStore>, faults: Faults) -> Self {
+    pub fn new(inner: Arc<dyn BlockStore>, faults: FaultConfig) -> Self {
         let state =
-            State { chance: SplitMix64::seed_from_u64(faults.seed), poisoned_by: None, unsynced: BTreeMap::new() };
+            FaultState { chance: SplitMix64::seed_from_u64(faults.seed), poisoned_by: None, unsynced: BTreeMap::new() };
         Self { inner, faults, state: Mutex::new(state) }
     }
 
     /// Refuses all writes after the first failure; before, decides the fate of the next write.
-    fn next_write(&self, attempt: &'static str) -> Result<WriteFate, WriteError> {
+    fn next_write(&self, attempt: &'static str) -> Result<WriteOutcome, WriteError> {
         let mut state = self.state.lock();
         if let Some(attempt) = state.poisoned_by {
             return Err(WriteError::Poisoned { attempt: attempt.to_owned() });
         }
         if !state.happens(self.faults.failed_writes) {
-            return Ok(WriteFate::Succeeds);
+            return Ok(WriteOutcome::Succeeds);
         }
         state.poisoned_by = Some(attempt);
-        Ok(if state.happens(500) { WriteFate::DoneButFails } else { WriteFate::Fails })
+        Ok(if state.happens(500) { WriteOutcome::DoneButFails } else { WriteOutcome::Fails })
     }
 
     async fn write_through(&self) -> Result<(), WriteError> {
@@ -103,13 +103,13 @@ impl FaultyStore {
     }
 }
 
-enum WriteFate {
+enum WriteOutcome {
     Succeeds,
     Fails,
     DoneButFails,
 }
 
-impl WriteFate {
+impl WriteOutcome {
     fn conclude<T>(self, attempt: &'static str, done: T) -> Result<T, WriteError> {
         match self {
             Self::Succeeds => Ok(done),
@@ -125,12 +125,12 @@ impl BlockStore for FaultyStore {
         if self.state.lock().happens(self.faults.full_puts) {
             return Err(WriteError::Full { free_bytes: 0, reserve_bytes: 0 });
         }
-        if matches!(fate, WriteFate::Fails) {
+        if matches!(fate, WriteOutcome::Fails) {
             return Err(failed(PUT));
         }
         let outcomes = match self.faults.syncs {
-            Syncs::Honest => self.inner.put_many(blocks).await?,
-            Syncs::Swallowed => {
+            SyncBehavior::Honest => self.inner.put_many(blocks).await?,
+            SyncBehavior::Swallowed => {
                 let mut outcomes = Vec::with_capacity(blocks.len());
                 for block in blocks {
                     check_storable(block)?;
@@ -173,12 +173,12 @@ impl BlockStore for FaultyStore {
 
     async fn delete_many(&self, multihashes: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError> {
         let fate = self.next_write(DELETE)?;
-        if matches!(fate, WriteFate::Fails) {
+        if matches!(fate, WriteOutcome::Fails) {
             return Err(failed(DELETE));
         }
         let outcomes = match self.faults.syncs {
-            Syncs::Honest => self.inner.delete_many(multihashes).await?,
-            Syncs::Swallowed => {
+            SyncBehavior::Honest => self.inner.delete_many(multihashes).await?,
+            SyncBehavior::Swallowed => {
                 let mut outcomes = Vec::with_capacity(multihashes.len());
                 for multihash in multihashes {
                     let present = self.has(*multihash).await.map_err(as_write_error)?;
@@ -214,7 +214,7 @@ impl BlockStore for FaultyStore {
                 None => drop(listing.remove(multihash)),
             }
         }
-        Ok(Page::cut(listing.into_iter().map(|(multihash, length)| Listed { multihash, length }), limit))
+        Ok(Page::cut(listing.into_iter().map(|(multihash, length)| ListedBlock { multihash, length }), limit))
     }
 
     async fn count(&self) -> Result<u64, ReadError> {
@@ -243,7 +243,7 @@ impl BlockStore for FaultyStore {
     }
 }
 
-impl State {
+impl FaultState {
     /// Whether a fault with the given probability happens now.
     fn happens(&mut self, per_mille: u16) -> bool {
         self.chance.next_u64() % 1_000 < u64::from(per_mille)

@@ -6,12 +6,12 @@ use crate::block::Block;
 use crate::multihash::Multihash;
 use crate::store::{BlockStore, DeleteOutcome, Lookup, Page, PutOutcome, ReadError, WriteError};
 
-/// A [`BlockStore`] that runs the [`Hooks`] of `H`.
+/// A [`BlockStore`] that runs the [`StoreHooks`] of `H`.
 #[derive(Debug, Default)]
-pub struct Hooked<H>(pub H);
+pub struct HookedStore<H>(pub H);
 
 /// What a test adds to the calls of a store.
-pub trait Hooks: core::fmt::Debug + Send + Sync + 'static {
+pub trait StoreHooks: core::fmt::Debug + Send + Sync + 'static {
     /// Awaited at the start of every call.
     fn inner(&self) -> impl Future<Output = &dyn BlockStore> + Send;
 
@@ -22,7 +22,7 @@ pub trait Hooks: core::fmt::Debug + Send + Sync + 'static {
 }
 
 #[async_trait]
-impl<H: Hooks> BlockStore for Hooked<H> {
+impl<H: StoreHooks> BlockStore for HookedStore<H> {
     async fn put_many(&self, blocks: &[Block]) -> Result<Vec<PutOutcome>, WriteError> {
         self.0.inner().await.put_many(blocks).await
     }

@@ -78,7 +78,7 @@ pub use hash::HashCode;
 pub use limits::BlockLimits;
 pub use memory::MemoryStore;
 pub use multihash::Multihash;
-pub use store::{BlockStore, DeleteOutcome, Listed, Lookup, Page, PutOutcome, ReadError, VouchedStore, WriteError};
+pub use store::{BlockStore, DeleteOutcome, ListedBlock, Lookup, Page, PutOutcome, ReadError, VouchedStore, WriteError};
 pub use vouched::VouchedBlock;
 
 #[cfg(test)]

@@ -12,14 +12,14 @@ use parking_lot::{Mutex, MutexGuard};
 use crate::block::Block;
 use crate::limits::check_storable;
 use crate::multihash::Multihash;
-use crate::store::{BlockStore, DeleteOutcome, Listed, Lookup, Page, PutOutcome, ReadError, WriteError};
+use crate::store::{BlockStore, DeleteOutcome, ListedBlock, Lookup, Page, PutOutcome, ReadError, WriteError};
 
 /// A store that keeps blocks in memory, up to a bound in bytes.
 ///
 /// "Durable" only means "until the store is dropped". Each read is verified, as in any store.
 #[derive(Debug)]
 pub struct MemoryStore {
-    shelf: Mutex<Shelf>,
+    shelf: Mutex<MemoryContents>,
     bytes_max: u64,
 }
 
@@ -27,7 +27,7 @@ pub struct MemoryStore {
 impl RefUnwindSafe for MemoryStore {}
 
 #[derive(Debug, Default)]
-struct Shelf {
+struct MemoryContents {
     blocks: BTreeMap<Multihash, Bytes>,
     bytes: u64,
     closed: bool,
@@ -70,11 +70,11 @@ impl MemoryStore {
         self.shelf.lock().closed = false;
     }
 
-    fn open_for_write(&self) -> Result<MutexGuard<'_, Shelf>, WriteError> {
+    fn open_for_write(&self) -> Result<MutexGuard<'_, MemoryContents>, WriteError> {
         Some(self.shelf.lock()).filter(|shelf| !shelf.closed).ok_or(WriteError::Closed)
     }
 
-    fn open_for_read(&self) -> Result<MutexGuard<'_, Shelf>, ReadError> {
+    fn open_for_read(&self) -> Result<MutexGuard<'_, MemoryContents>, ReadError> {
         Some(self.shelf.lock()).filter(|shelf| !shelf.closed).ok_or(ReadError::Closed)
     }
 }
@@ -119,7 +119,7 @@ impl BlockStore for MemoryStore {
         let shelf = self.open_for_read()?;
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         let listed =
-            |(multihash, bytes): (&Multihash, &Bytes)| Listed { multihash: *multihash, length: bytes.len() as u32 };
+            |(multihash, bytes): (&Multihash, &Bytes)| ListedBlock { multihash: *multihash, length: bytes.len() as u32 };
         Ok(Page::cut(shelf.blocks.range((from, Bound::Unbounded)).map(listed), limit))
     }
 
@@ -137,7 +137,7 @@ impl BlockStore for MemoryStore {
     }
 }
 
-impl Shelf {
+impl MemoryContents {
     fn put(&mut self, block: &Block, bytes_max: u64) -> Result<PutOutcome, WriteError> {
         check_storable(block)?;
         let length = block.bytes().len() as u64;

@@ -10,14 +10,14 @@ use crate::hash::HashCode;
 /// The block and the marked codec for an identity CID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct StandIn {
+pub struct IdentityPlaceholder {
     /// The bytes inside the CID.
     pub block: Block,
     /// The codec of the CID, with the mark.
     pub codec: Codec,
 }
 
-impl StandIn {
+impl IdentityPlaceholder {
     /// The stand-in for an identity CID; `None` for other CIDs.
     #[must_use]
     pub fn of(cid: &Cid) -> Option<Self> {

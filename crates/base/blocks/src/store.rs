@@ -279,14 +279,14 @@ pub enum Lookup {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
     /// Blocks in the order of their multihashes.
-    pub entries: Vec<Listed>,
+    pub entries: Vec<ListedBlock>,
     /// The last block of the page, to pass as `after` for the next page; `None` at the end of the listing.
     pub next: Option<Multihash>,
 }
 
 /// A block in a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Listed {
+pub struct ListedBlock {
     /// The block's multihash.
     pub multihash: Multihash,
     /// The block's length in bytes.
@@ -364,10 +364,10 @@ impl Page {
     /// Cuts a page out of `entries`, which must be in order and begin behind the place asked for.
     ///
     /// At most `limit` + 1 entries are taken.
-    pub fn cut(entries: impl IntoIterator<Item = Listed>, limit: usize) -> Self {
+    pub fn cut(entries: impl IntoIterator<Item = ListedBlock>, limit: usize) -> Self {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let mut entries = entries.into_iter();
-        let page: Vec<Listed> = entries.by_ref().take(limit).collect();
+        let page: Vec<ListedBlock> = entries.by_ref().take(limit).collect();
         let next = entries.next().and(page.last().map(|last| last.multihash));
         Self { entries: page, next }
     }

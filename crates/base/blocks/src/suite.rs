@@ -45,7 +45,7 @@ use crate::hash::HashCode;
 use crate::limits::BLOCK_BYTES_MAX;
 use crate::multihash::Multihash;
 use crate::store::{
-    BlockStore, DeleteOutcome, LIST_LIMIT_MAX, Listed, Lookup, Page, PutOutcome, ReadError, WriteError,
+    BlockStore, DeleteOutcome, LIST_LIMIT_MAX, ListedBlock, Lookup, Page, PutOutcome, ReadError, WriteError,
 };
 use crate::vouched::VouchedBlock;
 
@@ -121,7 +121,7 @@ pub struct Violation {
 ///
 /// The first [`Violation`].
 pub async fn run<F: StoreFactory>(factory: &F) -> Result<(), Violation> {
-    let name = |check| move |Broken(found)| Violation { check, found };
+    let name = |check| move |CheckFailure(found)| Violation { check, found };
     blocks_of_every_hash_come_back(factory).await.map_err(name("blocks of every hash come back"))?;
     nothing_is_there_before_it_was_put(factory).await.map_err(name("nothing is there before it was put"))?;
     a_deleted_block_is_gone(factory).await.map_err(name("a deleted block is gone"))?;
@@ -140,10 +140,10 @@ pub async fn run<F: StoreFactory>(factory: &F) -> Result<(), Violation> {
     vouched_blocks_are_like_others(factory).await.map_err(name("blocks that somebody vouched for are like others"))?;
     a_full_place_refuses_puts_alone(factory).await.map_err(name("a full place refuses puts alone"))?;
     if factory.persistence() == Persistence::Persistent {
-        what_was_acknowledged_survives(factory, Ending::Closed)
+        what_was_acknowledged_survives(factory, ShutdownMode::Closed)
             .await
             .map_err(name("what was acknowledged survives closing"))?;
-        what_was_acknowledged_survives(factory, Ending::Dropped)
+        what_was_acknowledged_survives(factory, ShutdownMode::Dropped)
             .await
             .map_err(name("what was acknowledged survives without closing"))?;
     }
@@ -151,11 +151,11 @@ pub async fn run<F: StoreFactory>(factory: &F) -> Result<(), Violation> {
 }
 
 /// The behaviour that broke a promise.
-struct Broken(String);
+struct CheckFailure(String);
 
-type Checked = Result<(), Broken>;
+type CheckResult = Result<(), CheckFailure>;
 
-async fn blocks_of_every_hash_come_back<F: StoreFactory>(factory: &F) -> Checked {
+async fn blocks_of_every_hash_come_back<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     for hash in HashCode::ALL {
         for length in [0, 1, 511, 4_096, 300_000] {
@@ -171,7 +171,7 @@ async fn blocks_of_every_hash_come_back<F: StoreFactory>(factory: &F) -> Checked
     same("count", store.count().await?, 25)
 }
 
-async fn nothing_is_there_before_it_was_put<F: StoreFactory>(factory: &F) -> Checked {
+async fn nothing_is_there_before_it_was_put<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     let absent = *numbered(1).multihash();
     same("get", store.get(absent).await?, Lookup::Absent)?;
@@ -183,7 +183,7 @@ async fn nothing_is_there_before_it_was_put<F: StoreFactory>(factory: &F) -> Che
     same("list behind a block", store.list(Some(absent), 10).await?, Page::default())
 }
 
-async fn a_deleted_block_is_gone<F: StoreFactory>(factory: &F) -> Checked {
+async fn a_deleted_block_is_gone<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     let (gone, kept) = (numbered(1), numbered(2));
     store.put_many(&[gone.clone(), kept.clone()]).await?;
@@ -200,7 +200,7 @@ async fn a_deleted_block_is_gone<F: StoreFactory>(factory: &F) -> Checked {
     Ok(())
 }
 
-async fn answers_come_in_the_order_asked<F: StoreFactory>(factory: &F) -> Checked {
+async fn answers_come_in_the_order_asked<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     let (a, b, absent) = (numbered(1), numbered(2), *numbered(3).multihash());
     let put = store.put_many(&[b.clone(), a.clone(), b.clone()]).await?;
@@ -222,12 +222,12 @@ async fn answers_come_in_the_order_asked<F: StoreFactory>(factory: &F) -> Checke
     same("delete of nothing", store.delete_many(&[]).await?, vec![])
 }
 
-async fn pages_hold_each_block_once_in_order<F: StoreFactory>(factory: &F) -> Checked {
+async fn pages_hold_each_block_once_in_order<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     let hashes = HashCode::ALL.into_iter().cycle();
     let blocks: Vec<Block> = (0..1_203).zip(hashes).map(|(n, hash)| Block::hash(hash, format!("{n}"))).collect();
     store.put_many(&blocks).await?;
-    let mut expected: Vec<Listed> = blocks.iter().map(listed).collect();
+    let mut expected: Vec<ListedBlock> = blocks.iter().map(listed).collect();
     expected.sort_unstable();
     for limit in [100, 1_203, LIST_LIMIT_MAX, usize::MAX] {
         let most = limit.min(LIST_LIMIT_MAX);
@@ -254,7 +254,7 @@ async fn pages_hold_each_block_once_in_order<F: StoreFactory>(factory: &F) -> Ch
     same("count", store.count().await?, 1_203)
 }
 
-async fn a_listing_outlives_deletes<F: StoreFactory>(factory: &F) -> Checked {
+async fn a_listing_outlives_deletes<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     store.put_many(&(0..40).map(numbered).collect::<Vec<_>>()).await?;
     let mut kept = 0;
@@ -270,7 +270,7 @@ async fn a_listing_outlives_deletes<F: StoreFactory>(factory: &F) -> Checked {
     same("count", store.count().await?, 31)
 }
 
-async fn puts_at_the_same_time_store_once<F: StoreFactory>(factory: &F) -> Checked {
+async fn puts_at_the_same_time_store_once<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     let one = numbered(7);
     let outcomes = join_all((0..24).map(|_| store.put(one.clone()))).await;
@@ -287,7 +287,7 @@ async fn puts_at_the_same_time_store_once<F: StoreFactory>(factory: &F) -> Check
     Ok(())
 }
 
-async fn puts_and_deletes_take_effect_in_some_order<F: StoreFactory>(factory: &F) -> Checked {
+async fn puts_and_deletes_take_effect_in_some_order<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     for round in 0..8 {
         let block = numbered(round);
@@ -304,7 +304,7 @@ async fn puts_and_deletes_take_effect_in_some_order<F: StoreFactory>(factory: &F
     Ok(())
 }
 
-async fn an_abandoned_put_harms_nobody<F: StoreFactory>(factory: &F) -> Checked {
+async fn an_abandoned_put_harms_nobody<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     for n in 0..20 {
         // Polled once, then dropped: the put has begun or is even done, but has no caller.
@@ -315,7 +315,7 @@ async fn an_abandoned_put_harms_nobody<F: StoreFactory>(factory: &F) -> Checked 
     same("count", store.count().await?, 20)
 }
 
-async fn an_oversized_block_is_refused<F: StoreFactory>(factory: &F) -> Checked {
+async fn an_oversized_block_is_refused<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     let oversized = Block::hash(HashCode::Blake3, vec![0; BLOCK_BYTES_MAX as usize + 1]);
     let put = store.put(oversized.clone()).await;
@@ -324,7 +324,7 @@ async fn an_oversized_block_is_refused<F: StoreFactory>(factory: &F) -> Checked 
     same("the next put", store.put(numbered(1)).await?, PutOutcome::Created)
 }
 
-async fn a_closed_store_says_so<F: StoreFactory>(factory: &F) -> Checked {
+async fn a_closed_store_says_so<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     let block = numbered(1);
     store.put(block.clone()).await?;
@@ -341,7 +341,7 @@ async fn a_closed_store_says_so<F: StoreFactory>(factory: &F) -> Checked {
     ensure(matches!(list, Err(ReadError::Closed)), "a list after close answers `Closed`")
 }
 
-async fn any_history_matches_a_map<F: StoreFactory>(factory: &F) -> Checked {
+async fn any_history_matches_a_map<F: StoreFactory>(factory: &F) -> CheckResult {
     let place = factory.place();
     let mut store = factory.open(&place).await?;
     let mut model: BTreeMap<Multihash, Block> = BTreeMap::new();
@@ -373,7 +373,7 @@ async fn any_history_matches_a_map<F: StoreFactory>(factory: &F) -> Checked {
                 same("list", store.list(None, 100).await?.entries, model.values().map(listed).collect())?;
                 same("count", store.count().await?, model.len() as u64)?;
                 if factory.persistence() == Persistence::Persistent && (chance >> 40).is_multiple_of(4) {
-                    end(store, Ending::Dropped).await?;
+                    end(store, ShutdownMode::Dropped).await?;
                     store = factory.open(&place).await?;
                 }
             }
@@ -382,7 +382,7 @@ async fn any_history_matches_a_map<F: StoreFactory>(factory: &F) -> Checked {
     Ok(())
 }
 
-async fn damage_is_told_and_repaired<F: StoreFactory>(factory: &F) -> Checked {
+async fn damage_is_told_and_repaired<F: StoreFactory>(factory: &F) -> CheckResult {
     let place = factory.place();
     let store = factory.open(&place).await?;
     let blocks: Vec<Block> = (0..5).map(numbered).collect();
@@ -397,14 +397,14 @@ async fn damage_is_told_and_repaired<F: StoreFactory>(factory: &F) -> Checked {
     same("get after repair", store.get(*damaged.multihash()).await?, Lookup::Present(damaged.clone()))?;
     same("count", store.count().await?, 5)?;
     if factory.persistence() == Persistence::Persistent {
-        end(store, Ending::Closed).await?;
+        end(store, ShutdownMode::Closed).await?;
         let store = factory.open(&place).await?;
         same("get after reopening", store.get(*damaged.multihash()).await?, Lookup::Present(damaged))?;
     }
     Ok(())
 }
 
-async fn vouched_blocks_are_like_others<F: StoreFactory>(factory: &F) -> Checked {
+async fn vouched_blocks_are_like_others<F: StoreFactory>(factory: &F) -> CheckResult {
     let (place, store) = fresh(factory).await?;
     let Some(vouched) = store.vouched() else { return Ok(()) };
     let seen = |found: Option<VouchedBlock>| found.map(|block| (block.bytes().clone(), block.checksum()));
@@ -412,7 +412,7 @@ async fn vouched_blocks_are_like_others<F: StoreFactory>(factory: &F) -> Checked
         let block = Block::hash(HashCode::Sha2_256, filler(length, length as u64));
         let name = *block.multihash();
         let received = VouchedBlock::receive(name, block.bytes().clone(), block.checksum());
-        let received = received.map_err(|error| Broken(error.to_string()))?;
+        let received = received.map_err(|error| CheckFailure(error.to_string()))?;
         same("is_intact of an absent block", vouched.is_intact(name).await?, false)?;
         same("get_vouched of an absent block", seen(vouched.get_vouched(name).await?), None)?;
         same("put_vouched", vouched.put_vouched(std::slice::from_ref(&received)).await?, vec![PutOutcome::Created])?;
@@ -430,7 +430,7 @@ async fn vouched_blocks_are_like_others<F: StoreFactory>(factory: &F) -> Checked
     Ok(())
 }
 
-async fn a_full_place_refuses_puts_alone<F: StoreFactory>(factory: &F) -> Checked {
+async fn a_full_place_refuses_puts_alone<F: StoreFactory>(factory: &F) -> CheckResult {
     let Some(place) = factory.cramped_place() else { return Ok(()) };
     let store = factory.open(&place).await?;
     let bulky = |n: u64| Block::hash(HashCode::Blake3, filler(16 << 10, n));
@@ -453,7 +453,7 @@ async fn a_full_place_refuses_puts_alone<F: StoreFactory>(factory: &F) -> Checke
     same("put once there is room", store.put(bulky(0)).await?, PutOutcome::Created)
 }
 
-async fn what_was_acknowledged_survives<F: StoreFactory>(factory: &F, ending: Ending) -> Checked {
+async fn what_was_acknowledged_survives<F: StoreFactory>(factory: &F, ending: ShutdownMode) -> CheckResult {
     let place = factory.place();
     for round in 0..4 {
         let store = factory.open(&place).await?;
@@ -472,13 +472,13 @@ async fn what_was_acknowledged_survives<F: StoreFactory>(factory: &F, ending: En
 
 /// How a store's life ends.
 #[derive(Clone, Copy)]
-enum Ending {
+enum ShutdownMode {
     Closed,
     Dropped,
 }
 
-async fn end(store: Arc<dyn BlockStore>, ending: Ending) -> Checked {
-    if let Ending::Closed = ending {
+async fn end(store: Arc<dyn BlockStore>, ending: ShutdownMode) -> CheckResult {
+    if let ShutdownMode::Closed = ending {
         store.close().await?;
     }
     drop(store);
@@ -486,7 +486,7 @@ async fn end(store: Arc<dyn BlockStore>, ending: Ending) -> Checked {
 }
 
 /// Opens a store in a new place; the place must outlive the store.
-async fn fresh<F: StoreFactory>(factory: &F) -> Result<(F::Place, Arc<dyn BlockStore>), Broken> {
+async fn fresh<F: StoreFactory>(factory: &F) -> Result<(F::Place, Arc<dyn BlockStore>), CheckFailure> {
     let place = factory.place();
     let store = factory.open(&place).await?;
     Ok((place, store))
@@ -501,34 +501,34 @@ fn filler(length: usize, seed: u64) -> Vec<u8> {
     (0..length).zip(pattern.iter().cycle()).map(|(n, byte)| byte ^ (n / 8) as u8).collect()
 }
 
-fn listed(block: &Block) -> Listed {
-    Listed { multihash: *block.multihash(), length: block.bytes().len() as u32 }
+fn listed(block: &Block) -> ListedBlock {
+    ListedBlock { multihash: *block.multihash(), length: block.bytes().len() as u32 }
 }
 
-fn same<T: PartialEq + fmt::Debug>(what: &str, found: T, expected: T) -> Checked {
+fn same<T: PartialEq + fmt::Debug>(what: &str, found: T, expected: T) -> CheckResult {
     if found == expected {
         return Ok(());
     }
-    Err(Broken(format!("{what}: found {found:?}, expected {expected:?}")))
+    Err(CheckFailure(format!("{what}: found {found:?}, expected {expected:?}")))
 }
 
-fn ensure(holds: bool, claim: &str) -> Checked {
-    if holds { Ok(()) } else { Err(Broken(format!("it doesn't hold that {claim}"))) }
+fn ensure(holds: bool, claim: &str) -> CheckResult {
+    if holds { Ok(()) } else { Err(CheckFailure(format!("it doesn't hold that {claim}"))) }
 }
 
-impl From<WriteError> for Broken {
+impl From<WriteError> for CheckFailure {
     fn from(error: WriteError) -> Self {
         Self(format!("a write failed: {error}"))
     }
 }
 
-impl From<ReadError> for Broken {
+impl From<ReadError> for CheckFailure {
     fn from(error: ReadError) -> Self {
         Self(format!("a read failed: {error}"))
     }
 }
 
-impl From<OpenFailure> for Broken {
+impl From<OpenFailure> for CheckFailure {
     fn from(error: OpenFailure) -> Self {
         Self(format!("the store did not open: {error}"))
     }

@@ -17,10 +17,10 @@ use crate::multihash::Multihash;
 /// The type is for code that stores and forwards blocks. Only [`verify`](Self::verify) turns the bytes into a readable
 /// [`Block`] again.
 #[derive(Clone)]
-pub struct VouchedBlock(Origin);
+pub struct VouchedBlock(BlockOrigin);
 
 #[derive(Clone)]
-enum Origin {
+enum BlockOrigin {
     Hashed(Block),
     Received { multihash: Multihash, bytes: Bytes, checksum: u32 },
 }
@@ -49,7 +49,7 @@ impl VouchedBlock {
         if found != checksum {
             return Err(ChecksumMismatch { expected: checksum, found });
         }
-        Ok(Self(Origin::Received { multihash, bytes, checksum }))
+        Ok(Self(BlockOrigin::Received { multihash, bytes, checksum }))
     }
 
     /// Takes the checksum of `bytes`, which a trusted member has hashed to `multihash`.
@@ -58,15 +58,15 @@ impl VouchedBlock {
     /// the block if the check fails.
     #[must_use]
     pub fn under_other_checksum(multihash: Multihash, bytes: Bytes) -> Self {
-        Self(Origin::Received { multihash, checksum: crc_fast::crc32_iscsi(&bytes), bytes })
+        Self(BlockOrigin::Received { multihash, checksum: crc_fast::crc32_iscsi(&bytes), bytes })
     }
 
     /// The block's multihash.
     #[must_use]
     pub const fn multihash(&self) -> &Multihash {
         match &self.0 {
-            Origin::Hashed(block) => block.multihash(),
-            Origin::Received { multihash, .. } => multihash,
+            BlockOrigin::Hashed(block) => block.multihash(),
+            BlockOrigin::Received { multihash, .. } => multihash,
         }
     }
 
@@ -76,8 +76,8 @@ impl VouchedBlock {
     #[must_use]
     pub const fn bytes(&self) -> &Bytes {
         match &self.0 {
-            Origin::Hashed(block) => block.bytes(),
-            Origin::Received { bytes, .. } => bytes,
+            BlockOrigin::Hashed(block) => block.bytes(),
+            BlockOrigin::Received { bytes, .. } => bytes,
         }
     }
 
@@ -85,8 +85,8 @@ impl VouchedBlock {
     #[must_use]
     pub const fn checksum(&self) -> u32 {
         match &self.0 {
-            Origin::Hashed(block) => block.checksum(),
-            Origin::Received { checksum, .. } => *checksum,
+            BlockOrigin::Hashed(block) => block.checksum(),
+            BlockOrigin::Received { checksum, .. } => *checksum,
         }
     }
 
@@ -97,15 +97,15 @@ impl VouchedBlock {
     /// [`VerifyError::Mismatch`] if the trusted member was wrong.
     pub fn verify(self) -> Result<Block, VerifyError> {
         match self.0 {
-            Origin::Hashed(block) => Ok(block),
-            Origin::Received { multihash, bytes, .. } => Block::verify(multihash, bytes),
+            BlockOrigin::Hashed(block) => Ok(block),
+            BlockOrigin::Received { multihash, bytes, .. } => Block::verify(multihash, bytes),
         }
     }
 }
 
 impl From<Block> for VouchedBlock {
     fn from(block: Block) -> Self {
-        Self(Origin::Hashed(block))
+        Self(BlockOrigin::Hashed(block))
     }
 }
 

@@ -3,7 +3,7 @@
 use blockraft_types::LogIndex;
 
 use crate::batch::Batch;
-use crate::state::{Anchor, LogState, Misfit};
+use crate::state::{Anchor, LogState, InvalidChange};
 
 /// The state of a group's log after the admitted batches are written.
 ///
@@ -11,14 +11,14 @@ use crate::state::{Anchor, LogState, Misfit};
 /// keeps [`into_state`](Self::into_state). If the store doesn't get that far, it drops the admission, and the log is
 /// unchanged.
 #[derive(Debug)]
-pub struct Admission {
+pub struct BatchAdmission {
     state: LogState,
     /// The entries admitted and not truncated again, in order: the store can't look them up yet.
     fresh: Vec<Anchor>,
     truncated_from: Option<LogIndex>,
 }
 
-impl Admission {
+impl BatchAdmission {
     /// Begins with the group's present state.
     #[must_use]
     pub const fn new(state: LogState) -> Self {
@@ -37,7 +37,7 @@ impl Admission {
         &mut self,
         batch: &Batch,
         stored: impl FnOnce(LogIndex) -> Result<Anchor, E>,
-    ) -> Result<Result<(), Misfit>, E> {
+    ) -> Result<Result<(), InvalidChange>, E> {
         let truncation = match batch.truncate_from.map(|from| self.state.last_index_before(from)) {
             None | Some(Ok(None)) => None,
             Some(Ok(Some(index))) => Some(index),
@@ -56,7 +56,7 @@ impl Admission {
         Ok(self.admit_rest(batch))
     }
 
-    fn admit_rest(&mut self, batch: &Batch) -> Result<(), Misfit> {
+    fn admit_rest(&mut self, batch: &Batch) -> Result<(), InvalidChange> {
         if let Some(hard_state) = batch.hard_state {
             self.state.set_hard_state(hard_state)?;
         }

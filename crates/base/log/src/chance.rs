@@ -5,9 +5,9 @@ use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 /// A stream of numbers that depends only on the seed, on every machine and for ever.
 #[derive(Debug)]
-pub(crate) struct Chance(SplitMix64);
+pub(crate) struct SeededRng(SplitMix64);
 
-impl Chance {
+impl SeededRng {
     pub(crate) fn new(seed: u64) -> Self {
         Self(SplitMix64::seed_from_u64(seed))
     }

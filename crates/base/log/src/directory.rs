@@ -32,9 +32,9 @@ mod watermark;
 
 pub use crate::directory::{
     engine::Engine,
-    format::{Refusal, open_format, raise_format},
-    locked::{Directory, Reconcile},
+    format::{OpenRefusal, open_format, raise_format},
+    locked::{Directory, ReconcileFn},
     migration::open_or_migrate,
     volume::{Volume, VolumeFile},
-    watermark::{Urgency, Watermark},
+    watermark::{SyncUrgency, Watermark},
 };

@@ -9,7 +9,7 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::batch::Batch;
 use crate::cause::Cause;
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::reader::{LogReader, ReadError};
 use crate::state::{Anchor, LogState};
 use crate::store::{CompactError, CreateGroupError, LoadError, LogStore, PersistError, ResetError, WriteTotals};
@@ -17,7 +17,7 @@ use crate::store::{CompactError, CreateGroupError, LoadError, LogStore, PersistE
 /// A log whose disk fails as its [`LogFaults`] say.
 ///
 /// After a failure, every operation returns `Poisoned`, as required of any store. For a disk that claims syncs without
-/// making them, see [`Syncs::Swallowed`](crate::Syncs::Swallowed).
+/// making them, see [`SyncBehavior::Swallowed`](crate::SyncBehavior::Swallowed).
 #[derive(Debug)]
 pub struct FaultyLog<L> {
     inner: L,
@@ -28,7 +28,7 @@ pub struct FaultyLog<L> {
 /// The controls of a [`FaultyLog`]; clones share the same controls.
 #[derive(Clone, Debug, Default)]
 pub struct LogFaults {
-    shared: Arc<Shared>,
+    shared: Arc<FaultState>,
 }
 
 /// A failing write, and the part of the write that reaches the disk.
@@ -37,12 +37,12 @@ pub struct FailingWrite {
     /// Counted from 1 since the log was wrapped: persists, compactions, resets and new groups alike.
     pub nth: u64,
     /// The part that reached the disk although the call failed. The caller can't know.
-    pub reached: Reached,
+    pub reached: PersistedPart,
 }
 
 /// The part of a failed write that reached the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Reached {
+pub enum PersistedPart {
     /// No part.
     Nothing,
     /// The whole write: only the answer is missing.
@@ -52,21 +52,21 @@ pub enum Reached {
 /// Keeps every write of a [`FaultyLog`] waiting until dropped.
 #[derive(Debug)]
 #[must_use = "the stall ends when this is dropped"]
-pub struct Stall {
-    shared: Arc<Shared>,
+pub struct StallGuard {
+    shared: Arc<FaultState>,
 }
 
 #[derive(Debug, Default)]
-struct Shared {
-    switches: Mutex<Switches>,
+struct FaultState {
+    switches: Mutex<FaultSwitches>,
     moved: Condvar,
 }
 
 // Each change leaves the state whole, so it may be used after a panic.
-impl RefUnwindSafe for Shared {}
+impl RefUnwindSafe for FaultState {}
 
 #[derive(Debug, Default)]
-struct Switches {
+struct FaultSwitches {
     failing: Option<FailingWrite>,
     damaged: Option<LogIndex>,
     writes: u64,
@@ -84,7 +84,7 @@ struct FaultyReader {
 /// The error of the simulated disk.
 #[derive(Debug, thiserror::Error)]
 #[error("injected failure of write {nth}")]
-struct Injected {
+struct InjectedError {
     nth: u64,
 }
 
@@ -100,10 +100,10 @@ impl<L: LogStore> FaultyLog<L> {
     }
 
     /// Counts a write, waits while writes are stalled, and returns the failure, if the write fails.
-    fn next_write(&self) -> Option<(Reached, Cause)> {
+    fn next_write(&self) -> Option<(PersistedPart, Cause)> {
         let failing = self.faults.shared.pass()?;
         self.poisoned.store(true, Ordering::Release);
-        Some((failing.reached, Box::new(Injected { nth: failing.nth })))
+        Some((failing.reached, Box::new(InjectedError { nth: failing.nth })))
     }
 }
 
@@ -117,9 +117,9 @@ impl LogFaults {
     /// One failing write among the next `writes_max`, drawn from `seed`: the same seed, the same failure.
     #[must_use]
     pub fn from_seed(seed: u64, writes_max: u64) -> Self {
-        let mut chance = Chance::new(seed);
+        let mut chance = SeededRng::new(seed);
         let nth = 1 + chance.below(writes_max.max(1));
-        let reached = if chance.one_in(2) { Reached::Nothing } else { Reached::Everything };
+        let reached = if chance.one_in(2) { PersistedPart::Nothing } else { PersistedPart::Everything };
         let faults = Self::default();
         faults.fail(FailingWrite { nth, reached });
         faults
@@ -148,20 +148,20 @@ impl LogFaults {
     }
 
     /// Lets every write that begins from now on wait until the returned value (and every other stall) is dropped.
-    pub fn stall(&self) -> Stall {
+    pub fn stall(&self) -> StallGuard {
         self.shared.switches.lock().stalls += 1;
-        Stall { shared: Arc::clone(&self.shared) }
+        StallGuard { shared: Arc::clone(&self.shared) }
     }
 }
 
-impl Drop for Stall {
+impl Drop for StallGuard {
     fn drop(&mut self) {
         self.shared.switches.lock().stalls -= 1;
         self.shared.moved.notify_all();
     }
 }
 
-impl Shared {
+impl FaultState {
     fn pass(&self) -> Option<FailingWrite> {
         let mut switches = self.switches.lock();
         switches.writes += 1;
@@ -182,8 +182,8 @@ impl<L: LogStore> LogStore for FaultyLog<L> {
         self.alive(CreateGroupError::Poisoned)?;
         match self.next_write() {
             None => self.inner.create_group(group, anchor),
-            Some((Reached::Nothing, source)) => Err(CreateGroupError::Failed { group, source }),
-            Some((Reached::Everything, source)) => {
+            Some((PersistedPart::Nothing, source)) => Err(CreateGroupError::Failed { group, source }),
+            Some((PersistedPart::Everything, source)) => {
                 self.inner.create_group(group, anchor)?;
                 Err(CreateGroupError::Failed { group, source })
             }
@@ -202,8 +202,8 @@ impl<L: LogStore> LogStore for FaultyLog<L> {
         }
         match self.next_write() {
             None => self.inner.persist(batches),
-            Some((Reached::Nothing, source)) => Err(PersistError::Failed { source }),
-            Some((Reached::Everything, source)) => {
+            Some((PersistedPart::Nothing, source)) => Err(PersistError::Failed { source }),
+            Some((PersistedPart::Everything, source)) => {
                 self.inner.persist(batches)?;
                 Err(PersistError::Failed { source })
             }
@@ -214,8 +214,8 @@ impl<L: LogStore> LogStore for FaultyLog<L> {
         self.alive(CompactError::Poisoned)?;
         match self.next_write() {
             None => self.inner.compact(group, through),
-            Some((Reached::Nothing, source)) => Err(CompactError::Failed { group, source }),
-            Some((Reached::Everything, source)) => {
+            Some((PersistedPart::Nothing, source)) => Err(CompactError::Failed { group, source }),
+            Some((PersistedPart::Everything, source)) => {
                 self.inner.compact(group, through)?;
                 Err(CompactError::Failed { group, source })
             }
@@ -226,8 +226,8 @@ impl<L: LogStore> LogStore for FaultyLog<L> {
         self.alive(ResetError::Poisoned)?;
         match self.next_write() {
             None => self.inner.reset(group, anchor),
-            Some((Reached::Nothing, source)) => Err(ResetError::Failed { group, source }),
-            Some((Reached::Everything, source)) => {
+            Some((PersistedPart::Nothing, source)) => Err(ResetError::Failed { group, source }),
+            Some((PersistedPart::Everything, source)) => {
                 self.inner.reset(group, anchor)?;
                 Err(ResetError::Failed { group, source })
             }

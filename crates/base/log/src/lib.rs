@@ -51,7 +51,7 @@
 //!
 //! # Errors
 //!
-//! Each operation has its own error enum. `Misfit`, `UnknownGroup`, `Exists` and `BeyondEnd` indicate bugs in the
+//! Each operation has its own error enum. `InvalidChange`, `UnknownGroup`, `Exists` and `BeyondEnd` indicate bugs in the
 //! caller and leave the log unchanged. `Damaged` means that the log needs repair from a peer. `Failed` and `Poisoned`
 //! are fatal.
 //!
@@ -72,13 +72,13 @@ pub mod state;
 pub mod store;
 pub mod suite;
 
-pub use admission::Admission;
+pub use admission::BatchAdmission;
 pub use batch::Batch;
 pub use cause::{Cause, Damage};
-pub use faulty::{FailingWrite, FaultyLog, LogFaults, Reached, Stall};
-pub use memory::{MemoryDisk, MemoryLog, Syncs};
+pub use faulty::{FailingWrite, FaultyLog, LogFaults, PersistedPart, StallGuard};
+pub use memory::{MemoryDisk, MemoryLog, SyncBehavior};
 pub use reader::{ENTRY_OVERHEAD_BYTES, LogReader, ReadError};
-pub use state::{Anchor, LogState, Misfit};
+pub use state::{Anchor, LogState, InvalidChange};
 pub use store::{CompactError, CreateGroupError, LoadError, LogStore, PersistError, ResetError, WriteTotals};
 
 #[cfg(test)]

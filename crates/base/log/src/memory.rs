@@ -8,7 +8,7 @@ use std::sync::Arc;
 use blockraft_types::{Entry, GroupId, LogIndex, PersistReceipt};
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::admission::Admission;
+use crate::admission::BatchAdmission;
 use crate::batch::Batch;
 use crate::reader::{ENTRY_OVERHEAD_BYTES, LogReader, ReadError};
 use crate::state::{Anchor, LogState};
@@ -19,7 +19,7 @@ use crate::store::{CompactError, CreateGroupError, LoadError, LogStore, PersistE
 /// Clones are handles of the same disk.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryDisk {
-    platter: Arc<Mutex<Platter>>,
+    platter: Arc<Mutex<DiskContents>>,
 }
 
 // Each change leaves the state whole, so it may be used after a panic.
@@ -28,7 +28,7 @@ impl RefUnwindSafe for MemoryDisk {}
 
 /// How a disk treats syncs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Syncs {
+pub enum SyncBehavior {
     /// Synced data survives a power cut.
     #[default]
     Honoured,
@@ -40,26 +40,26 @@ pub enum Syncs {
 /// A [`LogStore`] on a [`MemoryDisk`].
 #[derive(Debug)]
 pub struct MemoryLog {
-    view: View,
+    view: DiskHandle,
     totals: WriteTotals,
 }
 
 /// A handle to a [`MemoryDisk`], valid for a single opening.
 #[derive(Clone, Debug)]
-struct View {
-    platter: Arc<Mutex<Platter>>,
+struct DiskHandle {
+    platter: Arc<Mutex<DiskContents>>,
     opening: u64,
 }
 
-impl UnwindSafe for View {}
-impl RefUnwindSafe for View {}
+impl UnwindSafe for DiskHandle {}
+impl RefUnwindSafe for DiskHandle {}
 
 #[derive(Debug, Default)]
-struct Platter {
+struct DiskContents {
     groups: BTreeMap<GroupId, GroupLog>,
     /// The data that a power cut would leave, if different from `groups`.
     durable: Option<BTreeMap<GroupId, GroupLog>>,
-    syncs: Syncs,
+    syncs: SyncBehavior,
     /// The data to which a disk returns when losing its tail.
     remembered: BTreeMap<GroupId, GroupLog>,
     /// Counts openings and power cuts: a log of an earlier opening is dead.
@@ -76,7 +76,7 @@ struct GroupLog {
 }
 
 /// The power was cut, or another log was opened on the same disk.
-struct Dead;
+struct DiskDetached;
 
 impl MemoryDisk {
     /// An empty disk.
@@ -92,7 +92,7 @@ impl MemoryDisk {
     pub fn open(&self) -> MemoryLog {
         let mut platter = self.platter.lock();
         platter.opening += 1;
-        let view = View { platter: Arc::clone(&self.platter), opening: platter.opening };
+        let view = DiskHandle { platter: Arc::clone(&self.platter), opening: platter.opening };
         MemoryLog { view, totals: WriteTotals::default() }
     }
 
@@ -101,7 +101,7 @@ impl MemoryDisk {
     pub fn copy(&self) -> Self {
         let platter = self.platter.lock();
         let groups = platter.durable.as_ref().unwrap_or(&platter.groups).clone();
-        Self { platter: Arc::new(Mutex::new(Platter { groups, ..Platter::default() })) }
+        Self { platter: Arc::new(Mutex::new(DiskContents { groups, ..DiskContents::default() })) }
     }
 
     /// Cuts the power: data that isn't durable is lost, and the open log is fenced off.
@@ -111,7 +111,7 @@ impl MemoryDisk {
         if let Some(durable) = platter.durable.take() {
             platter.groups = durable;
         }
-        if platter.syncs == Syncs::Swallowed {
+        if platter.syncs == SyncBehavior::Swallowed {
             platter.durable = Some(platter.groups.clone());
         }
     }
@@ -161,10 +161,10 @@ impl MemoryDisk {
     /// Sets how the disk treats syncs from now on.
     ///
     /// Once syncs are honoured again, the next write makes all data durable.
-    pub fn set_syncs(&self, syncs: Syncs) {
+    pub fn set_syncs(&self, syncs: SyncBehavior) {
         let mut platter = self.platter.lock();
         platter.syncs = syncs;
-        if syncs == Syncs::Swallowed && platter.durable.is_none() {
+        if syncs == SyncBehavior::Swallowed && platter.durable.is_none() {
             platter.durable = Some(platter.groups.clone());
         }
     }
@@ -183,7 +183,7 @@ impl LogStore for MemoryLog {
     }
 
     fn create_group(&mut self, group: GroupId, anchor: Anchor) -> Result<(), CreateGroupError> {
-        let mut platter = self.view.live().map_err(|Dead| CreateGroupError::Poisoned)?;
+        let mut platter = self.view.live().map_err(|DiskDetached| CreateGroupError::Poisoned)?;
         if platter.groups.contains_key(&group) {
             return Err(CreateGroupError::Exists { group });
         }
@@ -195,12 +195,12 @@ impl LogStore for MemoryLog {
     }
 
     fn load(&self, group: GroupId) -> Result<Option<LogState>, LoadError> {
-        let platter = self.view.live().map_err(|Dead| LoadError::Poisoned)?;
+        let platter = self.view.live().map_err(|DiskDetached| LoadError::Poisoned)?;
         Ok(platter.groups.get(&group).map(|log| log.state.clone()))
     }
 
     fn persist(&mut self, batches: Vec<Batch>) -> Result<Vec<PersistReceipt>, PersistError> {
-        let mut platter = self.view.live().map_err(|Dead| PersistError::Poisoned)?;
+        let mut platter = self.view.live().map_err(|DiskDetached| PersistError::Poisoned)?;
         if batches.is_empty() {
             return Ok(Vec::new());
         }
@@ -223,7 +223,7 @@ impl LogStore for MemoryLog {
     }
 
     fn compact(&mut self, group: GroupId, through: LogIndex) -> Result<Anchor, CompactError> {
-        let mut platter = self.view.live().map_err(|Dead| CompactError::Poisoned)?;
+        let mut platter = self.view.live().map_err(|DiskDetached| CompactError::Poisoned)?;
         let log = platter.groups.get_mut(&group).ok_or(CompactError::UnknownGroup { group })?;
         let (anchor, last) = (log.state.anchor, log.state.last.position);
         if last.index < through {
@@ -245,7 +245,7 @@ impl LogStore for MemoryLog {
     }
 
     fn reset(&mut self, group: GroupId, anchor: Anchor) -> Result<(), ResetError> {
-        let mut platter = self.view.live().map_err(|Dead| ResetError::Poisoned)?;
+        let mut platter = self.view.live().map_err(|DiskDetached| ResetError::Poisoned)?;
         let log = platter.groups.get_mut(&group).ok_or(ResetError::UnknownGroup { group })?;
         log.entries.clear();
         log.damaged.clear();
@@ -264,7 +264,7 @@ impl LogStore for MemoryLog {
     }
 }
 
-impl LogReader for View {
+impl LogReader for DiskHandle {
     fn entries(
         &self,
         group: GroupId,
@@ -272,7 +272,7 @@ impl LogReader for View {
         last: LogIndex,
         bytes_max: u64,
     ) -> Result<Vec<Entry>, ReadError> {
-        let platter = self.live().map_err(|Dead| ReadError::Poisoned)?;
+        let platter = self.live().map_err(|DiskDetached| ReadError::Poisoned)?;
         let log = platter.groups.get(&group).ok_or(ReadError::UnknownGroup { group })?;
         let anchor = log.state.anchor.position;
         if first <= anchor.index {
@@ -297,16 +297,16 @@ impl LogReader for View {
     }
 }
 
-impl View {
-    fn live(&self) -> Result<MutexGuard<'_, Platter>, Dead> {
+impl DiskHandle {
+    fn live(&self) -> Result<MutexGuard<'_, DiskContents>, DiskDetached> {
         let platter = self.platter.lock();
-        if platter.opening == self.opening { Ok(platter) } else { Err(Dead) }
+        if platter.opening == self.opening { Ok(platter) } else { Err(DiskDetached) }
     }
 }
 
-impl Platter {
+impl DiskContents {
     fn sync(&mut self) {
-        if self.syncs == Syncs::Honoured {
+        if self.syncs == SyncBehavior::Honoured {
             self.durable = None;
         }
     }
@@ -352,11 +352,11 @@ fn admitted(
     groups: &BTreeMap<GroupId, GroupLog>,
     batches: &[Batch],
 ) -> Result<BTreeMap<GroupId, LogState>, PersistError> {
-    let mut admissions = BTreeMap::<GroupId, Admission>::new();
+    let mut admissions = BTreeMap::<GroupId, BatchAdmission>::new();
     for batch in batches {
         let group = batch.group();
         let log = groups.get(&group).ok_or(PersistError::UnknownGroup { group })?;
-        let admission = admissions.entry(group).or_insert_with(|| Admission::new(log.state.clone()));
+        let admission = admissions.entry(group).or_insert_with(|| BatchAdmission::new(log.state.clone()));
         let Ok(verdict) = admission.admit(batch, |index| Ok::<_, Infallible>(log.anchor_at(index)));
         verdict.map_err(|source| PersistError::Misfit { group, source })?;
     }

@@ -42,7 +42,7 @@ pub struct LogState {
 /// The caller has a bug; the log is unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum Misfit {
+pub enum InvalidChange {
     /// The hard state would go back: a lower term, or another vote in the same term.
     #[error("hard state {next:?} can't follow {current:?}")]
     HardStateRegressed {
@@ -129,13 +129,13 @@ impl LogState {
     ///
     /// # Errors
     ///
-    /// [`Misfit::HardStateRegressed`] if the term falls or the vote of a term changes.
-    pub fn set_hard_state(&mut self, next: HardState) -> Result<(), Misfit> {
+    /// [`InvalidChange::HardStateRegressed`] if the term falls or the vote of a term changes.
+    pub fn set_hard_state(&mut self, next: HardState) -> Result<(), InvalidChange> {
         let current = self.hard_state;
         let same_term = current.term == next.term;
         let vote_kept = current.voted_for.is_none() || current.voted_for == next.voted_for;
         if next.term < current.term || (same_term && !vote_kept) {
-            return Err(Misfit::HardStateRegressed { current, next });
+            return Err(InvalidChange::HardStateRegressed { current, next });
         }
         self.hard_state = next;
         Ok(())
@@ -147,10 +147,10 @@ impl LogState {
     ///
     /// # Errors
     ///
-    /// [`Misfit::TruncatesCompacted`].
-    pub fn last_index_before(&self, from: LogIndex) -> Result<Option<LogIndex>, Misfit> {
+    /// [`InvalidChange::TruncatesCompacted`].
+    pub fn last_index_before(&self, from: LogIndex) -> Result<Option<LogIndex>, InvalidChange> {
         if from <= self.anchor.position.index {
-            return Err(Misfit::TruncatesCompacted { from, anchor: self.anchor.position });
+            return Err(InvalidChange::TruncatesCompacted { from, anchor: self.anchor.position });
         }
         Ok(self.holds(from).then(|| from.previous()))
     }
@@ -172,19 +172,19 @@ impl LogState {
     ///
     /// # Errors
     ///
-    /// [`Misfit::OutOfOrder`], [`Misfit::BreaksChain`] and [`Misfit::ForeignBody`].
-    pub fn append(&mut self, entry: &Entry) -> Result<(), Misfit> {
+    /// [`InvalidChange::OutOfOrder`], [`InvalidChange::BreaksChain`] and [`InvalidChange::ForeignBody`].
+    pub fn append(&mut self, entry: &Entry) -> Result<(), InvalidChange> {
         let head = &entry.head;
         let (position, last) = (head.position, self.last.position);
         let in_order = last.index < position.index && position.index == last.index.next() && last.term <= position.term;
         if !in_order {
-            return Err(Misfit::OutOfOrder { position, last });
+            return Err(InvalidChange::OutOfOrder { position, last });
         }
         if !head.follows(self.last.chain) {
-            return Err(Misfit::BreaksChain { position, last });
+            return Err(InvalidChange::BreaksChain { position, last });
         }
         if !entry.body_matches_head() {
-            return Err(Misfit::ForeignBody { position });
+            return Err(InvalidChange::ForeignBody { position });
         }
         if self.terms.last().is_none_or(|first| first.term < position.term) {
             self.terms.push(position);

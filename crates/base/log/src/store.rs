@@ -9,7 +9,7 @@ use thiserror::Error;
 use crate::batch::Batch;
 use crate::cause::Cause;
 use crate::reader::LogReader;
-use crate::state::{Anchor, LogState, Misfit};
+use crate::state::{Anchor, LogState, InvalidChange};
 
 /// The durable log of all Raft groups of one node.
 ///
@@ -26,7 +26,7 @@ use crate::state::{Anchor, LogState, Misfit};
 /// 3. Go on after a failed write or sync. The failure is final: a repeated sync can succeed without having written
 ///    anything. Every later call of any kind returns `Poisoned`, and only a new process may open the log again.
 /// 4. Take damage for the end of the log, or return an entry that fails verification.
-/// 5. Accept a change that doesn't fit ([`Misfit`]): let [`LogState`] check first.
+/// 5. Accept a change that doesn't fit ([`InvalidChange`]): let [`LogState`] check first.
 /// 6. Treat a log as complete when the store can know of lost entries at the end. If term and vote are intact, report
 ///    the loss in [`LogState::lost_tail`], after every restart, until the log is made good; otherwise refuse to open
 ///    the log.
@@ -164,7 +164,7 @@ pub enum PersistError {
         /// The group.
         group: GroupId,
         /// The reason.
-        source: Misfit,
+        source: InvalidChange,
     },
     /// The write or the sync failed for good: the store is poisoned now. Whether the batches survive a restart is
     /// unknown.

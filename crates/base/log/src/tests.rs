@@ -5,7 +5,7 @@ mod faults;
 
 use self::broken::{Broken, Bug};
 use crate::faulty::{FaultyLog, LogFaults};
-use crate::memory::{MemoryDisk, MemoryLog, Syncs};
+use crate::memory::{MemoryDisk, MemoryLog, SyncBehavior};
 use crate::store::LogStore;
 use crate::suite::{self, Directory, PowerCut, TailLoss, Violation};
 
@@ -35,7 +35,7 @@ impl Directory for Rig {
     }
 }
 
-fn fresh(syncs: Syncs, wrap: fn(MemoryLog) -> Box<dyn LogStore>) -> impl Fn() -> Box<dyn Directory> {
+fn fresh(syncs: SyncBehavior, wrap: fn(MemoryLog) -> Box<dyn LogStore>) -> impl Fn() -> Box<dyn Directory> {
     move || {
         let disk = MemoryDisk::new();
         disk.set_syncs(syncs);
@@ -43,38 +43,38 @@ fn fresh(syncs: Syncs, wrap: fn(MemoryLog) -> Box<dyn LogStore>) -> impl Fn() ->
     }
 }
 
-fn judge(syncs: Syncs, wrap: fn(MemoryLog) -> Box<dyn LogStore>) -> Result<(), Violation> {
+fn judge(syncs: SyncBehavior, wrap: fn(MemoryLog) -> Box<dyn LogStore>) -> Result<(), Violation> {
     suite::run(&fresh(syncs, wrap))
 }
 
-fn judge_at_random(syncs: Syncs, wrap: fn(MemoryLog) -> Box<dyn LogStore>, seeds: u64) -> Result<(), Violation> {
+fn judge_at_random(syncs: SyncBehavior, wrap: fn(MemoryLog) -> Box<dyn LogStore>, seeds: u64) -> Result<(), Violation> {
     suite::run_random(&fresh(syncs, wrap), 0..seeds)
 }
 
 /// The claim that catches a store with the bug.
 fn caught_by(wrap: fn(MemoryLog) -> Box<dyn LogStore>) -> &'static str {
-    judge(Syncs::Honoured, wrap).map_or_else(|violation| violation.claim, |()| "nothing")
+    judge(SyncBehavior::Honoured, wrap).map_or_else(|violation| violation.claim, |()| "nothing")
 }
 
 #[test]
 fn the_log_in_memory_keeps_every_claim() {
-    assert_eq!(judge(Syncs::Honoured, |log| Box::new(log)), Ok(()));
+    assert_eq!(judge(SyncBehavior::Honoured, |log| Box::new(log)), Ok(()));
 }
 
 #[test]
 fn a_faulty_log_without_faults_keeps_every_claim() {
-    assert_eq!(judge(Syncs::Honoured, |log| Box::new(FaultyLog::new(log, LogFaults::none()))), Ok(()));
+    assert_eq!(judge(SyncBehavior::Honoured, |log| Box::new(FaultyLog::new(log, LogFaults::none()))), Ok(()));
 }
 
 #[test]
 fn a_disk_that_swallows_syncs_is_found_out() {
-    let violation = judge(Syncs::Swallowed, |log| Box::new(log)).expect_err("tickets are redeemed early");
+    let violation = judge(SyncBehavior::Swallowed, |log| Box::new(log)).expect_err("tickets are redeemed early");
     assert_eq!(violation.claim, "what_has_a_receipt_survives_a_power_cut");
 }
 
 #[test]
 fn the_log_in_memory_holds_what_a_plain_list_holds_for_many_seeds() {
-    assert_eq!(judge_at_random(Syncs::Honoured, |log| Box::new(log), 300), Ok(()));
+    assert_eq!(judge_at_random(SyncBehavior::Honoured, |log| Box::new(log), 300), Ok(()));
 }
 
 #[test]
@@ -88,9 +88,9 @@ fn random_operations_alone_find_wrong_stores_out() {
         |log| Box::new(Broken::new(log, Bug::IgnoresByteBound)),
     ];
     for (nth, wrap) in wrong.into_iter().enumerate() {
-        assert!(judge_at_random(Syncs::Honoured, wrap, 10).is_err(), "wrong store {nth}");
+        assert!(judge_at_random(SyncBehavior::Honoured, wrap, 10).is_err(), "wrong store {nth}");
     }
-    assert!(judge_at_random(Syncs::Swallowed, |log| Box::new(log), 10).is_err());
+    assert!(judge_at_random(SyncBehavior::Swallowed, |log| Box::new(log), 10).is_err());
 }
 
 macro_rules! found_out {

@@ -16,7 +16,7 @@ use crate::store::{ObjectInfo, ObjectStore};
 #[derive(Clone, Debug)]
 pub struct FaultyObjects {
     inner: Arc<dyn ObjectStore>,
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<FaultState>>,
 }
 
 impl FaultyObjects {
@@ -40,14 +40,14 @@ impl FaultyObjects {
         self.state.lock().cut = Some((request, lands));
     }
 
-    fn next_fate(&self) -> Fate {
+    fn next_fate(&self) -> RequestOutcome {
         let mut state = self.state.lock();
         let request = state.requests;
         state.requests += 1;
         match state.cut {
-            Some((at, true)) if request == at => Fate::AnswerLost,
-            Some((at, _)) if request >= at => Fate::RequestLost,
-            _ => Fate::Answered,
+            Some((at, true)) if request == at => RequestOutcome::AnswerLost,
+            Some((at, _)) if request >= at => RequestOutcome::RequestLost,
+            _ => RequestOutcome::Answered,
         }
     }
 
@@ -57,12 +57,12 @@ impl FaultyObjects {
         request: impl Future<Output = Result<T, ObjectError>>,
     ) -> Result<T, ObjectError> {
         match self.next_fate() {
-            Fate::Answered => request.await,
-            Fate::AnswerLost => {
+            RequestOutcome::Answered => request.await,
+            RequestOutcome::AnswerLost => {
                 let _lost = request.await;
                 Err(cut(key))
             }
-            Fate::RequestLost => Err(cut(key)),
+            RequestOutcome::RequestLost => Err(cut(key)),
         }
     }
 }
@@ -80,8 +80,8 @@ impl ObjectStore for FaultyObjects {
 
     fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
         match self.next_fate() {
-            Fate::Answered => self.inner.list(folder),
-            Fate::AnswerLost | Fate::RequestLost => stream::iter([Err(cut(folder))]).boxed(),
+            RequestOutcome::Answered => self.inner.list(folder),
+            RequestOutcome::AnswerLost | RequestOutcome::RequestLost => stream::iter([Err(cut(folder))]).boxed(),
         }
     }
 
@@ -99,13 +99,13 @@ impl ObjectStore for FaultyObjects {
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct FaultState {
     requests: u64,
     bytes_put: u64,
     cut: Option<(u64, bool)>,
 }
 
-enum Fate {
+enum RequestOutcome {
     Answered,
     AnswerLost,
     RequestLost,

@@ -34,7 +34,7 @@ pub struct Violation {
 /// # Errors
 /// The first [`Violation`].
 pub async fn run(store: &dyn ObjectStore) -> Result<(), Violation> {
-    let broken = |claim| move |Failure(what)| Violation { claim, what };
+    let broken = |claim| move |CheckFailure(what)| Violation { claim, what };
     listed(store, "", &[]).await.map_err(broken("the_store_begins_empty"))?;
     listings(store).await.map_err(broken("a_listing_shows_exactly_its_folder"))?;
     ranges(store).await.map_err(broken("a_get_returns_exactly_its_range"))?;
@@ -44,7 +44,7 @@ pub async fn run(store: &dyn ObjectStore) -> Result<(), Violation> {
     pages(store).await.map_err(broken("a_long_listing_is_complete"))
 }
 
-async fn listings(store: &dyn ObjectStore) -> Result<(), Failure> {
+async fn listings(store: &dyn ObjectStore) -> Result<(), CheckFailure> {
     let all = [("a/b/deep", 3), ("a/empty", 0), ("ab/x 1+%41.car", 2), ("top", 1)];
     for (key, len) in all {
         store.put(key, vec![7; len as usize].into()).await?;
@@ -56,7 +56,7 @@ async fn listings(store: &dyn ObjectStore) -> Result<(), Failure> {
     listed(store, "absent", &[]).await
 }
 
-async fn ranges(store: &dyn ObjectStore) -> Result<(), Failure> {
+async fn ranges(store: &dyn ObjectStore) -> Result<(), CheckFailure> {
     let bytes = Bytes::from_static(b"0123456789");
     store.put("digits", bytes.clone()).await?;
     for range in [0..10, 0..1, 3..7, 9..10] {
@@ -69,19 +69,19 @@ async fn ranges(store: &dyn ObjectStore) -> Result<(), Failure> {
     fails(store, "empty", 0..1, ErrorKind::OutOfRange).await
 }
 
-async fn replacement(store: &dyn ObjectStore) -> Result<(), Failure> {
+async fn replacement(store: &dyn ObjectStore) -> Result<(), CheckFailure> {
     let [old, new] = [1, 2].map(|byte| Bytes::from(vec![byte; 1 << 20]));
     store.put("put/x", old.clone()).await?;
     let ((), read) = future::try_join(store.put("put/x", new.clone()), store.get("put/x", 0..1 << 20)).await?;
     if read != old && read != new {
-        return Err(Failure("a read during a put returned neither the old nor the new bytes".to_owned()));
+        return Err(CheckFailure("a read during a put returned neither the old nor the new bytes".to_owned()));
     }
     store.put("put/x", "short".into()).await?;
     same(store.get("put/x", 0..5).await?, "short".into())?;
     listed(store, "put", &[("put/x", 5)]).await
 }
 
-async fn deletes(store: &dyn ObjectStore) -> Result<(), Failure> {
+async fn deletes(store: &dyn ObjectStore) -> Result<(), CheckFailure> {
     store.put("delete/x", "1".into()).await?;
     store.put("delete/xy", "1".into()).await?;
     for key in ["delete/x", "delete/x", "absent/x"] {
@@ -91,7 +91,7 @@ async fn deletes(store: &dyn ObjectStore) -> Result<(), Failure> {
     listed(store, "delete", &[("delete/xy", 1)]).await
 }
 
-async fn cleaning(store: &dyn ObjectStore) -> Result<(), Failure> {
+async fn cleaning(store: &dyn ObjectStore) -> Result<(), CheckFailure> {
     store.put("clean/x", "1".into()).await?;
     for folder in ["clean", "absent", ""] {
         store.remove_unfinished(folder).await?;
@@ -99,32 +99,32 @@ async fn cleaning(store: &dyn ObjectStore) -> Result<(), Failure> {
     listed(store, "clean", &[("clean/x", 1)]).await
 }
 
-async fn pages(store: &dyn ObjectStore) -> Result<(), Failure> {
+async fn pages(store: &dyn ObjectStore) -> Result<(), CheckFailure> {
     let put = |number| async move { store.put(&format!("pages/{number}"), Bytes::new()).await };
     stream::iter(0..=PAGE).map(Ok).try_for_each_concurrent(32, put).await?;
     same(store.list("pages").try_collect::<Vec<_>>().await?.len(), PAGE + 1)
 }
 
-async fn listed(store: &dyn ObjectStore, folder: &str, expected: &[(&str, u64)]) -> Result<(), Failure> {
+async fn listed(store: &dyn ObjectStore, folder: &str, expected: &[(&str, u64)]) -> Result<(), CheckFailure> {
     let mut found: Vec<_> = store.list(folder).try_collect().await?;
     found.sort();
     same(found, expected.iter().map(|&(key, len)| ObjectInfo::new(key, len)).collect())
 }
 
-async fn fails(store: &dyn ObjectStore, key: &str, range: Range<u64>, kind: ErrorKind) -> Result<(), Failure> {
+async fn fails(store: &dyn ObjectStore, key: &str, range: Range<u64>, kind: ErrorKind) -> Result<(), CheckFailure> {
     match store.get(key, range.clone()).await {
         Err(error) if error.kind() == kind => Ok(()),
-        other => Err(Failure(format!("bytes {range:?} of {key}: found {other:?}, expected {kind:?}"))),
+        other => Err(CheckFailure(format!("bytes {range:?} of {key}: found {other:?}, expected {kind:?}"))),
     }
 }
 
-fn same<T: Debug + PartialEq>(found: T, expected: T) -> Result<(), Failure> {
-    if found == expected { Ok(()) } else { Err(Failure(format!("found {found:?}, expected {expected:?}"))) }
+fn same<T: Debug + PartialEq>(found: T, expected: T) -> Result<(), CheckFailure> {
+    if found == expected { Ok(()) } else { Err(CheckFailure(format!("found {found:?}, expected {expected:?}"))) }
 }
 
-struct Failure(String);
+struct CheckFailure(String);
 
-impl From<ObjectError> for Failure {
+impl From<ObjectError> for CheckFailure {
     fn from(error: ObjectError) -> Self {
         Self(error.to_string())
     }

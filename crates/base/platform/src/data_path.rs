@@ -28,7 +28,7 @@ impl DataPath {
     /// The path can't be resolved.
     pub fn mark_entries(directory: &Path, is_data: fn(&str) -> bool) -> io::Result<Self> {
         static NUMBERS: AtomicU64 = AtomicU64::new(0);
-        let mark = Mark { paths: resolve(directory)?, is_data };
+        let mark = DataPathMarker { paths: resolve(directory)?, is_data };
         let number = NUMBERS.fetch_add(1, Ordering::Relaxed);
         marks().insert(number, mark);
         Ok(Self(number))
@@ -50,20 +50,20 @@ impl Drop for DataPath {
     }
 }
 
-struct Mark {
+struct DataPathMarker {
     paths: Vec<PathBuf>,
     is_data: fn(&str) -> bool,
 }
 
-impl Mark {
+impl DataPathMarker {
     fn containing(&self, path: &Path) -> Option<PathBuf> {
         let is_data = |rest: &Path| rest.iter().next().is_none_or(|name| (self.is_data)(&name.to_string_lossy()));
         self.paths.iter().find(|marked| path.strip_prefix(marked).is_ok_and(is_data)).cloned()
     }
 }
 
-fn marks() -> MutexGuard<'static, BTreeMap<u64, Mark>> {
-    static MARKS: Mutex<BTreeMap<u64, Mark>> = Mutex::new(BTreeMap::new());
+fn marks() -> MutexGuard<'static, BTreeMap<u64, DataPathMarker>> {
+    static MARKS: Mutex<BTreeMap<u64, DataPathMarker>> = Mutex::new(BTreeMap::new());
     MARKS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

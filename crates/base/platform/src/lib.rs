@@ -48,4 +48,4 @@ pub use file_ext::FileExt;
 pub use lock_file::LockFile;
 #[cfg(unix)]
 pub use rustix::io::Errno;
-pub use space::{Volume, allocate, allocated_bytes, is_allocated};
+pub use space::{VolumeSpace, allocate, allocated_bytes, is_allocated};

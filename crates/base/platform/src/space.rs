@@ -8,7 +8,7 @@ use std::path::Path;
 /// A volume's size. A file system without a limit reports a total of 0, as Windows does for inodes.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::exhaustive_structs, reason = "tests of other crates make up volumes")]
-pub struct Volume {
+pub struct VolumeSpace {
     /// The total space.
     pub bytes: u64,
     /// The space that this user may still take.
@@ -21,7 +21,7 @@ pub struct Volume {
     pub unit: u64,
 }
 
-impl Volume {
+impl VolumeSpace {
     /// Measures the volume of a path.
     ///
     /// # Errors
@@ -146,7 +146,7 @@ mod tests {
     use std::fs;
     use std::io::ErrorKind;
 
-    use super::{Volume, allocate, allocate_or_write, is_allocated};
+    use super::{VolumeSpace, allocate, allocate_or_write, is_allocated};
 
     #[test]
     fn a_hole_from_fallocate_is_filled_with_bytes_that_never_repeat() {
@@ -178,7 +178,7 @@ mod tests {
 
     #[test]
     fn a_volume_has_a_size() {
-        let volume = Volume::at(tempfile::tempdir().unwrap().path()).unwrap();
+        let volume = VolumeSpace::at(tempfile::tempdir().unwrap().path()).unwrap();
         assert!(0 < volume.unit && volume.free_bytes <= volume.bytes, "{volume:?}");
     }
 }

@@ -33,7 +33,7 @@ pub mod table;
 
 pub use memory::MemoryTable;
 pub use page::PageLimit;
-pub use space::Space;
+pub use space::TableSpace;
 pub use table::{Change, KeyRange, Table, View, WriteBatch};
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ use crate::table::{Change, FlushError, KeyRange, Pair, ReadError, Table, View, W
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct MemoryTable {
-    image: Arc<Mutex<Image>>,
+    image: Arc<Mutex<TableContents>>,
 }
 
 // Each change leaves the state whole, so it may be used after a panic.
@@ -56,7 +56,7 @@ pub enum Fault {
 pub struct InjectedFault;
 
 #[derive(Debug, Default)]
-struct Image {
+struct TableContents {
     durable: Arc<BTreeMap<Vec<u8>, Vec<u8>>>,
     /// The batches since the last flush, oldest first.
     unflushed: VecDeque<WriteBatch>,
@@ -93,7 +93,7 @@ impl MemoryTable {
     #[must_use]
     pub fn copy(&self) -> Self {
         let durable = Arc::clone(&self.image.lock().durable);
-        let image = Image { current: Arc::clone(&durable), durable, ..Image::default() };
+        let image = TableContents { current: Arc::clone(&durable), durable, ..TableContents::default() };
         Self { image: Arc::new(Mutex::new(image)) }
     }
 
@@ -152,7 +152,7 @@ impl View for MemoryView {
     }
 }
 
-impl Image {
+impl TableContents {
     fn fail(&mut self, kind: Fault) -> Result<(), InjectedFault> {
         let Some(place) = self.faults.iter().position(|&fault| fault == kind) else {
             return Ok(());

@@ -3,7 +3,7 @@
 /// What a table knows about its volume. See [`Table::space`](crate::Table::space).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Space {
+pub struct TableSpace {
     /// The size of the volume.
     pub volume_bytes: u64,
     /// The free space of the volume.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use thiserror::Error;
 
 use crate::page::PageLimit;
-use crate::space::Space;
+use crate::space::TableSpace;
 
 /// An ordered table.
 ///
@@ -63,11 +63,11 @@ pub trait Table: Send + Sync + fmt::Debug + 'static {
     /// The space of the table's volume, from one call of the file system. By default `None`, as for a table in memory.
     ///
     /// A replicated state uses it to stop growing before the volume is full, so a wrapper should forward it.
-    fn space(&self) -> Option<Space> {
+    fn space(&self) -> Option<TableSpace> {
         None
     }
 
-    /// Brings [`Space::reusable_bytes`] up to date, unless it has done so recently. It may read the whole table, and delay writes.
+    /// Brings [`TableSpace::reusable_bytes`] up to date, unless it has done so recently. It may read the whole table, and delay writes.
     fn count_reusable_space(&self) {}
 
     /// Makes all batches written before the call durable.
@@ -205,7 +205,7 @@ impl<T: Table + ?Sized> Table for Arc<T> {
         (**self).has_room_in_memory()
     }
 
-    fn space(&self) -> Option<Space> {
+    fn space(&self) -> Option<TableSpace> {
         (**self).space()
     }
 
@@ -235,7 +235,7 @@ impl<T: Table + ?Sized> Table for Box<T> {
         (**self).has_room_in_memory()
     }
 
-    fn space(&self) -> Option<Space> {
+    fn space(&self) -> Option<TableSpace> {
         (**self).space()
     }
 

@@ -18,7 +18,7 @@ use crate::peer::Peer;
 /// Received transfers of all peers.
 #[derive(Debug)]
 pub struct BulkInbox {
-    shared: Arc<Shared>,
+    shared: Arc<BulkInboxShared>,
 }
 
 /// The budget for buffered bulk from a peer.
@@ -26,7 +26,7 @@ pub struct BulkInbox {
 /// All connections that a node ever makes share the budget, so that a flapping peer gets no more than a steady peer.
 #[derive(Clone, Debug)]
 pub struct BulkBudget {
-    inbox: Arc<Shared>,
+    inbox: Arc<BulkInboxShared>,
     peer: Peer,
     room: Arc<Semaphore>,
 }
@@ -34,7 +34,7 @@ pub struct BulkBudget {
 /// Room for a transfer, held until the consumer has taken it.
 #[derive(Debug)]
 pub struct BulkSlot {
-    inbox: Arc<Shared>,
+    inbox: Arc<BulkInboxShared>,
     peer: Peer,
     room: OwnedSemaphorePermit,
 }
@@ -43,9 +43,9 @@ impl BulkInbox {
     /// An empty inbox for up to `peer_bytes_max` bytes of transfers per peer; a single transfer always fits.
     #[must_use]
     pub fn new(peer_bytes_max: u32) -> Self {
-        let state = State { queue: VecDeque::new(), rooms: BTreeMap::new(), closed: false };
+        let state = BulkInboxState { queue: VecDeque::new(), rooms: BTreeMap::new(), closed: false };
         let peer_bytes_max = peer_bytes_max.max(1);
-        Self { shared: Arc::new(Shared { state: Mutex::new(state), arrived: Notify::new(), peer_bytes_max }) }
+        Self { shared: Arc::new(BulkInboxShared { state: Mutex::new(state), arrived: Notify::new(), peer_bytes_max }) }
     }
 
     /// The budget for a connection of `peer`.
@@ -121,31 +121,31 @@ impl BulkSlot {
         if state.closed {
             return;
         }
-        state.queue.push_back(Item { peer: self.peer, bulk, _room: self.room });
+        state.queue.push_back(QueuedBulk { peer: self.peer, bulk, _room: self.room });
         drop(state);
         self.inbox.arrived.notify_one();
     }
 }
 
 #[derive(Debug)]
-struct Shared {
-    state: Mutex<State>,
+struct BulkInboxShared {
+    state: Mutex<BulkInboxState>,
     arrived: Notify,
     peer_bytes_max: u32,
 }
 
 // Each change leaves the state whole, so it may be used after a panic.
-impl RefUnwindSafe for Shared {}
+impl RefUnwindSafe for BulkInboxShared {}
 
 #[derive(Debug)]
-struct State {
-    queue: VecDeque<Item>,
+struct BulkInboxState {
+    queue: VecDeque<QueuedBulk>,
     rooms: BTreeMap<NodeId, Arc<Semaphore>>,
     closed: bool,
 }
 
 #[derive(Debug)]
-struct Item {
+struct QueuedBulk {
     peer: Peer,
     bulk: Bulk,
     _room: OwnedSemaphorePermit,

@@ -31,7 +31,7 @@ use crate::transport::Incoming;
 /// `R` is the route: all that the adapter needs to start a transfer on a connection's bulk lane.
 #[derive(Debug)]
 pub struct Connections<R> {
-    shared: Arc<Shared<R>>,
+    shared: Arc<ConnectionsShared<R>>,
 }
 
 /// Bounds per peer, in bytes.
@@ -58,10 +58,10 @@ impl Default for ConnectionLimits {
 /// A connection, owned by the task that carries it; dropping it disconnects the peer.
 #[derive(Debug)]
 pub struct Connection<R> {
-    shared: Arc<Shared<R>>,
+    shared: Arc<ConnectionsShared<R>>,
     number: u64,
     sender: FrameSender,
-    outgoing: AsyncMutex<mpsc::UnboundedReceiver<Outgoing>>,
+    outgoing: AsyncMutex<mpsc::UnboundedReceiver<OutgoingFrame>>,
     ended: CancellationToken,
 }
 
@@ -90,8 +90,8 @@ impl<R: Clone> Connections<R> {
     #[must_use]
     pub fn new(ourselves: NodeId, limits: ConnectionLimits) -> Self {
         let inbox = Inbox::new(limits.incoming_bytes_max);
-        let state = State { peers: BTreeMap::new(), opened: 0, closed: false };
-        let shared = Shared { ourselves, limits, inbox, state: Mutex::new(state), changed: Notify::new() };
+        let state = ConnectionTable { peers: BTreeMap::new(), opened: 0, closed: false };
+        let shared = ConnectionsShared { ourselves, limits, inbox, state: Mutex::new(state), changed: Notify::new() };
         Self { shared: Arc::new(shared) }
     }
 
@@ -122,7 +122,7 @@ impl<R: Clone> Connections<R> {
         }
         let (frames, outgoing) = mpsc::unbounded_channel();
         let ConnectionLimits { outgoing_bytes_max, bulk_bytes_in_flight_max, .. } = self.shared.limits;
-        let live = Live {
+        let live = LiveConnection {
             peer,
             number,
             dialler,
@@ -205,7 +205,7 @@ impl<R: Clone> Connections<R> {
         given
     }
 
-    fn take_off(&self, to: NodeId, bytes: usize) -> Result<Flight<R>, BulkError> {
+    fn take_off(&self, to: NodeId, bytes: usize) -> Result<InFlightTransfer<R>, BulkError> {
         let mut state = self.shared.state.lock();
         if state.closed {
             return Err(BulkError::Closed);
@@ -214,7 +214,7 @@ impl<R: Clone> Connections<R> {
         let live = entry.live.as_ref().ok_or(BulkError::NotConnected { peer: to })?;
         let charge = u32::try_from(bytes).unwrap_or(u32::MAX).clamp(1, self.shared.limits.bulk_bytes_in_flight_max);
         entry.status.bulk_bytes_in_flight += bytes as u64;
-        Ok(Flight {
+        Ok(InFlightTransfer {
             shared: Arc::clone(&self.shared),
             target: to,
             bytes: bytes as u64,
@@ -269,7 +269,7 @@ impl<R: Clone> Connections<R> {
         self.until(|state| state.closed).await;
     }
 
-    async fn until(&self, condition: impl Fn(&State<R>) -> bool) {
+    async fn until(&self, condition: impl Fn(&ConnectionTable<R>) -> bool) {
         loop {
             let mut changed = pin!(self.shared.changed.notified());
             changed.as_mut().enable();
@@ -363,8 +363,8 @@ impl<R> Drop for Connection<R> {
 
 /// A transfer on its way to a peer; dropping it subtracts the bytes from the status.
 #[derive(Debug)]
-struct Flight<R> {
-    shared: Arc<Shared<R>>,
+struct InFlightTransfer<R> {
+    shared: Arc<ConnectionsShared<R>>,
     target: NodeId,
     bytes: u64,
     route: R,
@@ -373,7 +373,7 @@ struct Flight<R> {
     charge: u32,
 }
 
-impl<R> Flight<R> {
+impl<R> InFlightTransfer<R> {
     /// Waits until the peer's other transfers in flight leave enough room.
     async fn credit(&self) -> SemaphorePermit<'_> {
         self.credit.acquire_many(self.charge).await.expect("nobody closes a connection's credit")
@@ -386,58 +386,58 @@ impl<R> Flight<R> {
     }
 }
 
-impl<R> Drop for Flight<R> {
+impl<R> Drop for InFlightTransfer<R> {
     fn drop(&mut self) {
         self.count(|status| status.bulk_bytes_in_flight = status.bulk_bytes_in_flight.saturating_sub(self.bytes));
     }
 }
 
 #[derive(Debug)]
-struct Shared<R> {
+struct ConnectionsShared<R> {
     ourselves: NodeId,
     limits: ConnectionLimits,
     inbox: Inbox,
-    state: Mutex<State<R>>,
+    state: Mutex<ConnectionTable<R>>,
     changed: Notify,
 }
 
 // Each change leaves the state whole, so it may be used after a panic.
-impl<R> RefUnwindSafe for Shared<R> {}
+impl<R> RefUnwindSafe for ConnectionsShared<R> {}
 
 #[derive(Debug)]
-struct State<R> {
-    peers: BTreeMap<NodeId, Entry<R>>,
+struct ConnectionTable<R> {
+    peers: BTreeMap<NodeId, PeerEntry<R>>,
     opened: u64,
     closed: bool,
 }
 
 #[derive(Debug)]
-struct Entry<R> {
+struct PeerEntry<R> {
     status: PeerStatus,
-    live: Option<Live<R>>,
+    live: Option<LiveConnection<R>>,
 }
 
 #[derive(Debug)]
-struct Live<R> {
+struct LiveConnection<R> {
     peer: Peer,
     number: u64,
     dialler: NodeId,
     route: R,
-    frames: mpsc::UnboundedSender<Outgoing>,
+    frames: mpsc::UnboundedSender<OutgoingFrame>,
     room: Arc<Semaphore>,
     credit: Arc<Semaphore>,
     ended: CancellationToken,
 }
 
 #[derive(Debug)]
-struct Outgoing {
+struct OutgoingFrame {
     frame: Bytes,
     _room: OwnedSemaphorePermit,
 }
 
-impl<R> State<R> {
-    fn entry(&mut self, node: NodeId) -> &mut Entry<R> {
-        self.peers.entry(node).or_insert_with(|| Entry {
+impl<R> ConnectionTable<R> {
+    fn entry(&mut self, node: NodeId) -> &mut PeerEntry<R> {
+        self.peers.entry(node).or_insert_with(|| PeerEntry {
             status: PeerStatus {
                 node,
                 address: None,
@@ -454,13 +454,13 @@ impl<R> State<R> {
     }
 }
 
-impl<R> Entry<R> {
+impl<R> PeerEntry<R> {
     fn queue(&self, to: NodeId, frame: Bytes, bytes_max: u32) -> Result<(), SendError> {
         let live = self.live.as_ref().ok_or(SendError::NotConnected { peer: to })?;
         let charge = u32::try_from(frame.len()).unwrap_or(u32::MAX).saturating_add(FRAME_OVERHEAD_BYTES).min(bytes_max);
         let room = Arc::clone(&live.room).try_acquire_many_owned(charge);
         let room = room.map_err(|_| SendError::QueueFull { peer: to })?;
-        live.frames.send(Outgoing { frame, _room: room }).map_err(|_| SendError::NotConnected { peer: to })
+        live.frames.send(OutgoingFrame { frame, _room: room }).map_err(|_| SendError::NotConnected { peer: to })
     }
 
     fn end(&mut self) {

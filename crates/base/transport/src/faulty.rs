@@ -40,14 +40,14 @@ pub struct Faults {
 #[derive(Debug)]
 pub struct Faulty {
     inner: Arc<dyn Transport>,
-    state: Mutex<State>,
+    state: Mutex<FaultState>,
 }
 
 impl Faulty {
     /// Wraps `inner`; the same seed and the same calls give the same faults.
     #[must_use]
     pub fn new(inner: Arc<dyn Transport>, faults: Faults, seed: u64) -> Self {
-        let state = State { faults, chance: ChaCha8Rng::seed_from_u64(seed), held: BTreeMap::new() };
+        let state = FaultState { faults, chance: ChaCha8Rng::seed_from_u64(seed), held: BTreeMap::new() };
         Self { inner, state: Mutex::new(state) }
     }
 
@@ -76,17 +76,17 @@ impl Transport for Faulty {
         let mut state = self.state.lock();
         let overtaken = state.overtaken(to);
         let fate = state.fate_of_frame();
-        if let FrameFate::Held(overtakers) = fate {
+        if let FrameOutcome::Held(overtakers) = fate {
             let held = state.held.entry(to).or_default();
             if held.len() < HELD_FRAMES_MAX {
-                held.push_back(Held { frame: frame.clone(), overtakers });
+                held.push_back(DelayedFrame { frame: frame.clone(), overtakers });
             }
         }
         drop(state);
         let sent = match fate {
-            FrameFate::Dropped | FrameFate::Held(_) => Ok(()),
-            FrameFate::Sent => self.inner.send(to, frame),
-            FrameFate::Duplicated => self.inner.send(to, frame.clone()).and_then(|()| self.inner.send(to, frame)),
+            FrameOutcome::Dropped | FrameOutcome::Held(_) => Ok(()),
+            FrameOutcome::Sent => self.inner.send(to, frame),
+            FrameOutcome::Duplicated => self.inner.send(to, frame.clone()).and_then(|()| self.inner.send(to, frame)),
         };
         for frame in overtaken {
             let _dropped = self.inner.send(to, frame);
@@ -98,10 +98,10 @@ impl Transport for Faulty {
         transfer.check_size()?;
         let fate = self.state.lock().fate_of_bulk();
         match fate {
-            BulkFate::Sent => self.inner.bulk(to, transfer).await,
-            BulkFate::Refused => Err(BulkError::Refused { peer: to }),
-            BulkFate::Lost => Err(BulkError::Lost { peer: to }),
-            BulkFate::SentAndLost => self.inner.bulk(to, transfer).await.and(Err(BulkError::Lost { peer: to })),
+            BulkOutcome::Sent => self.inner.bulk(to, transfer).await,
+            BulkOutcome::Refused => Err(BulkError::Refused { peer: to }),
+            BulkOutcome::Lost => Err(BulkError::Lost { peer: to }),
+            BulkOutcome::SentAndLost => self.inner.bulk(to, transfer).await.and(Err(BulkError::Lost { peer: to })),
         }
     }
 
@@ -155,20 +155,20 @@ impl Transport for Faulty {
 }
 
 #[derive(Debug)]
-struct State {
+struct FaultState {
     faults: Faults,
     chance: ChaCha8Rng,
-    held: BTreeMap<NodeId, VecDeque<Held>>,
+    held: BTreeMap<NodeId, VecDeque<DelayedFrame>>,
 }
 
 #[derive(Debug)]
-struct Held {
+struct DelayedFrame {
     frame: Bytes,
     overtakers: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum FrameFate {
+enum FrameOutcome {
     Sent,
     Dropped,
     Duplicated,
@@ -176,37 +176,37 @@ enum FrameFate {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum BulkFate {
+enum BulkOutcome {
     Sent,
     Refused,
     Lost,
     SentAndLost,
 }
 
-impl State {
-    fn fate_of_frame(&mut self) -> FrameFate {
+impl FaultState {
+    fn fate_of_frame(&mut self) -> FrameOutcome {
         let Faults { frames_dropped_per_mille, frames_duplicated_per_mille, frames_delayed_per_mille, .. } =
             self.faults;
         if self.strikes(frames_dropped_per_mille) {
-            return FrameFate::Dropped;
+            return FrameOutcome::Dropped;
         }
         if self.strikes(frames_duplicated_per_mille) {
-            return FrameFate::Duplicated;
+            return FrameOutcome::Duplicated;
         }
         if self.strikes(frames_delayed_per_mille) {
-            return FrameFate::Held(1 + self.chance.next_u32() % 8);
+            return FrameOutcome::Held(1 + self.chance.next_u32() % 8);
         }
-        FrameFate::Sent
+        FrameOutcome::Sent
     }
 
-    fn fate_of_bulk(&mut self) -> BulkFate {
+    fn fate_of_bulk(&mut self) -> BulkOutcome {
         if self.strikes(self.faults.bulks_refused_per_mille) {
-            return BulkFate::Refused;
+            return BulkOutcome::Refused;
         }
         if self.strikes(self.faults.bulks_lost_per_mille) {
-            return if self.chance.next_u32().is_multiple_of(2) { BulkFate::Lost } else { BulkFate::SentAndLost };
+            return if self.chance.next_u32().is_multiple_of(2) { BulkOutcome::Lost } else { BulkOutcome::SentAndLost };
         }
-        BulkFate::Sent
+        BulkOutcome::Sent
     }
 
     fn strikes(&mut self, per_mille: u16) -> bool {

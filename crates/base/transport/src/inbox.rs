@@ -21,13 +21,13 @@ use crate::transport::Incoming;
 /// Events and frames of all peers, in order of arrival.
 #[derive(Debug)]
 pub struct Inbox {
-    shared: Arc<Shared>,
+    shared: Arc<InboxShared>,
 }
 
 /// A connection's right to put frames into an [`Inbox`]; dropping it disconnects the peer.
 #[derive(Debug)]
 pub struct FrameSender {
-    inbox: Arc<Shared>,
+    inbox: Arc<InboxShared>,
     peer: Peer,
     number: u64,
     room: Arc<Semaphore>,
@@ -57,9 +57,9 @@ impl Inbox {
     #[must_use]
     pub fn new(peer_bytes_max: u32) -> Self {
         let state =
-            State { queue: VecDeque::new(), connections: BTreeMap::new(), connections_opened: 0, closed: false };
+            InboxState { queue: VecDeque::new(), connections: BTreeMap::new(), connections_opened: 0, closed: false };
         let peer_bytes_max = peer_bytes_max.max(FRAME_OVERHEAD_BYTES);
-        Self { shared: Arc::new(Shared { state: Mutex::new(state), arrived: Notify::new(), peer_bytes_max }) }
+        Self { shared: Arc::new(InboxShared { state: Mutex::new(state), arrived: Notify::new(), peer_bytes_max }) }
     }
 
     /// Announces `peer` as connected, after ending a live connection of the same node.
@@ -73,8 +73,8 @@ impl Inbox {
             room.close();
         } else {
             state.end(peer.node);
-            state.connections.insert(peer.node, Live { number, room: Arc::clone(&room) });
-            state.queue.push_back(Item { connection: number, incoming: Incoming::Connected(peer), _room: None });
+            state.connections.insert(peer.node, LiveConnection { number, room: Arc::clone(&room) });
+            state.queue.push_back(InboxItem { connection: number, incoming: Incoming::Connected(peer), _room: None });
         }
         drop(state);
         self.shared.arrived.notify_one();
@@ -153,7 +153,7 @@ impl FrameSender {
             return Err(ConnectionEnded);
         }
         let incoming = Incoming::Message { from: self.peer, frame };
-        state.queue.push_back(Item { connection: self.number, incoming, _room: Some(room) });
+        state.queue.push_back(InboxItem { connection: self.number, incoming, _room: Some(room) });
         drop(state);
         self.inbox.arrived.notify_one();
         Ok(())
@@ -179,37 +179,37 @@ impl Drop for FrameSender {
 }
 
 #[derive(Debug)]
-struct Shared {
-    state: Mutex<State>,
+struct InboxShared {
+    state: Mutex<InboxState>,
     arrived: Notify,
     peer_bytes_max: u32,
 }
 
 // Each change leaves the state whole, so it may be used after a panic.
-impl RefUnwindSafe for Shared {}
+impl RefUnwindSafe for InboxShared {}
 
 #[derive(Debug)]
-struct State {
-    queue: VecDeque<Item>,
-    connections: BTreeMap<NodeId, Live>,
+struct InboxState {
+    queue: VecDeque<InboxItem>,
+    connections: BTreeMap<NodeId, LiveConnection>,
     connections_opened: u64,
     closed: bool,
 }
 
 #[derive(Debug)]
-struct Live {
+struct LiveConnection {
     number: u64,
     room: Arc<Semaphore>,
 }
 
 #[derive(Debug)]
-struct Item {
+struct InboxItem {
     connection: u64,
     incoming: Incoming,
     _room: Option<OwnedSemaphorePermit>,
 }
 
-impl State {
+impl InboxState {
     /// Ends the live connection of `node`, if any. A connection leaves no trace if its `Connected` is still in the queue. So
     /// a flapping peer has at most one `Disconnected` and one `Connected` in the queue, however slow the consumer is.
     fn end(&mut self, node: NodeId) {
@@ -223,7 +223,7 @@ impl State {
             self.queue.retain(|item| item.connection != live.number);
             return;
         }
-        self.queue.push_back(Item { connection: live.number, incoming: Incoming::Disconnected(node), _room: None });
+        self.queue.push_back(InboxItem { connection: live.number, incoming: Incoming::Disconnected(node), _room: None });
     }
 }
 

@@ -12,7 +12,7 @@ use blockraft_types::NodeId;
 
 use crate::address::PeerAddress;
 use crate::network::endpoint::Endpoint;
-use crate::network::switchboard::Wiring;
+use crate::network::switchboard::SharedNetworkState;
 use crate::peer::Peer;
 use crate::policy::IdentityPolicy;
 
@@ -23,7 +23,7 @@ use crate::policy::IdentityPolicy;
 /// network has no clock, so an endpoint whose connection was closed or refused dials again when it next sends.
 #[derive(Clone, Debug, Default)]
 pub struct Network {
-    wiring: Wiring,
+    wiring: SharedNetworkState,
 }
 
 impl Network {

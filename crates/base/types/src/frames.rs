@@ -6,7 +6,7 @@
 //! Layer 1, built on `blockraft-types` alone. `blockraft-protocol` re-exports these modules, adds the block store's client
 //! protocol, and holds the golden bytes and the fuzz targets of both crates.
 //!
-//! Decoding never panics: any input yields a value or a [`DecodeError`]. Lengths are checked against the [`Limits`] of
+//! Decoding never panics: any input yields a value or a [`DecodeError`]. Lengths are checked against the [`FrameLimits`] of
 //! the frame kind before anything is allocated.
 
 mod budget;
@@ -20,4 +20,4 @@ pub mod node;
 pub mod raft;
 
 pub use frame::{DecodeError, EncodeError, Frame, Prelude};
-pub use kind::{Kind, Limits};
+pub use kind::{FrameKind, FrameLimits};

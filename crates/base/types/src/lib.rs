@@ -8,7 +8,7 @@
 //! - the state that must survive a restart: [`HardState`]
 //! - the members of a group: [`Membership`]
 //! - messages between members, one struct per RPC of the Raft paper: [`Message`]
-//! - sequence numbers for a client's commands: [`Turn`]
+//! - sequence numbers for a client's commands: [`RequestId`]
 //!
 //! The crate contains no protocol logic, reads no clock and doesn't interpret entry bodies.
 //!
@@ -71,8 +71,8 @@ pub use message::Message;
 pub use persist::{PersistNumber, PersistReceipt, PersistTicket};
 pub use position::{LogIndex, Position, Term};
 pub use role::Role;
-pub use session::{Sequence, SessionId, Turn};
-pub use turns::Turns;
+pub use session::{Sequence, SessionId, RequestId};
+pub use turns::RequestSequencer;
 
 #[cfg(test)]
 mod tests;

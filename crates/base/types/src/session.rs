@@ -28,7 +28,7 @@ pub struct Sequence(pub u64);
 
 /// The identity of a command in a session, the same for all repetitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Turn {
+pub struct RequestId {
     /// The session.
     pub session: SessionId,
     /// The number of the command.
@@ -54,7 +54,7 @@ impl Sequence {
     }
 }
 
-impl Turn {
+impl RequestId {
     /// The turn of the command `further` places later in the same batch.
     #[must_use]
     pub const fn plus(self, further: u64) -> Self {

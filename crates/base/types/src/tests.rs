@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use crate::{
     BodyDigest, ChainDigest, ClusterId, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, NodeId,
-    PersistNumber, PersistTicket, Position, Sequence, SessionId, Term, Turns, session,
+    PersistNumber, PersistTicket, Position, Sequence, SessionId, Term, RequestSequencer, session,
 };
 
 fn membership(voters: u64) -> Membership {
@@ -145,7 +145,7 @@ proptest! {
 
 #[test]
 fn a_session_has_so_many_unanswered_commands_and_no_more() {
-    let mut turns = Turns::new(SessionId { opened: LogIndex(5), number: 2 });
+    let mut turns = RequestSequencer::new(SessionId { opened: LogIndex(5), number: 2 });
     assert_eq!(turns.begin(session::UNANSWERED_MAX + 1), None);
     let first = turns.begin(1).unwrap();
     let rest = turns.begin(session::UNANSWERED_MAX - 1).unwrap();

@@ -2,15 +2,15 @@
 
 use alloc::collections::BTreeSet;
 
-use crate::session::{Sequence, SessionId, Turn, UNANSWERED_MAX};
+use crate::session::{Sequence, SessionId, RequestId, UNANSWERED_MAX};
 
 /// Numbers the commands of a session and tracks the unanswered commands.
 ///
 /// # Examples
 /// ```
-/// use blockraft_types::{LogIndex, Sequence, SessionId, Turns};
+/// use blockraft_types::{LogIndex, Sequence, SessionId, RequestSequencer};
 ///
-/// let mut turns = Turns::new(SessionId { opened: LogIndex(7), number: 0 });
+/// let mut turns = RequestSequencer::new(SessionId { opened: LogIndex(7), number: 0 });
 /// let (first, second) = (turns.begin(1).unwrap(), turns.begin(1).unwrap());
 /// turns.end(second);
 /// assert_eq!(turns.turn(first).first_unanswered, first);
@@ -19,14 +19,14 @@ use crate::session::{Sequence, SessionId, Turn, UNANSWERED_MAX};
 /// assert_eq!(turns.turn(third).first_unanswered, third);
 /// ```
 #[derive(Clone, Debug)]
-pub struct Turns {
+pub struct RequestSequencer {
     session: SessionId,
     next: Sequence,
     /// The first number of each open batch.
     open: BTreeSet<Sequence>,
 }
 
-impl Turns {
+impl RequestSequencer {
     /// Creates the turns of a newly opened session.
     #[must_use]
     pub const fn new(session: SessionId) -> Self {
@@ -58,8 +58,8 @@ impl Turns {
     ///
     /// The batch may be sent repeatedly; call this function each time to report the latest answers.
     #[must_use]
-    pub fn turn(&self, first: Sequence) -> Turn {
-        Turn { session: self.session, sequence: first, first_unanswered: self.first_unanswered().min(first) }
+    pub fn turn(&self, first: Sequence) -> RequestId {
+        RequestId { session: self.session, sequence: first, first_unanswered: self.first_unanswered().min(first) }
     }
 
     /// Ends a batch: the outcomes are known or not wanted any more.

@@ -25,11 +25,11 @@ use crate::commands::pin::expiry::{self, Expiry};
 use crate::commands::reference::parse_name;
 use crate::commands::status::asked::has_lost_blocks;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::file_failure::file_failure;
-use crate::keeping::Keeping;
-use crate::output::{Format, Output};
-use crate::progress::Progress;
+use crate::keeping::ImportSession;
+use crate::output::{OutputFormat, Output};
+use crate::progress::TransferProgress;
 use crate::{size, typed, versions};
 
 /// Add files, directories or standard input, with the same CIDs as `ipfs add --cid-version=1`.
@@ -87,15 +87,15 @@ pub(crate) struct AddArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: AddArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let connection = arguments.connection.clone();
     full_disks::explain(upload(arguments, output).await, &connection, output).await
 }
 
-async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let paths = if arguments.paths.is_empty() { vec![PathBuf::from("-")] } else { arguments.paths.clone() };
     if arguments.reference.is_some() && 1 < paths.len() && !arguments.wrap_with_directory {
-        return Err(Failure::usage("a reference names one CID: add --wrap-with-directory, or name one path"));
+        return Err(CommandError::usage("a reference names one CID: add --wrap-with-directory, or name one path"));
     }
     typed::check_stdin_once(&paths)?;
     let options = arguments.shape.options()?.wrap(arguments.wrap_with_directory).include_hidden(arguments.hidden);
@@ -119,14 +119,14 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Fa
     let keeping = match &client {
         Some(client) if arguments.pin_name.is_some() || arguments.expires.is_some() => {
             let expires = arguments.expires.unwrap_or(Expiry::Never).resolve(client).await?;
-            Some(Keeping::begin_with(client, arguments.pin_name.clone().unwrap_or_default(), expires).await?)
+            Some(ImportSession::begin_with(client, arguments.pin_name.clone().unwrap_or_default(), expires).await?)
         }
         Some(client) if !arguments.no_pin => {
-            Some(Keeping::begin(client, arguments.reference.clone(), arguments.keep).await?)
+            Some(ImportSession::begin(client, arguments.reference.clone(), arguments.keep).await?)
         }
         _ => None,
     };
-    let progress = Progress::new(bytes, output.format());
+    let progress = TransferProgress::new(bytes, output.format());
     let writing = async {
         if let Some(cache) = cache.as_mut().filter(|_| !arguments.only_hash) {
             cache.forget_missing(access).await?;
@@ -179,9 +179,9 @@ async fn open_cache(
     paths: &[PathBuf],
     arguments: &AddArguments,
     output: &Output,
-) -> Result<FileCache, Failure> {
+) -> Result<FileCache, CommandError> {
     if cache == Path::new("-") || paths.iter().all(|path| path == Path::new("-")) {
-        return Err(Failure::usage("--cache doesn't work with standard input").hint("write --cache FILE DIRECTORY"));
+        return Err(CommandError::usage("--cache doesn't work with standard input").hint("write --cache FILE DIRECTORY"));
     }
     let place = || Some(absolute(cache).ok()?.parent()?.canonicalize().ok()?.join(cache.file_name()?));
     let place = cache.canonicalize().ok().or_else(place).unwrap_or_default();
@@ -192,13 +192,13 @@ async fn open_cache(
     };
     let hint = "put it in another directory";
     if is_in_tree(&place) {
-        return Err(Failure::usage("the cache would be added too, and change the CID").hint(hint));
+        return Err(CommandError::usage("the cache would be added too, and change the CID").hint(hint));
     }
     if arguments.shape.preserve_mtime && place.parent().is_some_and(is_in_tree) {
         output.warn(format_args!("the cache changes its directory's time, and so the CID, in every run; {hint}"));
     }
     FileCache::open(cache).await.map_err(|error| {
-        Failure::failed(format_args!("opening {}", escaped(cache.display())), &error).hint("give --cache a new file")
+        CommandError::failed(format_args!("opening {}", escaped(cache.display())), &error).hint("give --cache a new file")
     })
 }
 
@@ -211,7 +211,7 @@ async fn save_cache(cache: Option<FileCache>, output: &Output) {
 }
 
 /// The bytes of all files below `paths`; unknown with standard input or a pipe.
-async fn total_bytes(paths: &[PathBuf], options: TreeOptions) -> Result<Option<u64>, Failure> {
+async fn total_bytes(paths: &[PathBuf], options: TreeOptions) -> Result<Option<u64>, CommandError> {
     let mut total = Some(0);
     for path in paths {
         let bytes = if path == Path::new("-") { None } else { measure(path, options).await.map_err(unreadable)? };
@@ -226,14 +226,14 @@ async fn add(
     options: TreeOptions,
     mut cache: Option<&mut FileCache>,
     arguments: &AddArguments,
-) -> Result<AddedTree, Failure> {
+) -> Result<AddedTree, CommandError> {
     let mut tree = TreeBuilder::new(&sink, options);
     let mut names = BTreeSet::new();
     for path in paths {
         let name = if path == Path::new("-") {
             let metadata = options.stored_metadata(Metadata::NONE);
             let file = add_file_with(&sink, tokio::io::stdin(), options.recipe(), metadata).await;
-            let file = file.map_err(|error| Failure::failed("reading standard input", &error))?;
+            let file = file.map_err(|error| CommandError::failed("reading standard input", &error))?;
             // The CID is the name, as in Kubo.
             let name = Bytes::from(file.cid.to_string());
             tree.insert_file(name.clone(), file).await.map_err(failure)?;
@@ -256,7 +256,7 @@ async fn add(
     Ok(added)
 }
 
-fn failure(error: impl Into<AddPathError>) -> Failure {
+fn failure(error: impl Into<AddPathError>) -> CommandError {
     match error.into() {
         AddPathError::Read(error) => unreadable(error),
         AddPathError::Tree(TreeError::Duplicate { path } | TreeError::FileAndFolder { path }) => named_twice(&path),
@@ -264,21 +264,21 @@ fn failure(error: impl Into<AddPathError>) -> Failure {
     }
 }
 
-fn unreadable(error: ReadPathError) -> Failure {
-    let failure = Failure::failed(format_args!("adding {}", escaped(error.path.display())), &error.source);
+fn unreadable(error: ReadPathError) -> CommandError {
+    let failure = CommandError::failed(format_args!("adding {}", escaped(error.path.display())), &error.source);
     match error.source.kind() {
         io::ErrorKind::Unsupported => failure.hint("remove it, or add the other files by name"),
         _ => failure,
     }
 }
 
-fn named_twice(path: &[u8]) -> Failure {
+fn named_twice(path: &[u8]) -> CommandError {
     let name = String::from_utf8_lossy(path.split(|byte| *byte == b'/').next().unwrap_or_default());
-    Failure::usage(format!("two paths are named {}, and one directory can't hold both", escaped(name)))
+    CommandError::usage(format!("two paths are named {}, and one directory can't hold both", escaped(name)))
 }
 
-fn print(added: &[AddedEntry], arguments: &AddArguments, output: &mut Output) -> Result<(), Failure> {
-    let is_short = arguments.quiet && output.format() == Format::Text;
+fn print(added: &[AddedEntry], arguments: &AddArguments, output: &mut Output) -> Result<(), CommandError> {
+    let is_short = arguments.quiet && output.format() == OutputFormat::Text;
     let shown = if is_short { added.len().saturating_sub(1) } else { 0 };
     for AddedEntry { path, cid, kind, total_size: bytes, .. } in added.iter().skip(shown) {
         let name = String::from_utf8_lossy(path);

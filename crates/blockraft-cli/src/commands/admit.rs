@@ -1,16 +1,16 @@
 //! `blockraft members admit`.
 
-use blockraft_client::{ChangeMembersError, ClientConfig, Member};
+use blockraft_client::{ChangeMembersError, ClientConfig, MemberAddress};
 use blockraft_input::shown::escaped;
 use blockraft_input::value;
-use blockraft_server::{AdmitError, Admitted, address, admit};
+use blockraft_server::{AdmitError, AdmittedMember, address, admit};
 use blockraft_transport::PeerAddress;
 use clap::Args;
 use serde_json::json;
 
 use crate::commands::copying;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure, of_unavailable};
+use crate::exit::{Exit, CommandError, of_unavailable};
 use crate::output::Output;
 
 #[derive(Debug, Args)]
@@ -18,34 +18,34 @@ use crate::output::Output;
 pub(crate) struct AdmitArguments {
     /// The name or HOST:PORT of the waiting member, as given to `serve --members`
     #[arg(value_name = "MEMBER", value_parser = parse_waiting)]
-    waiting: Waiting,
+    waiting: WaitingMember,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
 
 #[derive(Clone, Debug)]
-enum Waiting {
+enum WaitingMember {
     At(PeerAddress),
     Named(String),
 }
 
-fn parse_waiting(text: &str) -> Result<Waiting, address::AddressError> {
+fn parse_waiting(text: &str) -> Result<WaitingMember, address::AddressError> {
     match text.contains(':') {
-        true => address::parse(text).map(Waiting::At),
-        false => Ok(Waiting::Named(value::clean(text).to_lowercase())),
+        true => address::parse(text).map(WaitingMember::At),
+        false => Ok(WaitingMember::Named(value::clean(text).to_lowercase())),
     }
 }
 
-pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let AdmitArguments { waiting, connection } = arguments;
     let address = match waiting {
-        Waiting::At(address) => address,
-        Waiting::Named(name) => address_of(&name, &connection).await?,
+        WaitingMember::At(address) => address,
+        WaitingMember::Named(name) => address_of(&name, &connection).await?,
     };
     let config = ClientConfig { prefer: connection.preferred().await?, ..connection.config()? };
     let admitted = copying::report_during(Box::pin(admit(&config, &address)), &connection, output).await;
     let admitted = admitted.map_err(|error| failure(&address, &error))?;
-    let Admitted { node, replaced, is_voter, key_warnings, .. } = admitted;
+    let AdmittedMember { node, replaced, is_voter, key_warnings, .. } = admitted;
     key_warnings.iter().for_each(|warning| output.warn(escaped(warning)));
     let state = if is_voter { "votes" } else { "is catching up, and then votes" };
     let instead: Vec<String> = replaced.iter().map(|old| format!("; node {old} was removed")).collect();
@@ -59,7 +59,7 @@ pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Resul
     let mut members = connection.saved_members();
     if !members.iter().any(|member| member.node == node) {
         members.retain(|member| member.address != address && !replaced.contains(&member.node));
-        members.push(Member { node, address });
+        members.push(MemberAddress { node, address });
         if let Err(failure) = connection.save_members(&members) {
             output.warn(failure.message);
         }
@@ -70,25 +70,25 @@ pub(crate) async fn run(arguments: AdmitArguments, output: &mut Output) -> Resul
     Ok(Exit::Done)
 }
 
-async fn address_of(name: &str, connection: &ConnectionArguments) -> Result<PeerAddress, Failure> {
+async fn address_of(name: &str, connection: &ConnectionArguments) -> Result<PeerAddress, CommandError> {
     let message = match connection.names().await?.addresses(name).as_slice() {
         [address] => return Ok(address.clone()),
         [] => format!("no running member reports an address for the name {name:?}"),
         [one, other, ..] => format!("the name {name:?} is ambiguous: it stands for {one} and {other}"),
     };
-    Err(Failure::usage(message).hint("use HOST:PORT, and give all members the same --members"))
+    Err(CommandError::usage(message).hint("use HOST:PORT, and give all members the same --members"))
 }
 
-fn failure(address: &PeerAddress, error: &AdmitError) -> Failure {
-    let failure = Failure::failed(format_args!("admitting {address}"), error);
+fn failure(address: &PeerAddress, error: &AdmitError) -> CommandError {
+    let failure = CommandError::failed(format_args!("admitting {address}"), error);
     match error {
-        AdmitError::Connect(error) => Failure::connect(error),
+        AdmitError::Connect(error) => CommandError::connect(error),
         AdmitError::NoNewcomer(_) => failure.hint("start the member there first, with `blockraft serve --members`"),
         AdmitError::Change(ChangeMembersError::Unknown { .. }) => {
-            Failure { exit: Exit::Unknown, ..failure }.hint(AGAIN)
+            CommandError { exit: Exit::Unknown, ..failure }.hint(AGAIN)
         }
         AdmitError::Change(ChangeMembersError::Unavailable(why)) => {
-            Failure { exit: of_unavailable(why), ..failure }.hint(AGAIN)
+            CommandError { exit: of_unavailable(why), ..failure }.hint(AGAIN)
         }
         AdmitError::Change(ChangeMembersError::LastCopy { .. }) => failure.hint(
             "start the old member with its volume, or store the data again; to give the data up, first run \

@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use blockraft_client::Member;
+use blockraft_client::MemberAddress;
 use blockraft_client::status::furthest;
-use blockraft_server::certificates::{AuthorityFolder, CertificateError};
+use blockraft_server::certificates::{CaDirectory, CertificateError};
 use blockraft_transport_quic::{ClientConnection, Credentials};
 use blockraft_types::ClusterId;
 use clap::{Args, Subcommand};
@@ -12,7 +12,7 @@ use futures::future::join_all;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, CommandError, causes};
 use crate::output::Output;
 use crate::typed;
 use crate::validity;
@@ -49,11 +49,11 @@ struct AuthorityArgument {
     ca: PathBuf,
 }
 
-pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Result<Exit, Failure> {
-    let failed = |error: CertificateError| Failure::certificate(&error);
+pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Result<Exit, CommandError> {
+    let failed = |error: CertificateError| CommandError::certificate(&error);
     let (AuthorityCommand::Renew(RenewArguments { authority })
     | AuthorityCommand::Retire(RetireArguments { authority, .. })) = &command;
-    let mut folder = AuthorityFolder::open(&authority.ca).map_err(failed)?;
+    let mut folder = CaDirectory::open(&authority.ca).map_err(failed)?;
     match command {
         AuthorityCommand::Renew(_) => {
             let days = folder.renew_authority().map_err(failed)?.days_left();
@@ -92,17 +92,17 @@ pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Resul
 }
 
 /// Checks that the user's own client certificate doesn't need the old authority.
-fn check_client(folder: &AuthorityFolder, connection: &ConnectionArguments) -> Result<(), Failure> {
+fn check_client(folder: &CaDirectory, connection: &ConnectionArguments) -> Result<(), CommandError> {
     if folder.authority().has_issued(&connection.credentials()?) {
         return Ok(());
     }
     let message = "this client's certificate was signed by the old authority (CA)".to_owned();
     let hint = "nothing was changed; give it a new one with `blockraft client renew --client DIR`".to_owned();
-    Err(Failure::new(Exit::Failed, message).hint(hint))
+    Err(CommandError::new(Exit::Failed, message).hint(hint))
 }
 
 /// Checks that every member can do without the old authority.
-async fn check_members(folder: &AuthorityFolder, connection: &ConnectionArguments) -> Result<(), Failure> {
+async fn check_members(folder: &CaDirectory, connection: &ConnectionArguments) -> Result<(), CommandError> {
     let shown = folder.authority().without_predecessor(&connection.credentials()?);
     let client = connection.connect().await?;
     let members = client.status_all().await;
@@ -119,11 +119,11 @@ async fn check_members(folder: &AuthorityFolder, connection: &ConnectionArgument
     let message = format!("members need the old authority, or can't be reached: {}", failed.join("; "));
     let hint = "nothing was changed; `blockraft members renew` gives a member a certificate from the new CA, and \
         `blockraft members remove` removes a lost member";
-    Err(Failure::new(Exit::Failed, message).hint(hint))
+    Err(CommandError::new(Exit::Failed, message).hint(hint))
 }
 
 /// Checks that member and client accept each other without the old authority.
-async fn meet(member: &Member, shown: &Credentials, cluster: ClusterId) -> Result<(), String> {
+async fn meet(member: &MemberAddress, shown: &Credentials, cluster: ClusterId) -> Result<(), String> {
     let failed = |why: &str| format!("node {}: {why}", member.node);
     let connected = ClientConnection::connect(&member.address, shown, cluster).await;
     let connection = connected.map_err(|error| failed(&causes(&error)))?;

@@ -13,7 +13,7 @@ mod verify;
 
 use clap::Subcommand;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 
 /// Make, check and restore backups in a folder or an S3 bucket.
@@ -21,22 +21,22 @@ use crate::output::Output;
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum BackupCommand {
     /// Create a consistent, incremental backup of the running cluster
-    Create(create::Arguments),
+    Create(create::CreateArguments),
     /// List the backups, or the pins and references of one backup
-    Ls(ls::Arguments),
+    Ls(ls::BackupLsArguments),
     /// Check that every backup can be restored
-    Verify(verify::Arguments),
+    Verify(verify::VerifyArguments),
     /// Remove old backups and the blocks that no other backup needs
-    Prune(prune::Arguments),
+    Prune(prune::PruneArguments),
     /// Restore a backup as a new single-node cluster, or restore one DAG into a running cluster
-    Restore(Box<restore::Arguments>),
+    Restore(Box<restore::RestoreArguments>),
     /// Give a bucket prefix back to the original cluster after `restore --take-over`
-    UndoTakeover(undo_takeover::Arguments),
+    UndoTakeover(undo_takeover::UndoTakeoverArguments),
     /// Create a key file for encrypted backups
-    Keygen(keygen::Arguments),
+    Keygen(keygen::KeygenArguments),
 }
 
-pub(crate) async fn run(command: BackupCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: BackupCommand, output: &mut Output) -> Result<Exit, CommandError> {
     match command {
         BackupCommand::Create(arguments) => create::run(arguments, output).await,
         BackupCommand::Ls(arguments) => ls::run(arguments, output).await,

@@ -17,14 +17,14 @@ use futures::future::join_all;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::size;
 use crate::stage_times::{self, ms};
 use crate::typed;
 
 use self::bottleneck::{NodeTimes, bottleneck};
-use self::load::{Load, Measured, Operation};
+use self::load::{BenchLoad, BenchResult, BenchOperation};
 
 /// Measure how fast the cluster puts and gets blocks, and name the bottleneck.
 ///
@@ -48,7 +48,7 @@ pub(crate) struct BenchArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: BenchArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: BenchArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let clients = connect(&arguments.connection).await?;
     let nodes: Vec<NodeId> = clients.iter().flat_map(Client::members).map(|member| member.node).collect();
     let nodes: Vec<NodeId> = BTreeSet::from_iter(nodes).into_iter().collect();
@@ -59,7 +59,7 @@ pub(crate) async fn run(arguments: BenchArguments, output: &mut Output) -> Resul
             interrupted.store(true, Ordering::Relaxed);
         }
     });
-    let load = Load {
+    let load = BenchLoad {
         clients,
         tasks: arguments.clients.into(),
         block_bytes: arguments.size,
@@ -93,7 +93,7 @@ pub(crate) async fn run(arguments: BenchArguments, output: &mut Output) -> Resul
 /// The first client may still send its small puts to the leader.
 ///
 /// If the user named a node, connects a single client.
-async fn connect(connection: &ConnectionArguments) -> Result<Vec<Client>, Failure> {
+async fn connect(connection: &ConnectionArguments) -> Result<Vec<Client>, CommandError> {
     let first = connection.connect().await?;
     if connection.names_a_node() {
         return Ok(vec![first]);
@@ -139,10 +139,10 @@ async fn delete(clients: &[Client], names: &[Multihash]) -> usize {
     left
 }
 
-fn print(measured: &Measured, output: &mut Output) -> Result<(), Failure> {
+fn print(measured: &BenchResult, output: &mut Output) -> Result<(), CommandError> {
     let name = match measured.operation {
-        Operation::Put => "put",
-        Operation::Get => "get",
+        BenchOperation::Put => "put",
+        BenchOperation::Get => "get",
     };
     let (rate, bytes) = (measured.rate(), measured.rate() * measured.block_bytes as f64);
     let [median, slowest] = [0.5, 0.99].map(|share| ms(measured.times.quantile(share)));
@@ -162,7 +162,7 @@ fn print(measured: &Measured, output: &mut Output) -> Result<(), Failure> {
     )
 }
 
-fn print_stages(nodes: &BTreeMap<NodeId, NodeTimes>, output: &mut Output) -> Result<(), Failure> {
+fn print_stages(nodes: &BTreeMap<NodeId, NodeTimes>, output: &mut Output) -> Result<(), CommandError> {
     for (node, stages) in nodes.iter().filter(|(_, stages)| !stages.is_empty()) {
         let words = stages
             .iter()

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use blockraft_blocks::Cid;
 use clap::Subcommand;
 
-use crate::commands::get::{Blocks, get_blocks};
+use crate::commands::get::{RequestedBlocks, get_blocks};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::{output_file, typed};
 
@@ -33,9 +33,9 @@ pub(crate) enum BlockCommand {
     },
 }
 
-pub(crate) async fn run(command: BlockCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: BlockCommand, output: &mut Output) -> Result<Exit, CommandError> {
     let BlockCommand::Get { cids, output: to, force, consistency, connection } = command;
-    let blocks = Blocks { cids: &cids, consistency: consistency.get() };
+    let blocks = RequestedBlocks { cids: &cids, consistency: consistency.get() };
     get_blocks(&blocks, to.as_deref(), output_file::existing(force), &connection, output).await
 }
 

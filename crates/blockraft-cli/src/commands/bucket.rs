@@ -12,15 +12,15 @@ use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::commands::stat::{self, Looked};
+use crate::commands::stat::{self, StatResult};
 use crate::commands::status::asked::{buckets, newest_bucket};
 use crate::connection::{ConnectionArguments, parse_cid};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::typed;
 
 use self::request::ask;
-use self::work::{Work, WorkArguments};
+use self::work::{BucketWork, WorkArguments};
 
 /// Keep the bulk of the blocks in an S3 bucket. Every command is safe to repeat.
 #[derive(Debug, Subcommand)]
@@ -89,10 +89,10 @@ pub(crate) struct AdoptArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: BucketCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: BucketCommand, output: &mut Output) -> Result<Exit, CommandError> {
     let connection = match &command {
         BucketCommand::Adopt(AdoptArguments { accept_data_loss: false, .. }) => {
-            let refusal = Failure::usage(format!("nothing was changed. {ADOPT_DANGER}"));
+            let refusal = CommandError::usage(format!("nothing was changed. {ADOPT_DANGER}"));
             return Err(refusal.hint("if the lost members are gone for certain, add --accept-data-loss"));
         }
         BucketCommand::Attach { connection, .. }
@@ -109,7 +109,7 @@ pub(crate) async fn run(command: BucketCommand, output: &mut Output) -> Result<E
     ended.map(|()| Exit::Done)
 }
 
-async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output) -> Result<(), Failure> {
+async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output) -> Result<(), CommandError> {
     match command {
         BucketCommand::Attach { target, .. } => {
             let (_, status) = ask(client, "attaching the bucket", &BucketOperation::Attach(target)).await?;
@@ -123,12 +123,12 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
             let (node, status) = ask(client, "asking about the bucket", &BucketOperation::Status).await?;
             output.line(report::text(node, &status), || report::object(node, &status))
         }
-        BucketCommand::Checkpoint(arguments) => Work::Checkpoint.run(client, &arguments, output).await,
+        BucketCommand::Checkpoint(arguments) => BucketWork::Checkpoint.run(client, &arguments, output).await,
         BucketCommand::Purge { cids, work } => {
             check_absent(client, &cids, output).await?;
-            Work::Purge.run(client, &work, output).await
+            BucketWork::Purge.run(client, &work, output).await
         }
-        BucketCommand::Detach(arguments) => Work::Detach.run(client, &arguments, output).await,
+        BucketCommand::Detach(arguments) => BucketWork::Detach.run(client, &arguments, output).await,
         BucketCommand::Adopt(AdoptArguments { discard_later_state, .. }) => {
             let attempt = "adopting the bucket's objects";
             let (_, before) = ask(client, attempt, &BucketOperation::Status).await?;
@@ -148,7 +148,7 @@ async fn carry_out(client: &Client, command: BucketCommand, output: &mut Output)
     }
 }
 
-async fn move_to(client: &Client, arguments: MoveArguments, output: &mut Output) -> Result<(), Failure> {
+async fn move_to(client: &Client, arguments: MoveArguments, output: &mut Output) -> Result<(), CommandError> {
     let MoveArguments { target, accept_data_loss, pause_first, .. } = arguments;
     let attempt = "moving to the copy";
     let (_, before) = ask(client, attempt, &BucketOperation::Status).await?;
@@ -189,9 +189,9 @@ pub(crate) async fn warn_of_troubles(client: &Client, output: &Output) {
     newest_bucket(&nodes, &buckets).into_iter().flat_map(report::troubles).for_each(|trouble| output.warn(trouble));
 }
 
-async fn check_absent(client: &Client, cids: &[Cid], output: &mut Output) -> Result<(), Failure> {
+async fn check_absent(client: &Client, cids: &[Cid], output: &mut Output) -> Result<(), CommandError> {
     let mut is_any_present = false;
-    let looked = stat::look(client, cids, Consistency::Linearizable, output, |Looked { cid, length, .. }, output| {
+    let looked = stat::look(client, cids, Consistency::Linearizable, output, |StatResult { cid, length, .. }, output| {
         if length.is_some() {
             is_any_present = true;
             output.complain(format_args!("{cid} is still present"));
@@ -203,7 +203,7 @@ async fn check_absent(client: &Client, cids: &[Cid], output: &mut Output) -> Res
         Exit::Done | Exit::Absent => (Exit::Failed, "remove the pins of these blocks, then use `blockraft rm CID`"),
         exit => (exit, "repeat the command"),
     };
-    Err(Failure::new(exit, "the purge wasn't started").hint(hint))
+    Err(CommandError::new(exit, "the purge wasn't started").hint(hint))
 }
 
 /// The address in one spelling, since the nodes compare addresses as texts.

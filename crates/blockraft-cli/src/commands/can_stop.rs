@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use blockraft_client::{CanStop, StopVerdict};
-use blockraft_protocol::health::{Problem, ProblemKind};
+use blockraft_protocol::health::{HealthProblem, ProblemKind};
 use blockraft_server::internal::recorded_names;
 use clap::Args;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::typed;
@@ -27,7 +27,7 @@ pub(crate) struct CanStopArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let node = arguments.connection.id_of(&arguments.member).await?;
     let client = arguments.connection.connect().await?;
     let names = recorded_names(&client).await;
@@ -39,11 +39,11 @@ pub(crate) async fn run(arguments: CanStopArguments, output: &mut Output) -> Res
         StopVerdict::Yes => Vec::new(),
         StopVerdict::NotNow(reasons) => reasons,
         StopVerdict::NoMember => {
-            return Err(Failure::usage(format!("node {node} is no member")).hint("see `blockraft members list`"));
+            return Err(CommandError::usage(format!("node {node} is no member")).hint("see `blockraft members list`"));
         }
         _ => vec!["the other voters are no majority; that takes three voters or more".to_owned()],
     };
-    let is_own = |problem: &Problem| problem.node == Some(node);
+    let is_own = |problem: &HealthProblem| problem.node == Some(node);
     let is_down = health.problems.iter().any(|it| is_own(it) && matches!(it.kind, ProblemKind::Down(_)));
     let is_impaired = health.tolerates == 0 && !health.problems.iter().all(is_own);
     let lines = reasons.join("\n  ");

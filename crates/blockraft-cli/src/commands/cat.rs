@@ -7,9 +7,9 @@ use clap::Args;
 use futures::StreamExt;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::file_failure::file_failure;
-use crate::output::{Format, Output};
+use crate::output::{OutputFormat, Output};
 use crate::size;
 
 /// Write a file, or a part of it, to standard output.
@@ -33,9 +33,9 @@ pub(crate) struct CatArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: CatArguments, output: &mut Output) -> Result<Exit, Failure> {
-    if output.format() == Format::Json {
-        return Err(Failure::usage("--json can't be used here, because the file is written to standard output"));
+pub(crate) async fn run(arguments: CatArguments, output: &mut Output) -> Result<Exit, CommandError> {
+    if output.format() == OutputFormat::Json {
+        return Err(CommandError::usage("--json can't be used here, because the file is written to standard output"));
     }
     let client = arguments.connection.connect().await?;
     let access = arguments.consistency.access(&client).reading_ahead();

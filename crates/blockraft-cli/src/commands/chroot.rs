@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::commands::pin::{failure, open_import};
 use crate::connection::{ConnectionArguments, parse_cid};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::file_failure::file_failure;
 use crate::migration::folders::{ATTEMPTS_MAX, publish};
 use crate::output::Output;
@@ -28,9 +28,9 @@ pub(crate) struct ChrootArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: ChrootArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: ChrootArguments, output: &mut Output) -> Result<Exit, CommandError> {
     if !arguments.confirm {
-        return Err(Failure::usage(
+        return Err(CommandError::usage(
             "this replaces all MFS content, which may then be garbage collected; add --confirm",
         ));
     }
@@ -48,7 +48,7 @@ pub(crate) async fn run(arguments: ChrootArguments, output: &mut Output) -> Resu
 }
 
 /// Returns the root before, and the new one.
-async fn replace(client: &Client, root: Option<Cid>) -> Result<(Option<Cid>, Cid), Failure> {
+async fn replace(client: &Client, root: Option<Cid>) -> Result<(Option<Cid>, Cid), CommandError> {
     let root = checked_root(client, root).await.map_err(|error| file_failure("preparing the new root", &error))?;
     for _ in 0..ATTEMPTS_MAX {
         let found = client.reference(FOLDERS_REFERENCE, Consistency::Linearizable).await;
@@ -58,7 +58,7 @@ async fn replace(client: &Client, root: Option<Cid>) -> Result<(Option<Cid>, Cid
         }
     }
     let message = "other clients keep changing MFS; stop them, and try again".to_owned();
-    Err(Failure::new(Exit::Failed, message))
+    Err(CommandError::new(Exit::Failed, message))
 }
 
 const AFTER_HELP: &str = "\

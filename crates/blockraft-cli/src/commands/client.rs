@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use blockraft_server::certificates::{AuthorityFolder, IssuedClient, Signer};
+use blockraft_server::certificates::{CaDirectory, IssuedClient, SigningAuthority};
 use blockraft_server::internal::client_records::await_replication;
 use blockraft_transport_quic::ClientName;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::typed;
 use crate::validity;
@@ -61,11 +61,11 @@ struct AuthorityArgument {
     ca: PathBuf,
 }
 
-pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, CommandError> {
     let (ClientCommand::Issue(IssueArguments { authority, .. })
     | ClientCommand::Renew(RenewArguments { authority, .. })
     | ClientCommand::List(ListArguments { authority })) = command;
-    let folder = AuthorityFolder::open(&authority.ca).map_err(|error| Failure::certificate(&error))?;
+    let folder = CaDirectory::open(&authority.ca).map_err(|error| CommandError::certificate(&error))?;
     let clients = match command {
         ClientCommand::Issue(IssueArguments { name, out, .. }) => folder.issue_client(name, out).map(|it| vec![it]),
         ClientCommand::Renew(RenewArguments { dir, .. }) => folder.renew_client(dir).map(|it| vec![it]),
@@ -73,12 +73,12 @@ pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, 
     };
     let is_list = matches!(command, ClientCommand::List(_));
     let revoked = if is_list { folder.revoked_clients() } else { Ok(BTreeSet::new()) };
-    let revoked = revoked.map_err(|error| Failure::certificate(&error))?;
-    for IssuedClient { name, validity, signer } in clients.map_err(|error| Failure::certificate(&error))? {
+    let revoked = revoked.map_err(|error| CommandError::certificate(&error))?;
+    for IssuedClient { name, validity, signer } in clients.map_err(|error| CommandError::certificate(&error))? {
         let days = validity.days_left();
         let (mark, signer) = match signer {
-            Signer::Authority => ("", "authority"),
-            Signer::Predecessor => (", and is of the old authority", "predecessor"),
+            SigningAuthority::Authority => ("", "authority"),
+            SigningAuthority::Predecessor => (", and is of the old authority", "predecessor"),
         };
         let is_revoked = revoked.contains(&name);
         let state = if is_revoked { " (revoked)" } else { "" };

@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 
 use crate::commands::pin;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
-use crate::output::{Format, Output};
+use crate::exit::{Exit, CommandError};
+use crate::output::{OutputFormat, Output};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
@@ -56,7 +56,7 @@ pub(crate) struct KeyArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: &ClusterCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: &ClusterCommand, output: &mut Output) -> Result<Exit, CommandError> {
     let client = match command {
         ClusterCommand::Set { of, .. } | ClusterCommand::Unset(of) | ClusterCommand::Get(of) => &of.connection,
         ClusterCommand::Ls { connection } => connection,
@@ -73,12 +73,12 @@ pub(crate) async fn run(command: &ClusterCommand, output: &mut Output) -> Result
     done
 }
 
-async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, Failure> {
+async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, CommandError> {
     let value = if is_denylist(key) { read_list(value)? } else { value.to_owned() };
     // A failed download or an unset variable of the shell must not lift all denials, or end all sites.
     if value.trim().is_empty() {
         let hint = format!("`blockraft config unset {key}` removes the cluster's value");
-        return Err(Failure::usage("the value is empty").hint(hint));
+        return Err(CommandError::usage("the value is empty").hint(hint));
     }
     if key == SITES {
         let dropped = cluster_settings::replace_sites(client, &value).await.map_err(failure)?;
@@ -95,7 +95,7 @@ async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Re
     Ok(Exit::Done)
 }
 
-async fn replace_denylist(client: &Client, key: &str, list: &str, output: &Output) -> Result<(), Failure> {
+async fn replace_denylist(client: &Client, key: &str, list: &str, output: &Output) -> Result<(), CommandError> {
     let old = current_denylist(client, key).await?;
     cluster_settings::set(client, key, list).await.map_err(failure)?;
     let lifted = old.and_then(|old| list.parse::<Denylist>().ok().map(|new| old.denials_dropped_by(&new)));
@@ -105,7 +105,7 @@ async fn replace_denylist(client: &Client, key: &str, list: &str, output: &Outpu
     Ok(())
 }
 
-async fn current_denylist(client: &Client, key: &str) -> Result<Option<Denylist>, Failure> {
+async fn current_denylist(client: &Client, key: &str) -> Result<Option<Denylist>, CommandError> {
     match cluster_settings::get(client, key).await {
         Err(ClusterSettingError::Cluster(error)) => Err(pin::failure(&error)),
         // A damaged list must stay replaceable and removable.
@@ -127,25 +127,25 @@ async fn warn_of_ineffective_rules(client: &Client, key: &str, rules: &str, outp
     }
 }
 
-async fn append(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, Failure> {
+async fn append(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<Exit, CommandError> {
     match key {
         SITES => cluster_settings::add_sites(client, value).await.map_err(failure)?,
         _ if key.starts_with(DENYLIST) => {
             let rules = read_list(value)?;
             if rules.trim().is_empty() {
-                return Err(Failure::usage("there are no rules to append"));
+                return Err(CommandError::usage("there are no rules to append"));
             }
             cluster_settings::deny_in(client, key, &rules).await.map_err(failure)?;
             warn_of_ineffective_rules(client, key, &rules, output).await;
         }
-        _ => return Err(Failure::usage("--append works only with http_denylist and http_sites")),
+        _ => return Err(CommandError::usage("--append works only with http_denylist and http_sites")),
     }
     output.line(format_args!("{key}  appended"), || json!({ "key": key, "outcome": "appended" }))?;
     Ok(Exit::Done)
 }
 
 /// Reads the lists of `[NAME=]FILE` arguments, by key.
-pub(crate) fn read_lists(arguments: &[String]) -> Result<BTreeMap<String, String>, Failure> {
+pub(crate) fn read_lists(arguments: &[String]) -> Result<BTreeMap<String, String>, CommandError> {
     let mut lists = BTreeMap::new();
     for argument in arguments {
         let (key, file) = match argument.split_once('=') {
@@ -153,31 +153,31 @@ pub(crate) fn read_lists(arguments: &[String]) -> Result<BTreeMap<String, String
             _ => (DENYLIST.to_owned(), argument.as_str()),
         };
         if lists.insert(key.clone(), read_list(file)?).is_some() {
-            return Err(Failure::usage(format!("two files are given for {key}")).hint("name each list: NAME=FILE"));
+            return Err(CommandError::usage(format!("two files are given for {key}")).hint("name each list: NAME=FILE"));
         }
     }
     Ok(lists)
 }
 
-fn read_list(typed: &str) -> Result<String, Failure> {
+fn read_list(typed: &str) -> Result<String, CommandError> {
     // UTF-16 takes twice the room.
     let bytes_max = 2 * VALUE_BYTES_MAX as u64 + 2;
     let failed = |source: &dyn Display, error: io::Error| match error.kind() {
         io::ErrorKind::FileTooLarge => {
-            Failure::usage(format!("a cluster holds a denylist of at most {} MiB", VALUE_BYTES_MAX >> 20))
+            CommandError::usage(format!("a cluster holds a denylist of at most {} MiB", VALUE_BYTES_MAX >> 20))
                 .hint("keep the rest in the members' files")
         }
-        _ => Failure::failed(format_args!("reading {source}"), &error),
+        _ => CommandError::failed(format_args!("reading {source}"), &error),
     };
     if typed == "-" {
         return text::read(io::stdin(), bytes_max).map_err(|error| failed(&"standard input", error));
     }
-    let file = path(typed).map_err(Failure::usage)?;
+    let file = path(typed).map_err(CommandError::usage)?;
     let read = File::open(&file).and_then(|file| text::read(file, bytes_max));
     read.map_err(|error| failed(&file.display(), error))
 }
 
-async fn unset(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Failure> {
+async fn unset(client: &Client, key: &str, output: &mut Output) -> Result<Exit, CommandError> {
     let old = if is_denylist(key) { current_denylist(client, key).await? } else { None };
     let existed = cluster_settings::unset(client, key).await.map_err(failure)?;
     warn_of_lifted_takedowns(old.map(|old| old.denials_dropped_by(&Denylist::default())), "", output);
@@ -186,7 +186,7 @@ async fn unset(client: &Client, key: &str, output: &mut Output) -> Result<Exit, 
     Ok(exit)
 }
 
-async fn get(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Failure> {
+async fn get(client: &Client, key: &str, output: &mut Output) -> Result<Exit, CommandError> {
     let value = cluster_settings::get(client, key).await;
     if matches!(value, Err(ClusterSettingError::Foreign(_) | ClusterSettingError::Block { .. })) {
         // Whoever replaces the unreadable list needs these rules.
@@ -196,20 +196,20 @@ async fn get(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Fa
     }
     let value = value.map_err(failure)?;
     match (output.format(), &value) {
-        (Format::Json, _) => output.line("", || json!({ "key": key, "value": value }))?,
-        (Format::Text, None) => {
+        (OutputFormat::Json, _) => output.line("", || json!({ "key": key, "value": value }))?,
+        (OutputFormat::Text, None) => {
             output.remark(format_args!("the cluster has no {key}: each member uses its own setting"));
         }
         // As stored, and with a line end, so that rules can be appended.
-        (Format::Text, Some(list)) if is_denylist(key) => {
+        (OutputFormat::Text, Some(list)) if is_denylist(key) => {
             output.bytes(format!("{}\n", list.strip_suffix('\n').unwrap_or(list)).as_bytes())?;
         }
-        (Format::Text, Some(value)) => output.line(value, || Value::Null)?,
+        (OutputFormat::Text, Some(value)) => output.line(value, || Value::Null)?,
     }
     Ok(if value.is_some() { Exit::Done } else { Exit::Absent })
 }
 
-async fn list(client: &Client, output: &mut Output) -> Result<Exit, Failure> {
+async fn list(client: &Client, output: &mut Output) -> Result<Exit, CommandError> {
     let mut exit = Exit::Done;
     let named = cluster_settings::named_denylists(client).await.map_err(|error| pin::failure(&error))?;
     let mut values: BTreeMap<&str, _> = cluster_settings::list(client).await.map_err(|error| pin::failure(&error))?;
@@ -238,11 +238,11 @@ fn parse_key(text: &str) -> Result<String, String> {
     Ok(blockraft_input::value::clean(text).to_owned())
 }
 
-pub(crate) fn failure(error: ClusterSettingError) -> Failure {
+pub(crate) fn failure(error: ClusterSettingError) -> CommandError {
     match error {
         ClusterSettingError::Cluster(error) => pin::failure(&error),
-        ClusterSettingError::Invalid(problem) => Failure::usage(problem),
-        other => Failure::new(Exit::Failed, other.to_string()),
+        ClusterSettingError::Invalid(problem) => CommandError::usage(problem),
+        other => CommandError::new(Exit::Failed, other.to_string()),
     }
 }
 

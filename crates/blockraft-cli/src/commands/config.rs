@@ -1,12 +1,12 @@
 //! `blockraft config`.
 
-use blockraft_server::settings::{Setting, Source};
+use blockraft_server::settings::{ReportedSetting, SettingSource};
 use clap::Subcommand;
 use serde_json::json;
 
 use crate::commands::cluster_config::{self, ClusterCommand};
-use crate::commands::serve::{ServeArguments, Start};
-use crate::exit::{Exit, Failure};
+use crate::commands::serve::{ServeArguments, StartOptions};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 
 #[derive(Debug, Subcommand)]
@@ -21,14 +21,14 @@ pub(crate) enum ConfigCommand {
     Cluster(ClusterCommand),
 }
 
-pub(crate) async fn run(command: &ConfigCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: &ConfigCommand, output: &mut Output) -> Result<Exit, CommandError> {
     let start = match command {
-        ConfigCommand::Show(arguments) | ConfigCommand::Check(arguments) => Start::of(arguments)?,
+        ConfigCommand::Show(arguments) | ConfigCommand::Check(arguments) => StartOptions::of(arguments)?,
         ConfigCommand::Cluster(command) => return cluster_config::run(command, output).await,
     };
     let shows = matches!(command, ConfigCommand::Show(_));
     let report = if shows { start.builder().read_settings() } else { start.builder().check_settings() };
-    let report = report.map_err(|error| Failure::failed("reading the settings", &error))?;
+    let report = report.map_err(|error| CommandError::failed("reading the settings", &error))?;
     report.warnings.iter().for_each(|warning| output.warn(warning));
     if shows {
         report.settings.iter().try_for_each(|setting| show(setting, output))?;
@@ -44,14 +44,14 @@ pub(crate) async fn run(command: &ConfigCommand, output: &mut Output) -> Result<
     Ok(Exit::Done)
 }
 
-fn show(Setting { key, value, source, .. }: &Setting, output: &mut Output) -> Result<(), Failure> {
+fn show(ReportedSetting { key, value, source, .. }: &ReportedSetting, output: &mut Output) -> Result<(), CommandError> {
     let text = value.as_ref().map_or_else(|| format!("{key} is unset"), |value| format!("{key} = {}", json!(value)));
     output.line(format_args!("{text:<48} # {source}"), || {
         let mut object = match source {
-            Source::File { path, line, .. } => {
+            SettingSource::File { path, line, .. } => {
                 json!({ "source": "file", "file": path.to_string_lossy(), "line": line })
             }
-            Source::Variable(name) => json!({ "source": "variable", "variable": name }),
+            SettingSource::Variable(name) => json!({ "source": "variable", "variable": name }),
             other => json!({ "source": other.to_string() }),
         };
         (object["key"], object["value"]) = (json!(key), json!(value));

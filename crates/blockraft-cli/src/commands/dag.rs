@@ -16,7 +16,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, CommandError, causes};
 use crate::file_failure::file_failure;
 use crate::output::{Output, visible_json};
 use crate::typed;
@@ -70,18 +70,18 @@ fn codec_named(text: &str) -> Result<Codec, ParseCodecError> {
     }
 }
 
-pub(crate) async fn run(command: DagCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: DagCommand, output: &mut Output) -> Result<Exit, CommandError> {
     match command {
         DagCommand::Get(arguments) => get(arguments, output).await,
         DagCommand::Put(arguments) => put(arguments, output).await,
     }
 }
 
-async fn get(arguments: DagGetArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn get(arguments: DagGetArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
     let attempt = format!("getting {}", escaped(&arguments.path));
     let value = find(&arguments.consistency.access(&client), arguments.path, &attempt).await?;
-    let json = dag_json::encode(&value).map_err(|error| Failure::failed(&attempt, &error))?;
+    let json = dag_json::encode(&value).map_err(|error| CommandError::failed(&attempt, &error))?;
     // Programs get the canonical bytes, since a CID depends on them.
     let json =
         if std::io::stdout().is_terminal() { visible_json(&String::from_utf8_lossy(&json)).into_bytes() } else { json };
@@ -92,7 +92,7 @@ async fn get(arguments: DagGetArguments, output: &mut Output) -> Result<Exit, Fa
     Ok(Exit::Done)
 }
 
-async fn find(access: &ClientAccess, path: ContentPath, attempt: &str) -> Result<Value, Failure> {
+async fn find(access: &ClientAccess, path: ContentPath, attempt: &str) -> Result<Value, CommandError> {
     let ContentPath { mut root, mut names } = path;
     loop {
         if root.codec() == Codec::DAG_PB && !names.is_empty() {
@@ -106,7 +106,7 @@ async fn find(access: &ClientAccess, path: ContentPath, attempt: &str) -> Result
         let steps: Vec<&str> = steps.iter().map(String::as_str).collect();
         let resolved = value
             .resolve(&steps)
-            .map_err(|error| Failure::new(Exit::Absent, format!("{attempt}: {}", causes(&error))))?;
+            .map_err(|error| CommandError::new(Exit::Absent, format!("{attempt}: {}", causes(&error))))?;
         // A path that ends at a link means the linked block. The root itself is no link.
         match resolved.value.as_link() {
             Some(link) if !steps.is_empty() => {
@@ -115,7 +115,7 @@ async fn find(access: &ClientAccess, path: ContentPath, attempt: &str) -> Result
             }
             _ if resolved.rest.is_empty() => return Ok(resolved.value.clone()),
             _ => {
-                return Err(Failure::usage(format!(
+                return Err(CommandError::usage(format!(
                     "{attempt}: the path leads through a block that can't be verified here"
                 )));
             }
@@ -123,7 +123,7 @@ async fn find(access: &ClientAccess, path: ContentPath, attempt: &str) -> Result
     }
 }
 
-async fn read(access: &ClientAccess, cid: &Cid, attempt: &str) -> Result<Value, Failure> {
+async fn read(access: &ClientAccess, cid: &Cid, attempt: &str) -> Result<Value, CommandError> {
     let bytes = match cid.target() {
         blockraft_blocks::CidTarget::Inline(bytes) => bytes.clone(),
         blockraft_blocks::CidTarget::Stored(multihash) => {
@@ -132,14 +132,14 @@ async fn read(access: &ClientAccess, cid: &Cid, attempt: &str) -> Result<Value, 
             found.into_iter().flatten().next().ok_or_else(absent)?.into_bytes()
         }
     };
-    codec::decode(cid.codec(), &bytes).map_err(|error| Failure::failed(attempt, &error))
+    codec::decode(cid.codec(), &bytes).map_err(|error| CommandError::failed(attempt, &error))
 }
 
-async fn put(arguments: DagPutArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn put(arguments: DagPutArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let attempt = format!("putting {}", escaped(arguments.file.display()));
-    let bytes = input(&arguments.file, arguments.input_codec).map_err(|error| Failure::failed(&attempt, &error))?;
-    let value = codec::decode(arguments.input_codec, &bytes).map_err(|error| Failure::failed(&attempt, &error))?;
-    let body = codec::encode(arguments.store_codec, &value).map_err(|error| Failure::failed(&attempt, &error))?;
+    let bytes = input(&arguments.file, arguments.input_codec).map_err(|error| CommandError::failed(&attempt, &error))?;
+    let value = codec::decode(arguments.input_codec, &bytes).map_err(|error| CommandError::failed(&attempt, &error))?;
+    let body = codec::encode(arguments.store_codec, &value).map_err(|error| CommandError::failed(&attempt, &error))?;
     let block = Block::hash(HashCode::Sha2_256, body);
     let (cid, bytes) = (block.cid(arguments.store_codec), block.bytes().len());
     let client = arguments.connection.connect().await?;

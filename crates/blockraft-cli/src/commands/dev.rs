@@ -14,8 +14,8 @@ use futures::stream::FuturesUnordered;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::commands::dev::process::{NodeProcess, Serving};
-use crate::exit::{Exit, Failure};
+use crate::commands::dev::process::{NodeProcess, ServingNode};
+use crate::exit::{Exit, CommandError};
 use crate::interrupt::terminate_at_hang_up;
 use crate::local_http::PortArguments;
 use crate::output::Output;
@@ -35,8 +35,8 @@ pub(crate) struct DevArguments {
     http: PortArguments,
 }
 
-pub(crate) async fn run(arguments: &DevArguments, output: &mut Output) -> Result<Exit, Failure> {
-    let listen = |kind| signal(kind).map_err(|error| Failure::failed("listening for signals", &error));
+pub(crate) async fn run(arguments: &DevArguments, output: &mut Output) -> Result<Exit, CommandError> {
+    let listen = |kind| signal(kind).map_err(|error| CommandError::failed("listening for signals", &error));
     let (mut interrupt, mut terminate) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
     terminate_at_hang_up()?;
     let mut signalled = async || {
@@ -62,7 +62,7 @@ pub(crate) async fn run(arguments: &DevArguments, output: &mut Output) -> Result
 }
 
 /// Prints the addresses once the cluster has a leader, and then reports each node that exits.
-async fn supervise(dir: &Path, nodes: &mut [NodeProcess], output: &mut Output) -> Result<(), Failure> {
+async fn supervise(dir: &Path, nodes: &mut [NodeProcess], output: &mut Output) -> Result<(), CommandError> {
     let mut serving = Vec::new();
     for node in &mut *nodes {
         match node.serving().await {
@@ -70,7 +70,7 @@ async fn supervise(dir: &Path, nodes: &mut [NodeProcess], output: &mut Output) -
             started => serving.push(started?),
         }
     }
-    let client_dir = absolute(dir.join("client")).map_err(|error| Failure::failed("finding the cluster", &error))?;
+    let client_dir = absolute(dir.join("client")).map_err(|error| CommandError::failed("finding the cluster", &error))?;
     await_leader(&client_dir).await?;
     output.line(summary(dir, &client_dir, &serving), || json!({ "client_dir": client_dir, "members": serving }))?;
     output.flush()?;
@@ -81,23 +81,23 @@ async fn supervise(dir: &Path, nodes: &mut [NodeProcess], output: &mut Output) -
             output.remark("To start the node again, press Ctrl-C and repeat this command.");
         }
     }
-    Err(Failure::new(Exit::Failed, "all nodes have exited"))
+    Err(CommandError::new(Exit::Failed, "all nodes have exited"))
 }
 
-async fn await_leader(client_dir: &Path) -> Result<(), Failure> {
-    let config = ClientConfig::load(client_dir).map_err(|error| Failure::load(&error))?;
-    let client = Client::connect(config).await.map_err(|error| Failure::connect(&error))?;
+async fn await_leader(client_dir: &Path) -> Result<(), CommandError> {
+    let config = ClientConfig::load(client_dir).map_err(|error| CommandError::load(&error))?;
+    let client = Client::connect(config).await.map_err(|error| CommandError::connect(&error))?;
     let read = client.list(None, 1, Consistency::Linearizable).await;
     client.close().await;
-    read.map(drop).map_err(|error| Failure::failed("waiting for a leader", &error))
+    read.map(drop).map_err(|error| CommandError::failed("waiting for a leader", &error))
 }
 
-fn summary(dir: &Path, client_dir: &Path, nodes: &[Serving]) -> String {
+fn summary(dir: &Path, client_dir: &Path, nodes: &[ServingNode]) -> String {
     let mut lines = vec![
         format!("The cluster is running. Its data, settings and logs are in {}.\n", dir.display()),
         format!("{:<6}{:<9}{:<25}GATEWAY", "NODE", "PID", "CONSOLE AND RPC"),
     ];
-    for Serving { node, pid, http_api, http_gateway } in nodes {
+    for ServingNode { node, pid, http_api, http_gateway } in nodes {
         let [api, gateway] = [http_api, http_gateway].map(|at| at.map_or("off".into(), |at| format!("http://{at}")));
         lines.push(format!("{node:<6}{pid:<9}{api:<25}{gateway}"));
     }

@@ -10,10 +10,10 @@ use clap::Args;
 use tokio::io::BufWriter;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::file_failure::file_failure;
-use crate::output::{Format, Output};
-use crate::progress::Progress;
+use crate::output::{OutputFormat, Output};
+use crate::progress::TransferProgress;
 use crate::size;
 
 /// Write a file, a folder or another graph as a CAR file to standard output.
@@ -31,26 +31,26 @@ pub(crate) struct ExportArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Result<Exit, Failure> {
-    if output.format() == Format::Json {
-        return Err(Failure::usage("--json can't be used here, because the CAR file is written to standard output"));
+pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Result<Exit, CommandError> {
+    if output.format() == OutputFormat::Json {
+        return Err(CommandError::usage("--json can't be used here, because the CAR file is written to standard output"));
     }
     if io::stdout().is_terminal() {
-        return Err(Failure::usage("refusing to write a binary CAR file to a terminal")
+        return Err(CommandError::usage("refusing to write a binary CAR file to a terminal")
             .hint("write it to a file: `> graph.car`"));
     }
     let client = arguments.connection.connect().await?;
     let access = arguments.consistency.access(&client);
     let attempt = format!("exporting {}", escaped(&arguments.path));
     let root = resolve(&access, arguments.path).await.map_err(|error| file_failure(&attempt, &error))?;
-    let progress = Progress::new(None, output.format());
+    let progress = TransferProgress::new(None, output.format());
     let file = BufWriter::with_capacity(BUFFER_BYTES, tokio::io::stdout());
     let mut record = CidMap::new(&MemoryBudget::default());
     let exported = export_large(&access, vec![root], file, &mut record, &|done| progress.show(done)).await;
     progress.finish();
     let exported = exported.map_err(|error| match &error {
         ExportError::Write(cause) if cause.kind() == io::ErrorKind::BrokenPipe => {
-            Failure::new(Exit::ClosedPipe, "the output is closed")
+            CommandError::new(Exit::ClosedPipe, "the output is closed")
         }
         ExportError::Record(_) => file_failure(&attempt, &error)
             .hint("the CAR output is incomplete; set TMPDIR to a directory with free space"),

@@ -12,7 +12,7 @@ use serde_json::json;
 
 use crate::commands::chroot::{self, ChrootArguments};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::file_failure::file_failure;
 use crate::output::Output;
 
@@ -36,11 +36,11 @@ enum FilesCommand {
     Chroot(Box<ChrootArguments>),
 }
 
-pub(crate) async fn run(arguments: FilesArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: FilesArguments, output: &mut Output) -> Result<Exit, CommandError> {
     if let Some(FilesCommand::Chroot(arguments)) = arguments.command {
         return chroot::run(*arguments, output).await;
     }
-    let path = arguments.path.ok_or_else(|| Failure::usage("specify the directory to list"))?;
+    let path = arguments.path.ok_or_else(|| CommandError::usage("specify the directory to list"))?;
     let client = arguments.connection.connect().await?;
     let access = arguments.consistency.access(&client);
     let attempt = format!("listing {}", escaped(&path));
@@ -76,7 +76,7 @@ async fn look(access: &ClientAccess, entry: &Entry) -> Result<Content, OpenError
     }
 }
 
-fn print(entry: &Entry, content: Result<Content, OpenError>, output: &mut Output) -> Result<Exit, Failure> {
+fn print(entry: &Entry, content: Result<Content, OpenError>, output: &mut Output) -> Result<Exit, CommandError> {
     let (cid, name) = (&entry.cid, String::from_utf8_lossy(&entry.name));
     let (mut kind, mut bytes, mut target, mut error, mut exit) = ("unknown", None, None, None, Exit::Done);
     match content {

@@ -3,21 +3,21 @@
 //! A refusal doesn't tell whose disk is full, and a batch that fitted in part has an unknown outcome.
 
 use blockraft_client::Unavailable;
-use blockraft_protocol::health::{ProblemKind, Verdict};
+use blockraft_protocol::health::{ProblemKind, HealthVerdict};
 
 use crate::commands::status::asked::reports;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::size::human;
 
 /// Passes on the end of an upload. If the upload failed while disks are full, the last error names the disks.
 pub(crate) async fn explain(
-    ended: Result<Exit, Failure>,
+    ended: Result<Exit, CommandError>,
     connection: &ConnectionArguments,
     output: &Output,
-) -> Result<Exit, Failure> {
-    let may_lack_space = |failure: &Failure| failure.timeout.as_ref().is_some_and(Unavailable::may_lack_space);
+) -> Result<Exit, CommandError> {
+    let may_lack_space = |failure: &CommandError| failure.timeout.as_ref().is_some_and(Unavailable::may_lack_space);
     let exit = match &ended {
         Ok(exit @ (Exit::Failed | Exit::Unknown)) => *exit,
         Err(failure) if failure.exit == Exit::Unknown || may_lack_space(failure) => failure.exit,
@@ -27,7 +27,7 @@ pub(crate) async fn explain(
     let seen = reports(&client, &client.status_all().await).await;
     client.close().await;
     let full =
-        Verdict::of(&seen).problems.into_iter().filter(|problem| matches!(problem.kind, ProblemKind::DiskFull(_)));
+        HealthVerdict::of(&seen).problems.into_iter().filter(|problem| matches!(problem.kind, ProblemKind::DiskFull(_)));
     let message = full.map(|problem| problem.to_string()).collect::<Vec<_>>().join("; ");
     if message.is_empty() {
         return ended;
@@ -49,5 +49,5 @@ pub(crate) async fn explain(
     }
     let hint = "enlarge the disk, or remove pins and run `blockraft gc --remove`, which deletes all unpinned blocks; \
         then repeat the command";
-    Err(Failure::new(exit, message).hint(hint))
+    Err(CommandError::new(exit, message).hint(hint))
 }

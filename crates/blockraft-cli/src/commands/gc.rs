@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use blockraft_client::{Client, CollectionMode, GraphError, Survey, Sweep};
+use blockraft_client::{Client, GcMode, DagError, GarbageSurvey, GcSweep};
 use blockraft_protocol::health::catalog_fault;
 use clap::Args;
 use serde_json::json;
@@ -11,10 +11,10 @@ use tokio::time::{sleep, timeout};
 use crate::commands::pin::failure;
 use crate::commands::status::asked::{has_lost_blocks, reports};
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::size;
-use crate::tally::Tally;
+use crate::tally::BlockCounter;
 use crate::typed;
 
 /// Count the blocks that no pin covers, or remove them.
@@ -35,10 +35,10 @@ pub(crate) struct GcArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
     if arguments.remove {
-        let Sweep { blocks, bytes, spared_blocks, spared_bytes, .. } = sweep(&client, arguments.wait, output).await?;
+        let GcSweep { blocks, bytes, spared_blocks, spared_bytes, .. } = sweep(&client, arguments.wait, output).await?;
         let object = || {
             json!({
                 "blocks": blocks, "bytes": bytes, "removed": true,
@@ -57,14 +57,14 @@ pub(crate) async fn run(arguments: GcArguments, output: &mut Output) -> Result<E
         client.close().await;
         return Ok(Exit::Done);
     }
-    let survey = survey(&client, Tally::new(output.format())).await.map_err(|error| failure(&error))?;
-    let Survey { blocks, bytes, .. } = survey;
+    let survey = survey(&client, BlockCounter::new(output.format())).await.map_err(|error| failure(&error))?;
+    let GarbageSurvey { blocks, bytes, .. } = survey;
     client.close().await;
     output.line(format!("without a pin: {blocks}  {}", size::human(bytes)), || {
         json!({
             "blocks": blocks, "bytes": bytes, "removed": false,
             "old_blocks": survey.old_blocks, "old_bytes": survey.old_bytes,
-            "continuous": survey.mode == CollectionMode::Continuous,
+            "continuous": survey.mode == GcMode::Continuous,
             "collect_after_seconds": survey.grace_seconds,
         })
     })?;
@@ -89,21 +89,21 @@ async fn why_spared(client: &Client) -> String {
     }
 }
 
-async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Sweep, Failure> {
-    let mut all = Sweep::default();
-    let (tally, mut waited_seconds) = (Tally::new(output.format()), 0);
+async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<GcSweep, CommandError> {
+    let mut all = GcSweep::default();
+    let (tally, mut waited_seconds) = (BlockCounter::new(output.format()), 0);
     loop {
         tally.show("removed", all.blocks, all.bytes);
         let page = client.sweep(all.next).await;
         let removed =
             (0 < all.blocks).then(|| format!("{} blocks were removed before, and perhaps some more", all.blocks));
-        if matches!(page, Err(GraphError::HeldByImport)) && waited_seconds == 0 {
+        if matches!(page, Err(DagError::HeldByImport)) && waited_seconds == 0 {
             let nodes = client.status_all().await;
             if let Some(fault) = catalog_fault(&reports(client, &nodes).await) {
-                return Err(Failure { exit: Exit::Failed, hint: removed, ..Failure::usage(fault) });
+                return Err(CommandError { exit: Exit::Failed, hint: removed, ..CommandError::usage(fault) });
             }
         }
-        if matches!(page, Err(GraphError::HeldByImport)) && waited_seconds < wait_seconds {
+        if matches!(page, Err(DagError::HeldByImport)) && waited_seconds < wait_seconds {
             if waited_seconds == 0 {
                 let remark = format!("Blocks are being imported or pinned: waiting up to {wait_seconds} s.");
                 let advice = how_to_go_on(client).await;
@@ -115,8 +115,8 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Sw
         }
         waited_seconds = 0;
         let advice =
-            if matches!(page, Err(GraphError::HeldByImport)) { Some(how_to_go_on(client).await) } else { None };
-        let page = page.map_err(|error| Failure { hint: removed.or(advice), ..failure(&error) })?;
+            if matches!(page, Err(DagError::HeldByImport)) { Some(how_to_go_on(client).await) } else { None };
+        let page = page.map_err(|error| CommandError { hint: removed.or(advice), ..failure(&error) })?;
         all.blocks += page.blocks;
         all.bytes += page.bytes;
         all.spared_blocks += page.spared_blocks;
@@ -153,12 +153,12 @@ async fn how_to_go_on(client: &Client) -> String {
     )
 }
 
-async fn survey(client: &Client, tally: Tally) -> Result<Survey, GraphError> {
+async fn survey(client: &Client, tally: BlockCounter) -> Result<GarbageSurvey, DagError> {
     let mut all = client.survey(None).await?;
     while all.next.is_some() {
         tally.show("without a pin", all.blocks, all.bytes);
         let page = client.survey(all.next).await?;
-        all = Survey {
+        all = GarbageSurvey {
             blocks: all.blocks + page.blocks,
             bytes: all.bytes + page.bytes,
             old_blocks: all.old_blocks + page.old_blocks,
@@ -170,12 +170,12 @@ async fn survey(client: &Client, tally: Tally) -> Result<Survey, GraphError> {
 }
 
 /// What a continuous collection does, or would do.
-fn about_continuous(survey: &Survey) -> String {
+fn about_continuous(survey: &GarbageSurvey) -> String {
     let (old, length) = (survey.old_blocks, size::human(survey.old_bytes));
-    let Survey { grace_seconds, known_seconds, .. } = *survey;
+    let GarbageSurvey { grace_seconds, known_seconds, .. } = *survey;
     let (state, verb) = match survey.mode {
-        CollectionMode::Off => ("off", "would remove"),
-        CollectionMode::Continuous => ("on", "removes"),
+        GcMode::Off => ("off", "would remove"),
+        GcMode::Continuous => ("on", "removes"),
     };
     let unknown = if known_seconds < grace_seconds {
         format!(" No block is old enough yet: this node has tracked the age of blocks for only {known_seconds} s.")

@@ -10,18 +10,18 @@ use std::path::{Path, PathBuf};
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::{Client, Consistency, GetError};
 use blockraft_files::dag::path::ContentPath;
-use blockraft_files::disk::{Download, Existing, RestoreError};
+use blockraft_files::disk::{DownloadTarget, Existing, RestoreError};
 use blockraft_input::shown::escaped;
 use clap::Args;
 use futures::StreamExt;
 use serde_json::{Value, json};
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
-use crate::exit::{Exit, Failure, causes, of_unavailable};
+use crate::exit::{Exit, CommandError, causes, of_unavailable};
 use crate::interrupt::interruptible;
-use crate::output::{Format, Output};
+use crate::output::{OutputFormat, Output};
 use crate::output_file::{self, OutputStream};
-use crate::reach::Reach;
+use crate::reach::Reachability;
 use crate::typed;
 
 /// Download a file or directory.
@@ -33,7 +33,7 @@ use crate::typed;
 pub(crate) struct GetArguments {
     /// The files or directories: a CID, CID/name, /ipfs/CID/name, ipfs://CID/name or a gateway URL
     #[arg(value_name = "CID", required = true, value_parser = parse_wanted)]
-    wanted: Vec<Wanted>,
+    wanted: Vec<GetTarget>,
     /// The output path, or `-` for standard output. By default, the file of a bare CID goes to standard output, and
     /// anything else is named after the last component of its path
     #[arg(short, long, visible_alias = "out", value_name = "FILE", value_parser = typed::path())]
@@ -57,42 +57,42 @@ pub(crate) struct GetArguments {
 
 /// An argument of the command.
 #[derive(Clone, Debug)]
-struct Wanted {
+struct GetTarget {
     path: ContentPath,
     /// Whether the argument is a CID without any slash.
     is_bare: bool,
 }
 
-fn parse_wanted(text: &str) -> Result<Wanted, String> {
-    Ok(Wanted { path: parse_path(text)?, is_bare: !text.contains('/') })
+fn parse_wanted(text: &str) -> Result<GetTarget, String> {
+    Ok(GetTarget { path: parse_path(text)?, is_bare: !text.contains('/') })
 }
 
-pub(crate) async fn run(arguments: GetArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: GetArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let GetArguments { wanted, resumes, .. } = &arguments;
     let to = arguments.output.as_deref();
     let existing = output_file::existing(arguments.force);
     if *resumes && to == Some(Path::new("-")) {
-        return Err(Failure::usage("--continue only resumes downloads of files and directories on the disk")
+        return Err(CommandError::usage("--continue only resumes downloads of files and directories on the disk")
             .hint("name a path with --output"));
     }
     // Only a dag-pb block can stand for other bytes than its own.
     if !resumes && wanted.iter().all(|wanted| wanted.is_bare && wanted.path.root.codec() != Codec::DAG_PB) {
         let cids = Vec::from_iter(wanted.iter().map(|wanted| wanted.path.root.clone()));
-        let blocks = Blocks { cids: &cids, consistency: arguments.consistency.get() };
+        let blocks = RequestedBlocks { cids: &cids, consistency: arguments.consistency.get() };
         return get_blocks(&blocks, to, existing, &arguments.connection, output).await;
     }
     get_content(&arguments, existing, output).await
 }
 
-async fn get_content(arguments: &GetArguments, existing: Existing, output: &mut Output) -> Result<Exit, Failure> {
+async fn get_content(arguments: &GetArguments, existing: Existing, output: &mut Output) -> Result<Exit, CommandError> {
     let GetArguments { wanted, resumes, .. } = arguments;
     let to = arguments.output.as_deref();
     if to.is_some() && wanted.len() > 1 {
-        return Err(Failure::usage("--output can't be used with several paths")
+        return Err(CommandError::usage("--output can't be used with several paths")
             .hint("get them one by one; to write several blocks to one file, use `blockraft block get`"));
     }
     if wanted.iter().any(|wanted| wanted.is_bare) && !wanted.iter().all(|wanted| wanted.is_bare) {
-        return Err(Failure::usage("one command can't get both bare CIDs and paths")
+        return Err(CommandError::usage("one command can't get both bare CIDs and paths")
             .hint("write CID/ to save a file under its CID"));
     }
     if arguments.force || *resumes {
@@ -106,7 +106,7 @@ async fn get_content(arguments: &GetArguments, existing: Existing, output: &mut 
     let access = arguments.consistency.access(&client);
     let mut exit = Exit::Done;
     let mut saved = Vec::new();
-    for Wanted { path, is_bare } in wanted {
+    for GetTarget { path, is_bare } in wanted {
         let printing = async {
             // A file goes to the same place whether it has one block or many.
             if *is_bare && to.is_none() && !resumes {
@@ -120,7 +120,7 @@ async fn get_content(arguments: &GetArguments, existing: Existing, output: &mut 
             if exit == Exit::Done {
                 content::print(&access, path.clone(), stream, output).await?;
             }
-            Ok::<_, Failure>(true)
+            Ok::<_, CommandError>(true)
         };
         match printing.await {
             Ok(true) => {}
@@ -145,12 +145,12 @@ async fn get_content(arguments: &GetArguments, existing: Existing, output: &mut 
 }
 
 /// Refuses paths of which one would replace the other on the disk.
-fn refuse_equal_names<'a>(paths: impl Iterator<Item = &'a ContentPath>) -> Result<(), Failure> {
+fn refuse_equal_names<'a>(paths: impl Iterator<Item = &'a ContentPath>) -> Result<(), CommandError> {
     let mut names = BTreeMap::new();
     for path in paths {
         if let Some(other) = names.insert(content::last_name(path), path).filter(|other| *other != path) {
             let message = format!("{} and {} would get the same name", escaped(other), escaped(path));
-            return Err(Failure::usage(message).hint("get them one by one, with --output"));
+            return Err(CommandError::usage(message).hint("get them one by one, with --output"));
         }
     }
     Ok(())
@@ -158,12 +158,12 @@ fn refuse_equal_names<'a>(paths: impl Iterator<Item = &'a ContentPath>) -> Resul
 
 /// Writes blocks to a file, by default to standard output.
 pub(super) async fn get_blocks(
-    blocks: &Blocks<'_>,
+    blocks: &RequestedBlocks<'_>,
     to: Option<&Path>,
     existing: Existing,
     connection: &ConnectionArguments,
     output: &mut Output,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, CommandError> {
     let path = to.unwrap_or(Path::new("-"));
     let stream = OutputStream::open(path, existing, output.format())?;
     let client = connection.connect().await?;
@@ -178,28 +178,28 @@ pub(super) async fn get_blocks(
 }
 
 /// The blocks to get.
-pub(super) struct Blocks<'a> {
+pub(super) struct RequestedBlocks<'a> {
     pub(super) cids: &'a [Cid],
     pub(super) consistency: Consistency,
 }
 
-type Sink<'a> = dyn FnMut(&[u8], &mut Output) -> Result<(), Failure> + 'a;
+type OutputCallback<'a> = dyn FnMut(&[u8], &mut Output) -> Result<(), CommandError> + 'a;
 
 async fn write_file(
     client: &Client,
-    blocks: &Blocks<'_>,
+    blocks: &RequestedBlocks<'_>,
     path: &Path,
     existing: Existing,
     output: &mut Output,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, CommandError> {
     let failed = |error: io::Error| output_file::unwritten(path, &error);
     let refused = |error: RestoreError| match error {
         RestoreError::FolderExists => {
-            Failure::usage(format!("writing {}: it is a directory", escaped(path.display()))).hint("name a file in it")
+            CommandError::usage(format!("writing {}: it is a directory", escaped(path.display()))).hint("name a file in it")
         }
         error => content::failure(path, path, &error),
     };
-    let download = Download::begin(path, existing).map_err(refused)?;
+    let download = DownloadTarget::begin(path, existing).map_err(refused)?;
     let mut file = File::create_new(download.path()).map_err(failed)?;
     let exit = write_all(client, blocks, output, &mut |bytes, _| file.write_all(bytes).map_err(failed)).await?;
     if exit == Exit::Done {
@@ -210,12 +210,12 @@ async fn write_file(
 
 async fn write_all(
     client: &Client,
-    blocks: &Blocks<'_>,
+    blocks: &RequestedBlocks<'_>,
     output: &mut Output,
-    sink: &mut Sink<'_>,
-) -> Result<Exit, Failure> {
-    let Blocks { cids, consistency } = *blocks;
-    let reach = Reach::default();
+    sink: &mut OutputCallback<'_>,
+) -> Result<Exit, CommandError> {
+    let RequestedBlocks { cids, consistency } = *blocks;
+    let reach = Reachability::default();
     let getting = reach.while_there(cids).map(|cid| async move { (cid, client.get(cid, consistency).await) });
     let mut getting = std::pin::pin!(getting.buffered(BLOCKS_AHEAD));
     let mut exit = Exit::Done;
@@ -245,10 +245,10 @@ async fn write_all(
     Ok(exit)
 }
 
-fn print(output: &mut Output, cid: &Cid, bytes: Option<usize>, error: Option<String>) -> Result<(), Failure> {
+fn print(output: &mut Output, cid: &Cid, bytes: Option<usize>, error: Option<String>) -> Result<(), CommandError> {
     match output.format() {
-        Format::Text => Ok(()),
-        Format::Json => output.line("", || -> Value {
+        OutputFormat::Text => Ok(()),
+        OutputFormat::Json => output.line("", || -> Value {
             json!({ "cid": cid.to_string(), "present": error.is_none().then_some(bytes.is_some()), "bytes": bytes, "error": error })
         }),
     }

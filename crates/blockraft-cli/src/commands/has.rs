@@ -4,9 +4,9 @@ use blockraft_blocks::Cid;
 use clap::Args;
 use serde_json::json;
 
-use crate::commands::stat::{self, Looked};
+use crate::commands::stat::{self, StatResult};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 
 /// Say whether blocks are present.
@@ -22,10 +22,10 @@ pub(crate) struct HasArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: HasArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: HasArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
     let exit = stat::look(&client, &arguments.cids, arguments.consistency.get(), output, |looked, output| {
-        let Looked { cid, length, error } = looked;
+        let StatResult { cid, length, error } = looked;
         let word = if length.is_some() { "present" } else { "absent" };
         output.line(format_args!("{cid}  {word}"), || {
             json!({ "cid": cid.to_string(), "present": error.is_none().then_some(length.is_some()), "error": error })

@@ -9,7 +9,7 @@ use blockraft_blocks::{Cid, CidTarget};
 use blockraft_client::Client;
 use blockraft_files::dag::car::{CarError, CarOptions, CarProblem};
 use blockraft_files::dag::links::LinksLimits;
-use blockraft_files::{ImportError, Imported, MissingError, MissingLimits, import, missing};
+use blockraft_files::{ImportError, ImportSummary, MissingError, MissingLimits, import, missing};
 use blockraft_input::shown::escaped;
 use clap::{ArgGroup, Args};
 use serde_json::json;
@@ -19,16 +19,16 @@ use crate::commands::full_disks;
 use crate::commands::reference::{parse_name, warn_of_redirects};
 use crate::commands::status::asked::has_lost_blocks;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, CommandError, causes};
 use crate::file_failure::file_failure;
-use crate::keeping::Keeping;
+use crate::keeping::ImportSession;
 use crate::kubo_keys::KuboKeys;
 use crate::migration;
-use crate::migration::carrier::{Carrier, Effect};
+use crate::migration::carrier::{BlockCopier, RunMode};
 use crate::migration::credentials::KuboCredentials;
-use crate::migration::remainder::{self, Keys};
+use crate::migration::remainder::{self, KeyReporting};
 use crate::output::Output;
-use crate::progress::Progress;
+use crate::progress::TransferProgress;
 use crate::{size, typed, versions};
 
 /// Put the blocks of CAR files, of standard input or of a Kubo, and print the roots.
@@ -72,12 +72,12 @@ pub(crate) struct ImportArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: ImportArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: ImportArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let connection = arguments.connection.clone();
     full_disks::explain(upload(arguments, output).await, &connection, output).await
 }
 
-async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
     if !arguments.from.is_empty() || arguments.keys.repository().is_some() {
         let moved = Box::pin(take_over(&client, &arguments, output)).await;
@@ -87,7 +87,7 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
     let keeping = if arguments.no_pin {
         None
     } else {
-        Some(Keeping::begin(&client, arguments.reference.clone(), arguments.keep).await?)
+        Some(ImportSession::begin(&client, arguments.reference.clone(), arguments.keep).await?)
     };
     let mut whole = Vec::new();
     let mut imported = import_all(&client, &arguments, &mut whole, output).await;
@@ -107,10 +107,10 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
 }
 
 /// Takes over from Kubo: first the keys, then blocks and pins.
-async fn take_over(client: &Client, arguments: &ImportArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn take_over(client: &Client, arguments: &ImportArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let ImportArguments { from, pinset, keys, connection, .. } = arguments;
     let from = &arguments.credentials.add_to(from)?;
-    let effect = if arguments.dry_run { Effect::DryRun } else { Effect::Move };
+    let effect = if arguments.dry_run { RunMode::DryRun } else { RunMode::Move };
     // A repository in --from gets both steps later.
     if let Some(repository) = keys.repository().filter(|path| from.iter().all(|from| Path::new(from) != *path)) {
         remainder::of_restrictions(repository, output);
@@ -121,22 +121,22 @@ async fn take_over(client: &Client, arguments: &ImportArguments, output: &mut Ou
         return Ok(exit);
     }
     let block_max = usize::try_from(arguments.block_max).unwrap_or(usize::MAX);
-    let carrier = Carrier::new(client, effect, block_max, output.format());
-    let keys = if keys.repository().is_some() && from.len() == 1 { Keys::Reported } else { Keys::Unreported };
+    let carrier = BlockCopier::new(client, effect, block_max, output.format());
+    let keys = if keys.repository().is_some() && from.len() == 1 { KeyReporting::Reported } else { KeyReporting::Unreported };
     let exit = exit.max(migration::run(&carrier, from, pinset.as_deref(), keys, output).await?);
     if has_lost_blocks(client).await {
         output.warn("a member has blocks without a good copy: keep the source, and run `blockraft scrub`");
     }
-    if effect == Effect::DryRun {
+    if effect == RunMode::DryRun {
         output.remark("Not checked: the nodes' free space, block size limit and versions.");
     }
     Ok(exit)
 }
 
 /// A file whose blocks were put.
-struct Part<'a> {
+struct ImportedFile<'a> {
     path: &'a Path,
-    imported: Imported,
+    imported: ImportSummary,
     /// The first block of a file without roots.
     sample: Option<Cid>,
 }
@@ -147,7 +147,7 @@ async fn import_all(
     arguments: &ImportArguments,
     whole: &mut Vec<Cid>,
     output: &mut Output,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, CommandError> {
     let options = CarOptions {
         block_bytes_max: usize::try_from(arguments.block_max).unwrap_or(usize::MAX),
         ..CarOptions::default()
@@ -162,10 +162,10 @@ async fn import_all(
                 Err(failure) => exit = exit.max(output.skip(failure)?),
             }
         }
-        Ok::<_, Failure>(())
+        Ok::<_, CommandError>(())
     };
     let put_all = put_all.await;
-    for Part { path, imported, .. } in &parts {
+    for ImportedFile { path, imported, .. } in &parts {
         exit = exit.max(report(client, arguments, path, imported, whole, output).await?);
         if exit == Exit::Unreachable {
             return put_all.map(|()| exit);
@@ -185,9 +185,9 @@ fn keep_distinct(roots: &mut Vec<Cid>) {
     roots.retain(|root| !(has_real && is_placeholder(root)) && seen.insert(root.clone()));
 }
 
-async fn put<'a>(client: &Client, path: &'a Path, options: CarOptions, output: &Output) -> Result<Part<'a>, Failure> {
+async fn put<'a>(client: &Client, path: &'a Path, options: CarOptions, output: &Output) -> Result<ImportedFile<'a>, CommandError> {
     let attempt = format!("importing {}", escaped(path.display()));
-    let failed = |error| Failure::failed(&attempt, &error);
+    let failed = |error| CommandError::failed(&attempt, &error);
     let (mut file, bytes): (Box<dyn AsyncRead + Send + Unpin>, _) = if path == Path::new("-") {
         (Box::new(tokio::io::stdin()), None)
     } else {
@@ -197,7 +197,7 @@ async fn put<'a>(client: &Client, path: &'a Path, options: CarOptions, output: &
     };
     let mut front = Vec::new();
     let sample = rootless::sample(&mut file, options, &mut front).await.map_err(failed)?;
-    let progress = Progress::new(bytes, output.format());
+    let progress = TransferProgress::new(bytes, output.format());
     let imported = import(client, front.as_slice().chain(file), options, &|done| progress.show(done)).await;
     progress.finish();
     let imported = imported.map_err(|error| {
@@ -212,7 +212,7 @@ async fn put<'a>(client: &Client, path: &'a Path, options: CarOptions, output: &
             _ => failure,
         }
     })?;
-    Ok(Part { path, imported, sample })
+    Ok(ImportedFile { path, imported, sample })
 }
 
 /// Prints the roots, and says what their graphs lack. The roots of a complete graph are added to `whole` before, and those
@@ -221,11 +221,11 @@ async fn report(
     client: &Client,
     arguments: &ImportArguments,
     path: &Path,
-    imported: &Imported,
+    imported: &ImportSummary,
     whole: &mut Vec<Cid>,
     output: &mut Output,
-) -> Result<Exit, Failure> {
-    let Imported { roots, written } = imported;
+) -> Result<Exit, CommandError> {
+    let ImportSummary { roots, written } = imported;
     let source = path.display().to_string();
     let limits = if arguments.no_pin {
         MissingLimits { links: LinksLimits::NONE, ..MissingLimits::default() }
@@ -277,8 +277,8 @@ async fn report(
         })
     };
     match output.format() {
-        crate::output::Format::Json => output.line("", object)?,
-        crate::output::Format::Text => {
+        crate::output::OutputFormat::Json => output.line("", object)?,
+        crate::output::OutputFormat::Text => {
             for root in roots {
                 output.line(format_args!("{root}  {}", escaped(&source)), || json!(null))?;
             }
@@ -300,7 +300,7 @@ async fn add_whole_roots(
     limits: MissingLimits,
     whole: &mut Vec<Cid>,
     output: &Output,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     for root in roots {
         match missing(client, std::slice::from_ref(root), MissingLimits { missing_max: 1, ..limits }).await {
             Ok(found) => match found.missing.first() {

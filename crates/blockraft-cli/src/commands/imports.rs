@@ -1,6 +1,6 @@
 //! `blockraft imports`.
 
-use blockraft_client::{Client, GraphError, OpenImport};
+use blockraft_client::{Client, DagError, OpenImport};
 use blockraft_input::value;
 use blockraft_types::{ImportId, LogIndex};
 use clap::{Args, Subcommand};
@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::commands::pin::failure;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 
 /// Each upload of files opens an import. `gc` spares all blocks that were put, found or unpinned since then.
@@ -39,14 +39,14 @@ pub(crate) struct ImportsEndArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: ImportsCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: ImportsCommand, output: &mut Output) -> Result<Exit, CommandError> {
     match command {
         ImportsCommand::Ls(arguments) => list(arguments, output).await,
         ImportsCommand::End(arguments) => end(arguments, output).await,
     }
 }
 
-async fn list(arguments: ImportsLsArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn list(arguments: ImportsLsArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
     for OpenImport { id, is_held_by_node, idle_seconds, lease_seconds, .. } in open(&client).await? {
         let holder = if is_held_by_node { "node" } else { "client" };
@@ -61,7 +61,7 @@ async fn list(arguments: ImportsLsArguments, output: &mut Output) -> Result<Exit
     Ok(Exit::Done)
 }
 
-async fn end(arguments: ImportsEndArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn end(arguments: ImportsEndArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let ImportsEndArguments { ids, all, connection } = arguments;
     let client = connection.connect().await?;
     let ids = if all { open(&client).await?.iter().map(|import| import.id).collect() } else { ids };
@@ -69,14 +69,14 @@ async fn end(arguments: ImportsEndArguments, output: &mut Output) -> Result<Exit
     for id in ids {
         let word = match client.end_import(id).await {
             Ok(()) => "ended",
-            Err(GraphError::ImportExpired) if all => continue,
-            Err(GraphError::ImportExpired) => {
+            Err(DagError::ImportExpired) if all => continue,
+            Err(DagError::ImportExpired) => {
                 exit = exit.max(Exit::Absent);
                 "not open"
             }
             Err(error) => {
                 let failure = failure(&error);
-                exit = exit.max(output.skip(Failure { message: format!("{id}: {}", failure.message), ..failure })?);
+                exit = exit.max(output.skip(CommandError { message: format!("{id}: {}", failure.message), ..failure })?);
                 continue;
             }
         };
@@ -86,7 +86,7 @@ async fn end(arguments: ImportsEndArguments, output: &mut Output) -> Result<Exit
     Ok(exit)
 }
 
-async fn open(client: &Client) -> Result<Vec<OpenImport>, Failure> {
+async fn open(client: &Client) -> Result<Vec<OpenImport>, CommandError> {
     client.imports().await.map_err(|error| failure(&error))
 }
 

@@ -7,12 +7,12 @@ use std::path::PathBuf;
 use blockraft_input::shell::{ShellCommand, word};
 use blockraft_server::address;
 use blockraft_server::data_dir::DataDirError;
-use blockraft_server::init::{self, Formed, InitError};
+use blockraft_server::init::{self, InitializedCluster, InitError};
 use blockraft_transport::PeerAddress;
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::local_http::{HttpPorts, PortArguments, successive};
 use crate::output::Output;
 use crate::typed;
@@ -43,14 +43,14 @@ pub(crate) struct InitArguments {
     ports: PortArguments,
 }
 
-pub(crate) fn run(arguments: &InitArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) fn run(arguments: &InitArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let addresses = match (arguments.addresses.as_slice(), arguments.nodes) {
         ([], nodes) => successive("--base-port", arguments.base_port, nodes.unwrap_or(3).into())?
             .map(|port| SocketAddr::new(arguments.host, port).into())
             .collect(),
         (given, Some(nodes)) if given.len() != usize::from(nodes) => {
             let message = format!("--nodes {nodes} doesn't fit {} times --address", given.len());
-            return Err(Failure::usage(message));
+            return Err(CommandError::usage(message));
         }
         (given, _) => given.to_vec(),
     };
@@ -67,9 +67,9 @@ pub(crate) fn run(arguments: &InitArguments, output: &mut Output) -> Result<Exit
     Ok(Exit::Done)
 }
 
-fn failure(arguments: &InitArguments, error: &InitError) -> Failure {
-    let failure = Failure::failed(format_args!("forming a cluster in {}", arguments.dir.display()), error);
-    let usage = Failure { exit: Exit::Usage, ..failure };
+fn failure(arguments: &InitArguments, error: &InitError) -> CommandError {
+    let failure = CommandError::failed(format_args!("forming a cluster in {}", arguments.dir.display()), error);
+    let usage = CommandError { exit: Exit::Usage, ..failure };
     match error {
         InitError::Size { .. }
         | InitError::SharedAddress { .. }
@@ -78,12 +78,12 @@ fn failure(arguments: &InitArguments, error: &InitError) -> Failure {
         InitError::NotOneHost { .. } => usage.hint(
             "name the address at which members and clients reach the node; `serve --listen 0.0.0.0:PORT` listens on all",
         ),
-        InitError::Folder(DataDirError::Exists { .. }) => Failure { exit: Exit::Failed, ..usage }.hint(EXISTS),
-        _ => Failure { exit: Exit::Failed, ..usage },
+        InitError::Folder(DataDirError::Exists { .. }) => CommandError { exit: Exit::Failed, ..usage }.hint(EXISTS),
+        _ => CommandError { exit: Exit::Failed, ..usage },
     }
 }
 
-fn text(formed: &Formed, addresses: &[PeerAddress]) -> String {
+fn text(formed: &InitializedCluster, addresses: &[PeerAddress]) -> String {
     let mut text = format!("formed cluster {}\n", formed.cluster);
     let members = formed.members.iter().map(|member| (member.node, member.data_dir.display()));
     for ((node, data_dir), address) in members.zip(addresses) {
@@ -94,7 +94,7 @@ fn text(formed: &Formed, addresses: &[PeerAddress]) -> String {
     text
 }
 
-fn object(formed: &Formed, addresses: &[PeerAddress]) -> Value {
+fn object(formed: &InitializedCluster, addresses: &[PeerAddress]) -> Value {
     let members = formed.members.iter().zip(addresses).map(
         |(member, address)| json!({ "node": member.node.0, "address": address.as_str(), "data_dir": member.data_dir }),
     );

@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use blockraft_input::shell::ShellCommand;
-use blockraft_server::token::Token;
+use blockraft_server::token::JoinToken;
 use clap::Args;
 use serde_json::json;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::typed;
 
@@ -25,12 +25,12 @@ pub(crate) struct JoinArguments {
     data: PathBuf,
 }
 
-pub(crate) fn run(arguments: &JoinArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) fn run(arguments: &JoinArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let JoinArguments { token: file, data } = arguments;
     let failed = |error: &(dyn std::error::Error + 'static)| {
-        Failure::failed(format_args!("joining with {}", file.display()), error)
+        CommandError::failed(format_args!("joining with {}", file.display()), error)
     };
-    let token = Token::read(file).map_err(|error| failed(&error))?;
+    let token = JoinToken::read(file).map_err(|error| failed(&error))?;
     token.join(data).map_err(|error| failed(&error))?;
     // The directory now has the identity in the token. A second directory with the same identity would lack the record
     // of the first one's votes.

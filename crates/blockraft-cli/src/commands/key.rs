@@ -4,14 +4,14 @@ mod from_backup;
 
 use std::path::PathBuf;
 
-use blockraft_client::{ClusterKey, KeyChange, KeySet, NodeId, SELF_KEY, SwarmError, SwarmFault};
+use blockraft_client::{ClusterKey, KeyChange, KeySet, NodeId, SELF_KEY, SwarmError, SwarmFailureKind};
 use blockraft_input::shown::escaped;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::commands::key::from_backup::BackupArguments;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, CommandError, causes};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::swarm_failure::{CONFLICT_HINT, exit_of, nodes, swarm_failure};
@@ -116,13 +116,13 @@ pub(crate) struct KeysArguments {
 
 impl KeysArguments {
     /// Runs `work` with the keys of all members.
-    pub(crate) async fn with<T>(&self, work: impl AsyncFnOnce(KeySet) -> Result<T, Failure>) -> Result<T, Failure> {
+    pub(crate) async fn with<T>(&self, work: impl AsyncFnOnce(KeySet) -> Result<T, CommandError>) -> Result<T, CommandError> {
         let of = self.connection.id_if_given(self.of.as_ref()).await?;
         with_keys(&self.connection, async |keys| work(of.into_iter().fold(keys, KeySet::of_member)).await).await
     }
 }
 
-pub(crate) async fn run(command: KeyCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: KeyCommand, output: &mut Output) -> Result<Exit, CommandError> {
     let failure = |error| swarm_failure(&error);
     match command {
         KeyCommand::Gen(GenArguments { name, connection }) => {
@@ -148,15 +148,15 @@ pub(crate) async fn run(command: KeyCommand, output: &mut Output) -> Result<Exit
 
 async fn with_keys<T>(
     connection: &ConnectionArguments,
-    work: impl AsyncFnOnce(KeySet) -> Result<T, Failure>,
-) -> Result<T, Failure> {
+    work: impl AsyncFnOnce(KeySet) -> Result<T, CommandError>,
+) -> Result<T, CommandError> {
     let client = connection.connect().await?;
     let done = work(client.key_set().await.map_err(|error| swarm_failure(&error))?).await;
     client.close().await;
     done
 }
 
-async fn import(arguments: ImportArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn import(arguments: ImportArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let ImportArguments { name, file, saved, connection } = arguments;
     if let (Some(name), Some(file)) = (&name, file) {
         let key = key_file::read(&file)?;
@@ -167,11 +167,11 @@ async fn import(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
     if let Some(member) = connection.id_if_given(saved.peer_id.as_ref()).await? {
         let [key] = &found[..] else {
             let ids = Vec::from_iter(found.iter().map(|key| key.id.as_str())).join(", ");
-            return Err(Failure::usage("several keys have this name").hint(format!("choose among {ids}")));
+            return Err(CommandError::usage("several keys have this name").hint(format!("choose among {ids}")));
         };
         let storing = async |keys: KeySet| {
             let stored = kubo_keys::store_peer_key(keys, member, key.id.clone(), key.private.clone()).await;
-            stored.map_err(|message| Failure::new(Exit::Failed, message))
+            stored.map_err(|message| CommandError::new(Exit::Failed, message))
         };
         with_keys(&connection, storing).await?;
         output.line(
@@ -204,7 +204,7 @@ async fn import(arguments: ImportArguments, output: &mut Output) -> Result<Exit,
     with_keys(&connection, storing).await
 }
 
-async fn export(arguments: ExportArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn export(arguments: ExportArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let ExportArguments { name, output: path, keys } = arguments;
     if path.is_none() {
         key_file::check_stdout(output.format())?;
@@ -225,7 +225,7 @@ async fn export(arguments: ExportArguments, output: &mut Output) -> Result<Exit,
     Ok(Exit::Done)
 }
 
-fn list(keys: &KeySet, output: &mut Output) -> Result<Exit, Failure> {
+fn list(keys: &KeySet, output: &mut Output) -> Result<Exit, CommandError> {
     let list = keys.list();
     for ClusterKey { name, id, reference, holders, lacking, .. } in &list.keys {
         let mut parts = vec![id.clone(), escaped(name.as_deref().unwrap_or("(no key)")).to_string()];
@@ -252,7 +252,7 @@ fn list(keys: &KeySet, output: &mut Output) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<Exit, Failure> {
+async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<Exit, CommandError> {
     let (list, mut exit) = (keys.list(), Exit::Done);
     for name in only.map_or_else(|| list.names(), |name| vec![name]) {
         match keys.copy(name).await {
@@ -271,15 +271,15 @@ async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<
 }
 
 /// Prints a change, and names the members that it hasn't reached.
-fn report(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> Result<Exit, Failure> {
+fn report(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> Result<Exit, CommandError> {
     print(name, outcome, change, output)?;
     let exit = warn_of_members(change.left.values(), output);
     // A member that refuses, for example because another key has the name there, won't catch up.
-    let is_refusal = |error: &SwarmError| matches!(error, SwarmError::Failed { fault: SwarmFault::Invalid, .. });
+    let is_refusal = |error: &SwarmError| matches!(error, SwarmError::Failed { fault: SwarmFailureKind::Invalid, .. });
     Ok(if change.is_durable && !change.left.values().any(is_refusal) { Exit::Done } else { exit })
 }
 
-fn print(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> Result<(), Failure> {
+fn print(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> Result<(), CommandError> {
     let KeyChange { id, changed, left, .. } = change;
     let place = if changed.is_empty() { "unchanged".to_owned() } else { format!("{outcome} at {}", nodes(changed)) };
     let left: Vec<NodeId> = left.keys().copied().collect();
@@ -294,7 +294,7 @@ fn print(name: &str, outcome: &str, change: &KeyChange, output: &mut Output) -> 
 fn warn_of_members<'a>(errors: impl Iterator<Item = &'a SwarmError>, output: &Output) -> Exit {
     let mut exit = Exit::Done;
     for error in errors {
-        if matches!(error, SwarmError::Failed { fault: SwarmFault::Off, .. }) {
+        if matches!(error, SwarmError::Failed { fault: SwarmFailureKind::Off, .. }) {
             output.warn(escaped(format_args!(
                 "{}; the member gets no key changes until its swarm is enabled",
                 causes(error)

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use blockraft_server::Server;
 use blockraft_server::address::listening_for;
-use blockraft_server::settings::Source;
+use blockraft_server::settings::SettingSource;
 use blockraft_transport::PeerAddress;
 
 use crate::output::Output;
@@ -15,7 +15,7 @@ use crate::output::Output;
 pub(crate) fn remind(data: &Path, address: &PeerAddress, output: &Output) {
     if let Ok(report) = Server::builder(data).read_settings()
         && let Some(setting) = report.settings.iter().find(|setting| setting.key == "listen")
-        && let Source::File { path, .. } = &setting.source
+        && let SettingSource::File { path, .. } = &setting.source
         && let Some(listen) = setting.value.as_ref().and_then(|value| value.as_str()?.parse::<SocketAddr>().ok())
         && listen != listening_for(address)
         && !(listen.ip().is_unspecified() && listen.port() == listening_for(address).port())

@@ -4,19 +4,19 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use blockraft_catalog::Target;
-use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
+use blockraft_catalog::ReferenceTarget;
+use blockraft_client::{Client, Consistency, DagError, ReferenceChange};
 use blockraft_input::text;
-use blockraft_server::certificates::AuthorityFolder;
+use blockraft_server::certificates::CaDirectory;
 use blockraft_server::internal::client_records::{keys_to_revoke, members_without_records};
-use blockraft_server::lost_keys::{LOST_KEYS, LOST_KEYS_MAX, LostKey, holder, key_of, reference_name};
+use blockraft_server::lost_keys::{LOST_KEYS, LOST_KEYS_MAX, RevokedKeyRecord, holder, key_of, reference_name};
 use blockraft_transport_quic::{ClientName, KeyFingerprint, held_certificates};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::commands::pin::failure;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, CommandError, causes};
 use crate::output::Output;
 use crate::typed;
 
@@ -36,7 +36,7 @@ pub(crate) enum LostKeyCommand {
 pub(crate) struct AddArguments {
     /// The client whose keys to revoke, or the fingerprint of one key
     #[arg(value_name = "NAME|FINGERPRINT", required_unless_present = "certificate", value_parser = named)]
-    whose: Option<Named>,
+    whose: Option<KeySelector>,
     /// Revoke the key of this certificate file, such as a node's node.pem
     #[arg(long, value_name = "FILE", conflicts_with = "whose", value_parser = typed::path())]
     certificate: Option<PathBuf>,
@@ -61,25 +61,25 @@ pub(crate) struct LsArguments {
 pub(crate) struct RmArguments {
     /// The client whose keys to accept again, or the fingerprint of one key
     #[arg(value_name = "NAME|FINGERPRINT", value_parser = named)]
-    whose: Named,
+    whose: KeySelector,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
 
 #[derive(Clone, Debug)]
-enum Named {
+enum KeySelector {
     Key(KeyFingerprint),
     Client(ClientName),
 }
 
 /// A key on the list, with its target as the next change expects it.
-struct Listed {
+struct RevokedKeyEntry {
     key: KeyFingerprint,
-    target: Target,
-    record: LostKey,
+    target: ReferenceTarget,
+    record: RevokedKeyRecord,
 }
 
-pub(crate) async fn run(command: LostKeyCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: LostKeyCommand, output: &mut Output) -> Result<Exit, CommandError> {
     match command {
         LostKeyCommand::Add(arguments) => add(arguments, output).await,
         LostKeyCommand::Ls(arguments) => list(arguments, output).await,
@@ -87,14 +87,14 @@ pub(crate) async fn run(command: LostKeyCommand, output: &mut Output) -> Result<
     }
 }
 
-async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let AddArguments { whose, certificate, ca, force, connection } = arguments;
     let own = connection.credentials()?.key_fingerprint();
-    let own = own.map_err(|error| Failure::failed("reading this client's certificate", &error))?;
+    let own = own.map_err(|error| CommandError::failed("reading this client's certificate", &error))?;
     let mut connected = None;
     let keys = match (whose, certificate) {
-        (Some(Named::Key(key)), _) => vec![(key, String::new())],
-        (Some(Named::Client(name)), _) => {
+        (Some(KeySelector::Key(key)), _) => vec![(key, String::new())],
+        (Some(KeySelector::Client(name)), _) => {
             let client = connected.insert(connection.connect().await?);
             let recorded = keys_to_revoke(client, &name).await.map_err(|error| failure(&error))?;
             for node in members_without_records(client).await.map_err(|error| failure(&error))? {
@@ -106,12 +106,12 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
             keys_of_client(&ca, &name, recorded, own, force, output)?
         }
         (None, Some(file)) => keys_in(&file)?,
-        (None, None) => return Err(Failure::usage("name a client, a fingerprint or a file")),
+        (None, None) => return Err(CommandError::usage("name a client, a fingerprint or a file")),
     };
     if !force && keys.iter().any(|(key, _)| *key == own) {
         let message = "this command itself uses that key, and would lock this client out".to_owned();
         let hint = "get a new key with `blockraft client renew` and try again; --force revokes the key anyway";
-        return Err(Failure::new(Exit::Failed, message).hint(hint));
+        return Err(CommandError::new(Exit::Failed, message).hint(hint));
     }
     let client = match connected {
         Some(client) => client,
@@ -124,16 +124,16 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
     if LOST_KEYS_MAX < listed.len() + keys.len() {
         let message = format!("the list has {} keys, and may have {LOST_KEYS_MAX}", listed.len());
         let hint = "use `blockraft lost-key rm` to remove keys whose certificates have expired".to_owned();
-        return Err(Failure::new(Exit::Failed, message).hint(hint));
+        return Err(CommandError::new(Exit::Failed, message).hint(hint));
     }
     let since = client.cluster_time().await.now() / 1_000;
     for (key, holder) in keys {
-        let target = Target::of_record(&LostKey { holder: holder.clone(), since });
-        let target = target.map_err(|error| Failure::failed("making the record of a key", &error))?;
+        let target = ReferenceTarget::of_record(&RevokedKeyRecord { holder: holder.clone(), since });
+        let target = target.map_err(|error| CommandError::failed("making the record of a key", &error))?;
         let change = ReferenceChange { name: reference_name(&key), expected: None, target: Some(target.0) };
         let outcome = match client.change_reference(change).await {
             Ok(()) => "refused",
-            Err(GraphError::ReferenceDiffers) => "already refused",
+            Err(DagError::ReferenceDiffers) => "already refused",
             Err(error) => return Err(failure(&error)),
         };
         show(&key, &holder, outcome, output)?;
@@ -151,12 +151,12 @@ fn keys_of_client(
     own: KeyFingerprint,
     force: bool,
     output: &Output,
-) -> Result<Vec<(KeyFingerprint, String)>, Failure> {
-    let mut keys = match AuthorityFolder::open(ca).and_then(|folder| folder.keys_of(name)) {
+) -> Result<Vec<(KeyFingerprint, String)>, CommandError> {
+    let mut keys = match CaDirectory::open(ca).and_then(|folder| folder.keys_of(name)) {
         Ok(keys) => keys,
         // A directory that can't be read may hold keys that the cluster lacks.
         Err(error) if recorded.is_empty() || !matches!(ca.try_exists(), Ok(false)) => {
-            return Err(Failure::certificate(&error));
+            return Err(CommandError::certificate(&error));
         }
         Err(error) => {
             output.warn(format_args!("only the keys that the cluster has recorded are revoked: {}", causes(&error)));
@@ -170,7 +170,7 @@ fn keys_of_client(
     if keys.is_empty() {
         let message = format!("{} knows no key of a client called {name}, and neither does the cluster", ca.display());
         let hint = "see `blockraft client list`, or name the key's fingerprint or --certificate".to_owned();
-        return Err(Failure::new(Exit::Failed, message).hint(hint));
+        return Err(CommandError::new(Exit::Failed, message).hint(hint));
     }
     if 1 < keys.len() && keys.contains(&own) {
         keys.retain(|key| *key != own);
@@ -185,19 +185,19 @@ fn keys_of_client(
     Ok(keys.into_iter().map(|key| (key, format!("client {name}"))).collect())
 }
 
-fn keys_in(file: &Path) -> Result<Vec<(KeyFingerprint, String)>, Failure> {
+fn keys_in(file: &Path) -> Result<Vec<(KeyFingerprint, String)>, CommandError> {
     let text = File::open(file).and_then(|file| text::read(file, text::BYTES_MAX));
-    let text = text.map_err(|error| Failure::failed(format_args!("reading {}", file.display()), &error))?;
+    let text = text.map_err(|error| CommandError::failed(format_args!("reading {}", file.display()), &error))?;
     // A certificate is followed by those of authorities.
     let Some(held) = held_certificates(&text).into_iter().next() else {
         let message = format!("{} has no certificate of a node or client", file.display());
-        return Err(Failure::new(Exit::Failed, message));
+        return Err(CommandError::new(Exit::Failed, message));
     };
     Ok(vec![(held.key, holder(&held.subject))])
 }
 
 /// Refuses to cut off a member.
-async fn check_members(client: &Client, keys: &[(KeyFingerprint, String)]) -> Result<(), Failure> {
+async fn check_members(client: &Client, keys: &[(KeyFingerprint, String)]) -> Result<(), CommandError> {
     for (member, _status) in client.status_all().await {
         let node = member.node;
         let used = client.key_of(node);
@@ -213,15 +213,15 @@ async fn check_members(client: &Client, keys: &[(KeyFingerprint, String)]) -> Re
                 "give node {node} a new key with `blockraft members renew` and try again after 5 seconds, or \
                  remove a stolen node with `blockraft members remove {node}`; --force revokes the key anyway"
             );
-            return Err(Failure::new(Exit::Failed, message).hint(hint));
+            return Err(CommandError::new(Exit::Failed, message).hint(hint));
         }
     }
     Ok(())
 }
 
-async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
-    for Listed { key, record: LostKey { holder, since }, .. } in listed(&client, output).await? {
+    for RevokedKeyEntry { key, record: RevokedKeyRecord { holder, since }, .. } in listed(&client, output).await? {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let age = match now.saturating_sub(since) / 86_400 {
             0 => "refused since today".to_owned(),
@@ -237,15 +237,15 @@ async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Failu
     Ok(Exit::Done)
 }
 
-async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let RmArguments { whose, connection } = arguments;
     let client = connection.connect().await?;
-    let is_meant = |listed: &Listed| match &whose {
-        Named::Key(key) => listed.key == *key,
-        Named::Client(name) => listed.record.holder == format!("client {name}"),
+    let is_meant = |listed: &RevokedKeyEntry| match &whose {
+        KeySelector::Key(key) => listed.key == *key,
+        KeySelector::Client(name) => listed.record.holder == format!("client {name}"),
     };
     let mut exit = Exit::Absent;
-    for Listed { key, target, record } in listed(&client, output).await?.into_iter().filter(is_meant) {
+    for RevokedKeyEntry { key, target, record } in listed(&client, output).await?.into_iter().filter(is_meant) {
         let change = ReferenceChange { name: reference_name(&key), expected: Some(target.0), target: None };
         client.change_reference(change).await.map_err(|error| failure(&error))?;
         show(&key, &record.holder, "accepted again", output)?;
@@ -258,18 +258,18 @@ async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, Fai
     Ok(exit)
 }
 
-async fn listed(client: &Client, output: &Output) -> Result<Vec<Listed>, Failure> {
+async fn listed(client: &Client, output: &Output) -> Result<Vec<RevokedKeyEntry>, CommandError> {
     let (mut keys, mut after) = (Vec::new(), None);
     loop {
         let page = client.references(LOST_KEYS, after.as_deref(), u32::MAX, Consistency::Linearizable).await;
         let page = page.map_err(|error| failure(&error))?;
         for reference in page.references {
-            let target = Target(reference.current.target);
+            let target = ReferenceTarget(reference.current.target);
             match key_of(&reference.name) {
                 Some(key) => {
                     // Nodes refuse the key whatever the record says.
-                    let record = target.record().unwrap_or(LostKey { holder: String::new(), since: 0 });
-                    keys.push(Listed { key, target, record });
+                    let record = target.record().unwrap_or(RevokedKeyRecord { holder: String::new(), since: 0 });
+                    keys.push(RevokedKeyEntry { key, target, record });
                 }
                 None => output.complain(format_args!("{}: names no key", reference.name)),
             }
@@ -281,7 +281,7 @@ async fn listed(client: &Client, output: &Output) -> Result<Vec<Listed>, Failure
     }
 }
 
-fn show(key: &KeyFingerprint, holder: &str, outcome: &str, output: &mut Output) -> Result<(), Failure> {
+fn show(key: &KeyFingerprint, holder: &str, outcome: &str, output: &mut Output) -> Result<(), CommandError> {
     output.line(
         format_args!("{key}  {}  {outcome}", in_words(holder)),
         || json!({ "key": key.to_string(), "holder": shown(holder), "outcome": outcome }),
@@ -296,11 +296,11 @@ fn shown(holder: &str) -> Option<&str> {
     (!holder.is_empty()).then_some(holder)
 }
 
-fn named(text: &str) -> Result<Named, String> {
+fn named(text: &str) -> Result<KeySelector, String> {
     if let Ok(key) = typed::name(text) {
-        return Ok(Named::Key(key));
+        return Ok(KeySelector::Key(key));
     }
-    typed::name(text).map(Named::Client).map_err(|_| "expected a client's name or 64 hexadecimal digits".to_owned())
+    typed::name(text).map(KeySelector::Client).map_err(|_| "expected a client's name or 64 hexadecimal digits".to_owned())
 }
 
 const AFTER_HELP: &str = "\

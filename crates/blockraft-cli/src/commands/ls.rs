@@ -7,7 +7,7 @@ use futures::StreamExt;
 use serde_json::json;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument};
-use crate::exit::{Exit, Failure, causes, of_unavailable};
+use crate::exit::{Exit, CommandError, causes, of_unavailable};
 use crate::output::Output;
 use crate::typed;
 
@@ -33,7 +33,7 @@ pub(crate) struct LsArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: LsArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: LsArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
     let blocks = client.list_all(arguments.consistency.get()).take(arguments.limit.unwrap_or(usize::MAX));
     let mut blocks = std::pin::pin!(blocks);
@@ -51,13 +51,13 @@ pub(crate) async fn run(arguments: LsArguments, output: &mut Output) -> Result<E
     Ok(Exit::Done)
 }
 
-fn failure(error: &ListError) -> Failure {
+fn failure(error: &ListError) -> CommandError {
     let exit = match error {
         ListError::Unavailable(unavailable) => of_unavailable(unavailable),
         _ => Exit::Failed,
     };
     let hint = Some("the printed list is incomplete".to_owned());
-    Failure { hint, ..Failure::new(exit, causes(error)).caused_by(error) }
+    CommandError { hint, ..CommandError::new(exit, causes(error)).caused_by(error) }
 }
 
 const AFTER_HELP: &str = "\

@@ -9,17 +9,17 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use blockraft_client::status::furthest;
-use blockraft_client::{BucketPhase, ChangeMembersError, ChangeMembersOutcome, Client, Member};
+use blockraft_client::{BucketPhase, ChangeMembersError, ChangeMembersOutcome, Client, MemberAddress};
 use blockraft_input::shell::ShellCommand;
 use blockraft_input::shown::escaped;
 use blockraft_protocol::client::{MemberKind, NodeStatus};
 use blockraft_protocol::health::member_problems;
 use blockraft_server::address::{self, ip_of, is_dialable, listening_for};
-use blockraft_server::certificates::AuthorityFolder;
+use blockraft_server::certificates::CaDirectory;
 use blockraft_server::data_dir::NodeFile;
 use blockraft_server::internal::recorded_names;
-use blockraft_server::token::Token;
-use blockraft_server::whereabouts::{self, Whereabouts};
+use blockraft_server::token::JoinToken;
+use blockraft_server::whereabouts::{self, MemberAddresses};
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_types::{ChangeRefusal, Incarnation, MembershipChange, NodeId};
@@ -37,7 +37,7 @@ use crate::commands::status::asked::{buckets, newest_bucket, of_leader, reports}
 use crate::commands::transfer::{self, TransferArguments};
 use crate::commands::{copying, listen_setting, only_keys};
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure, causes, of_unavailable};
+use crate::exit::{Exit, CommandError, causes, of_unavailable};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::size;
@@ -175,7 +175,7 @@ pub(crate) struct SaveArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<Exit, CommandError> {
     let reconfigure = |promote: Option<NodeId>, remove: Option<NodeId>| {
         let set = |id: Option<NodeId>| id.into_iter().collect::<BTreeSet<_>>();
         MembershipChange::Reconfigure { promote: set(promote), remove: set(remove) }
@@ -188,7 +188,7 @@ pub(crate) async fn run(command: MembersCommand, output: &mut Output) -> Result<
         MembersCommand::Add(AddArguments { id, incarnation, address, connection }) => {
             check_dialable(&address)?;
             let change = add(NodeId(id), incarnation, &address);
-            change_members(&connection, change, DataLoss::REFUSE, Some(Member { node: NodeId(id), address }), output)
+            change_members(&connection, change, DataLoss::REFUSE, Some(MemberAddress { node: NodeId(id), address }), output)
                 .await
         }
         MembersCommand::Move(arguments) => move_member(&arguments, output).await,
@@ -219,15 +219,15 @@ fn add(node: NodeId, incarnation: Incarnation, address: &PeerAddress) -> Members
 }
 
 /// The status of the node that is furthest ahead.
-async fn newest_status(client: &Client) -> Result<NodeStatus, Failure> {
+async fn newest_status(client: &Client) -> Result<NodeStatus, CommandError> {
     furthest(&client.status_all().await).cloned().ok_or_else(nobody_says)
 }
 
-fn nobody_says() -> Failure {
-    Failure::new(Exit::Unreachable, "no node returned the member list")
+fn nobody_says() -> CommandError {
+    CommandError::new(Exit::Unreachable, "no node returned the member list")
 }
 
-async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = connection.connect().await?;
     let (nodes, recorded) = tokio::join!(client.status_all(), recorded_names(&client));
     let status = furthest(&nodes).ok_or_else(nobody_says)?;
@@ -270,12 +270,12 @@ async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<E
     Ok(Exit::Done)
 }
 
-async fn save(connection: &ConnectionArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn save(connection: &ConnectionArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = connection.connect().await?;
     let members = addresses(&client, &newest_status(&client).await?);
     client.close().await;
     connection.save_members(&members)?;
-    for Member { node, address } in &members {
+    for MemberAddress { node, address } in &members {
         output.line(format_args!("{node}  {address}"), || json!({ "node": node.0, "address": address.to_string() }))?;
     }
     Ok(Exit::Done)
@@ -285,7 +285,7 @@ async fn save(connection: &ConnectionArguments, output: &mut Output) -> Result<E
 ///
 /// Nodes report only IP addresses. A host name in the client folder is kept unless it surely leads elsewhere: on the
 /// member's own machine, the name often resolves to loopback.
-fn addresses(client: &Client, status: &NodeStatus) -> Vec<Member> {
+fn addresses(client: &Client, status: &NodeStatus) -> Vec<MemberAddress> {
     let known = client.members();
     let members = status.groups.iter().flat_map(|group| &group.members);
     let reached = members.filter_map(|member| {
@@ -298,27 +298,27 @@ fn addresses(client: &Client, status: &NodeStatus) -> Vec<Member> {
         };
         Some((member.node, known.filter(leads_there).cloned().unwrap_or_else(|| told.into())))
     });
-    reached.map(|(node, address)| Member { node, address }).collect()
+    reached.map(|(node, address)| MemberAddress { node, address }).collect()
 }
 
-async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let MoveArguments { data, address, connection } = arguments;
     check_dialable(address)?;
-    let file = NodeFile::read(data).map_err(|error| Failure::failed("reading the member's identity", &error))?;
+    let file = NodeFile::read(data).map_err(|error| CommandError::failed("reading the member's identity", &error))?;
     let client = connection.connect().await?;
     let status = newest_status(&client).await?;
     let is_member = status.groups.iter().flat_map(|group| &group.members).any(|member| member.node == file.node);
     if status.cluster != file.cluster || !is_member {
         let message = format!("node {} of {} is no member of this cluster", file.node, data.display());
-        return Err(Failure::new(Exit::Failed, message).hint("nothing was changed"));
+        return Err(CommandError::new(Exit::Failed, message).hint("nothing was changed"));
     }
     let outcome = ask(&client, connection, add(file.node, file.incarnation, address), DataLoss::REFUSE).await?;
     let exit = told(&outcome, None, output)?;
     if exit == Exit::Done {
-        let moved = Member { node: file.node, address: address.clone() };
+        let moved = MemberAddress { node: file.node, address: address.clone() };
         keep_up(&client, connection, Some(moved), output).await;
-        whereabouts::tell(data, &Whereabouts::from([(file.node, address.clone())])).map_err(|error| {
-            Failure::failed("the members know the new address, and the data directory doesn't", &error)
+        whereabouts::tell(data, &MemberAddresses::from([(file.node, address.clone())])).map_err(|error| {
+            CommandError::failed("the members know the new address, and the data directory doesn't", &error)
                 .hint("run the command again, or set the address with `blockraft serve --listen`")
         })?;
         if outcome == ChangeMembersOutcome::Changed {
@@ -334,18 +334,18 @@ async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<E
 }
 
 /// Refuses addresses on which a node can listen, but which other machines can't reach.
-fn check_dialable(address: &PeerAddress) -> Result<(), Failure> {
+fn check_dialable(address: &PeerAddress) -> Result<(), CommandError> {
     if is_dialable(address) {
         return Ok(());
     }
-    Err(Failure::usage(format!("the others can't reach a node at {address}: name its own address and port")))
+    Err(CommandError::usage(format!("the others can't reach a node at {address}: name its own address and port")))
 }
 
 /// Updates the client folder after a change, because no client could start from a folder that names only removed
 /// members.
 ///
 /// `moved` is the member that was just added or given a new address.
-async fn keep_up(client: &Client, connection: &ConnectionArguments, moved: Option<Member>, output: &Output) {
+async fn keep_up(client: &Client, connection: &ConnectionArguments, moved: Option<MemberAddress>, output: &Output) {
     let before = connection.saved_members();
     let saved = newest_status(client).await.and_then(|status| {
         let mut members = addresses(client, &status);
@@ -371,24 +371,24 @@ async fn keep_up(client: &Client, connection: &ConnectionArguments, moved: Optio
     }
 }
 
-async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let InviteArguments { address, ca, out, valid, connection } = arguments;
     check_dialable(address)?;
-    let folder = AuthorityFolder::open(ca).map_err(|error| Failure::certificate(&error))?;
+    let folder = CaDirectory::open(ca).map_err(|error| CommandError::certificate(&error))?;
     let client = connection.connect().await?;
     let members = newest_status(&client).await?.groups.into_iter().flat_map(|group| group.members);
     let mut node = NodeId(members.map(|member| member.node.0).max().unwrap_or(0) + 1);
     let lifetime = Duration::from_secs(valid * 3_600);
     loop {
-        let token = Token::issue(folder.authority(), &folder.birth, node, listening_for(address), lifetime);
-        let token = token.map_err(|error| Failure::failed("making an identity", &error))?;
+        let token = JoinToken::issue(folder.authority(), &folder.birth, node, listening_for(address), lifetime);
+        let token = token.map_err(|error| CommandError::failed("making an identity", &error))?;
         // The token is on disk before its id is assigned, so that an interrupted command leaves no learner without a
         // token.
         write_secret(out, token.to_text().as_bytes())
-            .map_err(|error| Failure::failed(format_args!("writing {}", out.display()), &error))?;
+            .map_err(|error| CommandError::failed(format_args!("writing {}", out.display()), &error))?;
         let outcome = ask(&client, connection, add(node, token.incarnation, address), DataLoss::REFUSE).await?;
         if let ChangeMembersOutcome::Refused { refusal: ChangeRefusal::IdUsed { next, .. } } = outcome {
-            fs::remove_file(out).map_err(|error| Failure::failed(format_args!("writing {}", out.display()), &error))?;
+            fs::remove_file(out).map_err(|error| CommandError::failed(format_args!("writing {}", out.display()), &error))?;
             node = next;
             continue;
         }
@@ -396,7 +396,7 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
         let exit = told(&outcome, Some(node), output)?;
         if exit == Exit::Done {
             if ip_of(address).is_none() {
-                save_name(connection, Member { node, address: address.clone() }, output);
+                save_name(connection, MemberAddress { node, address: address.clone() }, output);
             }
             output.remark(format_args!(
                 "next, on the machine for node {node}: {}, then \
@@ -411,7 +411,7 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<Exit
 }
 
 /// Adds an invited member to the client folder. Later commands couldn't learn the host name: nodes report IP addresses.
-fn save_name(connection: &ConnectionArguments, invited: Member, output: &Output) {
+fn save_name(connection: &ConnectionArguments, invited: MemberAddress, output: &Output) {
     let mut members = connection.saved_members();
     members.retain(|member| member.node != invited.node);
     members.push(invited);
@@ -424,9 +424,9 @@ async fn change_members(
     connection: &ConnectionArguments,
     change: MembershipChange,
     data_loss: DataLoss,
-    added: Option<Member>,
+    added: Option<MemberAddress>,
     output: &mut Output,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, CommandError> {
     let client = connection.connect().await?;
     // Before the change, which may remove the only member that has the keys.
     if let MembershipChange::Reconfigure { promote, remove } = &change {
@@ -441,7 +441,7 @@ async fn change_members(
     let promotes = matches!(&change, MembershipChange::Reconfigure { promote, .. } if !promote.is_empty());
     let outcome = if promotes { copying::report_during(asking, connection, output).await } else { asking.await };
     // With a short time limit, the client gives up before the leader says "not yet".
-    if matches!(outcome, Ok(ChangeMembersOutcome::NotYet { .. }) | Err(Failure { exit: Exit::Unknown, .. })) {
+    if matches!(outcome, Ok(ChangeMembersOutcome::NotYet { .. }) | Err(CommandError { exit: Exit::Unknown, .. })) {
         warn_of_troubles(&client, &change, output).await;
     }
     let exit = told(&outcome?, None, output)?;
@@ -480,7 +480,7 @@ async fn ask(
     connection: &ConnectionArguments,
     change: MembershipChange,
     data_loss: DataLoss,
-) -> Result<ChangeMembersOutcome, Failure> {
+) -> Result<ChangeMembersOutcome, CommandError> {
     let deadline = Instant::now() + connection.time_max();
     let mut changed = false;
     loop {
@@ -493,7 +493,7 @@ async fn ask(
             Ok(ChangeMembersOutcome::AlreadySo) if changed => return Ok(ChangeMembersOutcome::Changed),
             Ok(outcome) => return Ok(outcome),
             Err(error @ ChangeMembersError::LastCopy { .. }) => {
-                return Err(Failure::failed("the members were not changed", &error).hint(LAST_COPY_HINT));
+                return Err(CommandError::failed("the members were not changed", &error).hint(LAST_COPY_HINT));
             }
             Err(error) => {
                 let exit = match &error {
@@ -502,14 +502,14 @@ async fn ask(
                     _ => Exit::Failed,
                 };
                 let message = format!("changing the members: {}", causes(&error));
-                return Err(Failure::new(exit, message).caused_by(&error).hint("it is safe to run the command again"));
+                return Err(CommandError::new(exit, message).caused_by(&error).hint("it is safe to run the command again"));
             }
         }
     }
 }
 
 /// Prints the outcome; `invited` is the node that the change added.
-fn told(outcome: &ChangeMembersOutcome, invited: Option<NodeId>, output: &mut Output) -> Result<Exit, Failure> {
+fn told(outcome: &ChangeMembersOutcome, invited: Option<NodeId>, output: &mut Output) -> Result<Exit, CommandError> {
     let (exit, word, reason) = match outcome {
         ChangeMembersOutcome::AlreadySo => (Exit::Done, "already so", None),
         ChangeMembersOutcome::Changed => (Exit::Done, "changed", None),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use blockraft_client::{IpnsKey, KeySet, RecordTimes, SELF_KEY, SwarmError, SwarmFault};
+use blockraft_client::{IpnsKey, KeySet, RecordTimes, SELF_KEY, SwarmError, SwarmFailureKind};
 use blockraft_input::shown::escaped;
 use blockraft_input::{duration, value};
 use clap::{Args, Subcommand};
@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::commands::key::KeysArguments;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, CommandError, causes};
 use crate::output::Output;
 use crate::swarm_failure::{nodes, swarm_failure};
 use crate::typed;
@@ -67,7 +67,7 @@ pub(crate) struct ResolveArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: NameCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: NameCommand, output: &mut Output) -> Result<Exit, CommandError> {
     match command {
         NameCommand::Publish(arguments) => {
             arguments.key.keys.with(async |keys| publish(&keys, &arguments, output).await).await?;
@@ -94,7 +94,7 @@ pub(crate) async fn run(command: NameCommand, output: &mut Output) -> Result<Exi
     Ok(Exit::Done)
 }
 
-async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Output) -> Result<(), Failure> {
+async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Output) -> Result<(), CommandError> {
     let PublishArguments { reference, lifetime, ttl, sequence, allow_offline, key: KeyArguments { key, .. } } =
         arguments;
     typed::warn_of_label(reference, output);
@@ -116,11 +116,11 @@ async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Outpu
     let mut times = RecordTimes::default();
     (times.lifetime, times.ttl, times.sequence, times.allows_offline) = (*lifetime, *ttl, *sequence, *allow_offline);
     let IpnsKey { id, .. } = keys.publish(key, reference, times).await.map_err(|error| match &error {
-        SwarmError::Failed { fault: SwarmFault::Unreachable, .. } => {
-            Failure { exit: Exit::Unknown, ..swarm_failure(&error) }
+        SwarmError::Failed { fault: SwarmFailureKind::Unreachable, .. } => {
+            CommandError { exit: Exit::Unknown, ..swarm_failure(&error) }
                 .hint("the reference is published: its record follows when the DHT or a router takes it")
         }
-        SwarmError::Failed { fault: SwarmFault::Absent, .. } => swarm_failure(&error)
+        SwarmError::Failed { fault: SwarmFailureKind::Absent, .. } => swarm_failure(&error)
             .hint("an IPNS name publishes a reference, not a CID: create one with `blockraft ref set NAME CID`"),
         _ => swarm_failure(&error),
     })?;

@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::commands::owner_lookup::find_owner;
 use crate::commands::{pin, reference};
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::size;
 use crate::typed;
@@ -65,7 +65,7 @@ pub(crate) struct OwnerArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: OwnerCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: OwnerCommand, output: &mut Output) -> Result<Exit, CommandError> {
     match command {
         OwnerCommand::Set(arguments) => set(arguments, output).await,
         OwnerCommand::Ls(arguments) => list(arguments, output).await,
@@ -73,10 +73,10 @@ pub(crate) async fn run(command: OwnerCommand, output: &mut Output) -> Result<Ex
     }
 }
 
-async fn set(arguments: SetArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn set(arguments: SetArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let SetArguments { quota, no_quota, grant, revoke, share, no_share, of } = arguments;
     if let Some(name) = grant.iter().find(|name| revoke.contains(name)) {
-        return Err(Failure::usage(format!("give {} to either --ref or --no-ref", escaped(name))));
+        return Err(CommandError::usage(format!("give {} to either --ref or --no-ref", escaped(name))));
     }
     let mut update = OwnerUpdate::default();
     update.quota = (no_quota || quota.is_some()).then_some(quota);
@@ -102,7 +102,7 @@ pub(crate) fn remark_on_new(owner: &Owner, quota: Option<u64>, output: &Output) 
     output.remark(format_args!("The owner {owner} is new{limit}."));
 }
 
-async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let (client, mut after) = (arguments.connection.connect().await?, None::<String>);
     loop {
         let mut page = client.owners(after.as_deref()).await.map_err(|error| pin::failure(&error))?;
@@ -115,7 +115,7 @@ async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Failu
     Ok(Exit::Done)
 }
 
-fn show(owner: &ListedOwner, garbage: u64, output: &mut Output) -> Result<(), Failure> {
+fn show(owner: &ListedOwner, garbage: u64, output: &mut Output) -> Result<(), CommandError> {
     let ListedOwner { name, quota, may_share, references, pins, pinned_bytes, uploaded_bytes, .. } = owner;
     let used = pinned_bytes.saturating_add(*uploaded_bytes);
     let limit = quota.map(|quota| format!(" of {}", size::human(quota))).unwrap_or_default();
@@ -133,7 +133,7 @@ fn show(owner: &ListedOwner, garbage: u64, output: &mut Output) -> Result<(), Fa
     })
 }
 
-async fn remove(arguments: OwnerArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn remove(arguments: OwnerArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let OwnerArguments { owner, connection } = arguments;
     let client = connection.connect().await?;
     let existed = client.remove_owner(owner.as_str()).await.map_err(|error| pin::failure(&error))?;
@@ -142,7 +142,7 @@ async fn remove(arguments: OwnerArguments, output: &mut Output) -> Result<Exit, 
     Ok(if existed { Exit::Done } else { Exit::Absent })
 }
 
-fn print_outcome(owner: &Owner, word: &str, output: &mut Output) -> Result<(), Failure> {
+fn print_outcome(owner: &Owner, word: &str, output: &mut Output) -> Result<(), CommandError> {
     output.line(format_args!("{owner}  {word}"), || json!({ "name": owner.as_str(), "outcome": word }))
 }
 

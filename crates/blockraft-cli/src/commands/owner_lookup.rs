@@ -1,9 +1,9 @@
 //! Finds an owner by name, so that a mistyped name is noticed.
 
 use blockraft_catalog::Owner;
-use blockraft_client::{Client, GraphError, ListedOwner};
+use blockraft_client::{Client, DagError, ListedOwner};
 
-pub(crate) async fn find_owner(client: &Client, owner: &Owner) -> Result<Option<ListedOwner>, GraphError> {
+pub(crate) async fn find_owner(client: &Client, owner: &Owner) -> Result<Option<ListedOwner>, DagError> {
     // The list begins after a name, and a prefix sorts before the whole name.
     let mut after = owner.to_string();
     after.pop();

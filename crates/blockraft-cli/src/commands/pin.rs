@@ -11,11 +11,11 @@ mod values;
 use blockraft_blocks::Cid;
 use blockraft_catalog::Owner;
 use blockraft_client::{
-    Client, CoveringPin, GraphError, NamedPin, PinEdit, PinExtent, PinOptions, PinOutcome, PinSet, UnpinExtents,
+    Client, CoveringPin, DagError, NamedPin, PinEdit, PinExtent, PinOptions, PinOutcome, PinSet, UnpinExtents,
     UnpinOptions,
 };
 use blockraft_files::dag::path::ContentPath;
-use blockraft_files::{Keeping, resolve};
+use blockraft_files::{PinningImport, resolve};
 use blockraft_input::shown::escaped;
 use blockraft_protocol::client::PinSearch;
 use blockraft_protocol::client::swarm::ORIGINS_MAX;
@@ -28,13 +28,13 @@ use crate::commands::owner_lookup::find_owner;
 use crate::commands::pin::expiry::Expiry;
 use crate::commands::pin::outcome::{extent_name, print_outcome, word_of};
 use crate::connection::{ConnectionArguments, parse_path};
-use crate::exit::{Exit, Failure, causes, of_graph};
+use crate::exit::{Exit, CommandError, causes, of_graph};
 use crate::file_failure::file_failure;
 use crate::interrupt::{await_imports_of, interruptible};
-use crate::output::{Format, Output};
-use crate::reach::Reach;
-use crate::removals::{Removals, is_same_root};
-use crate::tally::Tally;
+use crate::output::{OutputFormat, Output};
+use crate::reach::Reachability;
+use crate::removals::{PinRemovals, is_same_root};
+use crate::tally::BlockCounter;
 use crate::typed;
 use crate::versions::remark_on_keeper;
 
@@ -140,7 +140,7 @@ pub(crate) struct PinLsArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit, CommandError> {
     if let PinCommand::Rm { pins: PinArguments { name: Some(name), .. }, .. }
     | PinCommand::Ls(PinLsArguments { name: Some(name), .. }) = &command
     {
@@ -149,15 +149,15 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
     match command {
         PinCommand::Add(PinAddArguments { meta, expires, fetch, origins, pins }) => {
             let expires = expires.unwrap_or(Expiry::Never);
-            typed::check_label(pins.name.as_deref().unwrap_or_default()).map_err(Failure::usage)?;
+            typed::check_label(pins.name.as_deref().unwrap_or_default()).map_err(CommandError::usage)?;
             values::warn_of_repeated_keys("--meta", &meta, output);
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
             let options = meta.into_iter().fold(options, |options, (key, value)| options.with_meta(key, value));
             if !fetch && origins.is_empty() {
-                return change(pins, Change::Add(options, expires), output).await;
+                return change(pins, PinOperation::Add(options, expires), output).await;
             }
             if ORIGINS_MAX < origins.len() {
-                return Err(Failure::usage(format!("a fetch has at most {ORIGINS_MAX} origins")));
+                return Err(CommandError::usage(format!("a fetch has at most {ORIGINS_MAX} origins")));
             }
             let (client, roots, skipped) = roots_of(&pins, output).await?;
             let expires = expires.resolve(&client).await?.map(|it| it.time);
@@ -184,17 +184,17 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
         }
         PinCommand::Expire { when, overdue: false, pins } => {
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
-            change(pins, Change::Expire(options, when), output).await
+            change(pins, PinOperation::Expire(options, when), output).await
         }
         PinCommand::Edit { values, pins } => {
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
-            change(pins, Change::Edit(options, values.into_edit(output)), output).await
+            change(pins, PinOperation::Edit(options, values.into_edit(output)), output).await
         }
         PinCommand::Rm { nameless, pins } => {
             let extents = if pins.direct { UnpinExtents::Only(PinExtent::Direct) } else { UnpinExtents::Widest };
             let name = if nameless { Some("") } else { pins.name.as_deref() };
             let options = name.into_iter().fold(UnpinOptions::new(extents), UnpinOptions::named);
-            change(pins, Change::Remove(options), output).await
+            change(pins, PinOperation::Remove(options), output).await
         }
         PinCommand::Ls(ls) if ls.long || ls.stuck || ls.overdue || ls.search.is_some() || ls.owner.is_some() => {
             search(ls, output).await
@@ -215,7 +215,7 @@ impl PinArguments {
 }
 
 #[derive(Debug)]
-enum Change {
+enum PinOperation {
     Add(PinOptions, Expiry),
     Expire(PinOptions, Expiry),
     Edit(PinOptions, PinEdit),
@@ -223,7 +223,7 @@ enum Change {
 }
 
 /// The client, the CIDs of the roots, and the exit code for the paths that don't resolve.
-async fn roots_of(arguments: &PinArguments, output: &mut Output) -> Result<(Client, Vec<Cid>, Exit), Failure> {
+async fn roots_of(arguments: &PinArguments, output: &mut Output) -> Result<(Client, Vec<Cid>, Exit), CommandError> {
     let paths = if arguments.cids.is_empty() { root_list::read().await? } else { arguments.cids.clone() };
     let client = arguments.connection.connect().await?;
     let (mut roots, mut exit) = (Vec::new(), Exit::Done);
@@ -236,37 +236,37 @@ async fn roots_of(arguments: &PinArguments, output: &mut Output) -> Result<(Clie
     Ok((client, roots, exit))
 }
 
-async fn change(arguments: PinArguments, change: Change, output: &mut Output) -> Result<Exit, Failure> {
+async fn change(arguments: PinArguments, change: PinOperation, output: &mut Output) -> Result<Exit, CommandError> {
     let (client, roots, skipped) = roots_of(&arguments, output).await?;
     // A removal can't be undone, so a mistyped argument cancels all of it.
-    if skipped != Exit::Done && matches!(change, Change::Remove(_)) {
+    if skipped != Exit::Done && matches!(change, PinOperation::Remove(_)) {
         output.remark("No pin was removed.");
         client.close().await;
         return Ok(skipped);
     }
     let deadline = match change {
-        Change::Add(_, expiry) | Change::Expire(_, expiry) => expiry.resolve(&client).await?,
-        Change::Edit(..) | Change::Remove(_) => None,
+        PinOperation::Add(_, expiry) | PinOperation::Expire(_, expiry) => expiry.resolve(&client).await?,
+        PinOperation::Edit(..) | PinOperation::Remove(_) => None,
     };
     let (mut exit, mut is_incomplete) = (Exit::Done, false);
-    let (pins, reach) = (arguments.pin_set(&client).expiring(deadline.map(|it| it.time)), Reach::default());
+    let (pins, reach) = (arguments.pin_set(&client).expiring(deadline.map(|it| it.time)), Reachability::default());
     let mut cids = core::pin::pin!(reach.while_there(&roots));
     while let Some(cid) = cids.next().await {
         let mut extent = arguments.extent();
         let changed = match &change {
-            Change::Expire(options, _) => pins.set_expiry(cid, options).await.map(|found| {
+            PinOperation::Expire(options, _) => pins.set_expiry(cid, options).await.map(|found| {
                 exit = exit.max(if found { Exit::Done } else { Exit::Absent });
                 if let Some(deadline) = deadline.filter(|_| found) {
                     output.remark(expiry::told(cid, deadline));
                 }
                 if found { "expiry set" } else { "not pinned" }
             }),
-            Change::Edit(options, edit) => pins.edit(cid, options, edit).await.map(|found| {
+            PinOperation::Edit(options, edit) => pins.edit(cid, options, edit).await.map(|found| {
                 exit = exit.max(if found { Exit::Done } else { Exit::Absent });
                 if found { "changed" } else { "not pinned" }
             }),
-            Change::Add(options, _) => {
-                let pinned = Tally::new(output.format()).of_pin(&client, cid, pins.add(cid, options)).await;
+            PinOperation::Add(options, _) => {
+                let pinned = BlockCounter::new(output.format()).of_pin(&client, cid, pins.add(cid, options)).await;
                 if deadline.is_some() && matches!(pinned, Ok(PinOutcome::AlreadyPinned)) {
                     output.warn(expiry::only_extended(cid));
                 } else if let (Some(deadline), Ok(_)) = (deadline, &pinned) {
@@ -274,23 +274,23 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
                 }
                 pinned.map(word_of)
             }
-            Change::Remove(options) => remove(&client, &pins, cid, options, output).await.map(|widest| {
+            PinOperation::Remove(options) => remove(&client, &pins, cid, options, output).await.map(|widest| {
                 extent = widest.unwrap_or(extent);
                 if widest.is_some() { "unpinned" } else { "not pinned" }
             }),
         };
-        is_incomplete |= matches!(changed, Err(GraphError::Incomplete { .. }));
+        is_incomplete |= matches!(changed, Err(DagError::Incomplete { .. }));
         let ended = print_outcome(cid, extent, changed.map_err(|error| failure(&error)), output)?;
         reach.heard(ended);
         exit = exit.max(ended);
     }
     reach.report(roots.len(), output);
-    if let (Change::Remove(_), Format::Text, Exit::Done | Exit::Failed) = (&change, output.format(), exit) {
+    if let (PinOperation::Remove(_), OutputFormat::Text, Exit::Done | Exit::Failed) = (&change, output.format(), exit) {
         for cid in &roots {
             remark_on_keeper(&client, cid, output).await;
         }
     }
-    if exit == Exit::Absent && matches!(change, Change::Expire(..) | Change::Edit(..)) {
+    if exit == Exit::Absent && matches!(change, PinOperation::Expire(..) | PinOperation::Edit(..)) {
         output.flush()?;
         renewal::suggest_options(&pins, &roots, output).await;
     }
@@ -298,7 +298,7 @@ async fn change(arguments: PinArguments, change: Change, output: &mut Output) ->
         output.remark("hint: with --fetch, a member fetches missing blocks from the IPFS network");
     }
     // A pin reads the links of its blocks, perhaps from the bucket.
-    if exit == Exit::Unknown && matches!(change, Change::Add(..)) {
+    if exit == Exit::Unknown && matches!(change, PinOperation::Add(..)) {
         bucket::warn_of_troubles(&client, output).await;
     }
     client.close().await;
@@ -312,8 +312,8 @@ async fn remove(
     cid: &Cid,
     options: &UnpinOptions,
     output: &Output,
-) -> Result<Option<PinExtent>, GraphError> {
-    let removals = Removals::of_root(client, cid, output).await;
+) -> Result<Option<PinExtent>, DagError> {
+    let removals = PinRemovals::of_root(client, cid, output).await;
     let removal = pins.remove_own(cid, options).await?;
     if removal.widest.is_some() {
         removals.report(client, output).await;
@@ -326,7 +326,7 @@ async fn remove(
 }
 
 /// The CID at the end of a path. The block of a CID alone may be absent.
-pub(crate) async fn resolved(client: &Client, path: ContentPath) -> Result<Cid, Failure> {
+pub(crate) async fn resolved(client: &Client, path: ContentPath) -> Result<Cid, CommandError> {
     if path.names.is_empty() {
         return Ok(path.root);
     }
@@ -350,7 +350,7 @@ pub(crate) async fn is_kept_whole(client: &Client, cid: &Cid, counts: impl Fn(&C
     false
 }
 
-async fn list(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn list(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
     let pins = client.pin_set().list();
     let mut pins = if arguments.name.is_some() { pins.without_nameless() } else { pins };
@@ -363,17 +363,17 @@ async fn list(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Fa
     Ok(Exit::Done)
 }
 
-async fn require_owner(client: &Client, owner: Option<&Owner>) -> Result<(), Failure> {
+async fn require_owner(client: &Client, owner: Option<&Owner>) -> Result<(), CommandError> {
     if let Some(owner) = owner
         && find_owner(client, owner).await.map_err(|error| failure(&error))?.is_none()
     {
-        let absent = Failure::new(Exit::Absent, format!("there is no owner {owner}"));
+        let absent = CommandError::new(Exit::Absent, format!("there is no owner {owner}"));
         return Err(absent.hint("`blockraft owner ls` lists the owners"));
     }
     Ok(())
 }
 
-async fn search(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn search(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let PinLsArguments { quiet, long, search: text, owner, stuck, overdue, name, connection, .. } = arguments;
     let client = connection.connect().await?;
     require_owner(&client, owner.as_ref()).await?;
@@ -405,7 +405,7 @@ async fn search(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, 
     }
 }
 
-fn print(pin: &NamedPin, quiet: bool, output: &mut Output) -> Result<(), Failure> {
+fn print(pin: &NamedPin, quiet: bool, output: &mut Output) -> Result<(), CommandError> {
     let NamedPin { root, extent, name, is_complete } = pin;
     let word = extent_name(*extent);
     let object = || {
@@ -420,7 +420,7 @@ fn print(pin: &NamedPin, quiet: bool, output: &mut Output) -> Result<(), Failure
     }
 }
 
-async fn list_covers(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn list_covers(arguments: PinLsArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
     let mut exit = Exit::Done;
     for path in &arguments.cids {
@@ -452,7 +452,7 @@ async fn list_cover(
     cid: &Cid,
     arguments: &PinLsArguments,
     output: &mut Output,
-) -> Result<bool, Failure> {
+) -> Result<bool, CommandError> {
     let (mut after, mut is_found) = (None, false);
     loop {
         let page = client.pin_set().covering(cid, after).await.map_err(|error| failure(&error))?;
@@ -460,7 +460,7 @@ async fn list_cover(
             if arguments.name.as_ref().is_some_and(|part| !found.pin.name.contains(part.as_str())) {
                 continue;
             }
-            let is_plain = found.pin.is_complete || arguments.quiet && output.format() == Format::Text;
+            let is_plain = found.pin.is_complete || arguments.quiet && output.format() == OutputFormat::Text;
             let NamedPin { root, extent, name, .. } = &found.pin;
             let (sentence, fetch) =
                 if is_plain { None } else { fetch::describe(client, root, *extent, name).await }.unzip();
@@ -492,7 +492,7 @@ fn print_cover(
     fetch: Option<Value>,
     quiet: bool,
     output: &mut Output,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let pin = found.map(|found| &found.pin);
     let (word, via) = match pin {
         Some(pin) if is_same_root(&pin.root, cid) => (extent_name(pin.extent), None),
@@ -530,14 +530,14 @@ fn parse_name(text: &str) -> Result<String, String> {
 }
 
 /// Opens an import, which also ends at a signal.
-pub(crate) async fn open_import(client: &Client) -> Result<Keeping<PinSet>, GraphError> {
+pub(crate) async fn open_import(client: &Client) -> Result<PinningImport<PinSet>, DagError> {
     await_imports_of(client);
-    Keeping::begin(client.pin_set()).await
+    PinningImport::begin(client.pin_set()).await
 }
 
 /// A failed request about pins that ends the command.
-pub(crate) fn failure(error: &GraphError) -> Failure {
-    Failure::new(of_graph(error), causes(error)).caused_by(error)
+pub(crate) fn failure(error: &DagError) -> CommandError {
+    CommandError::new(of_graph(error), causes(error)).caused_by(error)
 }
 
 /// The longest name of a pin or a reference, in bytes.

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_client::{Client, OnUnknown, PutError, PutOutcome};
+use blockraft_client::{Client, OnUnknownOutcome, PutError, PutOutcome};
 use blockraft_input::shown::escaped;
 use clap::Args;
 use futures::{StreamExt, stream};
@@ -17,14 +17,14 @@ use serde_json::{Value, json};
 
 use crate::commands::full_disks;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure, causes, of_unavailable};
+use crate::exit::{Exit, CommandError, causes, of_unavailable};
 use crate::output::Output;
-use crate::progress::Progress;
+use crate::progress::TransferProgress;
 use crate::size;
 use crate::typed;
 
-use self::batches::{Batches, Pieces};
-use self::pieces::{Piece, PieceError};
+use self::batches::{BatchStream, PieceBatch};
+use self::pieces::{FilePiece, PieceError};
 
 /// Put files, or standard input, as blocks and print their CIDs.
 ///
@@ -59,29 +59,29 @@ pub(crate) struct PutArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: PutArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: PutArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let connection = arguments.connection.clone();
     full_disks::explain(upload(arguments, output).await, &connection, output).await
 }
 
-async fn upload(arguments: PutArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn upload(arguments: PutArguments, output: &mut Output) -> Result<Exit, CommandError> {
     check(&arguments)?;
     if arguments.chunk.is_some_and(|chunk| u64::from(BLOCK_BYTES_MAX) < chunk) {
         output.warn(format_args!("--chunk is lowered to {BLOCK_BYTES_MAX} bytes, the most that any block may have"));
     }
     let files = pieces::find(&arguments.files, arguments.recursive)?;
     let client = arguments.connection.connect().await?;
-    let progress = Arc::new(Progress::new(files.bytes, output.format()));
-    let batches = Batches::read(files, arguments.chunk, arguments.hash);
+    let progress = Arc::new(TransferProgress::new(files.bytes, output.format()));
+    let batches = BatchStream::read(files, arguments.chunk, arguments.hash);
     // A folder may hold a hundred thousand files, and each further put would only run into its time limit.
     let gone = AtomicBool::new(false);
-    let next = |mut batches: Batches| async {
+    let next = |mut batches: BatchStream| async {
         if gone.load(Ordering::Relaxed) { None } else { batches.next().await.map(|batch| (batch, batches)) }
     };
     let puts =
         stream::unfold(batches, next).map(|batch| put(&client, batch, &progress)).buffered(arguments.jobs.into());
     let mut puts = std::pin::pin!(puts);
-    let mut total = Total::default();
+    let mut total = PutTotals::default();
     while let Some(puts) = puts.next().await {
         progress.suspend(|| puts.iter().try_for_each(|put| total.print(put, &arguments, output)))?;
         gone.store(total.is_unreachable, Ordering::Relaxed);
@@ -98,7 +98,7 @@ async fn upload(arguments: PutArguments, output: &mut Output) -> Result<Exit, Fa
 }
 
 /// A piece and the outcome of its put.
-struct Put {
+struct PieceOutcome {
     source: String,
     offset: u64,
     block: Option<Block>,
@@ -111,7 +111,7 @@ enum NotPut {
 }
 
 #[derive(Default)]
-struct Total {
+struct PutTotals {
     blocks: u64,
     bytes: u64,
     created: u64,
@@ -123,24 +123,24 @@ struct Total {
 }
 
 /// Puts the pieces of a batch with a single request, or with a few if the pieces are long.
-async fn put(client: &Client, batch: Pieces, progress: &Progress) -> Vec<Put> {
+async fn put(client: &Client, batch: PieceBatch, progress: &TransferProgress) -> Vec<PieceOutcome> {
     let blocks = batch.iter().filter_map(|piece| piece.as_ref().ok()).map(|piece| piece.block.clone()).collect();
-    let mut outcomes = client.put_many(blocks, OnUnknown::Resolve).await.into_iter();
-    let mut put = |piece: Result<Piece, PieceError>| match piece {
+    let mut outcomes = client.put_many(blocks, OnUnknownOutcome::Resolve).await.into_iter();
+    let mut put = |piece: Result<FilePiece, PieceError>| match piece {
         Err(error) => {
-            Put { source: error.source_name().to_owned(), offset: 0, block: None, outcome: Err(NotPut::Unread(error)) }
+            PieceOutcome { source: error.source_name().to_owned(), offset: 0, block: None, outcome: Err(NotPut::Unread(error)) }
         }
-        Ok(Piece { source, offset, block }) => {
+        Ok(FilePiece { source, offset, block }) => {
             let outcome = outcomes.next().expect("there is an outcome for each block");
             progress.advance(block.bytes().len() as u64);
-            Put { source, offset, block: Some(block), outcome: outcome.map_err(NotPut::Unput) }
+            PieceOutcome { source, offset, block: Some(block), outcome: outcome.map_err(NotPut::Unput) }
         }
     };
     batch.into_iter().map(&mut put).collect()
 }
 
-impl Total {
-    fn print(&mut self, put: &Put, arguments: &PutArguments, output: &mut Output) -> Result<(), Failure> {
+impl PutTotals {
+    fn print(&mut self, put: &PieceOutcome, arguments: &PutArguments, output: &mut Output) -> Result<(), CommandError> {
         self.blocks += 1;
         let bytes = put.block.as_ref().map(|block| block.bytes().len() as u64);
         let word = match &put.outcome {
@@ -171,13 +171,13 @@ impl Total {
                 format!("{cid}  {}  {}", escaped(&put.source), put.offset)
             }
             (Some(cid), None) => format!("{cid}  {}", escaped(&put.source)),
-            _ if output.format() == crate::output::Format::Text => return Ok(()),
+            _ if output.format() == crate::output::OutputFormat::Text => return Ok(()),
             _ => String::new(),
         };
         output.line(text, object)
     }
 
-    fn complain(&mut self, put: &Put, error: &NotPut, output: &Output) -> String {
+    fn complain(&mut self, put: &PieceOutcome, error: &NotPut, output: &Output) -> String {
         self.failed += 1;
         if let NotPut::Unput(error) = error {
             output.note_cause(error);
@@ -204,7 +204,7 @@ impl Total {
     }
 }
 
-impl std::fmt::Display for Total {
+impl std::fmt::Display for PutTotals {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { created, present, failed, .. } = self;
         write!(f, "{} in {} blocks: ", size::human(self.bytes), created + present)?;
@@ -212,12 +212,12 @@ impl std::fmt::Display for Total {
     }
 }
 
-fn check(arguments: &PutArguments) -> Result<(), Failure> {
+fn check(arguments: &PutArguments) -> Result<(), CommandError> {
     typed::check_stdin_once(&arguments.files)?;
     match arguments.chunk {
-        Some(0) => Err(Failure::usage("--chunk must be at least 1 byte")),
+        Some(0) => Err(CommandError::usage("--chunk must be at least 1 byte")),
         Some(_) if arguments.codec != Codec::RAW => {
-            Err(Failure::usage("--chunk makes raw blocks, so it can't be used with another --codec"))
+            Err(CommandError::usage("--chunk makes raw blocks, so it can't be used with another --codec"))
         }
         Some(_) | None => Ok(()),
     }

@@ -7,7 +7,7 @@ use blockraft_server::recover::data_dir_in;
 use clap::Args;
 use serde_json::json;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::typed;
 
@@ -19,11 +19,11 @@ pub(crate) struct RebuildCatalogArguments {
     data: PathBuf,
 }
 
-pub(crate) fn run(arguments: &RebuildCatalogArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) fn run(arguments: &RebuildCatalogArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let data = &arguments.data;
     data_dir_in(data)
         .and_then(|path| request_rebuild(&path))
-        .map_err(|error| Failure::failed(format_args!("requesting a rebuild in {}", data.display()), error.as_ref()))?;
+        .map_err(|error| CommandError::failed(format_args!("requesting a rebuild in {}", data.display()), error.as_ref()))?;
     output.line("requested", || json!({ "outcome": "requested" }))?;
     output.flush()?;
     output.remark("Start the node, wait for `catalog_rebuilt` in its log, then run `blockraft scrub`.");

@@ -3,18 +3,18 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal};
+use blockraft_driver::forced_recovery::{RecoveryPlan, RecoveryRefusal};
 use blockraft_input::shell::ShellCommand;
 use blockraft_server::data_dir::NodeFile;
 use blockraft_server::internal::{MemberNames, bucket_prefix, fenced_by, is_rehearsal, starts_with_secret};
-use blockraft_server::recover::{Recovered, Survey, further_checkpoint, is_rolled_back, recover, survey};
+use blockraft_server::recover::{RecoveryOutcome, DataDirSurvey, further_checkpoint, is_rolled_back, recover, survey};
 use blockraft_server::recover::{data_dir_in, lift_fence, mark_as_rehearsal};
 use blockraft_types::{Membership, NodeId, Position};
 use clap::Args;
 use serde_json::json;
 
 use crate::commands::pin::expiry;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::member_name::{IdOrName, legend};
 use crate::output::Output;
 use crate::typed;
@@ -44,7 +44,7 @@ pub(crate) struct RecoverArguments {
     rehearsal: bool,
 }
 
-pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let RecoverArguments { data, lost, from_snapshot, accept_data_loss, lift_fence, rehearsal } = arguments;
     let data = data.iter().map(|path| data_dir_in(path).map_err(|error| unreadable(path, &error)));
     let data = data.collect::<Result<Vec<_>, _>>()?;
@@ -67,13 +67,13 @@ pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Re
             Ok(Exit::Done)
         }
         _ if *accept_data_loss => {
-            Err(Failure::usage("give --data only once: after a recovery, one node goes on alone"))
+            Err(CommandError::usage("give --data only once: after a recovery, one node goes on alone"))
         }
         directories => compare(directories, output).await,
     }
 }
 
-async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Failure> {
+async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, CommandError> {
     let mut surveys = Vec::with_capacity(directories.len());
     for path in directories {
         let surveyed = survey(path).map_err(|error| unreadable(path, &error))?;
@@ -88,11 +88,11 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, F
         surveys.push((path, surveyed, rolled_back));
     }
     if surveys.iter().any(|(_, survey, _)| surveys.iter().any(|(_, other, _)| other.cluster != survey.cluster)) {
-        return Err(Failure::usage("these are data directories of different clusters"));
+        return Err(CommandError::usage("these are data directories of different clusters"));
     }
     // The state that a recovery would keep, compared as in an election (Raft paper, section 5.4.1).
     let furthest = surveys.iter().map(|(_, survey, _)| survey.remnant.reach()).max();
-    for (path, Survey { cluster, remnant }, rolled_back) in &surveys {
+    for (path, DataDirSurvey { cluster, remnant }, rolled_back) in &surveys {
         let reach = remnant.reach();
         let is_furthest = Some(reach) == furthest;
         let (node, term, last) = (remnant.node, remnant.hard_state.term, remnant.last);
@@ -148,11 +148,11 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<Exit, F
 }
 
 /// Returns false if the node was recovered before.
-async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut Output) -> Result<bool, Failure> {
-    let failed = |error: anyhow::Error| Failure::failed(format_args!("recovering {}", path.display()), error.as_ref());
+async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut Output) -> Result<bool, CommandError> {
+    let failed = |error: anyhow::Error| CommandError::failed(format_args!("recovering {}", path.display()), error.as_ref());
     let mut names = MemberNames::default();
     if lost.iter().any(|member| matches!(member, IdOrName::Name(_))) {
-        let Survey { remnant, .. } = survey(path).map_err(|error| unreadable(path, &error))?;
+        let DataDirSurvey { remnant, .. } = survey(path).map_err(|error| unreadable(path, &error))?;
         let membership = remnant.membership();
         names = MemberNames::read(path, membership).map_err(|error| unreadable(path, &error))?;
         // After a recovery, the names of the lost members are still listed, but have no ids.
@@ -173,9 +173,9 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
     }
     let mut lost = lost.iter().map(|member| member.among(&names)).collect::<Result<BTreeSet<_>, _>>()?;
     if is_snapshot {
-        let Survey { remnant, .. } = survey(path).map_err(failed)?;
+        let DataDirSurvey { remnant, .. } = survey(path).map_err(failed)?;
         if 1 < remnant.membership().members().count() {
-            return Err(Failure::usage(
+            return Err(CommandError::usage(
                 "this snapshot has other members: list them in --lost, without --from-snapshot",
             ));
         }
@@ -185,11 +185,11 @@ async fn go_on(path: &Path, lost: &[IdOrName], is_snapshot: bool, output: &mut O
         return Err(refusal.hint("for an old disk snapshot of a single node, use --from-snapshot"));
     }
     let recovered = recover(path, &lost).await.map_err(failed)?;
-    let Recovered { before: remnant, plan } = recovered;
+    let RecoveryOutcome { before: remnant, plan } = recovered;
     let node = remnant.node;
     let succession = match plan {
-        Plan::AlreadySo => return already_so(node, output),
-        Plan::Append(succession) => succession,
+        RecoveryPlan::AlreadySo => return already_so(node, output),
+        RecoveryPlan::Append(succession) => succession,
     };
     let position = succession.entry.head.position;
     let removed = ids(succession.removed);
@@ -255,10 +255,10 @@ fn print_next_steps(path: &Path, output: &mut Output) {
     }
 }
 
-fn lift_fences(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Failure> {
+fn lift_fences(directories: &[PathBuf], output: &mut Output) -> Result<Exit, CommandError> {
     for path in directories {
         let failed = |error: anyhow::Error| {
-            Failure::failed(format_args!("lifting the fence of {}", path.display()), error.as_ref())
+            CommandError::failed(format_args!("lifting the fence of {}", path.display()), error.as_ref())
         };
         let outcome = if lift_fence(path).map_err(failed)? { "lifted" } else { "already so" };
         output.line(
@@ -273,13 +273,13 @@ fn lift_fences(directories: &[PathBuf], output: &mut Output) -> Result<Exit, Fai
     Ok(Exit::Done)
 }
 
-fn already_so(node: NodeId, output: &mut Output) -> Result<bool, Failure> {
+fn already_so(node: NodeId, output: &mut Output) -> Result<bool, CommandError> {
     output.line("already so", || json!({ "outcome": "already so", "node": node.0 }))?;
     Ok(false)
 }
 
-fn unreadable(path: &Path, error: &anyhow::Error) -> Failure {
-    Failure::failed(format_args!("looking into {}", path.display()), error.as_ref())
+fn unreadable(path: &Path, error: &anyhow::Error) -> CommandError {
+    CommandError::failed(format_args!("looking into {}", path.display()), error.as_ref())
 }
 
 async fn name_later_state(path: &Path, reach: Position, output: &Output) {

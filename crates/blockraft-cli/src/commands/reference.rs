@@ -5,8 +5,8 @@ mod rollback;
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, Reserved, Target};
-use blockraft_client::{Client, Consistency, GraphError, Import, Reference, ReferenceChange, Setting};
+use blockraft_catalog::{Label, Reserved, ReferenceTarget};
+use blockraft_client::{Client, Consistency, DagError, Import, Reference, ReferenceChange, ReferenceVersion};
 use blockraft_files::dag::path::ContentPath;
 use blockraft_http::{is_symbolic_link, redirects_warnings};
 use blockraft_input::shell::ShellCommand;
@@ -16,13 +16,13 @@ use serde_json::{Value, json};
 
 use crate::commands::pin::{NAME_BYTES_MAX, failure, open_import, resolved};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid, parse_path};
-use crate::exit::{Exit, Failure, causes, of_graph};
-use crate::output::{Format, Output};
-use crate::removals::Removals;
+use crate::exit::{Exit, CommandError, causes, of_graph};
+use crate::output::{OutputFormat, Output};
+use crate::removals::PinRemovals;
 use crate::span::utc;
-use crate::tally::Tally;
+use crate::tally::BlockCounter;
 use crate::typed;
-use crate::versions::{self, Staging};
+use crate::versions::{self, StagingPin};
 
 /// A reference is a stable name for a changing CID, like a branch in Git.
 #[derive(Debug, Subcommand)]
@@ -112,18 +112,18 @@ pub(crate) struct RefRmArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: RefCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: RefCommand, output: &mut Output) -> Result<Exit, CommandError> {
     match command {
         RefCommand::Ls(arguments) => list(arguments, output).await,
-        RefCommand::Get(arguments) => get(arguments, Shown::Current, output).await,
-        RefCommand::Log { long, reference } => get(reference, Shown::History { long }, output).await,
+        RefCommand::Get(arguments) => get(arguments, ReferenceView::Current, output).await,
+        RefCommand::Log { long, reference } => get(reference, ReferenceView::History { long }, output).await,
         RefCommand::Set(arguments) => set(*arguments, output).await,
         RefCommand::Keep(arguments) => keep(arguments, output).await,
         RefCommand::Rm(arguments) => remove(arguments, output).await,
     }
 }
 
-async fn list(arguments: RefLsArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn list(arguments: RefLsArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let RefLsArguments { prefix, consistency, connection } = arguments;
     typed::warn_of_label(&prefix, output);
     let client = connection.connect().await?;
@@ -150,25 +150,25 @@ async fn list(arguments: RefLsArguments, output: &mut Output) -> Result<Exit, Fa
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Shown {
+enum ReferenceView {
     Current,
     History { long: bool },
 }
 
-async fn get(arguments: RefGetArguments, shown: Shown, output: &mut Output) -> Result<Exit, Failure> {
+async fn get(arguments: RefGetArguments, shown: ReferenceView, output: &mut Output) -> Result<Exit, CommandError> {
     let RefGetArguments { name, consistency, connection } = arguments;
     typed::warn_of_label(&name, output);
     let client = connection.connect().await?;
     let found = client.reference(&name, consistency.get()).await.map_err(|error| failure(&error))?;
     let times = match shown {
-        Shown::History { long } if long || output.format() == Format::Json => {
+        ReferenceView::History { long } if long || output.format() == OutputFormat::Json => {
             times(&client, &name, consistency.get()).await.map_err(|error| failure(&error))?
         }
         _ => BTreeMap::new(),
     };
     client.close().await;
     let Reference { current, history } = found.ok_or_else(|| absent(&name))?;
-    let Shown::History { long } = shown else {
+    let ReferenceView::History { long } = shown else {
         return output.line(&current.target, || object(&name, &current)).map(|()| Exit::Done);
     };
     for setting in [current].iter().chain(&history) {
@@ -184,33 +184,33 @@ async fn get(arguments: RefGetArguments, shown: Shown, output: &mut Output) -> R
 }
 
 /// When a reference was changed, in seconds since 1970, by log index.
-async fn times(client: &Client, name: &str, consistency: Consistency) -> Result<BTreeMap<u64, u64>, GraphError> {
+async fn times(client: &Client, name: &str, consistency: Consistency) -> Result<BTreeMap<u64, u64>, DagError> {
     let Some(times) = Label::new(name).ok().and_then(|name| name.times_reference()) else { return Ok(BTreeMap::new()) };
     let found = client.reference(times.as_str(), consistency).await?;
     let records = found.into_iter().flat_map(|Reference { current, history }| history.into_iter().chain([current]));
-    Ok(records.filter_map(|record| Target(record.target).record::<(u64, u64)>().ok()).collect())
+    Ok(records.filter_map(|record| ReferenceTarget(record.target).record::<(u64, u64)>().ok()).collect())
 }
 
-async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let RefSetArguments { name, cid, expect, new, no_pin, connection } = arguments;
     let client = connection.connect().await?;
     let cid = resolved(&client, cid).await?;
     refuse_link(&client, &cid).await?;
     let expected = match (new, expect) {
-        (false, None) => Expected::Anything,
-        (_, expect) => Expected::Exactly(expect),
+        (false, None) => ExpectedCid::Anything,
+        (_, expect) => ExpectedCid::Exactly(expect),
     };
-    if let Expected::Exactly(cid) = &expected
+    if let ExpectedCid::Exactly(cid) = &expected
         && current(&client, &name).await? != *cid
     {
         // Before the pin, which would stay.
         return Err(differs(&client, &name).await?);
     }
-    let mut staging = Staging::default();
+    let mut staging = StagingPin::default();
     if !no_pin {
-        staging = Staging::of(&client, &name, None).await.map_err(|error| failed(&name, &error))?;
+        staging = StagingPin::of(&client, &name, None).await.map_err(|error| failed(&name, &error))?;
     }
-    let removals = Removals::of_versions(&client, &name, output).await;
+    let removals = PinRemovals::of_versions(&client, &name, output).await;
     let before = if no_pin {
         change(&client, None, &name, expected, Some(&cid)).await?
     } else if let Some(before) = Box::pin(roll_back(&client, &name, &expected, &cid)).await? {
@@ -243,14 +243,14 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<Exit, Fa
 }
 
 /// Moves a reference back to a tenant's version, and returns the CID before. `None` if `cid` is no such version.
-async fn roll_back(client: &Client, name: &str, expected: &Expected, cid: &Cid) -> Result<Option<Cid>, Failure> {
+async fn roll_back(client: &Client, name: &str, expected: &ExpectedCid, cid: &Cid) -> Result<Option<Cid>, CommandError> {
     let expected = match expected {
-        Expected::Anything => None,
-        Expected::Exactly(Some(expected)) => Some(expected),
-        Expected::Exactly(None) => return Ok(None),
+        ExpectedCid::Anything => None,
+        ExpectedCid::Exactly(Some(expected)) => Some(expected),
+        ExpectedCid::Exactly(None) => return Ok(None),
     };
     match rollback::to_tenant_version(client, name, expected, cid).await {
-        Err(GraphError::ReferenceDiffers) => Err(differs(client, name).await?),
+        Err(DagError::ReferenceDiffers) => Err(differs(client, name).await?),
         before => before.map_err(|error| failed(name, &error)),
     }
 }
@@ -259,14 +259,14 @@ async fn roll_back(client: &Client, name: &str, expected: &Expected, cid: &Cid) 
 async fn pin_and_move(
     client: &Client,
     name: &str,
-    staging: &Staging,
-    expected: Expected,
+    staging: &StagingPin,
+    expected: ExpectedCid,
     cid: &Cid,
     output: &Output,
-) -> Result<Option<Cid>, Failure> {
+) -> Result<Option<Cid>, CommandError> {
     let (pins, options) = staging.pins(client).await;
     let pin = pins.add(cid, &options);
-    Tally::new(output.format()).of_pin(client, cid, pin).await.map_err(|error| Failure {
+    BlockCounter::new(output.format()).of_pin(client, cid, pin).await.map_err(|error| CommandError {
         message: format!("{} wasn't set: pinning {cid}: {}", escaped(name), causes(&error)),
         hint: (of_graph(&error) == Exit::Absent)
             .then(|| "--no-pin sets a reference to blocks that aren't all in the cluster".to_owned()),
@@ -282,13 +282,13 @@ async fn pin_and_move(
     before
 }
 
-async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let RefKeepArguments { name, versions, connection } = arguments;
     typed::warn_of_label(&name, output);
     let (client, shown) = (connection.connect().await?, escaped(&name));
     let target = current(&client, &name).await?;
     if let Some(versions) = versions {
-        let removals = Removals::of_versions(&client, &name, output).await;
+        let removals = PinRemovals::of_versions(&client, &name, output).await;
         client.keep_versions(&name, versions).await.map_err(|error| failure(&error))?;
         removals.report(&client, output).await;
     }
@@ -305,9 +305,9 @@ async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, 
 }
 
 /// Refuses a target that is a symbolic link, since a site would serve the link's text.
-async fn refuse_link(client: &Client, target: &Cid) -> Result<(), Failure> {
+async fn refuse_link(client: &Client, target: &Cid) -> Result<(), CommandError> {
     if is_symbolic_link(client, target).await {
-        return Err(Failure::usage(format!("{target} is a symbolic link, so the reference wasn't changed"))
+        return Err(CommandError::usage(format!("{target} is a symbolic link, so the reference wasn't changed"))
             .hint("use the CID of the link's target"));
     }
     Ok(())
@@ -320,13 +320,13 @@ pub(crate) async fn warn_of_redirects(client: &Client, root: &Cid, output: &Outp
     }
 }
 
-async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
     let (mut exit, mut deleted) = (Exit::Done, Vec::new());
     for name in &arguments.names {
         typed::warn_of_label(name, output);
-        let removals = Removals::of_versions(&client, name, output).await;
-        match change(&client, None, name, Expected::Anything, None).await {
+        let removals = PinRemovals::of_versions(&client, name, output).await;
+        match change(&client, None, name, ExpectedCid::Anything, None).await {
             Ok(before) => {
                 removals.report(&client, output).await;
                 deleted.extend(before.is_some().then_some(name));
@@ -371,7 +371,7 @@ async fn warn_of_published(client: &Client, deleted: &[&String], output: &Output
 
 /// The CID that a reference must have for a change.
 #[derive(Clone, Debug)]
-enum Expected {
+enum ExpectedCid {
     /// Any, or none.
     Anything,
     /// This one; `None` if the reference must not exist.
@@ -383,16 +383,16 @@ pub(crate) async fn publish(
     client: &Client,
     import: &Import,
     name: &str,
-    staging: &Staging,
+    staging: &StagingPin,
     target: &Cid,
     output: &Output,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     if let Err(failure) = refuse_link(client, target).await {
         staging.undo(client, target).await;
         return Err(failure);
     }
-    let removals = Removals::of_versions(client, name, output).await;
-    let before = change(client, Some(import), name, Expected::Anything, Some(target)).await;
+    let removals = PinRemovals::of_versions(client, name, output).await;
+    let before = change(client, Some(import), name, ExpectedCid::Anything, Some(target)).await;
     if !has_moved(&before, target) {
         staging.undo(client, target).await;
     }
@@ -400,13 +400,13 @@ pub(crate) async fn publish(
     output.remark(format_args!("The reference {} names {target}.", escaped(name)));
     let finished = staging.finish(client, name).await;
     removals.report(client, output).await;
-    finished.map_err(|error| Failure {
+    finished.map_err(|error| CommandError {
         message: format!("{} was set, but applying --keep failed: {}", escaped(name), causes(&error)),
         ..failure(&error)
     })
 }
 
-fn has_moved(before: &Result<Option<Cid>, Failure>, target: &Cid) -> bool {
+fn has_moved(before: &Result<Option<Cid>, CommandError>, target: &Cid) -> bool {
     before.as_ref().is_ok_and(|before| before.as_ref() != Some(target))
 }
 
@@ -417,13 +417,13 @@ async fn change(
     client: &Client,
     import: Option<&Import>,
     name: &str,
-    expected: Expected,
+    expected: ExpectedCid,
     target: Option<&Cid>,
-) -> Result<Option<Cid>, Failure> {
+) -> Result<Option<Cid>, CommandError> {
     for _ in 0..ATTEMPTS_MAX {
         let before = match &expected {
-            Expected::Exactly(cid) => cid.clone(),
-            Expected::Anything => current(client, name).await?,
+            ExpectedCid::Exactly(cid) => cid.clone(),
+            ExpectedCid::Anything => current(client, name).await?,
         };
         if before.as_ref() == target {
             return Ok(before);
@@ -435,39 +435,39 @@ async fn change(
         };
         match (changed, &expected) {
             (Ok(()), _) => return Ok(before),
-            (Err(GraphError::ReferenceDiffers), Expected::Anything) => {}
-            (Err(GraphError::ReferenceDiffers), _) => return Err(differs(client, name).await?),
+            (Err(DagError::ReferenceDiffers), ExpectedCid::Anything) => {}
+            (Err(DagError::ReferenceDiffers), _) => return Err(differs(client, name).await?),
             (Err(error), _) => return Err(failed(name, &error)),
         }
     }
     let message = format!("{}: too many concurrent changes of the reference; try again", escaped(name));
-    Err(Failure::new(Exit::Failed, message))
+    Err(CommandError::new(Exit::Failed, message))
 }
 
-async fn current(client: &Client, name: &str) -> Result<Option<Cid>, Failure> {
+async fn current(client: &Client, name: &str) -> Result<Option<Cid>, CommandError> {
     let found = client.reference(name, Consistency::Linearizable).await.map_err(|error| failed(name, &error))?;
     Ok(found.map(|reference| reference.current.target))
 }
 
-async fn differs(client: &Client, name: &str) -> Result<Failure, Failure> {
+async fn differs(client: &Client, name: &str) -> Result<CommandError, CommandError> {
     let message = match current(client, name).await? {
         Some(cid) => format!("{} wasn't changed: its CID is {cid}", escaped(name)),
         None => format!("{} wasn't changed: it doesn't exist", escaped(name)),
     };
-    Ok(Failure::new(Exit::Failed, message))
+    Ok(CommandError::new(Exit::Failed, message))
 }
 
-fn failed(name: &str, error: &GraphError) -> Failure {
+fn failed(name: &str, error: &DagError) -> CommandError {
     let hint = (of_graph(error) == Exit::Unknown)
         .then(|| format!("`{}` shows whether it changed", ShellCommand::new("blockraft ref get").operand(name)));
-    Failure { message: format!("{}: {}", escaped(name), causes(error)), hint, ..failure(error) }
+    CommandError { message: format!("{}: {}", escaped(name), causes(error)), hint, ..failure(error) }
 }
 
-fn absent(name: &str) -> Failure {
-    Failure::new(Exit::Absent, format!("there is no reference {}", escaped(name)))
+fn absent(name: &str) -> CommandError {
+    CommandError::new(Exit::Absent, format!("there is no reference {}", escaped(name)))
 }
 
-fn object(name: &str, setting: &Setting) -> Value {
+fn object(name: &str, setting: &ReferenceVersion) -> Value {
     json!({ "name": name, "cid": setting.target.to_string(), "index": setting.set.index.0 })
 }
 

@@ -2,19 +2,19 @@
 
 use std::path::{Path, PathBuf};
 
-use blockraft_client::{ClientConfig, Member};
+use blockraft_client::{ClientConfig, MemberAddress};
 use blockraft_input::value;
 use blockraft_server::address;
 use blockraft_server::data_dir::{DataDir, DataDirError};
 use blockraft_server::recover::survey;
-use blockraft_server::whereabouts::{self, Whereabouts};
+use blockraft_server::whereabouts::{self, MemberAddresses};
 use blockraft_transport::PeerAddress;
 use blockraft_types::NodeId;
 use clap::Args;
 use serde_json::json;
 
 use crate::commands::listen_setting;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::typed;
 
@@ -33,16 +33,16 @@ pub(crate) struct RelocateArguments {
     client: Vec<PathBuf>,
 }
 
-pub(super) fn run(arguments: &RelocateArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(super) fn run(arguments: &RelocateArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let RelocateArguments { moves, data, client } = arguments;
     let moved = distinct(moves)?;
     // Checks all folders before changing the first.
     let nodes = data.iter().map(|path| check(path, &moved)).collect::<Result<Vec<_>, _>>()?;
-    let clients = client.iter().map(|path| ClientConfig::load(path).map_err(|error| Failure::load(&error)));
+    let clients = client.iter().map(|path| ClientConfig::load(path).map_err(|error| CommandError::load(&error)));
     let clients = clients.collect::<Result<Vec<_>, _>>()?;
     for (path, directory) in data.iter().zip(&nodes) {
         whereabouts::tell(path, &moved)
-            .map_err(|error| Failure::failed(format_args!("telling {}", path.display()), &error))?;
+            .map_err(|error| CommandError::failed(format_args!("telling {}", path.display()), &error))?;
         let node = directory.identity.node;
         let address = moved.get(&node).map(PeerAddress::as_str);
         let listens = address.map_or_else(|| "stays where it is".to_owned(), |address| format!("listens at {address}"));
@@ -55,12 +55,12 @@ pub(super) fn run(arguments: &RelocateArguments, output: &mut Output) -> Result<
         }
     }
     for (path, config) in client.iter().zip(clients) {
-        let mut members: Whereabouts = config.members.iter().map(|known| (known.node, known.address.clone())).collect();
+        let mut members: MemberAddresses = config.members.iter().map(|known| (known.node, known.address.clone())).collect();
         members.extend(moved.clone());
-        let members: Vec<_> = members.into_iter().map(|(node, address)| Member { node, address }).collect();
+        let members: Vec<_> = members.into_iter().map(|(node, address)| MemberAddress { node, address }).collect();
         config
             .save_members(path, &members)
-            .map_err(|error| Failure::failed(format_args!("telling {}", path.display()), &error))?;
+            .map_err(|error| CommandError::failed(format_args!("telling {}", path.display()), &error))?;
         output.line(
             format_args!("{}: clients find the members there", path.display()),
             || json!({ "client_dir": path.display().to_string() }),
@@ -69,15 +69,15 @@ pub(super) fn run(arguments: &RelocateArguments, output: &mut Output) -> Result<
     Ok(Exit::Done)
 }
 
-fn distinct(moves: &[(NodeId, PeerAddress)]) -> Result<Whereabouts, Failure> {
-    let mut moved = Whereabouts::new();
+fn distinct(moves: &[(NodeId, PeerAddress)]) -> Result<MemberAddresses, CommandError> {
+    let mut moved = MemberAddresses::new();
     for (node, address) in moves {
         if let Some((other, _)) = moved.iter().find(|(other, taken)| *other == node || *taken == address) {
             let message = match other == node {
                 true => format!("node {node} can't have two addresses"),
                 false => format!("nodes {other} and {node} can't both listen at {address}"),
             };
-            return Err(Failure::usage(message));
+            return Err(CommandError::usage(message));
         }
         moved.insert(*node, address.clone());
     }
@@ -85,10 +85,10 @@ fn distinct(moves: &[(NodeId, PeerAddress)]) -> Result<Whereabouts, Failure> {
 }
 
 /// Opens the data directory of a stopped node, and thereby locks it against other processes.
-fn check(path: &Path, moved: &Whereabouts) -> Result<DataDir, Failure> {
+fn check(path: &Path, moved: &MemberAddresses) -> Result<DataDir, CommandError> {
     let open = || {
         DataDir::open(path).map_err(|error| {
-            let failure = Failure::failed("nothing was changed", &error);
+            let failure = CommandError::failed("nothing was changed", &error);
             match error {
                 DataDirError::Locked { .. } => {
                     failure.hint("stop the node first; if the cluster stays online, use `blockraft members move`")
@@ -107,7 +107,7 @@ fn check(path: &Path, moved: &Whereabouts) -> Result<DataDir, Failure> {
             path.display(),
             known.join(", ")
         );
-        return Err(Failure::new(Exit::Failed, message).hint("leave that node out"));
+        return Err(CommandError::new(Exit::Failed, message).hint("leave that node out"));
     }
     open()
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use blockraft_input::shell::ShellCommand;
-use blockraft_server::certificates::AuthorityFolder;
+use blockraft_server::certificates::CaDirectory;
 use blockraft_server::renewal_token::RenewalToken;
 use blockraft_transport_quic::pki::authority::Validity;
 use blockraft_transport_quic::pki::files::write_secret;
@@ -13,7 +13,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::typed;
@@ -48,17 +48,17 @@ pub(crate) struct RenewArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: &RenewArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: &RenewArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let named = arguments.connection.id_if_given(arguments.member.as_ref()).await?;
     let (node, validity) = match (named, &arguments.out, &arguments.data, &arguments.token) {
-        (None, None, Some(data), None) => AuthorityFolder::open(&arguments.ca)
+        (None, None, Some(data), None) => CaDirectory::open(&arguments.ca)
             .and_then(|folder| folder.renew_node(data))
-            .map_err(|error| Failure::certificate(&error))?,
+            .map_err(|error| CommandError::certificate(&error))?,
         (None, None, Some(data), Some(path)) => RenewalToken::read(path)
             .and_then(|token| token.renew(data))
-            .map_err(|error| Failure::failed(format_args!("renewing with {}", path.display()), &error))?,
+            .map_err(|error| CommandError::failed(format_args!("renewing with {}", path.display()), &error))?,
         (Some(node), Some(out), None, None) => (node, write_token(arguments, node, out).await?),
-        _ => return Err(Failure::usage("specify `--data DIR`, or `ID --out FILE`, or `--data DIR --token FILE`")),
+        _ => return Err(CommandError::usage("specify `--data DIR`, or `ID --out FILE`, or `--data DIR --token FILE`")),
     };
     let days = validity.days_left();
     let holder = if arguments.out.is_some() { "the token of node" } else { "node" };
@@ -75,8 +75,8 @@ pub(crate) async fn run(arguments: &RenewArguments, output: &mut Output) -> Resu
     Ok(Exit::Done)
 }
 
-async fn write_token(arguments: &RenewArguments, node: NodeId, out: &Path) -> Result<Validity, Failure> {
-    let folder = AuthorityFolder::open(&arguments.ca).map_err(|error| Failure::certificate(&error))?;
+async fn write_token(arguments: &RenewArguments, node: NodeId, out: &Path) -> Result<Validity, CommandError> {
+    let folder = CaDirectory::open(&arguments.ca).map_err(|error| CommandError::certificate(&error))?;
     let at_birth = folder.birth.members.iter().find(|member| member.node == node).map(|member| member.incarnation);
     let incarnation = match arguments.incarnation.or(at_birth) {
         Some(incarnation) => incarnation,
@@ -85,25 +85,25 @@ async fn write_token(arguments: &RenewArguments, node: NodeId, out: &Path) -> Re
         })?,
     };
     let issued = RenewalToken::issue(&folder, node, incarnation, Duration::from_secs(arguments.valid * 3_600));
-    let (token, validity) = issued.map_err(|error| Failure::certificate(&error))?;
+    let (token, validity) = issued.map_err(|error| CommandError::certificate(&error))?;
     write_secret(out, token.to_text().as_bytes())
-        .map_err(|error| Failure::failed(format_args!("writing {}", out.display()), &error))?;
+        .map_err(|error| CommandError::failed(format_args!("writing {}", out.display()), &error))?;
     Ok(validity)
 }
 
 /// Asks the member itself, since the authority's folder knows only the first members.
 async fn ask_incarnation(
     connection: &ConnectionArguments,
-    folder: &AuthorityFolder,
+    folder: &CaDirectory,
     node: NodeId,
-) -> Result<Incarnation, Failure> {
+) -> Result<Incarnation, CommandError> {
     let client = connection.connect().await?;
     let answers = client.status_all().await;
     client.close().await;
     let mut statuses = answers.into_iter().filter_map(|(_, status)| status.ok());
     let found = statuses.find(|status| status.node == node && status.cluster == folder.birth.cluster);
     let message = format!("node {node} doesn't answer, or is no member of the authority's cluster");
-    found.map(|status| status.incarnation).ok_or(Failure::new(Exit::Failed, message))
+    found.map(|status| status.incarnation).ok_or(CommandError::new(Exit::Failed, message))
 }
 
 const AFTER_HELP: &str = "\

@@ -1,7 +1,7 @@
 //! `blockraft rm`.
 
 use blockraft_blocks::Cid;
-use blockraft_client::unavailable::Trouble;
+use blockraft_client::unavailable::MemberFailureKind;
 use blockraft_client::{DeleteError, DeleteOutcome};
 use blockraft_protocol::client::{Refusal, RetryLaterReason};
 use clap::Args;
@@ -9,9 +9,9 @@ use futures::StreamExt;
 use serde_json::json;
 
 use crate::connection::{ConnectionArguments, parse_cid};
-use crate::exit::{Exit, Failure, causes, of_unavailable};
-use crate::output::{Format, Output};
-use crate::reach::Reach;
+use crate::exit::{Exit, CommandError, causes, of_unavailable};
+use crate::output::{OutputFormat, Output};
+use crate::reach::Reachability;
 use crate::versions::remark_on_keeper;
 
 /// Delete blocks.
@@ -27,10 +27,10 @@ pub(crate) struct RmArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
     let asked = &client;
-    let reach = Reach::default();
+    let reach = Reachability::default();
     let deleting = reach.while_there(&arguments.cids).map(|cid| async move { (cid, asked.delete(cid).await) });
     let mut deleting = std::pin::pin!(deleting.buffered(DELETES_AHEAD));
     let (mut exit, mut held) = (Exit::Done, None);
@@ -62,7 +62,7 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
         exit = exit.max(ended);
         if let Some(error) = &error {
             output.complain(format_args!("deleting {cid}: {error}"));
-            if output.format() == Format::Text {
+            if output.format() == OutputFormat::Text {
                 continue;
             }
         }
@@ -90,8 +90,8 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<E
 }
 
 /// A node reports the wait for an incomplete pin as an overload, since the protocol has no refusal for it.
-const fn may_wait_for_pin(trouble: &Trouble) -> bool {
-    matches!(trouble, Trouble::Refused(Refusal::RetryLater { reason: RetryLaterReason::Overloaded }))
+const fn may_wait_for_pin(trouble: &MemberFailureKind) -> bool {
+    matches!(trouble, MemberFailureKind::Refused(Refusal::RetryLater { reason: RetryLaterReason::Overloaded }))
 }
 
 /// How many deletes run at once.
@@ -112,14 +112,14 @@ JSON: {\"cid\", \"outcome\": \"deleted\" | \"absent\" | \"held\" | \"unknown\" |
 
 #[cfg(test)]
 mod tests {
-    use blockraft_client::unavailable::Trouble;
+    use blockraft_client::unavailable::MemberFailureKind;
     use blockraft_protocol::client::{Refusal, RetryLaterReason};
 
     use super::may_wait_for_pin;
 
     #[test]
     fn only_an_overload_may_be_the_wait_for_a_pin() {
-        let refused = |reason| Trouble::Refused(Refusal::RetryLater { reason });
+        let refused = |reason| MemberFailureKind::Refused(Refusal::RetryLater { reason });
         assert!(may_wait_for_pin(&refused(RetryLaterReason::Overloaded)));
         assert!(!may_wait_for_pin(&refused(RetryLaterReason::DiskFull)));
     }

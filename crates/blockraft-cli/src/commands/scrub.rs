@@ -19,12 +19,12 @@ use tokio::time::sleep;
 use crate::commands::bucket::report;
 use crate::commands::status::asked::of_node;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
-use crate::progress::Progress;
+use crate::progress::TransferProgress;
 
-use self::catalogs::{CatalogArguments, Catalogs};
-use self::losses::{LISTED_MAX, Losses};
+use self::catalogs::{CatalogArguments, CatalogComparisonResult};
+use self::losses::{LISTED_MAX, LostBlocks};
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP, mut_arg("node", |node| node.help("Scrub only this member")))]
@@ -35,7 +35,7 @@ pub(crate) struct ScrubArguments {
     catalogs: CatalogArguments,
 }
 
-pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let ScrubArguments { connection, catalogs } = arguments;
     // The client folder may not name the chosen member yet.
     let only = connection.preferred().await?;
@@ -44,14 +44,14 @@ pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Resul
     let mut nodes: Vec<NodeId> = members.iter().map(|(member, _)| member.node).collect();
     if let Some(node) = only {
         if !nodes.contains(&node) {
-            return Err(Failure::usage(format!("node {node} is no member")).hint("see `blockraft members list`"));
+            return Err(CommandError::usage(format!("node {node} is no member")).hint("see `blockraft members list`"));
         }
         nodes = vec![node];
     }
     let catalogs = if only.is_none() { Some(catalogs.compare(&client, &members).await) } else { None };
     catalogs.iter().for_each(|catalogs| catalogs.report(&nodes, output));
     let copies = nodes.iter().filter_map(|node| of_node(&members, *node)).map(|group| group.blocks).sum();
-    let (progress, losses) = (Progress::of_copies(copies, output.format()), RefCell::default());
+    let (progress, losses) = (TransferProgress::of_copies(copies, output.format()), RefCell::default());
     let passes = join_all(nodes.iter().map(|node| pass(&client, *node, &progress, &losses))).await;
     progress.finish();
     for (node, pass) in nodes.iter().zip(&passes) {
@@ -71,12 +71,12 @@ pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Resul
     }
     client.close().await;
     let is_sound = passes.iter().all(|pass| pass.unrepairable == 0 && pass.error.is_none());
-    Ok(if is_sound && catalogs.as_ref().is_none_or(Catalogs::is_sound) { Exit::Done } else { Exit::Failed })
+    Ok(if is_sound && catalogs.as_ref().is_none_or(CatalogComparisonResult::is_sound) { Exit::Done } else { Exit::Failed })
 }
 
 /// The sums of one member.
 #[derive(Default)]
-struct Pass {
+struct ScrubTotals {
     checked: u64,
     repaired: u64,
     unrepairable: usize,
@@ -84,8 +84,8 @@ struct Pass {
     error: Option<InspectError>,
 }
 
-async fn pass(client: &Client, node: NodeId, progress: &Progress, losses: &RefCell<Losses>) -> Pass {
-    let (mut pass, mut cursor, mut retries) = (Pass::default(), None, 0);
+async fn pass(client: &Client, node: NodeId, progress: &TransferProgress, losses: &RefCell<LostBlocks>) -> ScrubTotals {
+    let (mut pass, mut cursor, mut retries) = (ScrubTotals::default(), None, 0);
     loop {
         let page = match client.scrub(node, cursor).await {
             Ok(page) => page,
@@ -96,7 +96,7 @@ async fn pass(client: &Client, node: NodeId, progress: &Progress, losses: &RefCe
                 sleep(RETRY_PAUSE).await;
                 continue;
             }
-            Err(error) => return Pass { error: Some(error), ..pass },
+            Err(error) => return ScrubTotals { error: Some(error), ..pass },
         };
         progress.advance(page.checked);
         pass.checked += page.checked;
@@ -110,8 +110,8 @@ async fn pass(client: &Client, node: NodeId, progress: &Progress, losses: &RefCe
     }
 }
 
-fn print_pass(node: NodeId, pass: &Pass, catalogs: Option<&Catalogs>, output: &mut Output) -> Result<(), Failure> {
-    let Pass { checked, repaired, unrepairable, error } = pass;
+fn print_pass(node: NodeId, pass: &ScrubTotals, catalogs: Option<&CatalogComparisonResult>, output: &mut Output) -> Result<(), CommandError> {
+    let ScrubTotals { checked, repaired, unrepairable, error } = pass;
     let error = error.as_ref().map(ToString::to_string);
     let end = error.as_ref().map_or_else(String::new, |error| format!("; not finished: {}", escaped(error)));
     let text = format!("node {node}: {checked} checked, {repaired} repaired, {unrepairable} unrepairable{end}");
@@ -139,7 +139,7 @@ async fn remark_on_bucket(client: &Client, node: NodeId, output: &mut Output) {
     report::troubles(&bucket).iter().for_each(|trouble| output.remark(trouble));
 }
 
-fn print_losses(losses: &Losses, members: usize, output: &mut Output) -> Result<(), Failure> {
+fn print_losses(losses: &LostBlocks, members: usize, output: &mut Output) -> Result<(), CommandError> {
     for (name, loss) in &losses.blocks {
         let (cid, is_lost) = (Cid::v1(Codec::RAW, *name).to_string(), loss.nodes.len() == members);
         let nodes: Vec<_> = loss.nodes.iter().map(|node| format!("node {node}")).collect();

@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use blockraft_server::ClusterSecret;
-use blockraft_server::certificates::AuthorityFolder;
+use blockraft_server::certificates::CaDirectory;
 use blockraft_transport_quic::pki::files::write_secret;
 use clap::Args;
 use serde_json::json;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::{key_file, typed};
 
@@ -24,10 +24,10 @@ pub(crate) struct SecretArguments {
     ca: Option<PathBuf>,
 }
 
-pub(crate) fn run(arguments: &SecretArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) fn run(arguments: &SecretArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let secret = match &arguments.ca {
-        Some(ca) => ClusterSecret::of(AuthorityFolder::open(ca).map_err(|error| Failure::certificate(&error))?),
-        None => ClusterSecret::generate().map_err(|error| Failure::failed("making a secret", &error))?,
+        Some(ca) => ClusterSecret::of(CaDirectory::open(ca).map_err(|error| CommandError::certificate(&error))?),
+        None => ClusterSecret::generate().map_err(|error| CommandError::failed("making a secret", &error))?,
     };
     let (cluster, text) = (secret.cluster().to_string(), secret.to_text());
     match &arguments.out {
@@ -38,7 +38,7 @@ pub(crate) fn run(arguments: &SecretArguments, output: &mut Output) -> Result<Ex
         Some(out) => {
             let file = out.display().to_string();
             write_secret(out, text.as_bytes())
-                .map_err(|error| Failure::failed(format_args!("writing {file}"), &error))?;
+                .map_err(|error| CommandError::failed(format_args!("writing {file}"), &error))?;
             output.line(
                 format_args!("wrote the secret of cluster {cluster} to {file}"),
                 || json!({ "cluster": cluster, "file": file }),

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::task::{Context, Waker};
 
 use anyhow::anyhow;
-use blockraft_cli::serve::{self, Removed, ServeOptions, Serving, WhenMissing};
+use blockraft_cli::serve::{self, Removed, ServeOptions, StartedNode, WhenMissing};
 use blockraft_input::shell::ShellCommand;
 use blockraft_input::size;
 use blockraft_server::address;
@@ -18,12 +18,12 @@ use clap::Args;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::interrupt::{terminate_at_end_of_input, terminate_at_hang_up};
 use crate::output::Output;
 use crate::panics;
 use crate::streams;
-use crate::threads::Threads;
+use crate::threads::ThreadCount;
 use crate::variables;
 
 /// The options of `serve`.
@@ -67,8 +67,8 @@ pub(crate) struct ServeArguments {
     /// The threads for requests and the network; log and stores have their own. With 1, consensus shares the thread.
     /// `auto` is 1 on up to two cores, otherwise one for each core
     #[arg(long, value_name = "N", env = "BLOCKRAFT_THREADS", default_value = "auto")]
-    #[arg(value_parser = variables::text(Threads::parse))]
-    pub(crate) threads: Threads,
+    #[arg(value_parser = variables::text(ThreadCount::parse))]
+    pub(crate) threads: ThreadCount,
     /// Log a line for each request of a client. Removals and administrative changes are logged by default
     #[arg(long)]
     pub(crate) log_requests: bool,
@@ -78,20 +78,20 @@ pub(crate) struct ServeArguments {
 }
 
 /// What the arguments of `serve` ask for.
-pub(crate) struct Start {
+pub(crate) struct StartOptions {
     options: ServeOptions,
     local_bytes: Option<u64>,
     plan: Option<ClusterPlan>,
 }
 
-impl Start {
-    pub(crate) fn of(arguments: &ServeArguments) -> Result<Self, Failure> {
+impl StartOptions {
+    pub(crate) fn of(arguments: &ServeArguments) -> Result<Self, CommandError> {
         let plan = plan(arguments)?;
         let (data_dir, missing) = match arguments.data_dir.clone() {
             // A second start with --new must not hide that the first directory is gone, so --new never serves an old one.
             Some(data_dir) if arguments.new && data_dir.symlink_metadata().is_ok() && !is_empty_folder(&data_dir) => {
                 let message = format!("{} exists already; nothing was changed", data_dir.display());
-                return Err(Failure::new(Exit::Failed, message).hint(SERVE_AGAIN));
+                return Err(CommandError::new(Exit::Failed, message).hint(SERVE_AGAIN));
             }
             Some(data_dir) if arguments.new => (data_dir, WhenMissing::FormLoneNode),
             Some(data_dir) => (data_dir, WhenMissing::Refuse),
@@ -126,9 +126,9 @@ impl Start {
     }
 }
 
-pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Result<Exit, Failure> {
-    streams::start_queues().map_err(|error| Failure::failed("starting the output threads", &error))?;
-    let start = Start::of(&arguments)?;
+pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Result<Exit, CommandError> {
+    streams::start_queues().map_err(|error| CommandError::failed("starting the output threads", &error))?;
+    let start = StartOptions::of(&arguments)?;
     let has_plan = start.plan.is_some();
     let data_dir = start.options.data_dir.clone();
     let attempt = format!("serving {}", data_dir.display());
@@ -142,12 +142,12 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
         Ok(panicked) = panicked => Err(anyhow!("{panicked}, which is a bug; the node can't continue")),
     };
     let failed = |error: anyhow::Error| {
-        let failure = Failure::failed(attempt, error.as_ref());
+        let failure = CommandError::failed(attempt, error.as_ref());
         if error.is::<Removed>() {
-            return Failure { exit: Exit::Removed, hint: has_plan.then(|| EMPTY_THE_VOLUME.to_owned()), ..failure };
+            return CommandError { exit: Exit::Removed, hint: has_plan.then(|| EMPTY_THE_VOLUME.to_owned()), ..failure };
         }
         if serve::is_rolled_back(&error) {
-            return Failure { exit: Exit::RolledBack, ..failure }.hint(if has_plan {
+            return CommandError { exit: Exit::RolledBack, ..failure }.hint(if has_plan {
                 EMPTY_THE_VOLUME
             } else {
                 REPLACE
@@ -189,7 +189,7 @@ fn fitted(cure: &str, has_plan: bool) -> String {
 }
 
 /// Runs the node, and starts it again after it has stopped for a rebuild of its catalog.
-async fn serve_through_rebuilds(mut start: Start, output: &mut Output) -> Result<(), anyhow::Error> {
+async fn serve_through_rebuilds(mut start: StartOptions, output: &mut Output) -> Result<(), anyhow::Error> {
     let (mut rebuilds, mut signals) = (0, Vec::new());
     loop {
         let ready = |server: &Server| {
@@ -214,22 +214,22 @@ async fn serve_through_rebuilds(mut start: Start, output: &mut Output) -> Result
     }
 }
 
-fn plan(arguments: &ServeArguments) -> Result<Option<ClusterPlan>, Failure> {
+fn plan(arguments: &ServeArguments) -> Result<Option<ClusterPlan>, CommandError> {
     let ServeArguments { name: Some(name), members: Some(members), secret_file: Some(file), .. } = arguments else {
         return Ok(None);
     };
     let secret = ClusterSecret::read(file);
     let secret =
-        secret.map_err(|error| Failure::failed(format_args!("using the secret {}", file.display()), &error))?;
+        secret.map_err(|error| CommandError::failed(format_args!("using the secret {}", file.display()), &error))?;
     let plan = ClusterPlan::new(name, members, secret).map(|plan| match &arguments.host_state {
         Some(dir) => plan.with_host_state(dir),
         None => plan,
     });
-    plan.map(Some).map_err(|error| Failure { exit: Exit::Usage, ..Failure::failed("--members", &error) })
+    plan.map(Some).map_err(|error| CommandError { exit: Exit::Usage, ..CommandError::failed("--members", &error) })
 }
 
-fn announce(server: &Server, output: &mut Output) -> Result<(), Failure> {
-    let Serving { cluster, node, address, client_dir } = server.into();
+fn announce(server: &Server, output: &mut Output) -> Result<(), CommandError> {
+    let StartedNode { cluster, node, address, client_dir } = server.into();
     let clients = match &client_dir {
         Some(dir) => format!("; clients: {}", ShellCommand::arguments().option("--client", dir.display())),
         None => String::new(),

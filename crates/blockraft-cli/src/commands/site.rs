@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::commands::cluster_config::failure;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 
 #[derive(Debug, Subcommand)]
@@ -42,7 +42,7 @@ pub(crate) enum SiteCommand {
     },
 }
 
-pub(crate) async fn run(command: &SiteCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: &SiteCommand, output: &mut Output) -> Result<Exit, CommandError> {
     let (SiteCommand::Add { connection, .. } | SiteCommand::Ls { connection } | SiteCommand::Rm { connection, .. }) =
         command;
     let client = connection.connect().await?;
@@ -55,7 +55,7 @@ pub(crate) async fn run(command: &SiteCommand, output: &mut Output) -> Result<Ex
     done
 }
 
-async fn add(client: &Client, host: &str, reference: &str, output: &mut Output) -> Result<Exit, Failure> {
+async fn add(client: &Client, host: &str, reference: &str, output: &mut Output) -> Result<Exit, CommandError> {
     add_sites(client, &format!("{host}={reference}")).await.map_err(failure)?;
     if matches!(client.reference(reference, Consistency::Linearizable).await, Ok(None)) {
         let advice = "create it with `blockraft add --ref NAME DIR`";
@@ -70,7 +70,7 @@ async fn add(client: &Client, host: &str, reference: &str, output: &mut Output) 
     Ok(Exit::Done)
 }
 
-async fn list(client: &Client, output: &mut Output) -> Result<Exit, Failure> {
+async fn list(client: &Client, output: &mut Output) -> Result<Exit, CommandError> {
     let sites = list_sites(client).await.map_err(failure)?;
     if sites.is_none() {
         output.remark("the cluster has no sites: each member serves the http_sites of its own settings, if any");
@@ -81,7 +81,7 @@ async fn list(client: &Client, output: &mut Output) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-async fn remove(client: &Client, host: &str, output: &mut Output) -> Result<Exit, Failure> {
+async fn remove(client: &Client, host: &str, output: &mut Output) -> Result<Exit, CommandError> {
     let existed = remove_site(client, host).await.map_err(failure)?;
     let (word, exit) = if existed { ("removed", Exit::Done) } else { ("not found", Exit::Absent) };
     output.line(format_args!("{host}  {word}"), || json!({ "host": host, "outcome": word }))?;

@@ -7,9 +7,9 @@ use futures::StreamExt;
 use serde_json::json;
 
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
-use crate::exit::{Exit, Failure, causes, of_unavailable};
-use crate::output::{Format, Output};
-use crate::reach::Reach;
+use crate::exit::{Exit, CommandError, causes, of_unavailable};
+use crate::output::{OutputFormat, Output};
+use crate::reach::Reachability;
 
 /// Say how long blocks are.
 #[derive(Debug, Args)]
@@ -25,16 +25,16 @@ pub(crate) struct StatArguments {
 }
 
 /// The result for one block.
-pub(super) struct Looked<'a> {
+pub(super) struct StatResult<'a> {
     pub(super) cid: &'a Cid,
     pub(super) length: Option<u32>,
     pub(super) error: Option<String>,
 }
 
-pub(crate) async fn run(arguments: StatArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: StatArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
     let exit = look(&client, &arguments.cids, arguments.consistency.get(), output, |looked, output| {
-        let Looked { cid, length, error } = looked;
+        let StatResult { cid, length, error } = looked;
         let text = length.map_or("absent".to_owned(), |length| length.to_string());
         output.line(format_args!("{cid}  {text}"), || {
             let present = error.is_none().then_some(length.is_some());
@@ -52,9 +52,9 @@ pub(super) async fn look(
     cids: &[Cid],
     consistency: Consistency,
     output: &mut Output,
-    mut print: impl FnMut(Looked<'_>, &mut Output) -> Result<(), Failure>,
-) -> Result<Exit, Failure> {
-    let reach = Reach::default();
+    mut print: impl FnMut(StatResult<'_>, &mut Output) -> Result<(), CommandError>,
+) -> Result<Exit, CommandError> {
+    let reach = Reachability::default();
     let looking = reach.while_there(cids).map(|cid| async move { (cid, client.stat(cid, consistency).await) });
     let mut looking = std::pin::pin!(looking.buffered(LOOKS_AHEAD));
     let mut exit = Exit::Done;
@@ -72,11 +72,11 @@ pub(super) async fn look(
         exit = exit.max(ended);
         if let Some(error) = &error {
             output.complain(format_args!("looking for {cid}: {error}"));
-            if output.format() == Format::Text {
+            if output.format() == OutputFormat::Text {
                 continue;
             }
         }
-        print(Looked { cid, length, error }, output)?;
+        print(StatResult { cid, length, error }, output)?;
     }
     reach.report(cids.len(), output);
     Ok(exit)

@@ -7,23 +7,23 @@ mod wait;
 use core::time::Duration;
 use std::time::UNIX_EPOCH;
 
-use blockraft_client::unavailable::{MemberTrouble, Trouble};
-use blockraft_client::{Member, NodeHealth, NodeStatus, PutTimes, StatusError};
-use blockraft_protocol::client::{Connection, GroupStatus, Reserve};
-use blockraft_protocol::health::{Names, Observations, State, Verdict, catalog_fault, catch_up};
+use blockraft_client::unavailable::{MemberFailure, MemberFailureKind};
+use blockraft_client::{MemberAddress, NodeHealth, NodeStatus, PutTimes, StatusError};
+use blockraft_protocol::client::{Connection, GroupStatus, QuorumReserve};
+use blockraft_protocol::health::{NodeNames, ClusterObservations, HealthState, HealthVerdict, catalog_fault, catch_up};
 use blockraft_server::certificates::WARNING_DAYS;
 use blockraft_types::{LogIndex, LostTail, NodeId};
 use clap::Args;
 use serde_json::{Value, json};
 
-use self::asked::{Asked, Heard, ask, group};
-use self::table::Table;
+use self::asked::{QueriedMember, StatusResponses, ask, group};
+use self::table::TextTable;
 use self::wait::until_ready;
 use crate::commands::bucket::report;
 use crate::commands::pin::expiry;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
-use crate::output::{Format, Output};
+use crate::exit::{Exit, CommandError};
+use crate::output::{OutputFormat, Output};
 use crate::size;
 use crate::span;
 use crate::stage_times;
@@ -44,15 +44,15 @@ pub(crate) struct StatusArguments {
     check: bool,
 }
 
-pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let (heard, lack) = match arguments.wait {
         Some(seconds) => until_ready(&arguments.connection, Duration::from_secs(seconds), arguments.check).await?,
         None => (ask(&arguments.connection).await?, None),
     };
-    let Heard { backup_lacks_keys, nodes, certificate_days, put_times, seen, differences, is_expiry_paused, recorded } =
+    let StatusResponses { backup_lacks_keys, nodes, certificate_days, put_times, seen, differences, is_expiry_paused, recorded } =
         heard;
     let names = arguments.connection.names_from(&nodes, &recorded).await?.unique();
-    let mut verdict = Verdict::of(&seen).with_names(names.clone());
+    let mut verdict = HealthVerdict::of(&seen).with_names(names.clone());
     let reached = nodes.iter().any(|(_, status)| status.is_ok());
     if !reached && nodes.iter().any(refuses_key) {
         verdict.next_step = Some(RENEW_KEY.to_owned());
@@ -64,14 +64,14 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     let commit_max = commit_max.unwrap_or(0);
     let catalog_fault = catalog_fault(&seen);
     match output.format() {
-        Format::Text => {
+        OutputFormat::Text => {
             print_table(&nodes, &names, &seen, commit_max, output)?;
             if let Some(bucket) = seen.bucket() {
                 output.line(report::summary(bucket), || Value::Null)?;
                 report::troubles(bucket).iter().for_each(|trouble| output.remark(trouble));
             }
         }
-        Format::Json => {
+        OutputFormat::Json => {
             for (member, status) in &nodes {
                 let mut object = object(member, status, commit_max);
                 object["verdict"] = json!(verdict.state.as_str());
@@ -136,9 +136,9 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     Ok(match lack {
         _ if !reached => Exit::Unreachable,
         _ if arguments.check => match verdict.state {
-            State::Healthy => Exit::Done,
-            State::Degraded => Exit::Degraded,
-            State::NoQuorum => Exit::NoQuorum,
+            HealthState::Healthy => Exit::Done,
+            HealthState::Degraded => Exit::Degraded,
+            HealthState::NoQuorum => Exit::NoQuorum,
         },
         Some(_) => Exit::Failed,
         None if catalog_fault.is_some() => Exit::Failed,
@@ -146,17 +146,17 @@ pub(crate) async fn run(arguments: StatusArguments, output: &mut Output) -> Resu
     })
 }
 
-const fn refuses_key((_, status): &Asked) -> bool {
-    matches!(status, Err(StatusError::Unreachable(MemberTrouble { trouble: Trouble::LostKey, .. })))
+const fn refuses_key((_, status): &QueriedMember) -> bool {
+    matches!(status, Err(StatusError::Unreachable(MemberFailure { trouble: MemberFailureKind::LostKey, .. })))
 }
 
 fn print_table(
-    nodes: &[Asked],
-    names: &Names,
-    seen: &Observations,
+    nodes: &[QueriedMember],
+    names: &NodeNames,
+    seen: &ClusterObservations,
     commit_max: u64,
     output: &mut Output,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     if let Some(status) = nodes.iter().find_map(|(_, status)| status.as_ref().ok()) {
         output.line(format_args!("cluster {}, release {}", status.cluster, status.release), || Value::Null)?;
         for (member, other) in nodes {
@@ -167,7 +167,7 @@ fn print_table(
             }
         }
     }
-    let mut table = Table::new(&[
+    let mut table = TextTable::new(&[
         "node", "address", "role", "term", "leader", "log", "commit", "applied", "lag", "blocks", "bytes", "reaches",
         "up", "free", "store", "damage", "scrubbed",
     ]);
@@ -237,7 +237,7 @@ fn health_cells(health: Option<NodeHealth>) -> [String; 4] {
 }
 
 /// Remarks for the operator on a node, besides its row in the table.
-fn remarks(group: &GroupStatus, names: &Names) -> Vec<String> {
+fn remarks(group: &GroupStatus, names: &NodeNames) -> Vec<String> {
     let lost = group.lost_tail.map(|LostTail { term, index }| {
         format!(
             "its log lost its end, which had reached entry {index} or further, in term {term} at the latest: it gives no \
@@ -245,17 +245,17 @@ fn remarks(group: &GroupStatus, names: &Names) -> Vec<String> {
         )
     });
     let short = match &group.reserve {
-        Some(Reserve::Short { far }) => Some(format!(
+        Some(QuorumReserve::Short { far }) => Some(format!(
             "writes will stall if another voter fails, because these members are down or behind: {}",
             far.iter().map(|node| lacking(group, *node, names)).collect::<Vec<_>>().join(", ")
         )),
-        Some(Reserve::Impossible | Reserve::Enough) | None => None,
+        Some(QuorumReserve::Impossible | QuorumReserve::Enough) | None => None,
     };
     lost.into_iter().chain(short).collect()
 }
 
 /// Describes how far a member is behind its leader.
-fn lacking(group: &GroupStatus, node: NodeId, names: &Names) -> String {
+fn lacking(group: &GroupStatus, node: NodeId, names: &NodeNames) -> String {
     let label = names.label(node);
     let Some(member) = group.members.iter().find(|member| member.node == node) else { return label };
     let matched = member.match_index.unwrap_or(LogIndex::ZERO);
@@ -267,12 +267,12 @@ fn lacking(group: &GroupStatus, node: NodeId, names: &Names) -> String {
 /// The voters far behind the leader if too few others are close, or `None` if the node can't tell.
 fn far(group: &GroupStatus) -> Option<Vec<u64>> {
     group.reserve.as_ref().map(|reserve| match reserve {
-        Reserve::Short { far } => far.iter().map(|node| node.0).collect(),
-        Reserve::Impossible | Reserve::Enough => Vec::new(),
+        QuorumReserve::Short { far } => far.iter().map(|node| node.0).collect(),
+        QuorumReserve::Impossible | QuorumReserve::Enough => Vec::new(),
     })
 }
 
-fn object(member: &Member, status: &Result<NodeStatus, StatusError>, commit_max: u64) -> Value {
+fn object(member: &MemberAddress, status: &Result<NodeStatus, StatusError>, commit_max: u64) -> Value {
     let (node, address) = (member.node.0, member.address.to_string());
     let status = match status {
         Ok(status) => status,
@@ -307,7 +307,7 @@ fn object(member: &Member, status: &Result<NodeStatus, StatusError>, commit_max:
     })
 }
 
-fn add_health(seen: &Observations, node: NodeId, object: &mut Value) {
+fn add_health(seen: &ClusterObservations, node: NodeId, object: &mut Value) {
     object["catch_up"] = json!(catch_up(seen, node).map(|(done, all)| json!({ "blocks": done, "of": all })));
     object["health"] = json!(seen.report(node).and_then(|report| report.health).map(|health| json!({
         "store": health.store.as_str(),

@@ -4,10 +4,10 @@ use std::time::UNIX_EPOCH;
 
 use blockraft_catalog::Owner;
 use blockraft_client::OwnerUpdate;
-use blockraft_http::{Scope, Token, TokenName};
+use blockraft_http::{TokenScope, Token, TokenName};
 use blockraft_input::shell::ShellCommand;
 use blockraft_input::{date, duration};
-use blockraft_server::http_tokens::{self, Grant, HttpTokenError, ListedToken};
+use blockraft_server::http_tokens::{self, TokenGrant, HttpTokenError, ListedToken};
 use clap::{Args, Subcommand};
 use futures::StreamExt;
 use serde_json::json;
@@ -17,7 +17,7 @@ use crate::commands::owner_lookup::find_owner;
 use crate::commands::pin::expiry::Expiry;
 use crate::commands::{pin, reference};
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::key_file::restrict_stdout;
 use crate::output::Output;
 use crate::size;
@@ -45,8 +45,8 @@ pub(crate) struct AddArguments {
     owner: Option<Owner>,
     /// The permission level: read, write (also upload files and pin those uploads), pin (also add and remove pins; the
     /// default with --owner), or admin (also delete)
-    #[arg(long, value_name = "SCOPE", value_parser = typed::word::<Scope>, required_unless_present = "owner")]
-    scope: Option<Scope>,
+    #[arg(long, value_name = "SCOPE", value_parser = typed::word::<TokenScope>, required_unless_present = "owner")]
+    scope: Option<TokenScope>,
     /// Allow the owner to update this reference; may be repeated
     #[arg(long = "ref", value_name = "NAME", value_parser = reference::parse_name, requires = "owner")]
     references: Vec<String>,
@@ -79,7 +79,7 @@ pub(crate) struct RmArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(command: TokenCommand, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: TokenCommand, output: &mut Output) -> Result<Exit, CommandError> {
     match command {
         TokenCommand::Add(arguments) => add(arguments, output).await,
         TokenCommand::Ls(arguments) => list(arguments, output).await,
@@ -87,13 +87,13 @@ pub(crate) async fn run(command: TokenCommand, output: &mut Output) -> Result<Ex
     }
 }
 
-async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let AddArguments { name, owner, scope, references, share, quota, expires, connection } = arguments;
-    let scope = scope.unwrap_or(Scope::Pin);
+    let scope = scope.unwrap_or(TokenScope::Pin);
     restrict_stdout()?;
     let client = connection.connect().await?;
     let end = expires.unwrap_or(Expiry::Never).resolve(&client).await?.map(|it| it.time / 1_000);
-    let mut grant = Grant::new(scope);
+    let mut grant = TokenGrant::new(scope);
     (grant.quota, grant.end) = (quota, end);
     let text = if let Some(owner) = &owner {
         let mut update = OwnerUpdate::default();
@@ -112,7 +112,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
         text
     } else {
         let text = http_tokens::add(&client, &name, grant).await.map_err(failure)?;
-        let power = if scope < Scope::Pin { "list" } else { "list and remove" };
+        let power = if scope < TokenScope::Pin { "list" } else { "list and remove" };
         output.warn(format_args!(
             "this token has no owner, and can {power} the pins of all users; --owner confines a token"
         ));
@@ -127,7 +127,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<Exit, Failu
     Ok(Exit::Done)
 }
 
-async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let client = arguments.connection.connect().await?;
     let (mut exit, mut tokens) = (Exit::Done, http_tokens::list(&client));
     while let Some(listed) = tokens.next().await {
@@ -143,7 +143,7 @@ async fn list(arguments: LsArguments, output: &mut Output) -> Result<Exit, Failu
     Ok(exit)
 }
 
-fn show(ListedToken { name, token, used, .. }: &ListedToken, output: &mut Output) -> Result<(), Failure> {
+fn show(ListedToken { name, token, used, .. }: &ListedToken, output: &mut Output) -> Result<(), CommandError> {
     let Token { scope, quota, end, .. } = token;
     let owner = token.owner().map(Owner::as_str);
     let quota_words = match (owner, used, quota) {
@@ -165,7 +165,7 @@ fn show(ListedToken { name, token, used, .. }: &ListedToken, output: &mut Output
     )
 }
 
-async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, Failure> {
+async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let RmArguments { name, connection } = arguments;
     let client = connection.connect().await?;
     let existed = http_tokens::remove(&client, &name).await.map_err(failure)?;
@@ -175,15 +175,15 @@ async fn remove(arguments: RmArguments, output: &mut Output) -> Result<Exit, Fai
     Ok(if existed { Exit::Done } else { Exit::Absent })
 }
 
-fn failure(error: HttpTokenError) -> Failure {
-    let failed = Failure::new(Exit::Failed, error.to_string());
+fn failure(error: HttpTokenError) -> CommandError {
+    let failed = CommandError::new(Exit::Failed, error.to_string());
     match error {
         HttpTokenError::Cluster(error) => pin::failure(&error),
         HttpTokenError::Exists(name) => failed.hint(format!(
             "choose another name, or remove the token with `{}`",
             ShellCommand::new("blockraft token rm").operand(name)
         )),
-        HttpTokenError::OwnedAdmin => Failure::usage(failed.message),
+        HttpTokenError::OwnedAdmin => CommandError::usage(failed.message),
         _ => failed,
     }
 }

@@ -5,7 +5,7 @@ use clap::Args;
 use serde_json::json;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 
@@ -19,7 +19,7 @@ pub(crate) struct TransferArguments {
     connection: ConnectionArguments,
 }
 
-pub(crate) async fn run(arguments: TransferArguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(arguments: TransferArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let TransferArguments { member, connection } = arguments;
     let to = match &member {
         Some(member) => Some(connection.id_of(member).await?),
@@ -39,14 +39,14 @@ pub(crate) async fn run(arguments: TransferArguments, output: &mut Output) -> Re
     Ok(Exit::Done)
 }
 
-fn failure(error: &TransferError) -> Failure {
-    let failure = Failure::failed("transferring leadership", error);
+fn failure(error: &TransferError) -> CommandError {
+    let failure = CommandError::failed("transferring leadership", error);
     match error {
         TransferError::Refused(TransferRefusal::NotAMember(_) | TransferRefusal::NotAVoter(_)) => {
             failure.hint("choose a voter from `blockraft members list`")
         }
         TransferError::Forbidden | TransferError::OldRelease { .. } => failure,
-        TransferError::Unknown { .. } => Failure { exit: Exit::Unknown, ..failure }.hint(SEE_STATUS),
+        TransferError::Unknown { .. } => CommandError { exit: Exit::Unknown, ..failure }.hint(SEE_STATUS),
         _ => failure.hint(SEE_STATUS),
     }
 }

@@ -2,11 +2,11 @@ use clap::error::ErrorKind;
 use clap::{Command, CommandFactory};
 
 use super::table::{COMMANDS, OPTIONS, SURPLUS};
-use crate::cli::{Asked, Cli};
+use crate::cli::{Invocation, Cli};
 
 fn refusal(line: &str) -> Option<clap::Error> {
     let words: Vec<_> = line.split_whitespace().map(|word| word.replace("CID", "bafkqaaa").into()).collect();
-    Asked::parse(&words).err().filter(clap::Error::use_stderr)
+    Invocation::parse(&words).err().filter(clap::Error::use_stderr)
 }
 
 fn answer(typed: &str) -> String {

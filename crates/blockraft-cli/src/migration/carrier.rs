@@ -4,34 +4,34 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use blockraft_blocks::{Block, Cid, Multihash};
-use blockraft_client::{Client, Consistency, GraphError, OnUnknown, PutError};
+use blockraft_client::{Client, Consistency, DagError, OnUnknownOutcome, PutError};
 use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::commands::pin::{failure, open_import};
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, CommandError, causes};
 use crate::file_failure::file_failure;
-use crate::output::{Format, Output};
-use crate::progress::Progress;
+use crate::output::{OutputFormat, Output};
+use crate::progress::TransferProgress;
 
 /// Blocks on their way into the cluster.
 #[derive(Debug)]
-pub(crate) struct Carrier<'a> {
+pub(crate) struct BlockCopier<'a> {
     pub(crate) client: &'a Client,
-    pub(crate) effect: Effect,
+    pub(crate) effect: RunMode,
     /// The longest block to accept.
     pub(crate) block_max: usize,
-    pub(crate) progress: Progress,
+    pub(crate) progress: TransferProgress,
     /// Only for standard error.
     output: Output,
-    done: Mutex<blockraft_files::Progress>,
+    done: Mutex<blockraft_files::WriteProgress>,
     /// Blocks that were reported, and can't be taken over.
-    left_out: Mutex<BTreeMap<Multihash, Cause>>,
+    left_out: Mutex<BTreeMap<Multihash, SkipReason>>,
 }
 
 /// Why a block was left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Cause {
+enum SkipReason {
     /// Every source said that it doesn't have the block.
     Missing,
     /// A source's denylist blocks it.
@@ -41,12 +41,12 @@ enum Cause {
 
 /// Whether the cluster is changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Effect {
+pub(crate) enum RunMode {
     Move,
     DryRun,
 }
 
-impl Effect {
+impl RunMode {
     pub(crate) fn choose(self, fact: &'static str, prediction: &'static str) -> &'static str {
         if self == Self::Move { fact } else { prediction }
     }
@@ -60,17 +60,17 @@ impl Effect {
     }
 }
 
-impl<'a> Carrier<'a> {
-    pub(crate) fn new(client: &'a Client, effect: Effect, block_max: usize, format: Format) -> Self {
-        let (progress, output) = (Progress::new(None, format), Output::new(format));
+impl<'a> BlockCopier<'a> {
+    pub(crate) fn new(client: &'a Client, effect: RunMode, block_max: usize, format: OutputFormat) -> Self {
+        let (progress, output) = (TransferProgress::new(None, format), Output::new(format));
         Self { client, effect, block_max, progress, output, done: Mutex::default(), left_out: Mutex::default() }
     }
 
     /// Keeps the blocks that `work` puts or finds from collection until its end.
-    pub(crate) async fn during_import<T>(&self, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    pub(crate) async fn during_import<T>(&self, work: impl Future<Output = Result<T, CommandError>>) -> Result<T, CommandError> {
         let import = match self.effect {
-            Effect::Move => Some(open_import(self.client).await.map_err(|error| failure(&error))?),
-            Effect::DryRun => None,
+            RunMode::Move => Some(open_import(self.client).await.map_err(|error| failure(&error))?),
+            RunMode::DryRun => None,
         };
         let done = work.await;
         self.progress.finish();
@@ -81,21 +81,21 @@ impl<'a> Carrier<'a> {
     }
 
     /// Whether the cluster has the blocks.
-    pub(crate) async fn has(&self, names: &[Multihash]) -> Result<Vec<bool>, Failure> {
+    pub(crate) async fn has(&self, names: &[Multihash]) -> Result<Vec<bool>, CommandError> {
         let found = self.client.stat_many(names, Consistency::Confirmed).await.into_iter();
         let found = found.map(|found| found.map(|length| length.is_some()));
         found.collect::<Result<_, _>>().map_err(|error| file_failure("looking for blocks", &error))
     }
 
     /// Puts blocks. A block over the limit of the nodes is left out.
-    pub(crate) async fn put(&self, blocks: Vec<Block>) -> Result<(), Failure> {
+    pub(crate) async fn put(&self, blocks: Vec<Block>) -> Result<(), CommandError> {
         let names: Vec<(Multihash, u64)> =
             blocks.iter().map(|block| (*block.multihash(), block.bytes().len() as u64)).collect();
-        if self.effect == Effect::DryRun {
+        if self.effect == RunMode::DryRun {
             names.iter().for_each(|(_, bytes)| self.count(*bytes));
             return Ok(());
         }
-        let outcomes = self.client.put_many(blocks, OnUnknown::Resolve).await;
+        let outcomes = self.client.put_many(blocks, OnUnknownOutcome::Resolve).await;
         for ((name, bytes), outcome) in names.into_iter().zip(outcomes) {
             match outcome {
                 Ok(_) => self.count(bytes),
@@ -114,16 +114,16 @@ impl<'a> Carrier<'a> {
     }
 
     /// The blocks that were put, or would be.
-    pub(crate) fn done(&self) -> blockraft_files::Progress {
+    pub(crate) fn done(&self) -> blockraft_files::WriteProgress {
         *self.done.lock()
     }
 
     /// Reports a block that can't be taken over, once.
     pub(crate) fn leave_out(&self, name: Multihash, told: &dyn Display, reason: impl Display) {
-        self.leave_out_for(Cause::Other, name, told, reason);
+        self.leave_out_for(SkipReason::Other, name, told, reason);
     }
 
-    fn leave_out_for(&self, cause: Cause, name: Multihash, told: &dyn Display, reason: impl Display) {
+    fn leave_out_for(&self, cause: SkipReason, name: Multihash, told: &dyn Display, reason: impl Display) {
         if self.left_out.lock().insert(name, cause).is_none() {
             let fate = self.effect.choose("was left out", "would be left out");
             self.progress.suspend(|| self.output.complain(format_args!("{told} {fate}: {reason}")));
@@ -134,25 +134,25 @@ impl<'a> Carrier<'a> {
     pub(crate) fn leave_out_refused(&self, name: Multihash, cid: &Cid, reasons: &[String]) {
         // Kubo has no status or code for these cases.
         let cause = if reasons.iter().any(|reason| reason.contains("blocked and cannot be provided")) {
-            Cause::Denied
+            SkipReason::Denied
         } else if reasons.iter().all(|reason| reason.contains("not found locally")) {
-            Cause::Missing
+            SkipReason::Missing
         } else {
-            Cause::Other
+            SkipReason::Other
         };
         self.leave_out_for(cause, name, cid, reasons.join("; "));
     }
 
     pub(crate) fn has_denied_blocks(&self) -> bool {
-        self.left_out.lock().values().any(|cause| *cause == Cause::Denied)
+        self.left_out.lock().values().any(|cause| *cause == SkipReason::Denied)
     }
 
     /// Why a DAG without this block has no pin.
     pub(crate) fn lack(&self, cid: &Cid) -> String {
         match cid.multihash().and_then(|name| self.left_out.lock().get(name).copied()) {
-            Some(Cause::Denied) => format!("Kubo's denylist blocks {cid}"),
-            Some(Cause::Other) => format!("block {cid} can't be copied; see the earlier error for that block"),
-            Some(Cause::Missing) | None => format!("blocks are missing, such as {cid}"),
+            Some(SkipReason::Denied) => format!("Kubo's denylist blocks {cid}"),
+            Some(SkipReason::Other) => format!("block {cid} can't be copied; see the earlier error for that block"),
+            Some(SkipReason::Missing) | None => format!("blocks are missing, such as {cid}"),
         }
     }
 
@@ -172,8 +172,8 @@ impl<'a> Carrier<'a> {
 
 /// The refusal that a client other than `admin` gets. Listing imports needs the same rights as changing keys or MFS,
 /// but changes nothing. Any other failure is left to the next request.
-pub(crate) async fn admin_refusal(client: &Client) -> Option<GraphError> {
-    client.imports().await.err().filter(|error| matches!(error, GraphError::Refused { .. }))
+pub(crate) async fn admin_refusal(client: &Client) -> Option<DagError> {
+    client.imports().await.err().filter(|error| matches!(error, DagError::Refused { .. }))
 }
 
 /// The blocks of one put.

@@ -11,15 +11,15 @@ use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
-use crate::exit::Failure;
-use crate::migration::carrier::{Carrier, Effect};
-use crate::migration::foreign_pin::{ForeignPin, Kind};
+use crate::exit::CommandError;
+use crate::migration::carrier::{BlockCopier, RunMode};
+use crate::migration::foreign_pin::{ForeignPin, ForeignPinKind};
 use crate::migration::pin_list::PinList;
-use crate::output::{Format, Output};
+use crate::output::{OutputFormat, Output};
 
 /// What the cluster has for a requested pin.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Counterpart {
+pub(crate) struct ClusterPinMatch {
     /// A complete pin has the root, the extent, the name and the metadata.
     pub(crate) is_equal: bool,
     /// A pin differs in its metadata alone.
@@ -30,7 +30,7 @@ pub(crate) struct Counterpart {
 
 /// The number of pins with each kind of difference.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Differences {
+pub(crate) struct DifferenceCounts {
     pub(crate) lacking: u64,
     pub(crate) only_in_cluster: u64,
     pub(crate) other_expiry: u64,
@@ -38,12 +38,12 @@ pub(crate) struct Differences {
 
 /// Reports the differences. A dry run leaves out those that the migration would remove.
 pub(crate) async fn compare(
-    carrier: &Carrier<'_>,
+    carrier: &BlockCopier<'_>,
     pins: &mut PinList,
     output: &Output,
-) -> Result<Differences, Failure> {
+) -> Result<DifferenceCounts, CommandError> {
     let mut differences = check_cluster(carrier, pins, output).await?;
-    if carrier.effect == Effect::Move {
+    if carrier.effect == RunMode::Move {
         let (equal, lacking) = check_source(carrier.client, pins, output).await?;
         let cure = match lacking {
             0 => "",
@@ -68,13 +68,13 @@ pub(crate) async fn compare(
 }
 
 /// Looks up each pin of the cluster in the source.
-async fn check_cluster(carrier: &Carrier<'_>, pins: &mut PinList, output: &Output) -> Result<Differences, Failure> {
+async fn check_cluster(carrier: &BlockCopier<'_>, pins: &mut PinList, output: &Output) -> Result<DifferenceCounts, CommandError> {
     let hasher = RandomState::new();
     let key = |root: &Cid, extent: PinExtent, name: &str| pin_key(&hasher, root, extent, name);
     let mut expiries = Vec::new();
     for pin in pins.read()? {
         let pin = pin?;
-        if let Some(root) = pin.cid.parse::<Cid>().ok().filter(|_| pin.kind != Kind::Shard) {
+        if let Some(root) = pin.cid.parse::<Cid>().ok().filter(|_| pin.kind != ForeignPinKind::Shard) {
             expiries.push((key(&root, pin.extent(), &pin.name), pin.expires.map_or(NEVER, |time| time / 1_000)));
         }
     }
@@ -82,7 +82,7 @@ async fn check_cluster(carrier: &Carrier<'_>, pins: &mut PinList, output: &Outpu
     expiries.sort_unstable_by_key(|(key, expiry)| (*key, Reverse(*expiry)));
     expiries.dedup_by_key(|(key, _)| *key);
 
-    let (mut found, mut search) = (Differences::default(), PinSearch::default());
+    let (mut found, mut search) = (DifferenceCounts::default(), PinSearch::default());
     loop {
         let page = carrier.client.pin_set().search(&search).await.map_err(|error| failure(&error))?;
         for pin in page.pins.iter().filter(|pin| pin.reference.is_none()) {
@@ -91,13 +91,13 @@ async fn check_cluster(carrier: &Carrier<'_>, pins: &mut PinList, output: &Outpu
             let (count, difference) = match place.ok().and_then(|place| expiries.get(place)) {
                 None => (&mut found.only_in_cluster, "is pinned only in the cluster"),
                 Some(&(_, theirs)) if theirs < ours => (&mut found.other_expiry, "expires earlier in the source"),
-                Some(&(_, theirs)) if ours < theirs && carrier.effect == Effect::Move => {
+                Some(&(_, theirs)) if ours < theirs && carrier.effect == RunMode::Move => {
                     (&mut found.other_expiry, "expires earlier in the cluster")
                 }
                 Some(_) => continue,
             };
             *count += 1;
-            if *count <= NAMED_MAX || output.format() == Format::Json {
+            if *count <= NAMED_MAX || output.format() == OutputFormat::Json {
                 let owner = pin.owner.as_ref().map(|owner| format!(", owner {owner}")).unwrap_or_default();
                 let name = if pin.name.is_empty() { "no name".to_owned() } else { format!("name {:?}", pin.name) };
                 output.warn(format_args!("{} ({}, {name}{owner}) {difference}", pin.cid, extent_name(pin.extent)));
@@ -111,18 +111,18 @@ async fn check_cluster(carrier: &Carrier<'_>, pins: &mut PinList, output: &Outpu
 }
 
 /// Looks up each pin of the source in the cluster, and returns how many it has and lacks.
-async fn check_source(client: &Client, pins: &mut PinList, output: &Output) -> Result<(u64, u64), Failure> {
-    let look = |pin: Result<ForeignPin, Failure>| async move {
+async fn check_source(client: &Client, pins: &mut PinList, output: &Output) -> Result<(u64, u64), CommandError> {
+    let look = |pin: Result<ForeignPin, CommandError>| async move {
         let pin = pin?;
-        let Ok((root, options)) = pin.request() else { return Ok((pin, Counterpart::default())) };
-        Counterpart::find(client, &root, &options).await.map(|found| (pin, found))
+        let Ok((root, options)) = pin.request() else { return Ok((pin, ClusterPinMatch::default())) };
+        ClusterPinMatch::find(client, &root, &options).await.map(|found| (pin, found))
     };
     let now = client.cluster_time().await.now();
     let mut looks = stream::iter(pins.read()?).map(look).buffered(LOOKS_MAX);
     let (mut equal, mut lacking) = (0_u64, 0);
     while let Some((pin, found)) = looks.try_next().await? {
         if found.has_nameless && found.is_equal && pin.line.is_some() {
-            let direct = if pin.kind == Kind::Direct { " --direct" } else { "" };
+            let direct = if pin.kind == ForeignPinKind::Direct { " --direct" } else { "" };
             let cure = format!("`blockraft pin rm --nameless{direct}` removes that");
             output.warn(format_args!("{} also has a pin without a name; {cure}", escaped(&pin.cid)));
         }
@@ -147,7 +147,7 @@ pub(crate) struct OwnedPins {
 }
 
 impl OwnedPins {
-    pub(crate) async fn of(client: &Client) -> Result<Self, Failure> {
+    pub(crate) async fn of(client: &Client) -> Result<Self, CommandError> {
         let mut found = Self { hasher: RandomState::new(), pins: BTreeMap::new() };
         // This only saves the listing, which reports any failure itself.
         if client.owners(None).await.is_ok_and(|owners| owners.is_empty()) {
@@ -176,8 +176,8 @@ fn pin_key(hasher: &RandomState, root: &Cid, extent: PinExtent, name: &str) -> u
     hasher.hash_one((root.codec(), root.target(), extent, name))
 }
 
-impl Counterpart {
-    pub(crate) async fn find(client: &Client, root: &Cid, options: &PinOptions) -> Result<Self, Failure> {
+impl ClusterPinMatch {
+    pub(crate) async fn find(client: &Client, root: &Cid, options: &PinOptions) -> Result<Self, CommandError> {
         let (mut found, mut after) = (Self::default(), None);
         loop {
             let page = client.pin_set().covering(root, after).await.map_err(|error| failure(&error))?;

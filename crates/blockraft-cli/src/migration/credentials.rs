@@ -9,7 +9,7 @@ use clap::Args;
 use multibase::Base;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use crate::exit::Failure;
+use crate::exit::CommandError;
 use crate::typed;
 
 #[derive(Debug, Args)]
@@ -21,13 +21,13 @@ pub(crate) struct KuboCredentials {
 
 impl KuboCredentials {
     /// The sources, with the credentials in each URL that has none of its own.
-    pub(crate) fn add_to(&self, sources: &[String]) -> Result<Vec<String>, Failure> {
+    pub(crate) fn add_to(&self, sources: &[String]) -> Result<Vec<String>, CommandError> {
         let Some(path) = &self.credentials_file else { return Ok(sources.to_vec()) };
         let shown = escaped(path.display());
         let read = File::open(path).and_then(|file| text::read(file, FILE_BYTES_MAX));
-        let read = read.map_err(|error| Failure::failed(format_args!("reading {shown}"), &error))?;
+        let read = read.map_err(|error| CommandError::failed(format_args!("reading {shown}"), &error))?;
         let credentials = user_info(&read).ok_or_else(|| {
-            Failure::usage(format!("{shown} has no valid credentials"))
+            CommandError::usage(format!("{shown} has no valid credentials"))
                 .hint("write one line: USER:PASSWORD, a token, or an AuthSecret of Kubo's API.Authorizations")
         })?;
         let with_credentials = |source: &String| match source.split_once("://") {

@@ -14,24 +14,24 @@ use blockraft_input::text;
 use blockraft_server::cluster_settings::{self, ClusterSettingError, DENYLIST, VALUE_BYTES_MAX};
 
 use crate::commands::cluster_config::failure;
-use crate::exit::{Exit, Failure};
-use crate::migration::carrier::Effect;
+use crate::exit::{Exit, CommandError};
+use crate::migration::carrier::RunMode;
 use crate::output::Output;
 
 /// Stores the lists that a Kubo with this repository obeys. Call it before the first block is copied.
 pub(crate) async fn migrate(
     client: &Client,
-    effect: Effect,
+    effect: RunMode,
     repository: &Path,
     output: &Output,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     for file in find(repository, output)? {
         let shown = escaped(file.display());
         let Some(rules) = read(&file, output)? else { continue };
         let (key, is_present) = Box::pin(store(client, effect, &file, &rules)).await.map_err(|error| {
             let cause = failure(error);
             let message = format!("no block was copied, because {shown} wasn't migrated: {}", cause.message);
-            Failure { message, ..cause }
+            CommandError { message, ..cause }
         })?;
         let outcome = if is_present { "is already" } else { effect.choose("was stored", "would be stored") };
         output.remark(format_args!("The denylist {shown} {outcome} in {key}."));
@@ -40,11 +40,11 @@ pub(crate) async fn migrate(
 }
 
 /// The lists of the repository, of the user and of the machine.
-fn find(repository: &Path, output: &Output) -> Result<Vec<PathBuf>, Failure> {
+fn find(repository: &Path, output: &Output) -> Result<Vec<PathBuf>, CommandError> {
     let mut files = Vec::new();
     let own = repository.join("denylists");
     collect(&own, &mut files)
-        .map_err(|error| Failure::failed(format_args!("reading {}", escaped(own.display())), &error))?;
+        .map_err(|error| CommandError::failed(format_args!("reading {}", escaped(own.display())), &error))?;
     let user = env::var_os("XDG_CONFIG_HOME").filter(|path| !path.is_empty()).map(PathBuf::from);
     let user = user.or_else(|| Some(env::home_dir()?.join(".config"))).map(|path| path.join("ipfs/denylists"));
     for directory in user.into_iter().chain([PathBuf::from("/etc/ipfs/denylists")]) {
@@ -74,13 +74,13 @@ fn collect(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
 }
 
 /// The text of a valid list; `None` if it has no rule.
-fn read(file: &Path, output: &Output) -> Result<Option<String>, Failure> {
+fn read(file: &Path, output: &Output) -> Result<Option<String>, CommandError> {
     let shown = escaped(file.display());
     let rules = File::open(file).and_then(|file| text::read(file, VALUE_BYTES_MAX as u64));
-    let rules = rules.map_err(|error| Failure::failed(format_args!("reading {shown}"), &error))?;
+    let rules = rules.map_err(|error| CommandError::failed(format_args!("reading {shown}"), &error))?;
     let list: Denylist = rules.parse().map_err(|error: ParseDenylistError| {
         let message = format!("no block was copied, because line {} of {shown} is not a valid rule", error.line);
-        Failure::new(Exit::Failed, message)
+        CommandError::new(Exit::Failed, message)
             .hint("correct the line or put `#` in front of it, and run the command again")
     })?;
     for warning in list.warnings(&rules) {
@@ -92,7 +92,7 @@ fn read(file: &Path, output: &Output) -> Result<Option<String>, Failure> {
 /// Returns the key of the list, and whether the cluster already had all of `rules` there.
 async fn store(
     client: &Client,
-    effect: Effect,
+    effect: RunMode,
     file: &Path,
     rules: &str,
 ) -> Result<(String, bool), ClusterSettingError> {
@@ -104,7 +104,7 @@ async fn store(
             return Ok((key, true));
         }
         if stored.is_none_or(|stored| begins_with_lines(rules, &stored)) {
-            if effect == Effect::Move {
+            if effect == RunMode::Move {
                 cluster_settings::set(client, &key, rules).await?;
             }
             return Ok((key, false));

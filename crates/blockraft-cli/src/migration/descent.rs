@@ -8,42 +8,42 @@ use blockraft_files::dag::links::{LinksLimits, links};
 use futures::{StreamExt, stream};
 use tokio::sync::watch;
 
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, CommandError, causes};
 use crate::file_failure::file_failure;
-use crate::migration::carrier::{BATCH, Carrier, Effect};
-use crate::migration::sources::{Miss, Search, Sources};
+use crate::migration::carrier::{BATCH, BlockCopier, RunMode};
+use crate::migration::sources::{FetchFailure, BlockSearch, KuboSources};
 
 #[derive(Debug)]
-pub(crate) struct Descent<'a> {
-    pub(crate) sources: Sources,
-    carrier: &'a Carrier<'a>,
+pub(crate) struct DagCopier<'a> {
+    pub(crate) sources: KuboSources,
+    carrier: &'a BlockCopier<'a>,
     /// The blocks under way, at most [`CLAIMED_MAX`]. Pins that share a block take turns, so it is fetched once.
     claimed: watch::Sender<BTreeSet<Multihash>>,
 }
 
 /// What stops the work on a pin.
 #[derive(Debug)]
-pub(crate) enum Halt {
+pub(crate) enum CopyError {
     Postponed,
-    Command(Failure),
+    Command(CommandError),
 }
 
-struct Walk<'a> {
+struct PinWalk<'a> {
     wanted: Vec<Cid>,
     extent: PinExtent,
-    search: &'a Search,
+    search: &'a BlockSearch,
     /// The first reason why the graph can't be pinned.
     obstacle: Option<String>,
 }
 
-impl From<Failure> for Halt {
-    fn from(failure: Failure) -> Self {
+impl From<CommandError> for CopyError {
+    fn from(failure: CommandError) -> Self {
         Self::Command(failure)
     }
 }
 
-impl<'a> Descent<'a> {
-    pub(crate) fn new(sources: Sources, carrier: &'a Carrier<'a>) -> Self {
+impl<'a> DagCopier<'a> {
+    pub(crate) fn new(sources: KuboSources, carrier: &'a BlockCopier<'a>) -> Self {
         Self { sources, carrier, claimed: watch::Sender::default() }
     }
 
@@ -54,9 +54,9 @@ impl<'a> Descent<'a> {
         &self,
         wanted: Vec<Cid>,
         extent: PinExtent,
-        search: &Search,
-    ) -> Result<Option<String>, Halt> {
-        let (mut walk, mut seen) = (Walk { wanted, extent, search, obstacle: None }, BTreeSet::new());
+        search: &BlockSearch,
+    ) -> Result<Option<String>, CopyError> {
+        let (mut walk, mut seen) = (PinWalk { wanted, extent, search, obstacle: None }, BTreeSet::new());
         while !walk.wanted.is_empty() {
             if SEEN_MAX < seen.len() {
                 seen.clear();
@@ -92,8 +92,8 @@ impl<'a> Descent<'a> {
         while !self.claimed.send_if_modified(take) && changes.changed().await.is_ok() {}
     }
 
-    async fn carry(&self, names: &[Multihash], batch: Vec<(Multihash, Cid)>, walk: &mut Walk<'_>) -> Result<(), Halt> {
-        let looks_below = self.carrier.effect == Effect::DryRun && walk.extent == PinExtent::Recursive;
+    async fn carry(&self, names: &[Multihash], batch: Vec<(Multihash, Cid)>, walk: &mut PinWalk<'_>) -> Result<(), CopyError> {
+        let looks_below = self.carrier.effect == RunMode::DryRun && walk.extent == PinExtent::Recursive;
         let mut absent = Vec::new();
         for ((name, cid), is_present) in batch.into_iter().zip(self.carrier.has(names).await?) {
             if self.carrier.is_left_out(&name) {
@@ -117,19 +117,19 @@ impl<'a> Descent<'a> {
                     walk.follow(&cid, block.bytes());
                     blocks.push(block);
                 }
-                Err(Miss::Refused(reasons)) => {
+                Err(FetchFailure::Refused(reasons)) => {
                     self.carrier.leave_out_refused(name, &cid, &reasons);
                     walk.obstacle.get_or_insert_with(|| self.carrier.lack(&cid));
                 }
-                Err(Miss::Postponed) => {
+                Err(FetchFailure::Postponed) => {
                     drop(answers);
                     self.carrier.put(blocks).await?;
-                    return Err(Halt::Postponed);
+                    return Err(CopyError::Postponed);
                 }
-                Err(Miss::AllGone(reason)) => {
+                Err(FetchFailure::AllGone(reason)) => {
                     let message = format!("fetching block {cid}: {reason}");
                     let hint = "fix that, and repeat the command: it continues where it stopped";
-                    return Err(Failure::new(Exit::Failed, message).hint(hint).into());
+                    return Err(CommandError::new(Exit::Failed, message).hint(hint).into());
                 }
             }
         }
@@ -137,7 +137,7 @@ impl<'a> Descent<'a> {
     }
 }
 
-impl Walk<'_> {
+impl PinWalk<'_> {
     fn follow(&mut self, cid: &Cid, bytes: &[u8]) {
         if self.extent == PinExtent::Recursive {
             match links(cid.codec(), bytes, LinksLimits::WIDE) {

@@ -15,16 +15,16 @@ use blockraft_input::shown::escaped;
 use serde_json::json;
 
 use crate::commands::pin::failure;
-use crate::exit::{Exit, Failure, causes};
-use crate::migration::carrier::{BATCH, Carrier, Effect};
+use crate::exit::{Exit, CommandError, causes};
+use crate::migration::carrier::{BATCH, BlockCopier, RunMode};
 use crate::migration::denylists;
 use crate::migration::keep_list::KeepList;
-use crate::migration::remainder::{self, Keys};
-use crate::output::{Format, Output};
+use crate::migration::remainder::{self, KeyReporting};
+use crate::output::{OutputFormat, Output};
 use crate::size;
-use crate::tally::Tally;
+use crate::tally::BlockCounter;
 
-pub(crate) async fn run(carrier: &Carrier<'_>, path: &Path, keys: Keys, output: &mut Output) -> Result<Exit, Failure> {
+pub(crate) async fn run(carrier: &BlockCopier<'_>, path: &Path, keys: KeyReporting, output: &mut Output) -> Result<Exit, CommandError> {
     let folder = find(path)?;
     let repository = folder.parent().filter(|_| folder.file_name().is_some());
     let repository = repository.map_or_else(|| folder.join(".."), Path::to_owned);
@@ -34,11 +34,11 @@ pub(crate) async fn run(carrier: &Carrier<'_>, path: &Path, keys: Keys, output: 
     carrier.during_import(take_all(carrier, &folder, uncounted, output)).await
 }
 
-async fn take_all(carrier: &Carrier<'_>, folder: &Path, uncounted: &str, output: &mut Output) -> Result<Exit, Failure> {
+async fn take_all(carrier: &BlockCopier<'_>, folder: &Path, uncounted: &str, output: &mut Output) -> Result<Exit, CommandError> {
     let source = escaped(folder.display()).to_string();
     let (mut present, mut skipped) = (0_u64, 0_u64);
     let mut list = KeepList::default();
-    let failed = |error: io::Error| Failure::failed(format_args!("reading {source}"), &error);
+    let failed = |error: io::Error| CommandError::failed(format_args!("reading {source}"), &error);
     for shard in Entries::of_root(folder).and_then(sorted).map_err(failed)? {
         let listed = files_of(shard.path()).unwrap_or_else(|error| {
             skipped += 1;
@@ -59,7 +59,7 @@ async fn take_all(carrier: &Carrier<'_>, folder: &Path, uncounted: &str, output:
         }
         for batch in files.chunks(BATCH) {
             present += take_over(carrier, batch).await?;
-            if carrier.effect == Effect::Move {
+            if carrier.effect == RunMode::Move {
                 batch.iter().filter(|(name, _)| !carrier.is_left_out(name)).for_each(|(name, _)| list.add(*name));
                 list.store(carrier.client).await?;
             }
@@ -67,9 +67,9 @@ async fn take_all(carrier: &Carrier<'_>, folder: &Path, uncounted: &str, output:
     }
     carrier.progress.finish();
     let pin = pin_all(carrier, list, output).await?;
-    let (blockraft_files::Progress { blocks, bytes }, effect) = (carrier.done(), carrier.effect);
+    let (blockraft_files::WriteProgress { blocks, bytes }, effect) = (carrier.done(), carrier.effect);
     let left_out = carrier.left_out() as u64 + skipped;
-    if output.format() == Format::Json {
+    if output.format() == OutputFormat::Json {
         let mut sums =
             json!({ "source": source, "blocks": blocks, "bytes": bytes, "present": present, "left_out": left_out });
         if let Some(root) = &pin {
@@ -82,7 +82,7 @@ async fn take_all(carrier: &Carrier<'_>, folder: &Path, uncounted: &str, output:
         size::human(bytes),
         effect.choose("taken over", "would be taken over")
     ));
-    if effect == Effect::DryRun {
+    if effect == RunMode::DryRun {
         output.remark(format_args!(
             "All pins and MFS (`ipfs files`) would be skipped: they can only be read from a running Kubo. One pin, \
              {PIN_NAME}, would protect all blocks."
@@ -97,20 +97,20 @@ async fn take_all(carrier: &Carrier<'_>, folder: &Path, uncounted: &str, output:
 }
 
 /// Pins all blocks of the list, and returns the root of that pin; `None` if the list is empty.
-async fn pin_all(carrier: &Carrier<'_>, mut list: KeepList, output: &Output) -> Result<Option<Cid>, Failure> {
+async fn pin_all(carrier: &BlockCopier<'_>, mut list: KeepList, output: &Output) -> Result<Option<Cid>, CommandError> {
     let Some(root) = list.finish() else { return Ok(None) };
     list.store(carrier.client).await?;
     let pins = carrier.client.pin_set();
     let options = PinOptions::default().named(PIN_NAME);
-    Tally::new(output.format()).of_pin(carrier.client, &root, pins.add(&root, &options)).await.map_err(|error| {
+    BlockCounter::new(output.format()).of_pin(carrier.client, &root, pins.add(&root, &options)).await.map_err(|error| {
         let message = format!("the blocks are stored, but pinning them failed: {}", causes(&error));
-        Failure { message, ..failure(&error) }.hint("run the command again before the next garbage collection")
+        CommandError { message, ..failure(&error) }.hint("run the command again before the next garbage collection")
     })?;
     Ok(Some(root))
 }
 
 /// Finds the folder with the blocks: the folder itself, or `blocks` in a repository.
-fn find(path: &Path) -> Result<PathBuf, Failure> {
+fn find(path: &Path) -> Result<PathBuf, CommandError> {
     let told = escaped(path.display()).to_string();
     let folders = [path.to_owned(), path.join("blocks")];
     // A file that can't be examined counts, so that reading it reports the cause.
@@ -119,17 +119,17 @@ fn find(path: &Path) -> Result<PathBuf, Failure> {
         Err(error) => !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory),
     };
     let Some(folder) = folders.into_iter().find(has_sharding) else {
-        let failure = Failure::new(Exit::Failed, format!("{told} holds no blocks of Kubo: a file SHARDING is missing"));
+        let failure = CommandError::new(Exit::Failed, format!("{told} holds no blocks of Kubo: a file SHARDING is missing"));
         return Err(failure.hint(
             "name Kubo's repository, such as ~/.ipfs, or the address of a running Kubo, such as http://127.0.0.1:5001; repositories in another format than flatfs need a running Kubo",
         ));
     };
     let text = sharding::read(&folder)
         .and_then(|bytes| io::read_to_string(bytes.as_slice()))
-        .map_err(|error| Failure::failed(format_args!("reading {told}/SHARDING"), &error))?;
+        .map_err(|error| CommandError::failed(format_args!("reading {told}/SHARDING"), &error))?;
     if !sharding::is_version_1(&text) {
         let message = format!("{told} has blocks in an unknown format: {}", escaped(text.trim()));
-        return Err(Failure::new(Exit::Failed, message)
+        return Err(CommandError::new(Exit::Failed, message)
             .hint("start Kubo with `ipfs daemon`, and import from its address: --from http://127.0.0.1:5001"));
     }
     Ok(folder)
@@ -153,7 +153,7 @@ fn name_of(key: &str) -> Option<Multihash> {
 }
 
 /// Puts the blocks that the cluster lacks, and returns the number of the others.
-async fn take_over(carrier: &Carrier<'_>, files: &[(Multihash, PathBuf)]) -> Result<u64, Failure> {
+async fn take_over(carrier: &BlockCopier<'_>, files: &[(Multihash, PathBuf)]) -> Result<u64, CommandError> {
     let names: Vec<Multihash> = files.iter().map(|(name, _)| *name).collect();
     let (mut present, mut blocks) = (0, Vec::new());
     for ((name, file), is_present) in files.iter().zip(carrier.has(&names).await?) {

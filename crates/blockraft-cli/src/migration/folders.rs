@@ -4,66 +4,66 @@
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{FOLDERS_PIN, FOLDERS_REFERENCE};
-use blockraft_client::{Client, Consistency, GraphError, PinOptions, ReferenceChange};
-use blockraft_files::mutable::{Change, Draft, FolderError, FolderPath, Source, Stat};
+use blockraft_client::{Client, Consistency, DagError, PinOptions, ReferenceChange};
+use blockraft_files::mutable::{Change, MfsDraft, MfsError, MfsPath, CopySource, MfsStat};
 use blockraft_files::{BlockAccess, EntryKind, list};
 use futures::TryStreamExt;
 
 use crate::commands::pin::failure;
-use crate::exit::{Exit, Failure, causes};
-use crate::migration::carrier::{Carrier, Effect};
+use crate::exit::{Exit, CommandError, causes};
+use crate::migration::carrier::{BlockCopier, RunMode};
 
 /// The result of a merge.
 #[derive(Debug, Default)]
-pub(super) struct Merged {
+pub(super) struct MergeResult {
     /// The entries that were brought in, each with all that is below.
     pub(super) added: u64,
     /// The entries that stayed behind, each with the reason.
-    pub(super) failed: Vec<(String, Failure)>,
+    pub(super) failed: Vec<(String, CommandError)>,
     /// Why this client can't change the folders at all.
-    pub(super) barred: Option<GraphError>,
+    pub(super) barred: Option<DagError>,
 }
 
 /// An entry of Kubo's folders.
 #[derive(Clone)]
-struct Item {
-    path: FolderPath,
+struct MfsItem {
+    path: MfsPath,
     cid: Cid,
     /// False for a folder that can't be pinned. Then its sound entries come along.
     is_whole: bool,
 }
 
 /// What a draft made of an item.
-enum Taken {
+enum MergeOutcome {
     Added(EntryKind),
     Present,
     /// The cluster has a folder at the path, and the entries are merged.
     ByEntries,
-    Failed(Failure),
+    Failed(CommandError),
 }
 
 /// The caller has an import open, and `blocks` has all blocks below `theirs` that Kubo has. A dry run publishes nothing.
-pub(super) async fn merge(carrier: &Carrier<'_>, blocks: &dyn BlockAccess, theirs: Cid) -> Result<Merged, Failure> {
-    let mut merged = Merged::default();
-    let mut ahead = vec![vec![Item { path: FolderPath::ROOT, cid: theirs, is_whole: true }]];
+pub(super) async fn merge(carrier: &BlockCopier<'_>, blocks: &dyn BlockAccess, theirs: Cid) -> Result<MergeResult, CommandError> {
+    let mut merged = MergeResult::default();
+    let mut ahead = vec![vec![MfsItem { path: MfsPath::ROOT, cid: theirs, is_whole: true }]];
     while let Some(mut batch) = ahead.pop() {
         let (taken, published) = take(carrier, blocks, &batch).await?;
         match (published, batch.as_mut_slice(), taken.as_slice()) {
             (Ok(()), ..) => {
                 for (item, taken) in batch.into_iter().zip(taken) {
-                    ahead.extend(merged.note(blocks, item, taken).await.chunks(BATCH).rev().map(<[Item]>::to_vec));
+                    ahead.extend(merged.note(blocks, item, taken).await.chunks(BATCH).rev().map(<[MfsItem]>::to_vec));
                 }
             }
-            (Err(error), ..) if is_barring(&error) => return Ok(Merged { barred: Some(error), ..merged }),
-            (Err(error @ (GraphError::Unavailable(_) | GraphError::Unknown { .. })), ..) => {
+            (Err(error), ..) if is_barring(&error) => return Ok(MergeResult { barred: Some(error), ..merged }),
+            (Err(error @ (DagError::Unavailable(_) | DagError::Unknown { .. })), ..) => {
                 return Err(failure(&error));
             }
-            (Err(_), [item], [Taken::Added(EntryKind::Folder)]) => {
+            (Err(_), [item], [MergeOutcome::Added(EntryKind::Folder)]) => {
                 item.is_whole = false;
                 ahead.push(batch);
             }
             (Err(error), [item], _) => {
-                merged.failed.push((item.path.to_string(), Failure::new(Exit::Failed, reason_of(&error))));
+                merged.failed.push((item.path.to_string(), CommandError::new(Exit::Failed, reason_of(&error))));
             }
             (Err(_), ..) => {
                 let second = batch.split_off(batch.len() / 2);
@@ -74,15 +74,15 @@ pub(super) async fn merge(carrier: &Carrier<'_>, blocks: &dyn BlockAccess, their
     Ok(merged)
 }
 
-impl Merged {
+impl MergeResult {
     /// Counts a published item, and returns the items below that are yet to come.
-    async fn note(&mut self, blocks: &dyn BlockAccess, Item { path, cid, .. }: Item, taken: Taken) -> Vec<Item> {
+    async fn note(&mut self, blocks: &dyn BlockAccess, MfsItem { path, cid, .. }: MfsItem, taken: MergeOutcome) -> Vec<MfsItem> {
         match taken {
-            Taken::Added(_) => self.added += 1,
-            Taken::Present => {}
-            Taken::Failed(reason) => self.failed.push((path.to_string(), reason)),
-            Taken::ByEntries => {
-                let items = list(blocks, cid).map_ok(|entry| Item {
+            MergeOutcome::Added(_) => self.added += 1,
+            MergeOutcome::Present => {}
+            MergeOutcome::Failed(reason) => self.failed.push((path.to_string(), reason)),
+            MergeOutcome::ByEntries => {
+                let items = list(blocks, cid).map_ok(|entry| MfsItem {
                     path: path.join(entry.name),
                     cid: entry.cid,
                     is_whole: true,
@@ -99,21 +99,21 @@ impl Merged {
 
 /// Places the items in the latest root. They count only if the new root was published.
 async fn take(
-    carrier: &Carrier<'_>,
+    carrier: &BlockCopier<'_>,
     blocks: &dyn BlockAccess,
-    batch: &[Item],
-) -> Result<(Vec<Taken>, Result<(), GraphError>), Failure> {
+    batch: &[MfsItem],
+) -> Result<(Vec<MergeOutcome>, Result<(), DagError>), CommandError> {
     for _ in 0..ATTEMPTS_MAX {
         let before = match carrier.client.reference(FOLDERS_REFERENCE, Consistency::Linearizable).await {
             Ok(reference) => reference.map(|reference| reference.current.target),
             Err(error) => return Ok((Vec::new(), Err(error))),
         };
-        let (mut draft, mut taken) = (Draft::new(blocks, before.clone()), Vec::new());
+        let (mut draft, mut taken) = (MfsDraft::new(blocks, before.clone()), Vec::new());
         for item in batch {
-            taken.push(place(blocks, &mut draft, item).await.unwrap_or_else(|error| Taken::Failed(failed(&error))));
+            taken.push(place(blocks, &mut draft, item).await.unwrap_or_else(|error| MergeOutcome::Failed(failed(&error))));
         }
-        let stored = draft.store().await.map_err(|error| Failure::failed("storing the merged folders", &error))?;
-        if carrier.effect == Effect::DryRun || before.as_ref() == Some(&stored.root) {
+        let stored = draft.store().await.map_err(|error| CommandError::failed("storing the merged folders", &error))?;
+        if carrier.effect == RunMode::DryRun || before.as_ref() == Some(&stored.root) {
             return Ok((taken, Ok(())));
         }
         match publish(carrier.client, before, stored.root).await {
@@ -121,48 +121,48 @@ async fn take(
             published => return Ok((taken, published.map(|_| ()))),
         }
     }
-    Err(Failure::failed("merging the folders", &GraphError::ReferenceDiffers))
+    Err(CommandError::failed("merging the folders", &DagError::ReferenceDiffers))
 }
 
-async fn place<'a>(blocks: &'a dyn BlockAccess, draft: &mut Draft<'a>, item: &Item) -> Result<Taken, FolderError> {
-    let (Item { path, cid, is_whole }, theirs) = (item, Stat::read(blocks, &item.cid).await?);
+async fn place<'a>(blocks: &'a dyn BlockAccess, draft: &mut MfsDraft<'a>, item: &MfsItem) -> Result<MergeOutcome, MfsError> {
+    let (MfsItem { path, cid, is_whole }, theirs) = (item, MfsStat::read(blocks, &item.cid).await?);
     match draft.stat(path).await {
-        Ok(ours) if ours.cid == theirs.cid => Ok(Taken::Present),
-        Ok(ours) if ours.kind != EntryKind::Folder || theirs.kind != EntryKind::Folder => Ok(Taken::Failed(
-            Failure::new(Exit::Failed, "the cluster has other content there; move that away, and repeat"),
+        Ok(ours) if ours.cid == theirs.cid => Ok(MergeOutcome::Present),
+        Ok(ours) if ours.kind != EntryKind::Folder || theirs.kind != EntryKind::Folder => Ok(MergeOutcome::Failed(
+            CommandError::new(Exit::Failed, "the cluster has other content there; move that away, and repeat"),
         )),
         Ok(ours) if path.names().is_empty() && ours.links == 0 && *is_whole => {
-            *draft = Draft::new(blocks, Some(cid.clone()));
-            Ok(Taken::Added(EntryKind::Folder))
+            *draft = MfsDraft::new(blocks, Some(cid.clone()));
+            Ok(MergeOutcome::Added(EntryKind::Folder))
         }
-        Ok(_) => Ok(Taken::ByEntries),
-        Err(FolderError::Absent) if *is_whole => {
-            let (kind, from) = (theirs.kind, Source::Content(theirs));
+        Ok(_) => Ok(MergeOutcome::ByEntries),
+        Err(MfsError::Absent) if *is_whole => {
+            let (kind, from) = (theirs.kind, CopySource::Content(theirs));
             draft.apply(&Change::Copy { from, to: path.clone(), parents: false, force: false }).await?;
-            Ok(Taken::Added(kind))
+            Ok(MergeOutcome::Added(kind))
         }
-        Err(FolderError::Absent) => {
+        Err(MfsError::Absent) => {
             let made = Change::MakeFolder { path: path.clone(), parents: false, naming: None };
             let mode = theirs.metadata.mode.map(|mode| Change::SetMode(path.clone(), mode));
             let time = theirs.metadata.modified.map(|time| Change::SetTime(path.clone(), time));
             for change in [Some(made), mode, time].into_iter().flatten() {
                 draft.apply(&change).await?;
             }
-            Ok(Taken::ByEntries)
+            Ok(MergeOutcome::ByEntries)
         }
         Err(error) => Err(error),
     }
 }
 
 /// The failure of one entry.
-fn failed(error: &(dyn std::error::Error + 'static)) -> Failure {
-    Failure::new(Exit::Failed, causes(error)).caused_by(error)
+fn failed(error: &(dyn std::error::Error + 'static)) -> CommandError {
+    CommandError::new(Exit::Failed, causes(error)).caused_by(error)
 }
 
 /// The root in the text of an incomplete pin would mean nothing to the reader.
-fn reason_of(error: &GraphError) -> String {
+fn reason_of(error: &DagError) -> String {
     match error {
-        GraphError::Incomplete { missing, .. } if let Some(first) = missing.first() => {
+        DagError::Incomplete { missing, .. } if let Some(first) = missing.first() => {
             format!("Kubo didn't supply block {first}")
         }
         error => causes(error),
@@ -170,16 +170,16 @@ fn reason_of(error: &GraphError) -> String {
 }
 
 /// Whether the client lacks the right to change the folders.
-pub(super) const fn is_barring(error: &GraphError) -> bool {
-    matches!(error, GraphError::Refused { .. })
+pub(super) const fn is_barring(error: &DagError) -> bool {
+    matches!(error, DagError::Refused { .. })
 }
 
 /// Whether the reference has moved. Otherwise the leader releases the pin, or has done so too early.
-pub(crate) async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -> Result<bool, GraphError> {
+pub(crate) async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -> Result<bool, DagError> {
     client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await?;
     let change = ReferenceChange { name: FOLDERS_REFERENCE.to_owned(), expected, target: Some(root) };
     match client.change_reference(change).await {
-        Err(GraphError::ReferenceDiffers | GraphError::Impossible { .. }) => Ok(false),
+        Err(DagError::ReferenceDiffers | DagError::Impossible { .. }) => Ok(false),
         changed => changed.map(|()| true),
     }
 }

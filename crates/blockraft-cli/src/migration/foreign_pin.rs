@@ -16,7 +16,7 @@ pub(crate) struct ForeignPin {
     /// The root as it was written, perhaps with a hash function that is unknown here.
     pub(crate) cid: String,
     #[serde(rename = "Type")]
-    pub(crate) kind: Kind,
+    pub(crate) kind: ForeignPinKind,
     /// Empty without a name.
     #[serde(default)]
     pub(crate) name: String,
@@ -33,7 +33,7 @@ pub(crate) struct ForeignPin {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Kind {
+pub(crate) enum ForeignPinKind {
     Direct,
     /// A part of a graph whose root has a pin too.
     Shard,
@@ -44,12 +44,12 @@ pub(crate) enum Kind {
 
 impl ForeignPin {
     pub(crate) fn extent(&self) -> PinExtent {
-        if self.kind == Kind::Direct { PinExtent::Direct } else { PinExtent::Recursive }
+        if self.kind == ForeignPinKind::Direct { PinExtent::Direct } else { PinExtent::Recursive }
     }
 
     /// Whether the pin has expired, or is a shard. `now` is the cluster's time, in milliseconds since 1970.
     pub(crate) fn is_needless(&self, now: u64) -> bool {
-        self.kind == Kind::Shard || self.expires.is_some_and(|expires| expires <= now)
+        self.kind == ForeignPinKind::Shard || self.expires.is_some_and(|expires| expires <= now)
     }
 
     /// The request for the pin, or why the cluster would refuse it.
@@ -67,7 +67,7 @@ impl ForeignPin {
         let options = match self.line {
             None => options.named(&self.name),
             // `/pins` lists a pin of this name as nameless, and doesn't list a pin without any.
-            Some(_) if self.name.is_empty() && self.kind == Kind::Recursive => options.named(ORDER_NOTE).exact_cid(),
+            Some(_) if self.name.is_empty() && self.kind == ForeignPinKind::Recursive => options.named(ORDER_NOTE).exact_cid(),
             Some(_) => options.named(&self.name).exact_cid(),
         };
         Ok((root, self.meta.iter().fold(options, |options, (key, value)| options.with_meta(key, value))))

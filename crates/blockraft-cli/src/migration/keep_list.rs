@@ -4,10 +4,10 @@
 //! root, and a repeated import therefore adds no second pin.
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
-use blockraft_client::{Client, OnUnknown};
+use blockraft_client::{Client, OnUnknownOutcome};
 use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 
-use crate::exit::Failure;
+use crate::exit::CommandError;
 use crate::file_failure::file_failure;
 
 /// The DAG under construction. Its memory use grows with the logarithm of the number of blocks.
@@ -35,11 +35,11 @@ impl KeepList {
     }
 
     /// Stores the list blocks that are complete.
-    pub(super) async fn store(&mut self, client: &Client) -> Result<(), Failure> {
+    pub(super) async fn store(&mut self, client: &Client) -> Result<(), CommandError> {
         if self.unstored.is_empty() {
             return Ok(());
         }
-        for outcome in client.put_many(core::mem::take(&mut self.unstored), OnUnknown::Resolve).await {
+        for outcome in client.put_many(core::mem::take(&mut self.unstored), OnUnknownOutcome::Resolve).await {
             outcome.map_err(|error| file_failure("storing the list of imported blocks", &error))?;
         }
         Ok(())

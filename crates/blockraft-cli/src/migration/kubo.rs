@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::FOLDERS_PIN;
-use blockraft_client::{Client, GraphError, PinExtent, PinOptions, PinOutcome};
+use blockraft_client::{Client, DagError, PinExtent, PinOptions, PinOutcome};
 use blockraft_input::shown::escaped;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
@@ -17,30 +17,30 @@ use tokio::time::timeout;
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
 use crate::commands::status::asked::has_lost_blocks;
-use crate::exit::{Exit, Failure, causes};
-use crate::migration::carrier::{Carrier, Effect, admin_refusal};
-use crate::migration::comparison::{Counterpart, Differences, OwnedPins, compare};
-use crate::migration::descent::{Descent, Halt};
-use crate::migration::folders::{Merged, is_barring, merge};
+use crate::exit::{Exit, CommandError, causes};
+use crate::migration::carrier::{BlockCopier, RunMode, admin_refusal};
+use crate::migration::comparison::{ClusterPinMatch, DifferenceCounts, OwnedPins, compare};
+use crate::migration::descent::{DagCopier, CopyError};
+use crate::migration::folders::{MergeResult, is_barring, merge};
 use crate::migration::foreign_pin::ForeignPin;
 use crate::migration::pin_list::PinList;
 use crate::migration::pinset;
-use crate::migration::preview::Preview;
-use crate::migration::remainder::{self, Keys};
-use crate::migration::rpc::{Rpc, RpcError};
-use crate::migration::sources::{OnSilence, Search, Sources};
-use crate::output::{Format, Output};
+use crate::migration::preview::DryRunAccess;
+use crate::migration::remainder::{self, KeyReporting};
+use crate::migration::rpc::{KuboRpc, RpcError};
+use crate::migration::sources::{OnSilence, BlockSearch, KuboSources};
+use crate::output::{OutputFormat, Output};
 use crate::size;
 
 /// Where the list of pins comes from.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Pins<'a> {
-    Kubo(&'a Rpc),
+pub(crate) enum PinSource<'a> {
+    Kubo(&'a KuboRpc),
     Pinset(&'a Path),
 }
 
 #[derive(Debug)]
-enum Outcome {
+enum MigrationOutcome {
     Pinned,
     Present,
     Skipped,
@@ -49,7 +49,7 @@ enum Outcome {
 
 /// The number of pins with each outcome.
 #[derive(Clone, Copy, Debug, Default)]
-struct Counts {
+struct OutcomeCounts {
     pinned: u64,
     present: u64,
     skipped: u64,
@@ -58,10 +58,10 @@ struct Counts {
     paths_left: u64,
 }
 
-struct Move<'a> {
+struct KuboMigration<'a> {
     client: &'a Client,
-    carrier: &'a Carrier<'a>,
-    descent: Descent<'a>,
+    carrier: &'a BlockCopier<'a>,
+    descent: DagCopier<'a>,
     /// Only a dry run needs these.
     owned: Option<OwnedPins>,
     /// Whether a dry run must look at the blocks of existing pins too, because some block is lost.
@@ -71,25 +71,25 @@ struct Move<'a> {
 }
 
 pub(crate) async fn run(
-    carrier: &Carrier<'_>,
-    rpcs: &[Rpc],
-    from: Pins<'_>,
-    keys: Keys,
+    carrier: &BlockCopier<'_>,
+    rpcs: &[KuboRpc],
+    from: PinSource<'_>,
+    keys: KeyReporting,
     output: &mut Output,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, CommandError> {
     let (mut pins, source) = match from {
-        Pins::Kubo(rpc) => (listed(rpc).await?, rpc.address.clone()),
-        Pins::Pinset(path) => (pinset::read(path).await?, path.display().to_string()),
+        PinSource::Kubo(rpc) => (listed(rpc).await?, rpc.address.clone()),
+        PinSource::Pinset(path) => (pinset::read(path).await?, path.display().to_string()),
     };
-    let (client, mut counts) = (carrier.client, Counts::default());
-    let owned = if carrier.effect == Effect::DryRun { Some(Box::pin(OwnedPins::of(client)).await?) } else { None };
-    let descent = Descent::new(Sources::new(rpcs, carrier.block_max), carrier);
-    let checks_existing_pins = carrier.effect == Effect::DryRun && Box::pin(has_lost_blocks(client)).await;
+    let (client, mut counts) = (carrier.client, OutcomeCounts::default());
+    let owned = if carrier.effect == RunMode::DryRun { Some(Box::pin(OwnedPins::of(client)).await?) } else { None };
+    let descent = DagCopier::new(KuboSources::new(rpcs, carrier.block_max), carrier);
+    let checks_existing_pins = carrier.effect == RunMode::DryRun && Box::pin(has_lost_blocks(client)).await;
     let started = client.cluster_time().await.now();
-    let moving = Move { client, carrier, descent, owned, checks_existing_pins, started };
+    let moving = KuboMigration { client, carrier, descent, owned, checks_existing_pins, started };
     let moved = carrier.during_import(async {
         moving.all(&mut pins, &mut counts, output).await?;
-        let Pins::Kubo(rpc) = from else { return Ok(Exit::Done) };
+        let PinSource::Kubo(rpc) = from else { return Ok(Exit::Done) };
         moving.mutable_folders(rpc, &mut counts, output).await
     });
     let exit = moved.await.map_err(|failure| match failure.hint {
@@ -97,23 +97,23 @@ pub(crate) async fn run(
         Some(_) => failure,
     })?;
     output.flush()?;
-    remainder::of_kubos(rpcs, matches!(from, Pins::Pinset(_)).then_some(&mut pins), keys, output).await?;
+    remainder::of_kubos(rpcs, matches!(from, PinSource::Pinset(_)).then_some(&mut pins), keys, output).await?;
 
-    let (done, Counts { pinned, present, skipped, failed, paths_left }) = (carrier.done(), counts);
+    let (done, OutcomeCounts { pinned, present, skipped, failed, paths_left }) = (carrier.done(), counts);
     let amount = format!("{} in {} blocks", size::human(done.bytes), done.blocks);
     output.remark(match carrier.effect {
-        Effect::Move => format!("{pinned} pins taken over, {present} were there already, {failed} failed; {amount} fetched"),
-        Effect::DryRun => format!("{pinned} pins would be taken over, {present} are there already, {failed} would fail; at most {amount} to fetch"),
+        RunMode::Move => format!("{pinned} pins taken over, {present} were there already, {failed} failed; {amount} fetched"),
+        RunMode::DryRun => format!("{pinned} pins would be taken over, {present} are there already, {failed} would fail; at most {amount} to fetch"),
     });
     if 0 < skipped {
         output.remark(format_args!("{skipped} pins skipped: they have expired, or are part of another pin"));
     }
-    if let (Effect::Move, Pins::Kubo(rpc)) = (carrier.effect, from) {
+    if let (RunMode::Move, PinSource::Kubo(rpc)) = (carrier.effect, from) {
         // Kubo may have got further pins meanwhile.
         pins = listed(rpc).await?;
     }
-    let Differences { lacking, only_in_cluster, other_expiry } = compare(carrier, &mut pins, output).await?;
-    if output.format() == Format::Json {
+    let DifferenceCounts { lacking, only_in_cluster, other_expiry } = compare(carrier, &mut pins, output).await?;
+    if output.format() == OutputFormat::Json {
         let mut sums = json!({
             "source": source, "pinned": pinned, "present": present, "failed": failed, "blocks": done.blocks,
             "bytes": done.bytes, "left_out": carrier.left_out(),
@@ -134,12 +134,12 @@ pub(crate) async fn run(
     Ok(exit.max(if failed + lacking == 0 { carrier.exit() } else { Exit::Failed }))
 }
 
-async fn listed(rpc: &Rpc) -> Result<PinList, Failure> {
+async fn listed(rpc: &KuboRpc) -> Result<PinList, CommandError> {
     PinList::of_kubo(rpc).await.map_err(|error| unlisted(&rpc.address, &error))
 }
 
-fn unlisted(address: &str, error: &RpcError) -> Failure {
-    let failure = Failure::failed(format_args!("listing the pins of {address}"), error);
+fn unlisted(address: &str, error: &RpcError) -> CommandError {
+    let failure = CommandError::failed(format_args!("listing the pins of {address}"), error);
     match error {
         RpcError::Unreachable { .. } | RpcError::Late => failure.hint(
             "is Kubo running? Start it with `ipfs daemon`; `ipfs config Addresses.API` tells its address. For a repository without a daemon, name its folder: --from ~/.ipfs",
@@ -148,14 +148,14 @@ fn unlisted(address: &str, error: &RpcError) -> Failure {
     }
 }
 
-impl Move<'_> {
+impl KuboMigration<'_> {
     /// Direct pins come first, and pins that wait for a silent Kubo last.
-    async fn all(&self, pins: &mut PinList, counts: &mut Counts, output: &mut Output) -> Result<(), Failure> {
+    async fn all(&self, pins: &mut PinList, counts: &mut OutcomeCounts, output: &mut Output) -> Result<(), CommandError> {
         let (mut postponed, mut changes) = (PinList::new()?, self.descent.sources.changes());
         for extent in [PinExtent::Direct, PinExtent::Recursive] {
             let pins = pins.read()?.filter(|pin| !pin.as_ref().is_ok_and(|pin| pin.extent() != extent));
             // A dry run stores nothing, so a second attempt at a pin would count its blocks again.
-            let postponed = (self.carrier.effect != Effect::DryRun).then_some(&mut postponed);
+            let postponed = (self.carrier.effect != RunMode::DryRun).then_some(&mut postponed);
             self.round(pins, postponed, counts, output).await?;
         }
         // The pins of a Kubo that answers again soon must not queue behind those of a Kubo that stays silent.
@@ -171,23 +171,23 @@ impl Move<'_> {
 
     async fn round(
         &self,
-        pins: impl Iterator<Item = Result<ForeignPin, Failure>>,
+        pins: impl Iterator<Item = Result<ForeignPin, CommandError>>,
         mut postponed: Option<&mut PinList>,
-        counts: &mut Counts,
+        counts: &mut OutcomeCounts,
         output: &mut Output,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CommandError> {
         let on_silence = if postponed.is_some() { OnSilence::Postpone } else { OnSilence::Wait };
-        let take = |pin: Result<ForeignPin, Failure>| async move {
+        let take = |pin: Result<ForeignPin, CommandError>| async move {
             let pin = pin?;
-            let outcome = self.take_over(&pin, &Search::new(on_silence)).await;
-            Ok::<_, Failure>((pin, outcome))
+            let outcome = self.take_over(&pin, &BlockSearch::new(on_silence)).await;
+            Ok::<_, CommandError>((pin, outcome))
         };
         let mut outcomes = stream::iter(pins).map(take).buffer_unordered(PINS_MAX);
         while let Some((pin, outcome)) = outcomes.try_next().await? {
             match outcome {
                 Ok(outcome) => self.carrier.progress.suspend(|| self.report(&pin, outcome, counts, output))?,
-                Err(Halt::Postponed) => postponed.iter_mut().try_for_each(|list| list.push(&pin))?,
-                Err(Halt::Command(failure)) => return Err(failure),
+                Err(CopyError::Postponed) => postponed.iter_mut().try_for_each(|list| list.push(&pin))?,
+                Err(CopyError::Command(failure)) => return Err(failure),
             }
         }
         Ok(())
@@ -196,15 +196,15 @@ impl Move<'_> {
     fn report(
         &self,
         pin: &ForeignPin,
-        outcome: Outcome,
-        counts: &mut Counts,
+        outcome: MigrationOutcome,
+        counts: &mut OutcomeCounts,
         output: &mut Output,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CommandError> {
         let (word, count, error) = match outcome {
-            Outcome::Pinned => ("pinned", &mut counts.pinned, None),
-            Outcome::Present => ("present", &mut counts.present, None),
-            Outcome::Skipped => ("skipped", &mut counts.skipped, None),
-            Outcome::Failed(error) => ("failed", &mut counts.failed, Some(error)),
+            MigrationOutcome::Pinned => ("pinned", &mut counts.pinned, None),
+            MigrationOutcome::Present => ("present", &mut counts.present, None),
+            MigrationOutcome::Skipped => ("skipped", &mut counts.skipped, None),
+            MigrationOutcome::Failed(error) => ("failed", &mut counts.failed, Some(error)),
         };
         *count += 1;
         let (ForeignPin { cid, name, .. }, effect) = (pin, self.carrier.effect);
@@ -212,7 +212,7 @@ impl Move<'_> {
             let fate = effect.choose("isn't pinned", "would stay behind");
             output.complain(escaped(format_args!("{} {fate}: {error}", pin.title())));
         }
-        if output.format() == Format::Text && (word != "pinned" || effect == Effect::DryRun) {
+        if output.format() == OutputFormat::Text && (word != "pinned" || effect == RunMode::DryRun) {
             return Ok(());
         }
         let (gap, kind) = (if name.is_empty() { "" } else { "  " }, extent_name(pin.extent()));
@@ -222,55 +222,55 @@ impl Move<'_> {
     }
 
     /// Fetches the missing blocks of a pin, and sets it.
-    async fn take_over(&self, pin: &ForeignPin, search: &Search) -> Result<Outcome, Halt> {
+    async fn take_over(&self, pin: &ForeignPin, search: &BlockSearch) -> Result<MigrationOutcome, CopyError> {
         let (root, options) = match pin.request() {
-            _ if pin.is_needless(self.started) => return Ok(Outcome::Skipped),
+            _ if pin.is_needless(self.started) => return Ok(MigrationOutcome::Skipped),
             Ok(request) => request,
-            Err(reason) => return Ok(Outcome::Failed(reason)),
+            Err(reason) => return Ok(MigrationOutcome::Failed(reason)),
         };
         // In a real run, the catalog makes this comparison when the pin is added.
         if self.owned.as_ref().is_some_and(|owned| !owned.contains(&root, pin)) {
-            let found = Counterpart::find(self.client, &root, &options).await?;
+            let found = ClusterPinMatch::find(self.client, &root, &options).await?;
             if found.is_equal && self.checks_existing_pins {
                 let obstacle = self.descent.fetch(vec![root], options.extent, search).await?;
-                return Ok(obstacle.map_or(Outcome::Present, Outcome::Failed));
+                return Ok(obstacle.map_or(MigrationOutcome::Present, MigrationOutcome::Failed));
             }
             if found.is_equal {
-                return Ok(Outcome::Present);
+                return Ok(MigrationOutcome::Present);
             }
             if found.has_other_meta {
                 let reason = "the cluster has this pin with other metadata; remove that pin first";
-                return Ok(Outcome::Failed(reason.to_owned()));
+                return Ok(MigrationOutcome::Failed(reason.to_owned()));
             }
         }
-        if self.carrier.effect == Effect::DryRun {
+        if self.carrier.effect == RunMode::DryRun {
             let obstacle = self.descent.fetch(vec![root], options.extent, search).await?;
-            return Ok(obstacle.map_or(Outcome::Pinned, Outcome::Failed));
+            return Ok(obstacle.map_or(MigrationOutcome::Pinned, MigrationOutcome::Failed));
         }
         let pins = self.client.pin_set().expiring(pin.expires).dated(pin.created);
         let (mut wanted, mut missed) = (vec![root.clone()], Vec::new());
         loop {
             let _told_by_the_pin = self.descent.fetch(wanted, options.extent, search).await?;
             let missing = match pins.add(&root, &options).await {
-                Ok(PinOutcome::Pinned) => return Ok(Outcome::Pinned),
-                Ok(PinOutcome::AlreadyPinned) => return Ok(Outcome::Present),
-                Err(GraphError::Incomplete { missing, .. }) => missing,
-                Err(error @ (GraphError::Unavailable(_) | GraphError::Unknown { .. })) => {
+                Ok(PinOutcome::Pinned) => return Ok(MigrationOutcome::Pinned),
+                Ok(PinOutcome::AlreadyPinned) => return Ok(MigrationOutcome::Present),
+                Err(DagError::Incomplete { missing, .. }) => missing,
+                Err(error @ (DagError::Unavailable(_) | DagError::Unknown { .. })) => {
                     return Err(failure(&error).into());
                 }
-                Err(error) => return Ok(Outcome::Failed(causes(&error))),
+                Err(error) => return Ok(MigrationOutcome::Failed(causes(&error))),
             };
             let is_wanted = |cid: &&Cid| cid.multihash().is_some_and(|name| !self.carrier.is_left_out(name));
             wanted = missing.iter().filter(is_wanted).cloned().collect();
             if wanted.is_empty() || missing == missed {
-                return Ok(Outcome::Failed(self.carrier.lack(missing.first().unwrap_or(&root))));
+                return Ok(MigrationOutcome::Failed(self.carrier.lack(missing.first().unwrap_or(&root))));
             }
             missed = missing;
         }
     }
 
     /// Takes over the files of `ipfs files` and of IPFS Desktop, which Kubo keeps without a pin.
-    async fn mutable_folders(&self, rpc: &Rpc, counts: &mut Counts, output: &Output) -> Result<Exit, Failure> {
+    async fn mutable_folders(&self, rpc: &KuboRpc, counts: &mut OutcomeCounts, output: &Output) -> Result<Exit, CommandError> {
         let root = match rpc.mutable_root().await {
             Ok(Some(root)) => root,
             Ok(None) => return Ok(Exit::Done),
@@ -280,7 +280,7 @@ impl Move<'_> {
             }
         };
         let effect = self.carrier.effect;
-        let Merged { added, failed, barred } = self.merge_folders(root).await?;
+        let MergeResult { added, failed, barred } = self.merge_folders(root).await?;
         let fate = effect.choose("stayed behind", "would stay behind");
         counts.paths_left = (failed.len() + usize::from(barred.is_some())) as u64;
         if let Some(error) = barred {
@@ -292,9 +292,9 @@ impl Move<'_> {
             for (path, failure) in &failed {
                 let message = format!("{} of `ipfs files` {fate}: {}", escaped(path), escaped(&failure.message));
                 output
-                    .complain_of(&Failure { timeout: failure.timeout.clone(), ..Failure::new(failure.exit, message) });
+                    .complain_of(&CommandError { timeout: failure.timeout.clone(), ..CommandError::new(failure.exit, message) });
             }
-            if effect == Effect::Move {
+            if effect == RunMode::Move {
                 let failed = failed.len();
                 output.remark(format_args!("{added} files and folders of `ipfs files` taken over, {failed} failed"));
             }
@@ -302,29 +302,29 @@ impl Move<'_> {
         Ok(if failed.is_empty() { Exit::Done } else { Exit::Failed })
     }
 
-    async fn merge_folders(&self, root: Cid) -> Result<Merged, Failure> {
+    async fn merge_folders(&self, root: Cid) -> Result<MergeResult, CommandError> {
         let (client, effect) = (self.client, self.carrier.effect);
         let mut barred = admin_refusal(client).await;
-        if barred.is_none() && effect == Effect::Move {
+        if barred.is_none() && effect == RunMode::Move {
             let probe = client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN)).await;
             barred = probe.err().filter(is_barring);
         }
         if barred.is_some() {
-            return Ok(Merged { barred, ..Merged::default() });
+            return Ok(MergeResult { barred, ..MergeResult::default() });
         }
         // A pin names the missing blocks, also those below present ones.
         let pin = ForeignPin { cid: root.to_string(), name: FOLDERS_PIN.to_owned(), ..ForeignPin::default() };
-        let fetched = match self.take_over(&pin, &Search::new(OnSilence::Wait)).await {
-            Err(Halt::Command(failure)) => return Err(failure),
+        let fetched = match self.take_over(&pin, &BlockSearch::new(OnSilence::Wait)).await {
+            Err(CopyError::Command(failure)) => return Err(failure),
             outcome => outcome.ok(),
         };
-        if effect == Effect::Move {
+        if effect == RunMode::Move {
             return merge(self.carrier, client, root).await;
         }
-        let mut merged = merge(self.carrier, &Preview { client, sources: &self.descent.sources }, root).await?;
+        let mut merged = merge(self.carrier, &DryRunAccess { client, sources: &self.descent.sources }, root).await?;
         // Only real pins narrow missing blocks down to their paths.
-        if let Some(Outcome::Failed(reason)) = fetched {
-            merged.failed.push(("a part".to_owned(), Failure::new(Exit::Failed, reason)));
+        if let Some(MigrationOutcome::Failed(reason)) = fetched {
+            merged.failed.push(("a part".to_owned(), CommandError::new(Exit::Failed, reason)));
         }
         Ok(merged)
     }

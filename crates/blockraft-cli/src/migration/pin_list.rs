@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, Write};
 use std::iter;
 
-use crate::exit::Failure;
+use crate::exit::CommandError;
 use crate::migration::foreign_pin::ForeignPin;
-use crate::migration::rpc::{Rpc, RpcError};
+use crate::migration::rpc::{KuboRpc, RpcError};
 
 /// A list that is written first, and then read any number of times.
 #[derive(Debug)]
@@ -15,12 +15,12 @@ pub(crate) struct PinList {
 }
 
 impl PinList {
-    pub(crate) fn new() -> Result<Self, Failure> {
+    pub(crate) fn new() -> Result<Self, CommandError> {
         Ok(Self { file: BufWriter::new(tempfile::tempfile().map_err(unusable)?) })
     }
 
     /// Reads the pins of a Kubo in one go: it sets no pin while a listing is under way.
-    pub(crate) async fn of_kubo(rpc: &Rpc) -> Result<Self, RpcError> {
+    pub(crate) async fn of_kubo(rpc: &KuboRpc) -> Result<Self, RpcError> {
         let mut file = tokio::io::BufWriter::new(tokio::fs::File::from_std(tempfile::tempfile()?));
         for kind in ["direct", "recursive"] {
             rpc.pins(kind, &mut file).await?;
@@ -28,20 +28,20 @@ impl PinList {
         Ok(Self { file: BufWriter::new(file.into_inner().into_std().await) })
     }
 
-    pub(crate) fn push(&mut self, pin: &ForeignPin) -> Result<(), Failure> {
+    pub(crate) fn push(&mut self, pin: &ForeignPin) -> Result<(), CommandError> {
         serde_json::to_writer(&mut self.file, pin).map_err(|error| unusable(error.into()))?;
         self.file.write_all(b"\n").map_err(unusable)
     }
 
     /// All pins, from the first.
-    pub(crate) fn read(&mut self) -> Result<impl Iterator<Item = Result<ForeignPin, Failure>>, Failure> {
+    pub(crate) fn read(&mut self) -> Result<impl Iterator<Item = Result<ForeignPin, CommandError>>, CommandError> {
         self.file.rewind().map_err(unusable)?;
         let mut lines = BufReader::new(self.file.get_ref());
         Ok(iter::from_fn(move || next(&mut lines).transpose()))
     }
 }
 
-fn next(lines: &mut impl BufRead) -> Result<Option<ForeignPin>, Failure> {
+fn next(lines: &mut impl BufRead) -> Result<Option<ForeignPin>, CommandError> {
     let mut line = Vec::new();
     while line.trim_ascii().is_empty() {
         line.clear();
@@ -50,11 +50,11 @@ fn next(lines: &mut impl BufRead) -> Result<Option<ForeignPin>, Failure> {
         }
     }
     let pin = serde_json::from_slice(&line);
-    pin.map(Some).map_err(|error| Failure::failed("reading the pins, as Kubo lists them", &error))
+    pin.map(Some).map_err(|error| CommandError::failed("reading the pins, as Kubo lists them", &error))
 }
 
-fn unusable(error: io::Error) -> Failure {
-    Failure::failed("keeping the pins in a temporary file", &error).hint("set TMPDIR to use another directory")
+fn unusable(error: io::Error) -> CommandError {
+    CommandError::failed("keeping the pins in a temporary file", &error).hint("set TMPDIR to use another directory")
 }
 
 /// Room for the longest object of a pinset, also in the quotation of an error.

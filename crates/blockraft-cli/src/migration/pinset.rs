@@ -20,29 +20,29 @@ use blockraft_input::shown::escaped;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::exit::{Exit, Failure};
-use crate::migration::foreign_pin::{ForeignPin, Kind};
+use crate::exit::{Exit, CommandError};
+use crate::migration::foreign_pin::{ForeignPin, ForeignPinKind};
 use crate::migration::json_objects::{JsonObjects, OBJECT_BYTES_MAX};
 use crate::migration::pin_list::PinList;
-use crate::output::{Format, Output};
+use crate::output::{OutputFormat, Output};
 
 #[cfg(test)]
 mod tests;
 
 /// Reads a file, or standard input for `-`.
-pub(crate) async fn read(path: &Path) -> Result<PinList, Failure> {
+pub(crate) async fn read(path: &Path) -> Result<PinList, CommandError> {
     let (path, attempt) = (path.to_owned(), format!("reading the pinset {}", escaped(path.display())));
     let reading = tokio::task::spawn_blocking(move || {
         if path == Path::new("-") {
             return list(io::stdin(), &attempt);
         }
-        list(File::open(path).map_err(|error| Failure::failed(&attempt, &error))?, &attempt)
+        list(File::open(path).map_err(|error| CommandError::failed(&attempt, &error))?, &attempt)
     });
-    reading.await.map_err(|error| Failure::failed("reading the pinset", &error))?
+    reading.await.map_err(|error| CommandError::failed("reading the pinset", &error))?
 }
 
-fn list(source: impl Read, attempt: &str) -> Result<PinList, Failure> {
-    let failed = |error: io::Error| Failure::failed(attempt, &error);
+fn list(source: impl Read, attempt: &str) -> Result<PinList, CommandError> {
+    let failed = |error: io::Error| CommandError::failed(attempt, &error);
     let mut objects = JsonObjects::new(source).map_err(failed)?;
     let (mut pins, mut has_pin, mut count) = (PinList::new()?, false, 0);
     let (mut banner_end, mut first_flaw, mut dropped) = (None, None, BTreeSet::<String>::new());
@@ -71,16 +71,16 @@ fn list(source: impl Read, attempt: &str) -> Result<PinList, Failure> {
     if !has_pin {
         let cause = first_flaw.unwrap_or_else(|| "it contains no JSON object with a CID".to_owned());
         let message = format!("{attempt}: no pins could be read: {cause}");
-        let failure = Failure::new(Exit::Failed, message);
+        let failure = CommandError::new(Exit::Failed, message);
         return Err(failure.hint("--pinset takes the output of `ipfs-cluster-service state export`, uncompressed"));
     }
     if let Some(line) = banner_end {
-        Output::new(Format::Text).warn(format_args!("{attempt}: skipped the text before the JSON, up to line {line}"));
+        Output::new(OutputFormat::Text).warn(format_args!("{attempt}: skipped the text before the JSON, up to line {line}"));
     }
     if !dropped.is_empty() {
         let more = if dropped.len() == FIELDS_MAX { ", and perhaps others" } else { "" };
         let fields = escaped(Vec::from_iter(dropped).join(", "));
-        Output::new(Format::Text).warn(format_args!("{attempt}: these fields are not migrated: {fields}{more}"));
+        Output::new(OutputFormat::Text).warn(format_args!("{attempt}: these fields are not migrated: {fields}{more}"));
     }
     Ok(pins)
 }
@@ -109,7 +109,7 @@ fn other_format(text: &[u8]) -> Option<&'static str> {
 }
 
 #[derive(Deserialize)]
-struct Exported {
+struct ExportedPin {
     #[serde(alias = "Cid")]
     cid: Value,
     #[serde(rename = "type", alias = "Type")]
@@ -130,7 +130,7 @@ struct Exported {
 
 /// Returns the names of the fields that have content and aren't migrated.
 fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
-    let mut exported: Exported = serde_json::from_slice(text).map_err(|error| match text {
+    let mut exported: ExportedPin = serde_json::from_slice(text).map_err(|error| match text {
         _ if let Some(format) = other_format(text) => format.to_owned(),
         _ if text.len() == OBJECT_BYTES_MAX => format!("it has more than {OBJECT_BYTES_MAX} bytes; shorten it"),
         _ if error.is_eof() => "the text breaks off; export the pinset again".to_owned(),
@@ -161,9 +161,9 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
     let kind = exported.kind.map_or_else(|| "pin".to_owned(), |kind| kind.to_string());
     pin.kind = match (kind.trim_matches('"'), exported.mode.as_deref().unwrap_or_default()) {
         // A meta pin names the root of a sharded graph. Its mode means nothing.
-        ("2" | "pin", "" | "recursive") | ("4" | "meta-pin", _) | ("recursive", "") => Kind::Recursive,
-        ("2" | "pin", "direct") | ("direct", "") => Kind::Direct,
-        ("8" | "clusterdag-pin" | "16" | "shard-pin" | "indirect", _) => Kind::Shard,
+        ("2" | "pin", "" | "recursive") | ("4" | "meta-pin", _) | ("recursive", "") => ForeignPinKind::Recursive,
+        ("2" | "pin", "direct") | ("direct", "") => ForeignPinKind::Direct,
+        ("8" | "clusterdag-pin" | "16" | "shard-pin" | "indirect", _) => ForeignPinKind::Shard,
         (kind, mode) => return Err(format!("the type {kind:?} with the mode {mode:?} is unknown")),
     };
     pin.created = milliseconds("timestamp", exported.timestamp)?;

@@ -7,30 +7,30 @@ use blockraft_blocks::{Block, Cid, Codec, Multihash, PutOutcome};
 use blockraft_client::Client;
 use blockraft_files::{AccessError, BlockAccess, HashOnly};
 
-use crate::migration::sources::{Miss, OnSilence, Search, Sources};
+use crate::migration::sources::{FetchFailure, OnSilence, BlockSearch, KuboSources};
 
 /// Reads from the cluster and then from Kubo, and discards writes.
-pub(super) struct Preview<'a> {
+pub(super) struct DryRunAccess<'a> {
     pub(super) client: &'a Client,
-    pub(super) sources: &'a Sources,
+    pub(super) sources: &'a KuboSources,
 }
 
 #[async_trait]
-impl BlockAccess for Preview<'_> {
+impl BlockAccess for DryRunAccess<'_> {
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         HashOnly.put_blocks(blocks).await
     }
 
     async fn get_blocks(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, AccessError> {
-        let (mut blocks, search) = (self.client.get_blocks(names).await?, Search::new(OnSilence::Wait));
+        let (mut blocks, search) = (self.client.get_blocks(names).await?, BlockSearch::new(OnSilence::Wait));
         for (name, block) in names.iter().zip(&mut blocks) {
             if block.is_none() {
                 *block = match self.sources.block(&Cid::v1(Codec::RAW, *name), &search).await {
                     Ok(block) => Some(block),
-                    Err(Miss::AllGone(reason)) => {
+                    Err(FetchFailure::AllGone(reason)) => {
                         return Err(AccessError::new("reading from Kubo", io::Error::other(reason)));
                     }
-                    Err(Miss::Refused(_) | Miss::Postponed) => None,
+                    Err(FetchFailure::Refused(_) | FetchFailure::Postponed) => None,
                 };
             }
         }

@@ -14,28 +14,28 @@ use multibase::Base;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use crate::exit::{Failure, causes};
+use crate::exit::{CommandError, causes};
 use crate::kubo_keys::LEFT_BEHIND;
 use crate::migration::foreign_pin::ForeignPin;
 use crate::migration::pin_list::PinList;
-use crate::migration::rpc::{Rpc, RpcError};
+use crate::migration::rpc::{KuboRpc, RpcError};
 use crate::output::Output;
 
 /// Whether `--keys` reports on the keys of the only source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Keys {
+pub(crate) enum KeyReporting {
     Reported,
     Unreported,
 }
 
 /// Warns of what stays in running Kubos.
 pub(crate) async fn of_kubos(
-    rpcs: &[Rpc],
+    rpcs: &[KuboRpc],
     pinset: Option<&mut PinList>,
-    keys: Keys,
+    keys: KeyReporting,
     output: &Output,
-) -> Result<(), Failure> {
-    let roots = pinset.map(Roots::of).transpose()?;
+) -> Result<(), CommandError> {
+    let roots = pinset.map(PinsetRoots::of).transpose()?;
     let checks = join_all(rpcs.iter().map(|rpc| of_kubo(rpc, roots.as_ref(), keys, output))).await;
     for (rpc, check) in rpcs.iter().zip(checks) {
         if let Err(reason) = check {
@@ -45,7 +45,7 @@ pub(crate) async fn of_kubos(
     Ok(())
 }
 
-async fn of_kubo(rpc: &Rpc, roots: Option<&Roots>, keys: Keys, output: &Output) -> Result<(), String> {
+async fn of_kubo(rpc: &KuboRpc, roots: Option<&PinsetRoots>, keys: KeyReporting, output: &Output) -> Result<(), String> {
     let (source, told) = (&rpc.address, |error: RpcError| causes(&error));
     let asking = async { tokio::join!(rpc.json("key/list"), rpc.json("config?arg=Import")) };
     let (listed, settings) = timeout(PATIENCE, asking).await.map_err(|_| "it doesn't answer")?;
@@ -88,7 +88,7 @@ pub(crate) fn of_restrictions(repository: &Path, output: &Output) {
 }
 
 /// Warns of what stays in the repository around a folder of blocks. Returns whether it may have blocks elsewhere.
-pub(crate) fn of_repository(repository: &Path, keys: Keys, output: &Output) -> bool {
+pub(crate) fn of_repository(repository: &Path, keys: KeyReporting, output: &Output) -> bool {
     of_restrictions(repository, output);
     let (source, mut has_filestore) = (escaped(repository.display()).to_string(), false);
     let mut check = || -> io::Result<()> {
@@ -116,8 +116,8 @@ pub(crate) fn of_repository(repository: &Path, keys: Keys, output: &Output) -> b
     has_filestore
 }
 
-fn warn_of_keys(source: &str, names: &[String], keys: Keys, output: &Output) {
-    if keys == Keys::Unreported && !names.is_empty() {
+fn warn_of_keys(source: &str, names: &[String], keys: KeyReporting, output: &Output) {
+    if keys == KeyReporting::Unreported && !names.is_empty() {
         let names = escaped(names.join(", "));
         output.warn(format_args!("{source} has the keys {names}; {LEFT_BEHIND}"));
     }
@@ -135,14 +135,14 @@ fn warn_of_settings(source: &str, import: &Value, output: &Output) {
 
 /// The roots of a pinset, in eight bytes each.
 #[derive(Default)]
-struct Roots {
+struct PinsetRoots {
     hasher: RandomState,
     /// Sorted.
     hashes: Vec<u64>,
 }
 
-impl Roots {
-    fn of(pins: &mut PinList) -> Result<Self, Failure> {
+impl PinsetRoots {
+    fn of(pins: &mut PinList) -> Result<Self, CommandError> {
         let mut roots = Self::default();
         roots.hashes = pins.read()?.map(|pin| pin.map(|pin| roots.hash(&pin))).collect::<Result<_, _>>()?;
         roots.hashes.sort_unstable();

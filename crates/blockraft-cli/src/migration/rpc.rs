@@ -22,11 +22,11 @@ use thiserror::Error;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 
-use crate::exit::{Failure, causes};
+use crate::exit::{CommandError, causes};
 
 /// The RPC at one address. Requests share connections.
 #[derive(Clone, Debug)]
-pub(crate) struct Rpc {
+pub(crate) struct KuboRpc {
     client: Client<HttpConnector, Empty<Bytes>>,
     /// The address, such as `http://127.0.0.1:5001`.
     pub(crate) address: String,
@@ -76,11 +76,11 @@ pub(crate) enum RpcError {
     Write(#[from] std::io::Error),
 }
 
-impl Rpc {
+impl KuboRpc {
     /// Checks an address as a user writes it.
-    pub(crate) fn new(text: &str) -> Result<Self, Failure> {
+    pub(crate) fn new(text: &str) -> Result<Self, CommandError> {
         // The text may have a password.
-        let usage = |message: &str| Failure::usage(format!("--from: {message}"));
+        let usage = |message: &str| CommandError::usage(format!("--from: {message}"));
         // The parser would cut a password at `#`, and take the user name for the host.
         let uri = text.parse::<Uri>().ok().filter(|uri| {
             uri.authority().map_or(0, |authority| authority.as_str().matches('@').count()) == text.matches('@').count()
@@ -279,11 +279,11 @@ mod tests {
     use blockraft_test_inputs::check_parser;
     use hyper::Request;
 
-    use super::Rpc;
+    use super::KuboRpc;
 
     #[test]
     fn a_bracket_across_credentials_and_host_is_refused() {
-        assert!(Rpc::new("http://[:me@:1]:5001").unwrap_err().message.contains("expected a URL"));
+        assert!(KuboRpc::new("http://[:me@:1]:5001").unwrap_err().message.contains("expected a URL"));
     }
 
     #[test]
@@ -291,7 +291,7 @@ mod tests {
         check_parser(
             &["http://me:hidden%40@a.test:5001/api/v0/", "http://hidden@[::1]:5001", "http://a.test"],
             |bytes| {
-                let rpc = Rpc::new(&String::from_utf8_lossy(bytes));
+                let rpc = KuboRpc::new(&String::from_utf8_lossy(bytes));
                 let Ok(rpc) = rpc.inspect_err(|failure| assert!(!failure.message.contains("hidden"))) else {
                     return false;
                 };

@@ -16,20 +16,20 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::exit::causes;
-use crate::migration::rpc::{Rpc, RpcError};
+use crate::migration::rpc::{KuboRpc, RpcError};
 
 #[cfg(test)]
 mod tests;
 
 #[derive(Debug)]
-pub(crate) struct Sources {
-    all: Vec<Arc<Source>>,
+pub(crate) struct KuboSources {
+    all: Vec<Arc<KuboSource>>,
     changes: watch::Sender<()>,
 }
 
 /// The search for the blocks of one pin.
 #[derive(Debug)]
-pub(crate) struct Search {
+pub(crate) struct BlockSearch {
     on_silence: OnSilence,
     /// The sources whose last answer for this pin was no block.
     lacking: Mutex<BTreeSet<usize>>,
@@ -44,7 +44,7 @@ pub(crate) enum OnSilence {
 
 /// Why a block didn't come.
 #[derive(Debug)]
-pub(crate) enum Miss {
+pub(crate) enum FetchFailure {
     Postponed,
     /// With the answer of each Kubo.
     Refused(Vec<String>),
@@ -52,10 +52,10 @@ pub(crate) enum Miss {
 }
 
 #[derive(Debug)]
-struct Source {
-    rpc: Rpc,
+struct KuboSource {
+    rpc: KuboRpc,
     block_max: usize,
-    state: Mutex<State>,
+    state: Mutex<SourceState>,
     changes: watch::Sender<()>,
     /// How long the last block took.
     pace: Mutex<Duration>,
@@ -64,25 +64,25 @@ struct Source {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum State {
+enum SourceState {
     Answering,
     Silent,
     Gone(String),
 }
 
-impl Search {
+impl BlockSearch {
     pub(crate) const fn new(on_silence: OnSilence) -> Self {
         Self { on_silence, lacking: Mutex::new(BTreeSet::new()) }
     }
 }
 
-impl Sources {
-    pub(crate) fn new(rpcs: &[Rpc], block_max: usize) -> Self {
+impl KuboSources {
+    pub(crate) fn new(rpcs: &[KuboRpc], block_max: usize) -> Self {
         let changes = watch::Sender::new(());
-        let source = |rpc: &Rpc| Source {
+        let source = |rpc: &KuboRpc| KuboSource {
             rpc: rpc.clone(),
             block_max,
-            state: State::Answering.into(),
+            state: SourceState::Answering.into(),
             changes: changes.clone(),
             pace: SILENCE.into(),
             requests: Arc::new(()),
@@ -95,7 +95,7 @@ impl Sources {
         self.changes.subscribe()
     }
 
-    pub(crate) async fn block(&self, cid: &Cid, search: &Search) -> Result<Block, Miss> {
+    pub(crate) async fn block(&self, cid: &Cid, search: &BlockSearch) -> Result<Block, FetchFailure> {
         let (mut reasons, mut silent) = (Vec::new(), FuturesUnordered::new());
         for (place, source) in self.order(search) {
             let answer = if self.all.len() == 1 { Some(source.ask(cid).await) } else { source.ask_briefly(cid).await };
@@ -112,7 +112,7 @@ impl Sources {
             }
         }
         if !silent.is_empty() && search.on_silence == OnSilence::Postpone {
-            return Err(Miss::Postponed);
+            return Err(FetchFailure::Postponed);
         }
         while let Some(answer) = silent.next().await {
             match answer {
@@ -120,12 +120,12 @@ impl Sources {
                 Err(reason) => reasons.push(reason),
             }
         }
-        let are_gone = self.all.iter().all(|source| matches!(source.state(), State::Gone(_)));
-        Err(if are_gone { Miss::AllGone(reasons.join("; ")) } else { Miss::Refused(reasons) })
+        let are_gone = self.all.iter().all(|source| matches!(source.state(), SourceState::Gone(_)));
+        Err(if are_gone { FetchFailure::AllGone(reasons.join("; ")) } else { FetchFailure::Refused(reasons) })
     }
 
     /// The sources with their places, by the time that one more block would take.
-    fn order(&self, search: &Search) -> Vec<(usize, &Arc<Source>)> {
+    fn order(&self, search: &BlockSearch) -> Vec<(usize, &Arc<KuboSource>)> {
         let mut order: Vec<_> = self.all.iter().enumerate().collect();
         order.sort_by_cached_key(|(place, source)| {
             let wait = source.pace.lock().as_nanos() * Arc::strong_count(&source.requests) as u128;
@@ -135,14 +135,14 @@ impl Sources {
     }
 }
 
-impl Source {
-    fn state(&self) -> State {
+impl KuboSource {
+    fn state(&self) -> SourceState {
         self.state.lock().clone()
     }
 
     /// `None` if the source is silent.
     async fn ask_briefly(self: &Arc<Self>, cid: &Cid) -> Option<Result<Block, String>> {
-        if self.state() == State::Silent {
+        if self.state() == SourceState::Silent {
             return None;
         }
         tokio::select! {
@@ -150,8 +150,8 @@ impl Source {
             answer = self.ask(cid) => return Some(answer),
             () = self.rpc.silence(SILENCE) => {}
         }
-        if self.state() == State::Answering {
-            *self.state.lock() = State::Silent;
+        if self.state() == SourceState::Answering {
+            *self.state.lock() = SourceState::Silent;
             // One request stays, to learn whether the source comes back.
             let (source, cid) = (Arc::clone(self), cid.clone());
             tokio::spawn(async move { drop(source.ask(&cid).await) });
@@ -160,7 +160,7 @@ impl Source {
     }
 
     async fn ask(&self, cid: &Cid) -> Result<Block, String> {
-        if let State::Gone(reason) = self.state() {
+        if let SourceState::Gone(reason) = self.state() {
             return Err(reason);
         }
         let (heard, start, _under_way) = (self.rpc.heard(), Instant::now(), Arc::clone(&self.requests));
@@ -185,9 +185,9 @@ impl Source {
         // A wrong port, wrong credentials or a tunnel to a stopped Kubo would fail every block in the same way.
         let outage = if block.is_err() && needs_check { self.rpc.outage().await } else { None };
         let (state, block) = match (outage.map(|error| self.rpc.blame(&error)), block) {
-            (Some(reason), _) => (State::Gone(reason.clone()), Err(reason)),
-            (None, Err(reason)) if is_gone => (State::Gone(reason.clone()), Err(reason)),
-            (None, block) => (State::Answering, block),
+            (Some(reason), _) => (SourceState::Gone(reason.clone()), Err(reason)),
+            (None, Err(reason)) if is_gone => (SourceState::Gone(reason.clone()), Err(reason)),
+            (None, block) => (SourceState::Answering, block),
         };
         if core::mem::replace(&mut *self.state.lock(), state.clone()) != state {
             self.changes.send_replace(());

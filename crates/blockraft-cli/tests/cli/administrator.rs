@@ -1,14 +1,14 @@
 //! Requests about imports, collection and references that only the client `admin` may make.
 
 use blockraft_blocks::Cid;
-use blockraft_client::{Client, ClientConfig, Consistency, GraphError, PinOptions, ReferenceChange};
+use blockraft_client::{Client, ClientConfig, Consistency, DagError, PinOptions, ReferenceChange};
 use blockraft_protocol::client::GiveUpReason;
 
-use crate::harness::LoneNode;
+use crate::harness::SingleNode;
 
 #[test]
 fn only_the_administrator_lists_imports_collects_and_makes_tokens() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     node.done(&["client", "issue", "guest", "--out", "guest"]);
     let unpinned = node.put(b"unpinned");
     let lines = ["imports ls", "imports end --all", "token add ci --scope read", "token rm ci", "gc --remove"];
@@ -28,7 +28,7 @@ fn only_the_administrator_lists_imports_collects_and_makes_tokens() {
 
 #[tokio::test]
 async fn only_the_administrator_changes_reserved_references() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     node.done(&["client", "issue", "guest", "--out", "guest"]);
     let connect = |folder| Client::connect(ClientConfig::load(&node.folder().join(folder)).unwrap());
     let (guest, admin) = (connect("guest").await.unwrap(), connect("blockraft-data/client").await.unwrap());
@@ -49,8 +49,8 @@ async fn only_the_administrator_changes_reserved_references() {
 }
 
 #[track_caller]
-fn assert_forbidden(answer: &Result<(), GraphError>) {
-    assert!(matches!(answer, Err(GraphError::Refused { reason: GiveUpReason::Forbidden, .. })), "{answer:?}");
+fn assert_forbidden(answer: &Result<(), DagError>) {
+    assert!(matches!(answer, Err(DagError::Refused { reason: GiveUpReason::Forbidden, .. })), "{answer:?}");
 }
 
 const RESERVED: &str = "blockraft/reserved";

@@ -1,10 +1,10 @@
 //! The audit log and the request log of the native protocol.
 
-use crate::harness::LoneNode;
+use crate::harness::SingleNode;
 
 #[test]
 fn removals_and_administrative_changes_are_logged_by_default_and_nothing_else() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let cid = node.put(b"a block");
     node.done(&["pin", "add", &cid]);
     node.done(&["stat", &cid]);
@@ -49,14 +49,14 @@ fn removals_and_administrative_changes_are_logged_by_default_and_nothing_else() 
 
 #[test]
 fn a_flag_turns_the_request_log_on() {
-    let node = LoneNode::start_with(&["--log-requests"]);
+    let node = SingleNode::start_with(&["--log-requests"]);
     let put = format!("action=\"block/put\" objects=[{:?}] outcome=\"done\" ms=", node.put(b"a block"));
     let requested = lines(&node, "requested");
     assert!(requested.iter().any(|line| line.contains(&put)), "{requested:#?}");
 }
 
 /// The fields of an event's lines.
-fn lines(node: &LoneNode, event: &str) -> Vec<String> {
+fn lines(node: &SingleNode, event: &str) -> Vec<String> {
     let (log, event) = (node.traces(), format!(": {event} "));
     log.lines().filter_map(|line| Some(line.split_once(&event)?.1.to_owned())).collect()
 }

@@ -7,7 +7,7 @@ use std::thread;
 use lzma_rust2::XzReader;
 use serde_json::{Value, json};
 
-use crate::harness::{LoneNode, run_in};
+use crate::harness::{SingleNode, run_in};
 use crate::trio::{Trio, free_addresses};
 
 /// Stores one of everything, and returns the root of the folder.
@@ -241,7 +241,7 @@ fn refusals_and_a_damaged_pack_name_their_cure() {
 
 #[test]
 fn a_backup_replaces_a_damaged_pack_that_it_would_reuse() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     node.put(b"precious");
     node.done(&["backup", "create", "safe"]);
     let pack = fs::read_dir(node.folder().join("safe/packs")).unwrap().next().unwrap().unwrap();
@@ -273,11 +273,11 @@ fn a_backup_of_the_first_format_restores() {
 
 #[test]
 fn a_prune_warns_of_backups_without_a_formation_until_they_are_removed() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let create = || text(&node.done(&["backup", "create", "safe"])[0]["id"]);
     let id = create();
     let manifest = node.folder().join("safe/manifests").join(&id);
-    let mut old = blockraft_server::backup::repository::Backup::decode(&id, &fs::read(&manifest).unwrap()).unwrap();
+    let mut old = blockraft_server::backup::repository::BackupManifest::decode(&id, &fs::read(&manifest).unwrap()).unwrap();
     old.formation = None;
     fs::write(&manifest, old.encode()).unwrap();
     create();

@@ -1,4 +1,4 @@
-use crate::harness::{LoneNode, PATIENCE, run_in};
+use crate::harness::{SingleNode, PATIENCE, run_in};
 
 #[test]
 fn what_is_no_cid_or_no_word_is_a_matter_of_usage() {
@@ -34,7 +34,7 @@ fn a_missing_folder_is_named_and_what_to_do_is_told() {
 
 #[test]
 fn a_dead_cluster_is_exit_code_5_without_waiting_for_the_timeout() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let address = node.announced["address"].as_str().unwrap().to_owned();
     node.kill();
     let begun = std::time::Instant::now();
@@ -46,7 +46,7 @@ fn a_dead_cluster_is_exit_code_5_without_waiting_for_the_timeout() {
 
 #[test]
 fn whether_a_node_runs_is_asked_only_when_nobody_answers() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let address = node.announced["address"].as_str().unwrap().to_owned();
     let formed = node.run(&["init", "--dir", "other", "--address", &address]);
     assert_eq!(formed.code, 0, "{}", formed.stderr);
@@ -64,7 +64,7 @@ fn a_reader_that_goes_away_is_no_panic() {
     use std::io::{BufRead, BufReader};
     use std::process::Stdio;
 
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     // More output than a pipe holds.
     let chunked = node.run_with(&["put", "--chunk", "1", "--quiet"], &(0..=255u8).collect::<Vec<_>>());
     assert_eq!(chunked.code, 0, "{}", chunked.stderr);

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use xtask::live::signal::Signal;
 
-use crate::harness::{Fixture, LoneNode, PATIENCE, PROGRAM, program};
+use crate::harness::{Fixture, SingleNode, PATIENCE, PROGRAM, program};
 
 /// A stream whose next write blocks, and its reading end.
 fn blocked_stream() -> (Stdio, UnixStream) {
@@ -21,7 +21,7 @@ fn blocked_stream() -> (Stdio, UnixStream) {
 #[test]
 fn a_node_with_a_blocked_log_serves_and_stops_on_sigterm() {
     let (stderr, _unread) = blocked_stream();
-    let mut node = LoneNode::start_by(Command::new(PROGRAM), Some(stderr), &[]);
+    let mut node = SingleNode::start_by(Command::new(PROGRAM), Some(stderr), &[]);
     node.done(&["rm", &node.put(b"audited")]);
     assert_eq!(node.terminate().code(), Some(0));
 }
@@ -29,7 +29,7 @@ fn a_node_with_a_blocked_log_serves_and_stops_on_sigterm() {
 #[test]
 fn queued_audit_lines_appear_when_the_log_is_read_again() {
     let (stderr, reader) = blocked_stream();
-    let node = LoneNode::start_by(Command::new(PROGRAM), Some(stderr), &[]);
+    let node = SingleNode::start_by(Command::new(PROGRAM), Some(stderr), &[]);
     let cid = node.put(b"audited");
     node.done(&["rm", &cid]);
     reader.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -54,7 +54,7 @@ fn a_node_with_a_blocked_standard_output_serves_and_stops_on_sigterm() {
 /// A pipe in place of the file blocks its reader, as a hung disk does.
 #[test]
 fn status_does_not_wait_for_the_address_file() {
-    let node = LoneNode::start_with(&["--threads", "1"]);
+    let node = SingleNode::start_with(&["--threads", "1"]);
     node.put(b"started");
     let file = node.folder().join("blockraft-data/node-1/addresses.toml");
     assert!(Command::new("mkfifo").arg(file).status().unwrap().success());

@@ -4,7 +4,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::json;
 
-use crate::harness::{LoneNode, program};
+use crate::harness::{SingleNode, program};
 
 /// The CID of "hello world" as a raw block in IPFS.
 const HELLO: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
@@ -14,7 +14,7 @@ const ABSENT: &str = "bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52z
 
 #[test]
 fn what_is_put_is_got_back_and_gone_after_rm() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let put = node.run_with(&["put"], b"hello world");
     assert_eq!((put.code, put.text()), (0, format!("{HELLO}  -\n").as_str()), "{}", put.stderr);
 
@@ -34,7 +34,7 @@ fn what_is_put_is_got_back_and_gone_after_rm() {
 
 #[test]
 fn json_has_the_documented_fields() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     assert_eq!((&node.announced["event"], &node.announced["node"]), (&json!("serving"), &json!(1)));
     let put = node.run_with(&["put", "--json"], b"hello world");
     let expected = json!({
@@ -67,7 +67,7 @@ fn json_has_the_documented_fields() {
 
 #[test]
 fn files_folders_and_pieces_are_put() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let tree = node.folder().join("tree");
     fs::create_dir_all(tree.join("below")).unwrap();
     fs::write(tree.join("one"), b"1").unwrap();
@@ -92,7 +92,7 @@ fn files_folders_and_pieces_are_put() {
 
 #[test]
 fn a_file_appears_only_when_every_block_was_got() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let cid = node.put(b"something");
     let got = node.run(&["get", &cid, ABSENT, "--output", "both"]);
     assert_eq!(got.code, 3);
@@ -103,7 +103,7 @@ fn a_file_appears_only_when_every_block_was_got() {
 
 #[test]
 fn what_is_no_plain_file_is_written_in_place_or_refused_and_nothing_is_left() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let cid = node.put(b"something");
     let path = |name: &str| node.folder().join(name);
     fs::create_dir(path("folder")).unwrap();
@@ -132,7 +132,7 @@ fn what_is_no_plain_file_is_written_in_place_or_refused_and_nothing_is_left() {
 
 #[test]
 fn a_name_can_not_write_on_the_terminal() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let name = "esc\u{1b}[31mred\nnewline\u{202e}";
     fs::write(node.folder().join(name), b"x").unwrap();
     let put = node.run(&["put", name]);
@@ -146,7 +146,7 @@ fn a_name_can_not_write_on_the_terminal() {
 
 #[test]
 fn the_empty_block_is_put_got_found_measured_and_removed_like_any_other() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     fs::write(node.folder().join("empty"), b"").unwrap();
     assert_eq!(node.run(&["put", "empty"]).text(), format!("{EMPTY}  empty\n"));
     let again = node.run_with(&["put", "--json"], b"");
@@ -170,7 +170,7 @@ fn the_empty_block_is_put_got_found_measured_and_removed_like_any_other() {
 
 #[test]
 fn inline_blocks_and_other_hashes_and_codecs_are_fine() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let inline = node.run(&["get", "bafkqaaa", "bafkqablimvwgy3y"]);
     assert_eq!((inline.code, inline.text()), (0, "hello"), "{}", inline.stderr);
     assert_eq!(node.run(&["rm", "bafkqablimvwgy3y"]).code, 1);
@@ -197,7 +197,7 @@ fn when_the_cluster_goes_away_no_further_blocks_are_asked_for() {
 }
 
 fn goes_away_during(command: &[&str]) {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let cid = node.put(b"there");
     let mut asking = program(node.folder());
     asking.args(command).args(["--timeout", "6"]).args(vec![&cid; 20_000]);

@@ -8,12 +8,12 @@ use std::process::{Command, Stdio};
 use serde_json::{Value, json};
 use xtask::live::signal::Signal;
 
-use crate::harness::{LoneNode, Run, program};
+use crate::harness::{SingleNode, Run, program};
 use crate::trio::Trio;
 
 #[test]
 fn a_bucket_is_attached_filled_purged_and_detached() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let bucket = new_bucket(node.folder());
     let secret = b"a block that has to go for good. ".repeat(1_000);
     let (gone, kept) = (node.put(&secret), node.put(&vec![7; 100_000]));
@@ -59,7 +59,7 @@ fn a_bucket_is_attached_filled_purged_and_detached() {
 
 #[test]
 fn a_move_takes_the_address_of_the_copy_and_tells_when_nothing_moved() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let (bucket, other) = (new_bucket(node.folder()), node.folder().join("other").display().to_string());
     let copy = node.run(&["bucket", "attach", &bucket]).text().trim().replace(&bucket, &other);
     node.done(&["bucket", "checkpoint"]);
@@ -79,7 +79,7 @@ fn a_move_takes_the_address_of_the_copy_and_tells_when_nothing_moved() {
 
 #[test]
 fn every_client_sees_the_status_and_only_the_administrator_changes_the_bucket() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let bucket = new_bucket(node.folder());
     node.done(&["client", "issue", "guest", "--out", "guest"]);
     for line in [&["attach", &bucket][..], &["checkpoint"], &["purge"], &["adopt", "--accept-data-loss"], &["detach"]] {

@@ -6,7 +6,7 @@ use std::slice::from_ref;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_files::dag::car::CarEncoder;
 
-use crate::harness::LoneNode;
+use crate::harness::SingleNode;
 
 /// A list of links in dag-json.
 pub(crate) fn list_of(children: &[Cid]) -> Block {
@@ -38,7 +38,7 @@ fn incomplete() -> Block {
 
 #[test]
 fn a_complete_root_is_pinned_beside_an_incomplete_or_unreadable_one() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let root = list_of(&[]).cid(Codec::DAG_JSON).to_string();
     for (other, code) in [(incomplete(), 3), (Block::hash(HashCode::Sha2_256, "{"), 1)] {
         let imported = node.run_with(&["import"], &car_of(&[other, list_of(&[])]));
@@ -50,7 +50,7 @@ fn a_complete_root_is_pinned_beside_an_incomplete_or_unreadable_one() {
 
 #[test]
 fn a_reference_stays_if_any_root_is_incomplete() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     fs::write(node.folder().join("whole.car"), car_of(&[list_of(&[])])).unwrap();
     let imported = node.run_with(&["import", "--ref", "site", "whole.car", "-"], &car_of(&[incomplete()]));
     assert!(imported.code == 3 && imported.stderr.contains("wasn't changed"), "{}", imported.stderr);
@@ -59,7 +59,7 @@ fn a_reference_stays_if_any_root_is_incomplete() {
 
 #[test]
 fn a_wide_block_is_imported_without_a_pin_and_exported() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let children: Vec<Cid> = (0..10_001_u32).map(|number| identity(number.to_string().as_bytes())).collect();
     let wide = list_of(&children);
     let car = car_of(from_ref(&wide));

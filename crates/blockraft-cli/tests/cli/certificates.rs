@@ -7,13 +7,13 @@ use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
 use blockraft_client::ClientConfig;
-use blockraft_server::certificates::AuthorityFolder;
+use blockraft_server::certificates::CaDirectory;
 use blockraft_server::data_dir::NodeFile;
 use blockraft_transport_quic::pki::authority::Validity;
 use blockraft_transport_quic::{Authority, Subject};
 use serde_json::{Value, json};
 
-use crate::harness::{LoneNode, run_in};
+use crate::harness::{SingleNode, run_in};
 use crate::trio::Trio;
 
 fn renew(trio: &Trio, node: u64) -> Value {
@@ -78,11 +78,11 @@ fn all_certificates_are_replaced_while_puts_go_on() {
 
 #[test]
 fn a_node_that_may_renews_its_certificate_by_itself() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     assert!(node.terminate().success());
     let cluster = node.folder().join("blockraft-data");
     let data = cluster.join("node-1");
-    let authority = AuthorityFolder::open(&cluster).unwrap();
+    let authority = CaDirectory::open(&cluster).unwrap();
     let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&data).unwrap();
     let subject = Subject::Node { cluster, node: id, incarnation };
     let credentials = authority.authority().issue_for(&subject, Validity::starting_now(100)).unwrap();
@@ -91,7 +91,7 @@ fn a_node_that_may_renews_its_certificate_by_itself() {
     fs::write(data.join("blockraft.toml"), "renew_from = \"..\"\n").unwrap();
     node.start_again();
     let begun = Instant::now();
-    let days = |node: &LoneNode| node.run(&["status", "--json"]).objects()[0]["certificate_days"].as_i64().unwrap();
+    let days = |node: &SingleNode| node.run(&["status", "--json"]).objects()[0]["certificate_days"].as_i64().unwrap();
     while days(&node) <= 100 {
         assert!(begun.elapsed() < Duration::from_secs(60), "it shows the old one");
         thread::park_timeout(Duration::from_millis(100));
@@ -152,7 +152,7 @@ fn a_successor_takes_the_place_of_the_authority_while_puts_go_on() {
 
 #[test]
 fn the_end_of_an_authority_is_announced_until_it_has_a_successor() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     assert!(node.terminate().success());
     let folder = node.folder().join("blockraft-data");
     let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&folder.join("node-1")).unwrap();
@@ -195,12 +195,12 @@ fn the_end_of_an_authority_is_announced_until_it_has_a_successor() {
 /// As on a machine whose clock is behind.
 #[test]
 fn a_node_tells_that_its_certificate_is_not_valid_yet() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     assert!(node.terminate().success());
     let folder = node.folder().join("blockraft-data");
     let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&folder.join("node-1")).unwrap();
     let in_days = |days: u64| SystemTime::now() + Duration::from_secs(days * 86_400);
-    let authority = AuthorityFolder::open(&folder).unwrap();
+    let authority = CaDirectory::open(&folder).unwrap();
     let validity = Validity { from: in_days(10), until: in_days(1_000) };
     let early = authority.authority().issue_for(&Subject::Node { cluster, node: id, incarnation }, validity).unwrap();
     fs::write(folder.join("node-1/node.pem"), &early.certificate_pem).unwrap();
@@ -218,7 +218,7 @@ fn a_cluster_whose_certificates_have_all_ended_is_brought_back_by_new_ones() {
     let cid = trio.put(b"before");
     (1..=3).for_each(|node| trio.kill(node));
     let cluster = trio.folder().join("blockraft-data");
-    let authority = AuthorityFolder::open(&cluster).unwrap();
+    let authority = CaDirectory::open(&cluster).unwrap();
     let ago = |days: u64| SystemTime::now() - Duration::from_secs(days * 86_400);
     let ended = |subject: &Subject| {
         authority.authority().issue_for(subject, Validity { from: ago(2_000), until: ago(200) }).unwrap()
@@ -258,12 +258,12 @@ fn a_cluster_whose_certificates_have_all_ended_is_brought_back_by_new_ones() {
 /// As after one start with a clock that was six years ahead.
 #[test]
 fn a_node_that_may_replaces_a_certificate_from_the_future() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     assert!(node.terminate().success());
     let folder = node.folder().join("blockraft-data");
     let NodeFile { cluster, node: id, incarnation, .. } = NodeFile::read(&folder.join("node-1")).unwrap();
     let in_days = |days: u64| SystemTime::now() + Duration::from_secs(days * 86_400);
-    let authority = AuthorityFolder::open(&folder).unwrap();
+    let authority = CaDirectory::open(&folder).unwrap();
     let validity = Validity { from: in_days(2_200), until: in_days(4_000) };
     let early = authority.authority().issue_for(&Subject::Node { cluster, node: id, incarnation }, validity).unwrap();
     fs::write(folder.join("node-1/node.pem"), &early.certificate_pem).unwrap();
@@ -308,7 +308,7 @@ fn a_running_node_takes_the_certificate_of_its_own_token_only() {
 
 #[test]
 fn a_cluster_whose_authority_has_ended_works_and_gets_a_successor() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let cid = node.put(b"before");
     assert!(node.terminate().success());
     let folder = node.folder().join("blockraft-data");
@@ -330,7 +330,7 @@ fn a_cluster_whose_authority_has_ended_works_and_gets_a_successor() {
 
 #[test]
 fn a_client_of_another_authority_is_told_to_get_a_current_folder() {
-    let (node, other) = (LoneNode::start(), LoneNode::start());
+    let (node, other) = (SingleNode::start(), SingleNode::start());
     let file = other.folder().join("blockraft-data/client/client.toml");
     let [from, to] = [&other, &node].map(|node| node.announced["address"].as_str().unwrap());
     fs::write(&file, fs::read_to_string(&file).unwrap().replace(from, to)).unwrap();

@@ -2,23 +2,23 @@
 
 use std::fs;
 
-use crate::harness::{LoneNode, PATIENCE, run_in, wait_until};
+use crate::harness::{SingleNode, PATIENCE, run_in, wait_until};
 
 #[test]
 fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let bucket = node.folder().join("bucket").display().to_string();
     fs::create_dir(&bucket).unwrap();
     let cid = node.put(&[7; 100_000]);
     node.done(&["backup", "create", "safe"]);
     assert!(node.run(&["backup", "ls", "safe", "--points"]).stderr.contains("no restore point"));
-    let restore = |node: &LoneNode, source: &str, dir: &str| {
+    let restore = |node: &SingleNode, source: &str, dir: &str| {
         let arguments = ["backup", "restore", source, "--data", dir, "--address", "127.0.0.1:0", "--bucket", &bucket];
         let run = node.run(&arguments);
         assert!(run.code == 0 && !run.stderr.contains("bucket.env"), "a folder needs no keys: {}", run.stderr);
         run.text().lines().find_map(|line| line.strip_prefix("  blocks: ")).unwrap().to_owned()
     };
-    let serve = |node: &mut LoneNode, dir: &str, folder: &str| {
+    let serve = |node: &mut SingleNode, dir: &str, folder: &str| {
         node.kill();
         node.start_again_with(&["--data", dir]);
         assert_eq!(node.run(&["cat", "--client", &format!("{dir}/client"), &cid]).stdout, [7; 100_000]);
@@ -69,7 +69,7 @@ fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed(
 
 #[test]
 fn a_restore_without_an_id_passes_over_a_broken_checkpoint() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let bucket = node.folder().join("bucket").display().to_string();
     fs::create_dir(&bucket).unwrap();
     node.done(&["bucket", "attach", &bucket]);
@@ -87,7 +87,7 @@ fn a_restore_without_an_id_passes_over_a_broken_checkpoint() {
 
 #[test]
 fn a_root_returns_with_its_pin_from_the_point_of_a_clean_stop() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let bucket = node.folder().join("bucket").display().to_string();
     fs::create_dir(&bucket).unwrap();
     node.done(&["bucket", "attach", &bucket]);
@@ -129,6 +129,6 @@ fn the_flag_for_local_bytes_is_checked_and_beats_the_file() {
     assert!(refused.code == 1 && refused.stderr.contains("at least 256 MiB"), "{}", refused.stderr);
     let file = folder.path().join("small.toml");
     fs::write(&file, "local_bytes = 1").unwrap();
-    let node = LoneNode::start_with(&["--config", file.to_str().unwrap(), "--local-bytes", "1TiB"]);
+    let node = SingleNode::start_with(&["--config", file.to_str().unwrap(), "--local-bytes", "1TiB"]);
     node.put(b"fits");
 }

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use crate::deployment::Deployment;
-use crate::harness::{LoneNode, PATIENCE, shell, wait_until};
+use crate::harness::{SingleNode, PATIENCE, shell, wait_until};
 use crate::http_client::HttpClient;
 use crate::trio::{Trio, free_addresses};
 
@@ -57,7 +57,7 @@ fn a_member_that_was_away_or_wiped_obeys_from_its_first_answer_on_and_without_a_
 
 #[test]
 fn values_are_set_listed_restored_and_unset() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     assert_eq!(node.run(&["config", "get", "collect"]).code, 3);
     assert_eq!(node.run(&["config", "set", "collect", "sometimes"]).code, 2);
     assert_eq!(node.run_with(&["config", "set", "http_denylist", "-"], b"/ipfs/bafkqaaa").code, 0);
@@ -84,7 +84,7 @@ fn values_are_set_listed_restored_and_unset() {
 
 #[test]
 fn sites_are_appended_and_dropped_hosts_are_named() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let append = |sites| node.run(&["config", "set", "http_sites", sites, "--append"]).code;
     assert_eq!(["a.localhost=a", "b.localhost=b", "A.localhost=a"].map(append), [0; 3]);
     assert_eq!(["A.localhost=other", "c.localhost", ""].map(append), [2; 3]);
@@ -96,7 +96,7 @@ fn sites_are_appended_and_dropped_hosts_are_named() {
 
 #[test]
 fn sites_are_added_and_removed_one_at_a_time() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let site = |line: &str| node.run(&["site"].into_iter().chain(line.split(' ')).collect::<Vec<_>>());
     node.done(&["ref", "set", "a", &node.put(b"page")]);
     let (first, second) = (site("add a.localhost a"), site("add b.localhost b"));
@@ -119,7 +119,7 @@ fn sites_are_added_and_removed_one_at_a_time() {
 
 #[test]
 fn adding_a_site_takes_no_site_of_a_single_node_offline() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     node.terminate();
     let settings = "http_gateway = '127.0.0.1:0'\nhttp_sites = { 'old.localhost' = 'old' }";
     fs::write(node.folder().join("blockraft-data/blockraft.toml"), settings).unwrap();
@@ -131,7 +131,7 @@ fn adding_a_site_takes_no_site_of_a_single_node_offline() {
 
 /// Runs `command` six times at once, with `$n` from 1 to 6. Each run must succeed.
 #[track_caller]
-fn run_concurrently(node: &LoneNode, command: &str) {
+fn run_concurrently(node: &SingleNode, command: &str) {
     let script =
         format!("for n in 1 2 3 4 5 6; do {command} & runs+=($!); done; for run in ${{runs[@]}}; do wait $run; done");
     let ran = shell(node.folder()).args(["-ec", &script]).output().unwrap();
@@ -140,7 +140,7 @@ fn run_concurrently(node: &LoneNode, command: &str) {
 
 #[test]
 fn concurrent_changes_of_sites_all_take_effect() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     run_concurrently(&node, "blockraft site add $n.localhost www");
     let added: Vec<_> = (1..=6).map(|n| format!("{n}.localhost  www")).collect();
     assert_eq!(node.run(&["site", "ls"]).text().lines().collect::<Vec<_>>(), added);
@@ -150,7 +150,7 @@ fn concurrent_changes_of_sites_all_take_effect() {
 
 #[test]
 fn concurrent_appends_to_a_denylist_all_take_effect_once() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     run_concurrently(&node, "blockraft config set http_denylist - --append <<< /ipfs/bafkqaaa/$n");
     let list = node.run(&["config", "get", "http_denylist"]);
     let mut rules: Vec<_> = list.text().lines().collect();
@@ -185,7 +185,7 @@ fn status_warns_of_sites_until_one_member_has_a_gateway() {
 
 #[test]
 fn lifted_takedowns_and_rules_that_never_match_are_reported() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let set = |list: &str, options: &[&str]| {
         let run = node.run_with(&[&["config", "set", "http_denylist", "-"][..], options].concat(), list.as_bytes());
         assert_eq!(run.code, 0, "{}", run.stderr);
@@ -213,7 +213,7 @@ fn lifted_takedowns_and_rules_that_never_match_are_reported() {
 
 #[test]
 fn a_restore_replaces_the_given_denylists_and_keeps_the_others() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let large = format!("{}\n/ipns/public.test\n", "#".repeat(40_000));
     // Over 4 MiB in the catalog, as release 0.4.0 stores such a list.
     let newer = format!("{}\n/ipns/newer.test\n", "#".repeat(4 << 20));

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::harness::{LoneNode, program};
+use crate::harness::{SingleNode, program};
 
 /// The exit code, and standard output followed by standard error.
 fn run(folder: &Path, line: &str, variables: &[(&str, &str)]) -> (i32, String) {
@@ -35,7 +35,7 @@ fn show_names_each_source_and_creates_nothing() {
 
 #[test]
 fn check_tries_settings_and_their_files_beside_a_running_node() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     for (variable, code, words) in [
         (("HTTP_APY", "off"), 0, "did you mean BLOCKRAFT_HTTP_API?"),
         (("RENEW_FROM", "absent"), 0, "renew_from"),

@@ -13,7 +13,7 @@ use signal_hook::flag::register_conditional_default;
 use xtask::live::signal::Signal;
 
 use crate::deployment::Deployment;
-use crate::harness::{LoneNode, Run, shell};
+use crate::harness::{SingleNode, Run, shell};
 
 /// Starts the containers in an order, and puts a block.
 fn formed(mut deployment: Deployment, order: [u64; 3]) -> (Deployment, String) {
@@ -71,7 +71,7 @@ fn a_formation_and_a_clean_stop_trace_no_unexpected_node_and_no_error() {
 
 #[test]
 fn a_signal_ends_a_command_that_is_the_first_process_of_a_container() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     node.terminate();
     // Where user namespaces are forbidden, the command runs as an ordinary process.
     let script = r#"
@@ -269,7 +269,7 @@ fn the_manual_leads_from_a_backup_to_three_members() {
 
 #[test]
 fn the_default_directory_of_the_image_points_to_a_node_that_was_restored_into_the_volume() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let serve = || node.run(&["serve", "--data", "volume/node"]).stderr;
     assert!(serve().contains("--new"));
     node.done(&["backup", "create", "backups"]);

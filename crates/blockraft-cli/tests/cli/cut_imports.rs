@@ -8,12 +8,12 @@ use blockraft_blocks::{Block, Codec, HashCode};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use crate::harness::{LoneNode, program, run_in};
+use crate::harness::{SingleNode, program, run_in};
 use crate::trio::Trio;
 
 #[test]
 fn a_cut_car_file_leaves_no_root_and_the_whole_file_completes_the_graph() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let bytes: Vec<u8> = (0..700_000_u32).flat_map(u32::to_le_bytes).collect();
     let added = node.run_with(&["add", "--quiet", "--no-pin"], &bytes);
     assert_eq!(added.code, 0, "{}", added.stderr);
@@ -46,7 +46,7 @@ enum Victim {
 
 #[test]
 fn kills_during_an_import_leave_all_or_nothing_and_the_same_command_resumes() {
-    let (source, mut trio) = (LoneNode::start(), Trio::start());
+    let (source, mut trio) = (SingleNode::start(), Trio::start());
     for (seed, victim) in [(1_u32, Victim::Leader), (2, Victim::Command), (3, Victim::Both), (4, Victim::BothAtTheEnd)]
     {
         let bytes: Vec<u8> = (0..900_000_u32).flat_map(|number| (number + (seed << 24)).to_le_bytes()).collect();

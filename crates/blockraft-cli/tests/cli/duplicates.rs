@@ -3,7 +3,7 @@
 use blockraft_blocks::{Block, HashCode};
 use blockraft_client::ClientConfig;
 use blockraft_protocol::client::{
-    Answer, Operation, PutOutcome, PutTimes, PutTimesRequest, Request, Response, UnverifiedBlock,
+    OperationResult, Operation, PutOutcome, PutTimes, PutTimesRequest, Request, Response, UnverifiedBlock,
 };
 use blockraft_transport_quic::ClientConnection;
 use blockraft_types::Position;
@@ -18,7 +18,7 @@ async fn put(connection: &ClientConnection, block: UnverifiedBlock) -> (PutOutco
     let before = connection.bytes_moved();
     let (head, tail) = connection.request(head, tail).await.unwrap();
     let response = Response::decode_parts(head, tail).unwrap();
-    let Response::Answered { answer: Answer::Put { outcomes }, .. } = response else {
+    let Response::Answered { answer: OperationResult::Put { outcomes }, .. } = response else {
         unreachable!("a healthy cluster answers: {response:?}")
     };
     (outcomes[0], connection.bytes_moved() - before)

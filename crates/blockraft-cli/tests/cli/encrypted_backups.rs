@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{HashCode, Multihash};
 
-use crate::harness::{LoneNode, program};
+use crate::harness::{SingleNode, program};
 
 fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut found = BTreeMap::new();
@@ -24,7 +24,7 @@ fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 
 #[test]
 fn an_encrypted_target_reveals_nothing_and_needs_its_key() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (content, pin_name, token_name) = ("the confidential minutes", "board-meeting", "build-robot");
     let cid = node.put(content.as_bytes());
     node.done(&["pin", "add", &cid, "--name", pin_name]);
@@ -78,7 +78,7 @@ fn an_encrypted_target_reveals_nothing_and_needs_its_key() {
 
 #[test]
 fn backups_say_whether_they_are_encrypted_and_a_guessed_variable_is_named() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     node.done(&["backup", "keygen", "key"]);
     let mut create = program(node.folder());
     let guessed = create.args(["backup", "create", "clear"]).env("BLOCKRAFT_ENCRYPTION_KEY", "key").output().unwrap();
@@ -103,7 +103,7 @@ fn backups_say_whether_they_are_encrypted_and_a_guessed_variable_is_named() {
 
 #[test]
 fn a_key_file_may_be_piped_or_have_several_keys_and_is_never_quoted() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let [old, new] = [(); 2].map(|()| node.run(&["backup", "keygen", "-"]).text().to_owned());
     assert!(!node.folder().join("-").exists());
     let piped = |command: &str, target: &str, keys: &str| {
@@ -135,7 +135,7 @@ fn a_key_file_may_be_piped_or_have_several_keys_and_is_never_quoted() {
 #[test]
 fn the_status_of_a_restored_cluster_tells_whether_its_own_backup_lacks_keys() {
     let settings = "swarm_fetch = true\nswarm_allow = \"127.0.0.0/8\"\n";
-    let mut node = LoneNode::start_with_settings(settings);
+    let mut node = SingleNode::start_with_settings(settings);
     node.done(&["key", "gen", "site"]);
     node.done(&["backup", "keygen", "key"]);
     // Each dump has the cluster's record of the backup before it.

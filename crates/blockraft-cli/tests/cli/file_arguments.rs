@@ -9,7 +9,7 @@ use std::{fs, thread};
 use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 use blockraft_files::dag::unixfs::{UnixFs, UnixFsKind};
 
-use crate::harness::{LoneNode, program, run_in, shell};
+use crate::harness::{SingleNode, program, run_in, shell};
 
 #[test]
 fn a_pipe_as_an_argument_is_read() {
@@ -29,7 +29,7 @@ fn a_pipe_as_an_argument_is_read() {
 
 #[test]
 fn a_link_never_becomes_the_target_of_a_reference() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     fs::create_dir(node.folder().join("release")).unwrap();
     symlink("release", node.folder().join("current")).unwrap();
     let deployed = node.run(&["add", "--quiet", "--ref", "www", "current/"]);
@@ -56,7 +56,7 @@ fn paths_of_one_name_neither_merge_nor_replace_each_other() {
 
 #[test]
 fn a_bare_cid_gives_the_content_of_a_file_of_any_size() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let read = |name: &str| fs::read(node.folder().join(name)).unwrap();
     for length in [600, 600_000] {
         let content = Vec::from_iter((0..length).map(|number: u32| (number / 7) as u8));
@@ -82,7 +82,7 @@ fn a_bare_cid_gives_the_content_of_a_file_of_any_size() {
 
 #[test]
 fn no_command_overwrites_a_file_without_force() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let small = node.put(b"small");
     let large = node.run_with(&["add", "--quiet"], &vec![7; 600_000]).text().trim().to_owned();
     let mine = node.folder().join("mine");
@@ -107,7 +107,7 @@ fn no_command_overwrites_a_file_without_force() {
 
 #[test]
 fn get_tells_of_skipped_modes() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (plain, with_mode) = (put_folder(&node, Vec::new(), None), put_folder(&node, Vec::new(), Some(0o2700)));
     assert_eq!(node.run(&["get", &node.put(b"raw")]).stderr, "");
     assert!(node.run(&["cat", &plain]).stderr.contains("`blockraft get CID`"));
@@ -117,7 +117,7 @@ fn get_tells_of_skipped_modes() {
 
 #[test]
 fn a_signal_leaves_no_unfinished_copy() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     // Neither command ends before the signal: one has a million folders to write, the other 20,000 blocks.
     let mut root = put_folder(&node, Vec::new(), None);
     for _ in 0..3 {
@@ -141,7 +141,7 @@ fn a_signal_leaves_no_unfinished_copy() {
     }
 }
 
-fn put_folder(node: &LoneNode, links: Vec<PbLink>, mode: Option<u32>) -> String {
+fn put_folder(node: &SingleNode, links: Vec<PbLink>, mode: Option<u32>) -> String {
     let data = Some(UnixFs { mode, ..UnixFs::new(UnixFsKind::Directory) }.encode().into());
     node.run_with(&["put", "--quiet", "--codec", "dag-pb"], &PbNode { links, data }.encode()).text().trim().to_owned()
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::json;
 
-use crate::harness::{LoneNode, run_in};
+use crate::harness::{SingleNode, run_in};
 
 /// "hello world" as `ipfs add --cid-version=1` names it.
 const HELLO: &str = "bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
@@ -25,7 +25,7 @@ fn make_tree(tree: &Path) -> Vec<u8> {
 
 #[test]
 fn a_cache_outlasts_a_collection_and_a_broken_copy_is_completed() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (long, copy) = (make_tree(&node.folder().join("tree")), node.folder().join("copy"));
     let root = node.run(&["add", "-Q", "--no-pin", "--cache", "tree/.cache", "tree"]).text().trim().to_owned();
     assert_eq!(node.run(&["gc", "--remove"]).code, 0);
@@ -42,7 +42,7 @@ fn a_cache_outlasts_a_collection_and_a_broken_copy_is_completed() {
 
 #[test]
 fn one_bad_file_or_path_does_not_stop_the_others() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let long = make_tree(&node.folder().join("tree"));
     let root = node.run(&["add", "-Q", "--no-pin", "tree"]).text().trim().to_owned();
     assert_eq!(node.run(&["rm", HELLO]).code, 0);
@@ -62,7 +62,7 @@ fn one_bad_file_or_path_does_not_stop_the_others() {
 
 #[test]
 fn a_folder_is_added_listed_read_and_got_back() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let long = make_tree(&node.folder().join("tree"));
     let added = node.run(&["add", "tree"]);
     assert_eq!(added.code, 0, "{}", added.stderr);
@@ -157,7 +157,7 @@ fn folders_have_the_cids_that_kubo_prints() {
 
 #[test]
 fn standard_input_and_wrapped_files_are_added() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     assert_eq!(node.run_with(&["add"], b"hello world").text(), format!("added {HELLO} {HELLO}\n"));
     fs::write(node.folder().join("hello"), b"hello world").unwrap();
     let wrapped = node.run(&["add", "--json", "--wrap-with-directory", "hello"]).objects();
@@ -174,7 +174,7 @@ fn standard_input_and_wrapped_files_are_added() {
 
 #[test]
 fn nothing_is_overwritten_unasked_and_links_are_replaced_but_never_followed() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let path = |name: &str| node.folder().join(name);
     node.run_with(&["add"], b"hello world");
     fs::write(path("mine"), b"mine").unwrap();
@@ -208,7 +208,7 @@ fn nothing_is_overwritten_unasked_and_links_are_replaced_but_never_followed() {
 
 #[test]
 fn names_from_outside_neither_leave_the_folder_nor_write_on_the_terminal() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     node.run_with(&["add"], b"hello world");
     for name in ["../escaped", "..", "/tmp/x", "a/b", ""] {
         let folder = make_folder(&node, &[name]);
@@ -222,7 +222,7 @@ fn names_from_outside_neither_leave_the_folder_nor_write_on_the_terminal() {
 }
 
 /// Puts a folder with entries of any name, all "hello world".
-fn make_folder(node: &LoneNode, names: &[&str]) -> String {
+fn make_folder(node: &SingleNode, names: &[&str]) -> String {
     let links: Vec<_> = names.iter().map(|name| json!({ "Hash": { "/": HELLO }, "Name": name, "Tsize": 11 })).collect();
     let value = json!({ "Data": { "/": { "bytes": "CAE" } }, "Links": links });
     let put = node.run_with(&["dag", "put", "--store-codec", "dag-pb"], value.to_string().as_bytes());
@@ -232,7 +232,7 @@ fn make_folder(node: &LoneNode, names: &[&str]) -> String {
 
 #[test]
 fn a_graph_is_exported_and_imported_by_another_node() {
-    let (source, target) = (LoneNode::start(), LoneNode::start());
+    let (source, target) = (SingleNode::start(), SingleNode::start());
     make_tree(&source.folder().join("tree"));
     let root = source.run(&["add", "--quiet", "tree"]).text().trim().to_owned();
     let exported = source.run(&["export", &root]);
@@ -262,7 +262,7 @@ fn a_graph_is_exported_and_imported_by_another_node() {
 
 #[test]
 fn values_are_put_and_found_by_path() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     // The CID is kubo's for `echo '{"hello":"world"}' | ipfs dag put`.
     let put = node.run_with(&["dag", "put"], br#"{"hello": "world"}"#);
     assert_eq!(put.text(), "bafyreidykglsfhoixmivffc5uwhcgshx4j465xwqntbmu43nb2dzqwfvae\n", "{}", put.stderr);
@@ -291,7 +291,7 @@ fn add_takes_the_usual_flags_of_ipfs() {
 
 #[test]
 fn chroot_needs_a_confirmation_and_a_stored_folder() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     fs::create_dir(node.folder().join("empty")).unwrap();
     node.done(&["add", "empty"]);
     let file = node.put(b"hello world");

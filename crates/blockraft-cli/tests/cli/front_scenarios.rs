@@ -10,14 +10,14 @@ use xtask::live::wait;
 use crate::front_table::{
     Claim, DELETIONS, Front, OPERATOR_COMMANDS, PRESENCE_CLAIMS, READS, ROUTES, Right, Tenants, UNPINS,
 };
-use crate::harness::{LoneNode, PATIENCE, wait_until};
+use crate::harness::{SingleNode, PATIENCE, wait_until};
 use crate::health::damage;
 use crate::http_client::{HTTP_API, HttpClient};
 use crate::pin_table::Caller;
 
 #[test]
 fn every_front_end_obeys_each_rule_for_every_caller() {
-    let mut scene = Scene::start();
+    let mut scene = FrontFixture::start();
     // First, because the first token ends the access without one.
     scene.check_routes_before_tokens();
     scene.check_content_rules(Caller::Local);
@@ -32,8 +32,8 @@ fn every_front_end_obeys_each_rule_for_every_caller() {
 }
 
 /// A node with the tenant Alice, who may move the references `www` and `site`.
-struct Scene {
-    node: LoneNode,
+struct FrontFixture {
+    node: SingleNode,
     api: SocketAddr,
     gateway: SocketAddr,
     operator_token: Option<String>,
@@ -73,9 +73,9 @@ enum State {
     Denied,
 }
 
-impl Scene {
+impl FrontFixture {
     fn start() -> Self {
-        let node = LoneNode::start_with_settings(&format!("{HTTP_API}http_gateway = \"127.0.0.1:0\"\n"));
+        let node = SingleNode::start_with_settings(&format!("{HTTP_API}http_gateway = \"127.0.0.1:0\"\n"));
         node.done(&["owner", "set", "alice", "--ref", "www", "--ref", "site"]);
         // Not `www`: a site keeps its content under a rule of its own.
         node.done(&["site", "add", "site.example", "site"]);

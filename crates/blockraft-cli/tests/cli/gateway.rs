@@ -2,11 +2,11 @@
 
 use std::fs;
 
-use crate::harness::LoneNode;
+use crate::harness::SingleNode;
 
 #[test]
 fn a_gateway_can_be_public_for_marked_pins_alone() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let [marked, other] = [&b"marked"[..], b"other"].map(|bytes| node.put(bytes));
     node.terminate();
     let settings = node.folder().join("blockraft-data/blockraft.toml");
@@ -21,7 +21,7 @@ fn a_gateway_can_be_public_for_marked_pins_alone() {
 
 #[test]
 fn content_on_the_denylist_is_refused_and_the_rest_is_served() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let [chosen, legal, open] = [&b"unwanted"[..], b"forbidden", b"open"].map(|bytes| node.put(bytes));
     node.terminate();
     let data = node.folder().join("blockraft-data");

@@ -26,7 +26,7 @@ pub(crate) struct Fixture {
 }
 
 /// A single node, as process 1 of a fixture.
-pub(crate) struct LoneNode {
+pub(crate) struct SingleNode {
     fixture: Fixture,
     pub(crate) announced: Value,
 }
@@ -38,7 +38,7 @@ pub(crate) struct Run {
     pub(crate) stderr: String,
 }
 
-impl LoneNode {
+impl SingleNode {
     pub(crate) fn start() -> Self {
         Self::start_with(&[])
     }
@@ -103,7 +103,7 @@ impl LoneNode {
     }
 }
 
-impl Deref for LoneNode {
+impl Deref for SingleNode {
     type Target = Fixture;
 
     fn deref(&self) -> &Fixture {

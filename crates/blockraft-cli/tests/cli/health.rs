@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::harness::{LoneNode, PATIENCE, Run, wait_until};
+use crate::harness::{SingleNode, PATIENCE, Run, wait_until};
 use crate::http_client::HTTP_API;
 use crate::migration::serve_rpc;
 use crate::trio::Trio;
@@ -116,7 +116,7 @@ fn a_start_repairs_a_truncated_segment_and_an_older_copy_of_the_blocks() {
 
 #[test]
 fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_again() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     for (name, byte) in [("hit", 7), ("sound", 8)] {
         fs::write(node.folder().join(name), [byte; LENGTH]).unwrap();
     }
@@ -149,7 +149,7 @@ fn a_lost_block_is_listed_with_its_pins_and_references_and_heals_when_added_agai
 
 #[test]
 fn pin_verify_names_a_lost_block_until_it_is_added_again() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     let add = |name: &str, byte: u8| {
         fs::write(node.folder().join(name), [byte; LENGTH]).unwrap();
         let added = node.done(&["add", "--wrap-with-directory", name]);
@@ -175,7 +175,7 @@ fn pin_verify_names_a_lost_block_until_it_is_added_again() {
 
 #[test]
 fn a_lost_block_is_neither_present_nor_pinned_until_it_is_added_again() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     let add = |name: &str, byte: u8| {
         fs::write(node.folder().join(name), [byte; LENGTH]).unwrap();
         let added = node.done(&["add", "--wrap-with-directory", name]);
@@ -214,7 +214,7 @@ fn a_lost_block_is_neither_present_nor_pinned_until_it_is_added_again() {
 #[test]
 fn a_repeated_migration_repairs_a_lost_block() {
     let (source, address) = serve_rpc();
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     fs::write(source.folder().join("hit"), [7; LENGTH]).unwrap();
     let added = source.done(&["add", "--wrap-with-directory", "hit"]);
     let file = format!("{}/hit", added.last().unwrap()["cid"].as_str().unwrap());
@@ -247,7 +247,7 @@ fn a_member_that_may_have_the_last_good_copy_is_removed_only_if_the_loss_is_acce
 
 #[test]
 fn add_with_a_cache_repairs_a_lost_block() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     fs::write(node.folder().join("hit"), [7; LENGTH]).unwrap();
     let add = ["add", "--cache", "cache", "hit"];
     wait_until("a cached file", PATIENCE, || node.run(&add).stderr.contains("Unchanged files: 1"));
@@ -289,13 +289,13 @@ fn a_full_follower_is_shown_and_is_no_voter_to_spare() {
 
 #[test]
 fn a_start_finds_a_full_disk_without_an_upload() {
-    let node = LoneNode::start_with_settings(NO_ROOM);
+    let node = SingleNode::start_with_settings(NO_ROOM);
     wait_until("a full disk", PATIENCE, || node.done(&["status"])[0]["health"]["store"] == "full");
 }
 
 #[test]
 fn an_upload_to_a_full_disk_names_the_node() {
-    let node = LoneNode::start_with_settings(NO_ROOM);
+    let node = SingleNode::start_with_settings(NO_ROOM);
     for command in [&["put", "--timeout", "3"][..], &["add", "--no-pin", "--timeout", "3"]] {
         let run = node.run_with(command, &[7; LENGTH]);
         assert!(run.code != 0 && run.stderr.contains("error: node 1 cannot write: its disk is full"), "{}", run.stderr);

@@ -4,12 +4,12 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::harness::{LoneNode, PATIENCE, Run, shell, wait_until};
+use crate::harness::{SingleNode, PATIENCE, Run, shell, wait_until};
 use crate::http_client::HttpClient;
 
 /// Runs commands that must succeed, and returns their standard error.
 #[track_caller]
-fn typed(node: &LoneNode, script: &str) -> String {
+fn typed(node: &SingleNode, script: &str) -> String {
     let ran = shell(node.folder()).args(["-ec", script]).output().unwrap();
     let said = String::from_utf8(ran.stderr).unwrap();
     assert!(ran.status.success(), "{script}: {said}");
@@ -22,7 +22,7 @@ fn advice(run: &Run) -> &str {
 }
 
 /// Which of the files can be read after garbage collection.
-fn survivors<const N: usize>(node: &LoneNode, files: &[String; N]) -> [bool; N] {
+fn survivors<const N: usize>(node: &SingleNode, files: &[String; N]) -> [bool; N] {
     // Removed pins release their blocks in the background.
     wait_until("garbage collection", PATIENCE, || {
         node.done(&["gc", "--remove"]);
@@ -33,7 +33,7 @@ fn survivors<const N: usize>(node: &LoneNode, files: &[String; N]) -> [bool; N] 
 }
 
 /// Three versions of a reference, the oldest first.
-fn versions(node: &LoneNode, name: &str) -> [String; 3] {
+fn versions(node: &SingleNode, name: &str) -> [String; 3] {
     ["one", "two", "three"].map(|text| {
         let added = node.run_with(&["add", "--quiet", "--ref", name, "--keep", "3"], text.as_bytes());
         assert_eq!(added.code, 0, "{}", added.stderr);
@@ -47,7 +47,7 @@ fn removed(said: &str) -> Vec<&str> {
 
 #[test]
 fn advice_works_when_pasted_whatever_the_name() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     for name in ["-beta", "prices-$USD", "it's a;b", "-r *"] {
         let added = node.run_with(&["add", "--quiet", &format!("--ref={name}"), "--keep", "2"], name.as_bytes());
         assert_eq!(added.code, 0, "{}", added.stderr);
@@ -66,7 +66,7 @@ fn advice_works_when_pasted_whatever_the_name() {
 
 #[test]
 fn the_hint_for_a_kept_version_spares_newer_versions_and_keep_0_the_current_one() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let files = versions(&node, "my data");
     let [one, two, three] = &files;
     for (refused, left) in [
@@ -85,7 +85,7 @@ fn the_hint_for_a_kept_version_spares_newer_versions_and_keep_0_the_current_one(
 
 #[test]
 fn a_failed_deployment_unpins_nothing_and_other_changes_name_the_unpinned_versions() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let files = versions(&node, "data");
     assert_eq!(node.run_with(&["import", "--ref", "data", "--keep", "1"], &[b'x'; 50]).code, 1);
     assert_eq!(node.done(&["ref", "keep", "data"])[0]["keep"], 3);
@@ -104,7 +104,7 @@ fn a_failed_deployment_unpins_nothing_and_other_changes_name_the_unpinned_versio
 
 #[test]
 fn the_hint_for_the_previous_cid_of_a_reference_spares_named_pins() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let files = [node.put(b"old"), node.put(b"new")];
     node.done(&["pin", "add", "--name", "archive", &files[0]]);
     node.done(&["ref", "set", "data", &files[0]]);
@@ -116,7 +116,7 @@ fn the_hint_for_the_previous_cid_of_a_reference_spares_named_pins() {
 /// Transfers Alice's pin of a file that Bob has pinned too, and lets her unpin it. Returns the recipe's standard error,
 /// whether her pin kept its name and metadata, and whether Bob can still read the file.
 fn transfer(recipe: &str) -> (String, bool, bool) {
-    let (node, local) = LoneNode::start_with_http();
+    let (node, local) = SingleNode::start_with_http();
     let cid = node.put(b"handbook\n");
     let request = json!({ "cid": cid, "name": "handbook", "meta": { "app": "wiki" } });
     local.request("POST /pins", Some(&request)).done();
@@ -150,7 +150,7 @@ fn a_transfer_without_names_loses_other_pins_and_says_so() {
 
 #[test]
 fn a_bad_later_argument_removes_nothing() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     let [kept, loose, version] = [&b"kept"[..], b"loose", b"version"].map(|bytes| node.put(bytes));
     typed(&node, &format!("blockraft pin add {kept}; blockraft ref keep data 1; blockraft ref set data {version}"));
     let path = format!("{kept}/absent");
@@ -167,7 +167,7 @@ fn a_bad_later_argument_removes_nothing() {
 
 #[test]
 fn a_prune_that_fails_to_rewrite_a_pack_names_the_backup_that_it_has_removed() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let [large, _] = [&vec![0; 100_000][..], b"needed"].map(|bytes| node.put(bytes));
     let first = node.run(&["backup", "create", "safe"]).text().trim().to_owned();
     node.done(&["rm", &large]);

@@ -11,7 +11,7 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use xtask::live::reply::{Reply, connect, request_head};
 
-use crate::harness::{LoneNode, PATIENCE};
+use crate::harness::{SingleNode, PATIENCE};
 
 /// The response to a request such as `GET /ready`.
 pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, token: Option<&str>) -> Reply {
@@ -31,7 +31,7 @@ pub(crate) fn request(port: u16, trusted: &CertificateDer<'static>, line: &str, 
 
 #[test]
 fn a_token_opens_its_scope_over_tls_until_it_is_removed() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     node.terminate();
     let data = node.folder().join("blockraft-data");
     let CertifiedKey { cert, signing_key } = generate_simple_self_signed(["localhost".to_owned()]).unwrap();

@@ -3,20 +3,20 @@
 use std::fs;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_client::{Client, ClientConfig, OnUnknown};
+use blockraft_client::{Client, ClientConfig, OnUnknownOutcome};
 
-use crate::harness::LoneNode;
+use crate::harness::SingleNode;
 
 /// How many of 60 blocks of 1,000 bytes in one request go beside the log of a node with these settings.
 async fn blocks_beside_the_log(settings: &str) -> u64 {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     node.terminate();
     let data = node.folder().join("blockraft-data");
     fs::write(data.join("blockraft.toml"), settings).unwrap();
     node.start_again();
     let client = Client::connect(ClientConfig::load(&data.join("client")).unwrap()).await.unwrap();
     let blocks = (0..60).map(|number| Block::hash(HashCode::Sha2_256, vec![number; 1_000])).collect();
-    let outcomes = client.put_many(blocks, OnUnknown::default()).await;
+    let outcomes = client.put_many(blocks, OnUnknownOutcome::default()).await;
     assert!(outcomes.iter().all(Result::is_ok), "{outcomes:?}");
     let status = node.run(&["status", "--json"]).objects();
     status[0]["put_times"]["copies"]["count"].as_u64().unwrap()

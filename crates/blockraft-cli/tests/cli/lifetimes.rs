@@ -4,17 +4,17 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::harness::{LoneNode, PATIENCE, wait_until};
+use crate::harness::{SingleNode, PATIENCE, wait_until};
 use crate::http_client::HttpClient;
 use crate::trio::Trio;
 
-fn pinned(node: &LoneNode) -> Vec<String> {
+fn pinned(node: &SingleNode) -> Vec<String> {
     node.run(&["pin", "ls", "--quiet"]).text().lines().map(str::to_owned).collect()
 }
 
 #[test]
 fn a_pin_goes_at_its_expiry_with_a_line_in_the_audit_log() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     let [brief, called, ordered] = [&b"brief"[..], b"called", b"ordered"].map(|bytes| node.put(bytes));
     node.done(&["pin", "add", "--expires", "1d", &brief]);
     for (time, statuses) in [("2001-01-01", [400, 400]), ("soon", [400, 400]), ("2999-01-01", [200, 202])] {
@@ -38,7 +38,7 @@ fn a_pin_goes_at_its_expiry_with_a_line_in_the_audit_log() {
 
 #[test]
 fn every_route_renews_an_unnamed_request_in_place_without_quota() {
-    let (node, local) = LoneNode::start_with_http();
+    let (node, local) = SingleNode::start_with_http();
     let cid = node.put(b"lease");
     let until = |year: u32| json!({ "cid": cid, "meta": { "blockraft.expires": format!("{year}-01-01") } });
     let id = local.request("POST /pins", Some(&until(2100))).done().remove(0)["requestid"].take();
@@ -75,7 +75,7 @@ fn every_route_renews_an_unnamed_request_in_place_without_quota() {
 
 #[test]
 fn a_restored_root_has_its_owners_and_expiries_and_a_plain_pin_for_a_removed_owner() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let cid = node.put(b"five!");
     for owner in ["alice", "bob"] {
         node.done(&["owner", "set", owner]);
@@ -97,7 +97,7 @@ fn a_restored_root_has_its_owners_and_expiries_and_a_plain_pin_for_a_removed_own
 
 #[test]
 fn a_root_restore_sets_only_one_owners_missing_pins_and_publishes_on_request() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let cid = node.put(b"common");
     for owner in ["alice", "bob"] {
         node.done(&["owner", "set", owner]);
@@ -134,7 +134,7 @@ fn a_root_restore_sets_only_one_owners_missing_pins_and_publishes_on_request() {
 
 #[test]
 fn a_root_restore_does_not_take_a_stuck_pin_for_a_restored_one() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     let token = node.run(&["token", "add", "laptop", "--owner", "alice"]);
     let (cid, alice) = (node.put(&[7; 5_000]), HttpClient::at(http.address).with_token(token.text().trim()));
     node.done(&["pin", "add", "--owner", "alice", "--name", "file", &cid]);
@@ -149,7 +149,7 @@ fn a_root_restore_does_not_take_a_stuck_pin_for_a_restored_one() {
 
 #[test]
 fn overdue_pins_can_be_listed_and_renewed_during_a_pause() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     let [renewed, dropped] = [&b"renewed"[..], b"dropped"].map(|bytes| node.put(bytes));
     node.done(&["config", "set", "pin_expiry_paused", "true"]);
     assert!(http.request("GET /metrics", None).text().contains("\nblockraft_pin_expiry_paused 1\n"));
@@ -190,7 +190,7 @@ fn a_restore_and_a_recovery_pause_expiry_if_pins_expire() {
 
 #[test]
 fn deploys_free_older_versions_and_a_site_keeps_the_current_one() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let deploy = |text: &str, keep: &[&str]| {
         let run = node.run_with(&[&["add", "--quiet", "--ref", "www"][..], keep].concat(), text.as_bytes());
         assert_eq!(run.code, 0, "{}", run.stderr);
@@ -216,7 +216,7 @@ fn deploys_free_older_versions_and_a_site_keeps_the_current_one() {
 
 #[test]
 fn an_owner_deploys_complete_content_to_a_granted_reference() {
-    let (node, local) = LoneNode::start_with_http();
+    let (node, local) = SingleNode::start_with_http();
     let token =
         node.run(&["token", "add", "ci", "--owner", "web", "--scope", "write", "--ref", "www", "--quota", "1MiB"]);
     let ci = HttpClient::at(local.address).with_token(token.text().trim());
@@ -251,7 +251,7 @@ fn an_owner_deploys_complete_content_to_a_granted_reference() {
 
 #[test]
 fn add_makes_one_pin_per_path_with_the_name_and_the_expiry() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     for name in ["a", "b"] {
         fs::write(node.folder().join(name), name).unwrap();
     }

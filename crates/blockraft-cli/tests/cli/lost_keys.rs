@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::harness::{LoneNode, Run};
+use crate::harness::{SingleNode, Run};
 use crate::trio::Trio;
 
 /// Whether the client of a folder is refused by each of the nodes, and hears why.
@@ -53,7 +53,7 @@ fn the_keys_of_a_stolen_laptop_are_refused_by_all_nodes_also_after_a_restart() {
 
 #[test]
 fn nobody_is_locked_out_by_mistake() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let own = node.run(&["lost-key", "add", "admin"]);
     assert!(own.code == 1 && own.stderr.contains("client renew"), "{}", own.stderr);
     let member = node.run(&["lost-key", "add", "--certificate", "blockraft-data/node-1/node.pem"]);

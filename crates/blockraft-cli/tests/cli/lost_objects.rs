@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::harness::{LoneNode, PATIENCE, Run, shell, wait_until};
+use crate::harness::{SingleNode, PATIENCE, Run, shell, wait_until};
 use crate::trio::Trio;
 
 /// A stopped node that has saved one block in a checkpoint, and then one more in each of two restore points.
 struct Saved {
-    node: LoneNode,
+    node: SingleNode,
     prefix: String,
 }
 
 impl Saved {
     fn new() -> Self {
-        let mut node = LoneNode::start();
+        let mut node = SingleNode::start();
         let bucket = node.folder().join("bucket");
         fs::create_dir(&bucket).unwrap();
         node.put(b"first");
@@ -44,7 +44,7 @@ fn verify_and_restore_agree_after_the_loss_of_any_object_of_a_bucket() {
 
 #[test]
 fn verify_and_restore_agree_after_the_loss_of_any_object_of_a_backup() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     for block in ["first", "second"] {
         node.put(block.as_bytes());
         node.done(&["backup", "create", "safe"]);
@@ -195,20 +195,20 @@ fn a_rehearsal_changes_nothing_in_the_bucket_and_has_no_swarm() {
 
 #[test]
 fn a_restore_to_a_time_warns_of_states_from_the_future() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let id = node.done(&["backup", "create", "safe"])[0]["id"].as_str().unwrap().to_owned();
     let warns = || restore(&node, "safe", &["--at", "2001-01-01"]).stderr.contains("dated in the future");
     assert!(!warns());
     let manifests = node.folder().join("safe/manifests");
     let mut ahead =
-        blockraft_server::backup::repository::Backup::decode(&id, &fs::read(manifests.join(&id)).unwrap()).unwrap();
+        blockraft_server::backup::repository::BackupManifest::decode(&id, &fs::read(manifests.join(&id)).unwrap()).unwrap();
     (ahead.id, ahead.time) = ("30000101T000000Z-00000000".to_owned(), 32_503_680_000);
     fs::write(manifests.join(&ahead.id), ahead.encode()).unwrap();
     assert!(warns());
 }
 
 /// Returns the distinct outcomes: the number of restored blocks, or `None` for a failure.
-fn lose_each_object(node: &LoneNode, target: &str) -> Vec<Option<u64>> {
+fn lose_each_object(node: &SingleNode, target: &str) -> Vec<Option<u64>> {
     let (states, away, mut outcomes) = (states(node, target), node.folder().join("away"), Vec::new());
     for object in objects(&node.folder().join(target)) {
         fs::rename(&object, &away).unwrap();
@@ -223,7 +223,7 @@ fn lose_each_object(node: &LoneNode, target: &str) -> Vec<Option<u64>> {
     outcomes
 }
 
-fn check(node: &LoneNode, target: &str, states: &States, restored: &Run) -> Result<Option<u64>, &'static str> {
+fn check(node: &SingleNode, target: &str, states: &States, restored: &Run) -> Result<Option<u64>, &'static str> {
     let demand = |holds: bool, why| if holds { Ok(()) } else { Err(why) };
     let verified = node.run(&["backup", "verify", target, "--json"]);
     let newest = verified.objects().pop().unwrap();
@@ -240,19 +240,19 @@ fn check(node: &LoneNode, target: &str, states: &States, restored: &Run) -> Resu
 /// The number of blocks in each saved state.
 type States = BTreeMap<String, u64>;
 
-fn states(node: &LoneNode, target: &str) -> States {
+fn states(node: &SingleNode, target: &str) -> States {
     let manifests = ["manifests", "points"].map(|directory| objects(&node.folder().join(target).join(directory)));
     let state = |path: &PathBuf| {
         let id = path.file_name().unwrap().to_str().unwrap();
         (
             id.to_owned(),
-            blockraft_server::backup::repository::Backup::decode(id, &fs::read(path).unwrap()).unwrap().blocks,
+            blockraft_server::backup::repository::BackupManifest::decode(id, &fs::read(path).unwrap()).unwrap().blocks,
         )
     };
     manifests.iter().flatten().map(state).collect()
 }
 
-fn restore(node: &LoneNode, target: &str, options: &[&str]) -> Run {
+fn restore(node: &SingleNode, target: &str, options: &[&str]) -> Run {
     let new = node.folder().join("new");
     if new.exists() {
         fs::remove_dir_all(new).unwrap();

@@ -9,7 +9,7 @@ use blockraft_blocks::{Block, Codec, HashCode};
 use multibase::Base;
 
 use crate::dev::free_ports;
-use crate::harness::{LoneNode, shell};
+use crate::harness::{SingleNode, shell};
 use crate::migration::serve_rpc;
 use crate::trio::free_addresses;
 
@@ -97,7 +97,7 @@ fn the_commands_that_take_data_from_kubo_work() {
     assert_eq!(script.matches("://").count(), script.matches(KUBO).count(), "an unknown address in {script}");
 
     // Another node stands in for Kubo. Each command is the only way for one block.
-    let ((kubo, address), node) = (serve_rpc(), LoneNode::start());
+    let ((kubo, address), node) = (serve_rpc(), SingleNode::start());
     let (pinned, exported) = (kubo.put(b"pinned"), kubo.put(b"exported"));
     assert_eq!(kubo.run(&["pin", "add", &pinned]).code, 0);
     fs::write(node.folder().join(format!("dag-export-{exported}")), kubo.run(&["export", &exported]).stdout).unwrap();

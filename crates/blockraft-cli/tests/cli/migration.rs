@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 use xtask::live::ports::free_address;
 
 use crate::cars::{identity, list_of};
-use crate::harness::{LoneNode, Run};
+use crate::harness::{SingleNode, Run};
 
 /// A lone node that answers Kubo's RPC, and the address.
-pub(crate) fn serve_rpc() -> (LoneNode, String) {
-    let (node, http) = LoneNode::start_with_http();
+pub(crate) fn serve_rpc() -> (SingleNode, String) {
+    let (node, http) = SingleNode::start_with_http();
     (node, format!("http://{}", http.address))
 }
 
@@ -26,7 +26,7 @@ pub(crate) fn sums(run: &Run, code: i32) -> Value {
 
 #[test]
 fn pins_move_with_their_names_and_blocks_and_nothing_is_fetched_twice() {
-    let ((source, address), target) = (serve_rpc(), LoneNode::start());
+    let ((source, address), target) = (serve_rpc(), SingleNode::start());
     let long: Vec<u8> = (0..700_000_u32).flat_map(u32::to_le_bytes).collect();
     fs::create_dir(source.folder().join("tree")).unwrap();
     fs::write(source.folder().join("tree/long"), &long).unwrap();
@@ -118,7 +118,7 @@ fn what_cannot_be_taken_over_is_named_and_the_rest_moves() {
             _ => (500, br#"{"Message":"block was not found locally","Code":0,"Type":"error"}"#.to_vec()),
         }
     });
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let address = format!("http://{}", mock.address);
     let moved = node.run(&["import", "--json", "--block-max", "4KiB", "--from", &address]);
     let sums = sums(&moved, 1);
@@ -138,7 +138,7 @@ fn what_cannot_be_taken_over_is_named_and_the_rest_moves() {
 
 #[test]
 fn a_repository_on_the_disk_gives_its_blocks() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let blocks = node.folder().join("repository/blocks");
     let shard = |bytes: &[u8], content: &[u8]| {
         let name = Base::Base32Upper.encode(raw(bytes).multihash().unwrap().as_bytes());
@@ -193,7 +193,7 @@ fn a_repository_on_the_disk_gives_its_blocks() {
 
 #[test]
 fn a_wrong_source_is_explained() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let closed = free_address().unwrap();
     let gateway = Mock::start(|_| (404, b"404 page not found".to_vec()));
     fs::create_dir(node.folder().join("other")).unwrap();
@@ -223,7 +223,7 @@ fn a_wrong_source_is_explained() {
 }
 
 /// Takes over from a Kubo with pins of one type, and with `blocks`.
-fn take_over(node: &LoneNode, kind: &'static str, pins: &[String], blocks: Vec<Block>) -> Run {
+fn take_over(node: &SingleNode, kind: &'static str, pins: &[String], blocks: Vec<Block>) -> Run {
     let lines: Vec<String> = pins.iter().map(|cid| json!({ "Cid": cid, "Type": kind }).to_string()).collect();
     let mock = Mock::start(move |command| {
         let Some(rest) = command.strip_prefix("block/get?arg=") else {
@@ -240,7 +240,7 @@ fn take_over(node: &LoneNode, kind: &'static str, pins: &[String], blocks: Vec<B
 fn a_pin_with_an_unsupported_hash_fails_alone() {
     let sha1 = multibase::encode(Base::Base32Lower, [&[1_u8, 0x55, 0x11, 20][..], &[7_u8; 20][..]].concat());
     let pins = [sha1, raw(b"good").to_string()];
-    let moved = take_over(&LoneNode::start(), "recursive", &pins, vec![Block::hash(HashCode::Sha2_256, "good")]);
+    let moved = take_over(&SingleNode::start(), "recursive", &pins, vec![Block::hash(HashCode::Sha2_256, "good")]);
     assert!(moved.stderr.contains(&format!("{} isn't pinned", pins[0])), "{}", moved.stderr);
     let sums = sums(&moved, 1);
     assert_eq!((&sums["pinned"], &sums["failed"]), (&json!(1), &json!(1)), "{sums}");
@@ -250,13 +250,13 @@ fn a_pin_with_an_unsupported_hash_fails_alone() {
 fn nothing_below_a_direct_pin_is_fetched() {
     let root = list_of(&[raw(b"leaf"), raw(b"absent")]);
     let pins = [root.cid(Codec::DAG_JSON).to_string()];
-    let moved = take_over(&LoneNode::start(), "direct", &pins, vec![root, Block::hash(HashCode::Sha2_256, "leaf")]);
+    let moved = take_over(&SingleNode::start(), "direct", &pins, vec![root, Block::hash(HashCode::Sha2_256, "leaf")]);
     assert_eq!(sums(&moved, 0)["blocks"], 1);
 }
 
 #[test]
 fn links_inside_of_identity_cids_are_followed() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let [one, two] = ["one", "two"].map(|text| Block::hash(HashCode::Sha2_256, text));
     let root = list_of(&[identity(list_of(&[raw(b"one")]).bytes())]);
     let pins = [root.cid(Codec::DAG_JSON).to_string(), identity(list_of(&[raw(b"two")]).bytes()).to_string()];
@@ -270,7 +270,7 @@ fn links_inside_of_identity_cids_are_followed() {
 
 #[test]
 fn credentials_in_the_url_are_sent_and_never_printed() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     for (credentials, header) in [("ops:s3cret%2F", "Basic b3BzOnMzY3JldC8="), ("s3cret", "Bearer s3cret")] {
         let kubo = Mock::start(|_| (403, Vec::new()));
         let run = node.run(&["import", "--from", &format!("http://{credentials}@{}", kubo.address)]);
@@ -281,7 +281,7 @@ fn credentials_in_the_url_are_sent_and_never_printed() {
 
 #[test]
 fn a_swarm_key_and_a_filestore_are_reported_for_every_source() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     for (path, text) in [
         ("blocks/SHARDING", "/repo/flatfs/shard/v1/next-to-last/2"),
         ("config", r#"{"Experimental":{"FilestoreEnabled":true}}"#),
@@ -306,7 +306,7 @@ fn a_swarm_key_and_a_filestore_are_reported_for_every_source() {
 
 #[test]
 fn the_denylists_of_a_repository_are_migrated_and_no_repetition_lifts_a_takedown() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     let [one, two, three] = [&b"one"[..], b"two", b"three"].map(|bytes| node.put(bytes));
     let write = |path: &str, text: &str| {
         let path = node.folder().join("kubo").join(path);
@@ -337,7 +337,7 @@ fn the_denylists_of_a_repository_are_migrated_and_no_repetition_lifts_a_takedown
 
 #[test]
 fn neither_a_dry_nor_a_real_import_relies_on_the_pin_of_an_owner() {
-    let ((source, address), target) = (serve_rpc(), LoneNode::start());
+    let ((source, address), target) = (serve_rpc(), SingleNode::start());
     let cid = source.put(b"handed over");
     source.done(&["pin", "add", "--name", "docs", &cid]);
     target.done(&["import", "--from", &address]);
@@ -359,7 +359,7 @@ fn a_pin_on_the_denylist_of_the_source_fails_with_that_cause() {
         }
         _ => (200, Vec::new()),
     });
-    let (node, url) = (LoneNode::start(), format!("http://{}", kubo.address));
+    let (node, url) = (SingleNode::start(), format!("http://{}", kubo.address));
     for command in [&["import", "--dry-run"][..], &["import"]] {
         let run = node.run(&[command, &["--from", &url]].concat());
         assert!(run.code == 1 && run.stderr.contains("Kubo's denylist blocks"), "{}", run.stderr);

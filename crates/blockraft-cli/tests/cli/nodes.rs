@@ -5,7 +5,7 @@ use serde_json::json;
 use xtask::live::daemon::Daemon;
 use xtask::live::signal::Signal;
 
-use crate::harness::{LoneNode, PATIENCE, PROGRAM, program, run_in, wait_until};
+use crate::harness::{SingleNode, PATIENCE, PROGRAM, program, run_in, wait_until};
 
 #[test]
 fn init_says_what_it_made_and_refuses_to_make_it_twice() {
@@ -56,7 +56,7 @@ fn serve_never_makes_a_directory_that_was_named() {
 
 #[test]
 fn serve_makes_a_lone_node_in_a_new_directory_when_asked_and_serves_it_again() {
-    let mut node = LoneNode::start_with(&["--data", "deep/blocks", "--new"]);
+    let mut node = SingleNode::start_with(&["--data", "deep/blocks", "--new"]);
     let client = node.folder().join("deep/blocks/client");
     let client = client.to_str().unwrap();
     let put = node.run_with(&["put", "--quiet", "--client", client], b"kept");
@@ -84,7 +84,7 @@ fn new_needs_the_name_of_a_directory() {
 /// As in `blockraft serve 2>&1 | head`: the traces can't be written, and the node must not fail.
 #[test]
 fn a_node_whose_standard_error_is_closed_serves_and_stops_as_told() {
-    let mut node = LoneNode::start_by(Command::new(PROGRAM), Some(Stdio::piped()), &["-vv"]);
+    let mut node = SingleNode::start_by(Command::new(PROGRAM), Some(Stdio::piped()), &["-vv"]);
     let cid = node.put(b"unseen");
     assert_eq!(node.run(&["get", &cid]).stdout, b"unseen");
     assert_eq!(node.terminate().code(), Some(0));
@@ -94,7 +94,7 @@ fn a_node_whose_standard_error_is_closed_serves_and_stops_as_told() {
 fn a_node_takes_as_many_open_files_as_it_may_have_and_says_so() {
     let mut shell = Command::new("sh");
     shell.args(["-c", r#"ulimit -S -n 100 && ulimit -H -n 128 && exec "$0" "$@""#, PROGRAM]);
-    let mut node = LoneNode::start_by(shell, None, &[]);
+    let mut node = SingleNode::start_by(shell, None, &[]);
     let cid = node.put(b"few files");
     assert_eq!(node.run(&["get", &cid]).stdout, b"few files");
     assert_eq!(node.terminate().code(), Some(0));
@@ -105,7 +105,7 @@ fn a_node_takes_as_many_open_files_as_it_may_have_and_says_so() {
 /// Stores may take long to open, or hang in a disk. A pipe in place of the file `witness` simulates the delay.
 #[test]
 fn a_node_that_is_still_starting_stops_as_told() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     assert_eq!(node.terminate().code(), Some(0));
     let witness = node.folder().join("blockraft-data/node-1/witness");
     let _made_by_then = fs::remove_file(&witness);
@@ -122,7 +122,7 @@ fn a_node_that_is_still_starting_stops_as_told() {
 /// An empty variable in a unit or compose file counts as unset.
 #[test]
 fn an_empty_environment_variable_counts_as_none_where_there_is_a_default() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let status = program(node.folder()).arg("status").env("BLOCKRAFT_CLIENT", "").output().unwrap();
     assert_eq!(status.status.code(), Some(0), "{}", String::from_utf8_lossy(&status.stderr));
     // Without a data directory, `serve` would form an unwanted cluster.
@@ -132,7 +132,7 @@ fn an_empty_environment_variable_counts_as_none_where_there_is_a_default() {
 
 #[test]
 fn status_waits_for_a_leader_and_says_what_it_waited_for_in_vain() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let ready = node.run(&["status", "--wait", "30", "--json"]);
     assert_eq!(ready.code, 0, "{}", ready.stderr);
     assert_eq!(ready.objects()[0]["leader"], json!(1));
@@ -143,7 +143,7 @@ fn status_waits_for_a_leader_and_says_what_it_waited_for_in_vain() {
 
 #[test]
 fn bench_measures_names_what_limits_puts_and_leaves_nothing() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let kept = node.put(b"not the benchmark's");
     let bench = node.run(&["bench", "--seconds", "1", "--size", "1KiB", "--clients", "4", "--json"]);
     assert_eq!(bench.code, 0, "{}", bench.stderr);
@@ -167,7 +167,7 @@ fn bench_measures_names_what_limits_puts_and_leaves_nothing() {
 /// A field that is recorded again stands beside its old value in every later line.
 #[test]
 fn no_line_of_the_trace_names_a_term_twice() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     node.put(b"x");
     assert!(node.terminate().success());
     let traces = node.traces();

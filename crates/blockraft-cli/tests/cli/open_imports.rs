@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use signal_hook::consts::{SIGINT, SIGKILL, SIGTERM};
 
-use crate::harness::{LoneNode, PATIENCE, program, wait_until};
+use crate::harness::{SingleNode, PATIENCE, program, wait_until};
 use crate::uploads::{START_BYTES, file};
 
 #[test]
 fn sigint_and_sigterm_end_the_import_of_add_and_of_import() {
-    let (node, (bytes, first_leaf)) = (LoneNode::start(), file(1));
+    let (node, (bytes, first_leaf)) = (SingleNode::start(), file(1));
     let car = car_of(&node, &bytes);
     for (command, input) in [("add", &bytes), ("import", &car)] {
         for signal in [SIGINT, SIGTERM] {
@@ -25,7 +25,7 @@ fn sigint_and_sigterm_end_the_import_of_add_and_of_import() {
 
 #[test]
 fn a_broken_upload_ends_its_import() {
-    let ((node, http), (bytes, first_leaf)) = (LoneNode::start_with_http(), file(1));
+    let ((node, http), (bytes, first_leaf)) = (SingleNode::start_with_http(), file(1));
     let car = car_of(&node, &bytes);
     for (command, input) in [("add?cid-version=1", &bytes), ("dag/import", &car)] {
         let mut upload = http.begin_upload(command, input.len());
@@ -41,7 +41,7 @@ fn a_broken_upload_ends_its_import() {
 
 #[test]
 fn collection_names_the_import_of_a_killed_add_and_the_operator_ends_the_import() {
-    let (node, (bytes, first_leaf)) = (LoneNode::start(), file(1));
+    let (node, (bytes, first_leaf)) = (SingleNode::start(), file(1));
     node.done(&["gc", "--remove"]);
     let older = node.run_with(&["add", "--quiet"], b"an older file").text().trim().to_owned();
     interrupt(&node, "add", &bytes, &first_leaf, SIGKILL);
@@ -65,7 +65,7 @@ fn collection_names_the_import_of_a_killed_add_and_the_operator_ends_the_import(
 
 #[test]
 fn a_first_collection_that_an_import_holds_up_says_how_to_end_the_import() {
-    let (node, (bytes, first_leaf)) = (LoneNode::start(), file(1));
+    let (node, (bytes, first_leaf)) = (SingleNode::start(), file(1));
     interrupt(&node, "add", &bytes, &first_leaf, SIGKILL);
     let held = node.run(&["gc", "--remove", "--wait", "0"]);
     assert!(held.stderr.contains("blockraft imports end"), "{}", held.stderr);
@@ -74,7 +74,7 @@ fn a_first_collection_that_an_import_holds_up_says_how_to_end_the_import() {
 }
 
 /// Feeds a command the start of its input, and ends the command by a signal after its first put.
-fn interrupt(node: &LoneNode, name: &str, input: &[u8], first_leaf: &str, signal: i32) {
+fn interrupt(node: &SingleNode, name: &str, input: &[u8], first_leaf: &str, signal: i32) {
     let mut command = program(node.folder());
     let mut process = command.arg(name).stdin(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     // `wait` would close the pipe, and so let the command finish.
@@ -86,14 +86,14 @@ fn interrupt(node: &LoneNode, name: &str, input: &[u8], first_leaf: &str, signal
 }
 
 /// Makes a CAR file, and leaves the node empty.
-fn car_of(node: &LoneNode, bytes: &[u8]) -> Vec<u8> {
+fn car_of(node: &SingleNode, bytes: &[u8]) -> Vec<u8> {
     let added = node.run_with(&["add", "--quiet", "--no-pin"], bytes);
     let car = node.run(&["export", added.text().trim()]).stdout;
     assert!(!survives_collection(node, added.text().trim()));
     car
 }
 
-fn survives_collection(node: &LoneNode, cid: &str) -> bool {
+fn survives_collection(node: &SingleNode, cid: &str) -> bool {
     node.done(&["gc", "--remove", "--wait", "0"]);
     let found = node.run(&["has", cid]);
     assert!(matches!(found.code, 0 | 3), "{}", found.stderr);

@@ -9,13 +9,13 @@ use blockraft_protocol::client::{PinRow, PinSearch};
 use serde_json::json;
 use tokio::runtime::Runtime;
 
-use crate::harness::{LoneNode, PATIENCE, wait_until};
+use crate::harness::{SingleNode, PATIENCE, wait_until};
 use crate::http_client::HttpClient;
 use crate::pin_table::{Caller, Holder, REMOVALS, ROLLBACKS, Target};
 
 #[test]
 fn a_removal_takes_only_the_callers_pins_unless_it_names_an_owner() {
-    let scene = Scene::start();
+    let scene = OwnerFixture::start();
     for caller in CALLERS {
         let http = scene.http(caller);
         for &(_, before, target, after) in REMOVALS.iter().filter(|row| row.0 == caller) {
@@ -36,7 +36,7 @@ fn a_removal_takes_only_the_callers_pins_unless_it_names_an_owner() {
 
 #[test]
 fn a_rollback_keeps_the_tenant_of_the_version() {
-    let scene = Scene::start();
+    let scene = OwnerFixture::start();
     scene.node.done(&["ref", "keep", "www", "3"]);
     check_rollbacks(&scene, 1);
 }
@@ -44,12 +44,12 @@ fn a_rollback_keeps_the_tenant_of_the_version() {
 #[test]
 fn a_rollback_keeps_the_tenant_of_a_plain_reference() {
     // The live version has the unnamed pin of its deployment, and the pin of the reference.
-    check_rollbacks(&Scene::start(), 2);
+    check_rollbacks(&OwnerFixture::start(), 2);
 }
 
 #[test]
 fn a_full_quota_stops_no_rollback_and_the_content_ends_with_the_tenants_pin() {
-    let scene = Scene::start();
+    let scene = OwnerFixture::start();
     let alice = scene.http(Caller::Tenant);
     let old = scene.deploy(&alice);
     let new = scene.deploy(&alice);
@@ -61,7 +61,7 @@ fn a_full_quota_stops_no_rollback_and_the_content_ends_with_the_tenants_pin() {
 }
 
 /// Rolls back through each front end. Alice must own all pins, of which the live version has `live_pins`.
-fn check_rollbacks(scene: &Scene, live_pins: usize) {
+fn check_rollbacks(scene: &OwnerFixture, live_pins: usize) {
     let alice = scene.http(Caller::Tenant);
     for &(caller, is_allowed) in ROLLBACKS {
         let http = scene.http(caller);
@@ -91,7 +91,7 @@ fn check_rollbacks(scene: &Scene, live_pins: usize) {
 
 #[test]
 fn the_operator_can_roll_back_to_the_version_of_a_tenant_that_may_no_longer_deploy() {
-    let scene = Scene::start();
+    let scene = OwnerFixture::start();
     scene.node.done(&["ref", "keep", "www", "3"]);
     let alice = scene.http(Caller::Tenant);
     let old = scene.deploy(&alice);
@@ -104,7 +104,7 @@ fn the_operator_can_roll_back_to_the_version_of_a_tenant_that_may_no_longer_depl
 
 #[test]
 fn a_tenants_pin_outside_the_history_makes_no_rollback() {
-    let scene = Scene::start();
+    let scene = OwnerFixture::start();
     scene.deploy(&scene.http(Caller::Tenant));
     let cid = scene.block();
     scene.runtime.block_on(scene.pins(Holder::Alice).add(&cid, &PinOptions::default())).unwrap();
@@ -146,17 +146,17 @@ impl RemovalFront {
 }
 
 /// A node with the tenants Alice and Bob, and without tokens at first.
-struct Scene {
+struct OwnerFixture {
     client: Client,
     runtime: Runtime,
-    node: LoneNode,
+    node: SingleNode,
     address: SocketAddr,
     counter: Cell<u32>,
 }
 
-impl Scene {
+impl OwnerFixture {
     fn start() -> Self {
-        let (node, http) = LoneNode::start_with_http();
+        let (node, http) = SingleNode::start_with_http();
         node.done(&["owner", "set", "alice", "--ref", "www"]);
         node.done(&["owner", "set", "bob"]);
         let config = ClientConfig::load(&node.folder().join("blockraft-data/client")).unwrap();

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, Cid, Codec, MemoryStore};
 use blockraft_catalog::MemoryTable;
-use blockraft_client::{Client, ClientConfig, GraphError};
+use blockraft_client::{Client, ClientConfig, DagError};
 use blockraft_log::MemoryDisk;
 use blockraft_node::{
     Consistency, Identity, Node, NodeConfig, Parts, PinError, PinExtent, PinOptions, PinOutcome, UnpinExtents,
@@ -18,7 +18,7 @@ use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
-use crate::harness::{LoneNode, PATIENCE, wait_until};
+use crate::harness::{SingleNode, PATIENCE, wait_until};
 use crate::http_client::{HttpClient, Reply};
 
 /// A front end. An unforeseen error is a panic.
@@ -183,7 +183,7 @@ pub(crate) struct ClientFront {
 }
 
 impl ClientFront {
-    pub(crate) fn connect(node: &LoneNode, rules: Rules) -> Self {
+    pub(crate) fn connect(node: &SingleNode, rules: Rules) -> Self {
         let config = ClientConfig::load(&node.folder().join("blockraft-data/client")).unwrap();
         let runtime = Runtime::new().unwrap();
         Self { client: runtime.block_on(Client::connect(config)).unwrap(), rules, runtime }
@@ -234,16 +234,16 @@ impl Front for ClientFront {
     }
 }
 
-fn client_refusal(error: &GraphError) -> Said {
+fn client_refusal(error: &DagError) -> Said {
     match error {
-        GraphError::Incomplete { .. } => Said::Incomplete,
-        GraphError::Impossible { reason } if reason.contains("recursive") => Said::PinnedRecursively,
+        DagError::Incomplete { .. } => Said::Incomplete,
+        DagError::Impossible { reason } if reason.contains("recursive") => Said::PinnedRecursively,
         other => panic!("{other:?}"),
     }
 }
 
 /// The command line.
-impl Front for LoneNode {
+impl Front for SingleNode {
     fn put(&self, blocks: Vec<&Block>) {
         let files: Vec<String> = (0..blocks.len()).map(|number| format!("block-{number}")).collect();
         for (file, block) in files.iter().zip(blocks) {
@@ -292,7 +292,7 @@ impl Front for LoneNode {
     }
 }
 
-fn run_pin(node: &LoneNode, arguments: &[&str], root: &Cid) -> Said {
+fn run_pin(node: &SingleNode, arguments: &[&str], root: &Cid) -> Said {
     let run = node.run(&[&["pin"], arguments, &[&root.to_string()]].concat());
     match (run.code, run.text().trim_end().strip_prefix(&format!("{root}  "))) {
         (0, Some("pinned")) => Said::Pinned,

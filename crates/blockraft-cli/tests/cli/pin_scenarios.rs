@@ -6,7 +6,7 @@ use std::fmt::Debug;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_node::PinExtent;
 
-use crate::harness::LoneNode;
+use crate::harness::SingleNode;
 use crate::pin_fronts::{ClientFront, Front, NodeFront, Rules, Said, View};
 use crate::pin_table::{Name, SCENARIOS, Step};
 
@@ -20,19 +20,19 @@ fn the_table_passes_through_a_node() {
 #[test]
 fn the_table_passes_through_a_client() {
     for rules in [Rules::Native, Rules::Kubo] {
-        let node = LoneNode::start();
+        let node = SingleNode::start();
         assert_eq!(faults(&ClientFront::connect(&node, rules), rules), [""; 0], "{rules:?}");
     }
 }
 
 #[test]
 fn the_table_passes_through_the_command_line() {
-    assert_eq!(faults(&LoneNode::start(), Rules::Native), [""; 0]);
+    assert_eq!(faults(&SingleNode::start(), Rules::Native), [""; 0]);
 }
 
 #[test]
 fn the_table_passes_through_the_rpc() {
-    let (_node, http) = LoneNode::start_with_http();
+    let (_node, http) = SingleNode::start_with_http();
     assert_eq!(faults(&http, Rules::Kubo), [""; 0]);
 }
 
@@ -49,21 +49,21 @@ fn a_front_end_with_the_wrong_rules_is_found() {
 fn faults(front: &dyn Front, rules: Rules) -> Vec<String> {
     let mut faults = Vec::new();
     for (title, steps) in SCENARIOS {
-        let scene = Scene::new(front, rules, title);
+        let scene = PinFixture::new(front, rules, title);
         faults.extend(scene.run(steps).iter().map(|fault| format!("{title}: {fault}")));
     }
     faults
 }
 
 /// The blocks of one scenario, at a front end.
-struct Scene<'front> {
+struct PinFixture<'front> {
     front: &'front dyn Front,
     rules: Rules,
     blocks: BTreeMap<Name, Block>,
     cids: BTreeMap<Name, Cid>,
 }
 
-impl<'front> Scene<'front> {
+impl<'front> PinFixture<'front> {
     fn new(front: &'front dyn Front, rules: Rules, title: &str) -> Self {
         let (mut blocks, mut cids) = (BTreeMap::new(), BTreeMap::<Name, Cid>::new());
         for &(name, children) in GRAPH {

@@ -3,10 +3,10 @@ use std::fs;
 use blockraft_blocks::Cid;
 use serde_json::json;
 
-use crate::harness::LoneNode;
+use crate::harness::SingleNode;
 
 /// The CIDs of "leaf" and of a dag-json block that links there.
-fn graph(node: &LoneNode) -> (String, String) {
+fn graph(node: &SingleNode) -> (String, String) {
     let leaf = node.run_with(&["put", "--quiet"], b"leaf").text().trim().to_owned();
     let root = format!(r#"{{"leaf":{{"/":"{leaf}"}}}}"#);
     let root = node.run_with(&["put", "--quiet", "--codec", "dag-json"], root.as_bytes()).text().trim().to_owned();
@@ -15,7 +15,7 @@ fn graph(node: &LoneNode) -> (String, String) {
 
 #[test]
 fn a_pin_keeps_a_graph_until_the_pin_is_removed() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (leaf, root) = graph(&node);
     node.run_with(&["put"], b"unpinned");
 
@@ -43,7 +43,7 @@ fn a_pin_keeps_a_graph_until_the_pin_is_removed() {
 
 #[test]
 fn the_long_list_has_sizes_times_and_filters() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (leaf, _) = graph(&node);
     assert_eq!(node.run(&["owner", "set", "ann", "--quota", "1MiB"]).code, 0);
     node.run(&["pin", "add", "--name", "Photos", &leaf]);
@@ -62,7 +62,7 @@ fn the_long_list_has_sizes_times_and_filters() {
 
 #[test]
 fn added_files_are_pinned_unless_told_otherwise() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     fs::create_dir(node.folder().join("folder")).unwrap();
     fs::write(node.folder().join("folder/long"), vec![7; 600_000]).unwrap();
     let root = node.run(&["add", "--quiet", "folder"]).text().trim().to_owned();
@@ -79,7 +79,7 @@ fn added_files_are_pinned_unless_told_otherwise() {
 
 #[test]
 fn pins_with_names_hold_a_graph_until_the_last_is_gone() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (leaf, root) = graph(&node);
     for name in ["backup of May", "site"] {
         let pinned = node.run(&["pin", "add", "--name", name, &root]);
@@ -103,7 +103,7 @@ fn pins_with_names_hold_a_graph_until_the_last_is_gone() {
 
 #[test]
 fn a_node_removes_old_blocks_by_itself_if_its_settings_say_so() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let (leaf, root) = graph(&node);
     node.run(&["pin", "add", &root]);
     let unpinned = node.put(b"unpinned");
@@ -122,7 +122,7 @@ fn a_node_removes_old_blocks_by_itself_if_its_settings_say_so() {
 
 #[test]
 fn a_pin_names_what_is_absent() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (leaf, root) = graph(&node);
     node.run(&["rm", &leaf]);
     let refused = node.run(&["pin", "add", &root]);
@@ -133,7 +133,7 @@ fn a_pin_names_what_is_absent() {
 
 #[test]
 fn a_missing_file_takes_no_pin_from_the_files_before() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let root = node.run_with(&["add", "--quiet", "--no-pin"], b"kept").text().trim().to_owned();
     let exported = node.run(&["export", &root]);
     fs::write(node.folder().join("good.car"), exported.stdout).unwrap();
@@ -144,7 +144,7 @@ fn a_missing_file_takes_no_pin_from_the_files_before() {
 
 #[test]
 fn an_import_continues_after_a_bad_car_and_leaves_the_reference() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let root = node.put(b"kept");
     fs::write(node.folder().join("good.car"), node.run(&["export", &root]).stdout).unwrap();
     fs::write(node.folder().join("bad.car"), [b'x'; 50]).unwrap();
@@ -157,7 +157,7 @@ fn an_import_continues_after_a_bad_car_and_leaves_the_reference() {
 
 #[test]
 fn a_car_without_roots_is_stored_and_named() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     // The header {"roots": [], "version": 1} in DAG-CBOR, and no block.
     let car = b"\x11\xa2eroots\x80gversion\x01";
     let imported = node.run_with(&["import"], car);
@@ -168,7 +168,7 @@ fn a_car_without_roots_is_stored_and_named() {
 
 #[test]
 fn an_absent_block_leaves_the_file_behind_a_link_as_it_was() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (leaf, _) = graph(&node);
     fs::write(node.folder().join("target"), "older and longer").unwrap();
     std::os::unix::fs::symlink("target", node.folder().join("link")).unwrap();
@@ -190,7 +190,7 @@ fn inline_above(below: &str) -> String {
 
 #[test]
 fn a_pin_keeps_the_blocks_below_identity_cids() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (leaf, _) = graph(&node);
     let root = format!(r#"[{{"/":"{}"}}]"#, inline_above(&inline_above(&leaf)));
     let root = node.run_with(&["put", "--quiet", "--codec", "dag-json"], root.as_bytes()).text().trim().to_owned();
@@ -201,7 +201,7 @@ fn a_pin_keeps_the_blocks_below_identity_cids() {
 
 #[test]
 fn a_reference_to_an_identity_root_keeps_the_blocks_below() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (leaf, _) = graph(&node);
     let root = inline_above(&inline_above(&leaf));
     node.done(&["ref", "set", "www", &root]);
@@ -216,7 +216,7 @@ fn a_reference_to_an_identity_root_keeps_the_blocks_below() {
 
 #[test]
 fn a_direct_pin_is_removed_without_a_flag() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (leaf, _) = graph(&node);
     node.run(&["pin", "add", "--direct", &leaf]);
     let expected = json!({ "cid": leaf, "type": "direct", "outcome": "unpinned", "error": null });
@@ -226,7 +226,7 @@ fn a_direct_pin_is_removed_without_a_flag() {
 
 #[test]
 fn pins_and_references_take_paths() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (leaf, _) = graph(&node);
     fs::create_dir(node.folder().join("folder")).unwrap();
     fs::write(node.folder().join("folder/sub"), "leaf").unwrap();
@@ -240,7 +240,7 @@ fn pins_and_references_take_paths() {
 
 #[test]
 fn the_pins_of_a_block_are_listed_with_root_and_metadata() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (leaf, root) = graph(&node);
     assert_eq!(node.run(&["pin", "ls", &leaf]).code, 3);
     let add = |meta: &str| node.run(&["pin", "add", "--name", "site", "--meta", meta, &root]).code;
@@ -253,7 +253,7 @@ fn the_pins_of_a_block_are_listed_with_root_and_metadata() {
 
 #[test]
 fn a_failed_add_holds_up_no_collection() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     for folder in ["a", "b"].map(|name| node.folder().join(name)) {
         fs::create_dir(&folder).unwrap();
         fs::write(folder.join("same"), "").unwrap();
@@ -266,7 +266,7 @@ fn a_failed_add_holds_up_no_collection() {
 
 #[test]
 fn stray_characters_of_a_name_from_http_show_in_listings_and_stay_in_json() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     let cid = node.put(b"site");
     http.rpc(&format!("pin/add?arg={cid}&name=%20si%E2%80%8Bte%20%0D%0A")).done();
     for listing in [node.run(&["pin", "ls"]), node.run(&["pin", "ls", &cid])] {

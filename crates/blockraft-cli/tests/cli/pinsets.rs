@@ -12,7 +12,7 @@ use xtask::live::daemon::Daemon;
 use xtask::live::ports::free_address;
 
 use crate::cars::list_of;
-use crate::harness::{LoneNode, Run, program, wait_until};
+use crate::harness::{SingleNode, Run, program, wait_until};
 use crate::migration::{Mock, raw, sums};
 
 /// A Kubo with these blocks, a key, a setting, and a pin of the block `own`. It gives blocks only offline.
@@ -57,12 +57,12 @@ fn cid(text: &str) -> String {
 }
 
 /// Saves a pinset, and returns the command that moves it.
-fn command(node: &LoneNode, pins: &[Value], kubos: &[SocketAddr]) -> String {
+fn command(node: &SingleNode, pins: &[Value], kubos: &[SocketAddr]) -> String {
     fs::write(node.folder().join("pins"), pins.iter().map(Value::to_string).collect::<Vec<_>>().join("\n")).unwrap();
     kubos.iter().fold("import --json --pinset pins".to_owned(), |line, kubo| format!("{line} --from http://{kubo}"))
 }
 
-fn run(node: &LoneNode, command: &str) -> Run {
+fn run(node: &SingleNode, command: &str) -> Run {
     node.run(&command.split(' ').collect::<Vec<_>>())
 }
 
@@ -73,7 +73,7 @@ fn counts(run: &Run, code: i32) -> [u64; 5] {
 
 #[test]
 fn a_pinset_moves_as_its_dry_run_says_and_a_removal_frees_the_blocks() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     let (tree, alone) = (list_of(&[raw(b"one"), raw(b"two")]), list_of(&[raw(b"absent")]));
     let [root, direct] = [&tree, &alone].map(|block| block.cid(Codec::DAG_JSON).to_string());
     let kubos = [kubo([tree, leaf("one"), leaf("own")]), kubo([alone, leaf("two"), leaf("nameless"), leaf("wide")])];
@@ -122,7 +122,7 @@ fn a_pinset_moves_as_its_dry_run_says_and_a_removal_frees_the_blocks() {
 
 #[test]
 fn a_silent_kubo_holds_up_only_its_own_pins_and_a_killed_move_goes_on() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let texts: Vec<String> = (0..50).map(|number| number.to_string()).collect();
     let pins: Vec<Value> = texts.iter().map(|text| json!({ "cid": cid(text), "name": text })).collect();
     // More pins wait than are worked on at a time.
@@ -141,7 +141,7 @@ fn a_silent_kubo_holds_up_only_its_own_pins_and_a_killed_move_goes_on() {
 
 #[test]
 fn blocks_count_once_although_their_kubo_falls_silent_in_between() {
-    let (node, tree) = (LoneNode::start(), list_of(&[raw(b"one"), raw(b"two")]));
+    let (node, tree) = (SingleNode::start(), list_of(&[raw(b"one"), raw(b"two")]));
     let pins = [json!({ "cid": tree.cid(Codec::DAG_JSON).to_string() })];
     for option in [" --dry-run", ""] {
         let kubos = [kubo([]), kubo_silent_once([tree.clone(), leaf("one"), leaf("two")], "two")];
@@ -152,7 +152,7 @@ fn blocks_count_once_although_their_kubo_falls_silent_in_between() {
 
 #[test]
 fn a_wrong_port_is_not_reported_as_missing_blocks_and_dropped_fields_are_named() {
-    let (node, gateway) = (LoneNode::start(), Mock::start(|_| (404, b"404 page not found".to_vec())));
+    let (node, gateway) = (SingleNode::start(), Mock::start(|_| (404, b"404 page not found".to_vec())));
     let empty = Mock::start(|_| (500, br#"{"Message":"block was not found locally"}"#.to_vec()));
     let pins = [json!({ "cid": cid("own"), "origins": ["/dns/a.test"], "meta": { "customer": "7" } })];
     for sources in [&[gateway.address][..], &[gateway.address, empty.address]] {
@@ -164,7 +164,7 @@ fn a_wrong_port_is_not_reported_as_missing_blocks_and_dropped_fields_are_named()
 
 #[test]
 fn a_block_of_many_pins_is_fetched_once() {
-    let (node, kubo) = (LoneNode::start(), kubo([leaf("own")]));
+    let (node, kubo) = (SingleNode::start(), kubo([leaf("own")]));
     let pins = ["a", "b", "c"].map(|name| json!({ "cid": cid("own"), "name": name }));
     let moved = run(&node, &command(&node, &pins, &[kubo.address]));
     assert!(counts(&moved, 0)[0] == 3 && !moved.stderr.contains("isn't in the pinset"), "{}", moved.stderr);
@@ -173,7 +173,7 @@ fn a_block_of_many_pins_is_fetched_once() {
 
 #[test]
 fn the_comparison_finds_a_pin_that_kubo_got_during_the_move() {
-    let (node, was_listed) = (LoneNode::start(), AtomicBool::new(false));
+    let (node, was_listed) = (SingleNode::start(), AtomicBool::new(false));
     let kubo = Mock::start(move |command| {
         if command.contains("type=recursive") && was_listed.swap(true, Ordering::Relaxed) {
             return (200, json!({ "Cid": cid("late"), "Type": "recursive" }).to_string().into_bytes());
@@ -189,7 +189,7 @@ fn the_comparison_finds_a_pin_that_kubo_got_during_the_move() {
 
 #[test]
 fn the_comparison_names_pins_that_the_source_removed_renamed_or_gave_an_expiry() {
-    let (node, kubo) = (LoneNode::start(), kubo(["removed", "renamed", "expiring", "own"].map(leaf)));
+    let (node, kubo) = (SingleNode::start(), kubo(["removed", "renamed", "expiring", "own"].map(leaf)));
     let same = json!({ "cid": cid("own"), "expire_at": "2200-01-01T00:00:00.5Z" });
     let [removed, renamed, expiring] = ["removed", "renamed", "expiring"].map(|text| json!({ "cid": cid(text) }));
     let first = run(&node, &command(&node, &[same.clone(), removed, renamed, expiring], &[kubo.address]));

@@ -3,12 +3,12 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use crate::harness::{LoneNode, shell};
+use crate::harness::{SingleNode, shell};
 use crate::migration::Mock;
 
 #[test]
 fn a_secret_that_is_redirected_to_a_file_is_private() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let commands = ["secret", "secret --json", "backup keygen -", "token add app --owner app"];
     for (number, command) in commands.into_iter().enumerate() {
         let script = format!("umask 022; blockraft {command} > out-{number}");
@@ -22,7 +22,7 @@ fn a_secret_that_is_redirected_to_a_file_is_private() {
 
 #[test]
 fn the_credentials_for_kubo_come_from_a_file() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let import = |content: &str| {
         let kubo = Mock::start(|_| (403, Vec::new()));
         fs::write(node.folder().join("login"), content).unwrap();

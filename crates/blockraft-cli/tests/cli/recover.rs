@@ -3,7 +3,7 @@ use std::process::Command;
 
 use serde_json::json;
 
-use crate::harness::{LoneNode, run_in};
+use crate::harness::{SingleNode, run_in};
 use crate::trio::{Trio, free_addresses};
 
 /// Two of three nodes are lost for ever. The third goes on with every acknowledged block, two new nodes join, and a
@@ -93,7 +93,7 @@ fn one_of_three_goes_on_alone_and_grows_again() {
 
 #[test]
 fn a_node_that_has_lost_nobody_is_not_recovered() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     node.put(b"as before");
     node.kill();
     let recover =
@@ -111,7 +111,7 @@ fn a_node_that_has_lost_nobody_is_not_recovered() {
 /// The database of the log goes back in time, while the watermark beside it and the catalog stay.
 #[test]
 fn a_lone_node_whose_log_lost_its_end_names_the_way_out_and_goes_on() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let before = node.put(b"before");
     assert!(node.terminate().success());
     let log = node.folder().join("blockraft-data/node-1/log");
@@ -145,7 +145,7 @@ fn a_lone_node_whose_log_lost_its_end_names_the_way_out_and_goes_on() {
 /// Without its watermark the log can't be trusted, and no other node has a copy.
 #[test]
 fn a_lone_node_with_a_damaged_watermark_names_the_way_out_and_keeps_all() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let blocks = [b"in the log".to_vec(), vec![7; 20_000]].map(|bytes| (node.put(&bytes), bytes));
     node.kill();
     let data = node.folder().join("blockraft-data/node-1");
@@ -179,7 +179,7 @@ fn a_lone_node_with_a_damaged_watermark_names_the_way_out_and_keeps_all() {
 
 #[test]
 fn a_short_log_with_a_newer_catalog_is_further_than_a_whole_log() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let folder = node.folder().to_owned();
     let (data, db) = ("blockraft-data/node-1", "blockraft-data/node-1/log/db");
     for (from, to) in [(db, "oldest-db"), (data, "whole")] {
@@ -202,7 +202,7 @@ fn a_short_log_with_a_newer_catalog_is_further_than_a_whole_log() {
 
 #[test]
 fn a_lone_node_with_a_flipped_byte_beside_the_record_of_its_log_keeps_its_blocks() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let blocks = [b"in the log".to_vec(), vec![7; 20_000]].map(|bytes| (node.put(&bytes), bytes));
     assert!(node.terminate().success());
     // Opening the log moves all entries into a table file.

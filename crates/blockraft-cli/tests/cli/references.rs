@@ -3,11 +3,11 @@ use std::time::UNIX_EPOCH;
 
 use serde_json::json;
 
-use crate::harness::LoneNode;
+use crate::harness::SingleNode;
 
 #[test]
 fn a_reference_stays_while_its_cid_changes() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (one, two) = (node.put(b"one"), node.put(b"two"));
     let absent = node.run(&["ref", "get", "site"]);
     assert_eq!((absent.code, absent.text()), (3, ""), "{}", absent.stderr);
@@ -31,7 +31,7 @@ fn a_reference_stays_while_its_cid_changes() {
 
 #[test]
 fn a_reference_keeps_its_content_without_any_other_pin() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     let [release, next, unpinned, deployed] = ["one", "two", "three", "four"].map(|text| node.put(text.as_bytes()));
     for (name, cid) in [("stable", &release), ("beta", &release), ("beta", &next)] {
         node.done(&["ref", "set", name, cid]);
@@ -53,7 +53,7 @@ fn a_reference_keeps_its_content_without_any_other_pin() {
 
 #[test]
 fn a_reference_that_isnt_as_expected_stays() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (one, two) = (node.put(b"one"), node.put(b"two"));
     let missing = node.run(&["ref", "set", "site", &two, "--expect", &one]);
     assert_eq!(missing.code, 1);
@@ -68,7 +68,7 @@ fn a_reference_that_isnt_as_expected_stays() {
 
 #[test]
 fn a_reference_to_absent_blocks_needs_a_word() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let absent = "bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4";
     let refused = node.run(&["ref", "set", "site", absent]);
     assert_eq!(refused.code, 3);
@@ -80,7 +80,7 @@ fn a_reference_to_absent_blocks_needs_a_word() {
 
 #[test]
 fn the_names_of_the_program_belong_to_it() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let cid = node.put(b"one");
     for refused in [node.run(&["ref", "set", "blockraft/root", &cid]), node.run(&["ref", "rm", "blockraft/root"])] {
         assert_eq!(refused.code, 2);
@@ -91,7 +91,7 @@ fn the_names_of_the_program_belong_to_it() {
 
 #[test]
 fn an_upload_for_a_reference_warns_of_what_would_break_a_site() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     std::fs::create_dir(node.folder().join("s")).unwrap();
     symlink("s", node.folder().join("current")).unwrap();
     let wrong = "/a /b 301!\n/c /d\ne /f\n";
@@ -112,7 +112,7 @@ fn an_upload_for_a_reference_warns_of_what_would_break_a_site() {
 
 #[test]
 fn a_reference_gets_what_is_added_and_imported() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     std::fs::write(node.folder().join("a"), "one").unwrap();
     std::fs::write(node.folder().join("b"), "two").unwrap();
     let one = node.run(&["add", "--quiet", "--ref", "site", "a"]);
@@ -132,7 +132,7 @@ fn a_reference_gets_what_is_added_and_imported() {
 
 #[test]
 fn each_change_has_a_time_that_is_deleted_with_the_reference() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     let now = || UNIX_EPOCH.elapsed().unwrap().as_secs();
     let (began, one, two) = (now(), node.put(b"one"), node.put(b"two"));
     node.done(&["ref", "set", "--no-pin", "site", &one]);
@@ -155,7 +155,7 @@ fn each_change_has_a_time_that_is_deleted_with_the_reference() {
 
 #[test]
 fn no_front_end_moves_a_reference_to_a_symbolic_link() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     symlink("release", node.folder().join("current")).unwrap();
     let added = node.run(&["add", "--quiet", "current"]);
     let link = added.text().trim();

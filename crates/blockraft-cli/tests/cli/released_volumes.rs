@@ -120,7 +120,7 @@ impl Archive {
         let network = self.network.clone();
         Server::builder(self.path(volume))
             .transport(move |context| async move { Ok(Arc::new(network.endpoint(context.peer()))) })
-            .bucket_opener(Arc::new(BucketFolder(self.path("bucket"))))
+            .bucket_opener(Arc::new(BucketDirectory(self.path("bucket"))))
             .set("http_api", "127.0.0.1:0")
             .set("http_gateway", "127.0.0.1:0")
             .set("http_tokens_on_loopback", true)
@@ -281,10 +281,10 @@ fn added_state(run: &dyn Fn(&str) -> Run) -> String {
 
 /// Opens a folder in place of `s3://released`.
 #[derive(Debug)]
-struct BucketFolder(PathBuf);
+struct BucketDirectory(PathBuf);
 
 #[async_trait]
-impl BucketOpener for BucketFolder {
+impl BucketOpener for BucketDirectory {
     async fn open(&self, address: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         let folder = self.0.join(address.strip_prefix("s3://released/").unwrap());
         folder.to_str().unwrap().parse::<Target>()?.open(&S3Settings::new())

@@ -3,12 +3,12 @@
 use blockraft_blocks::{Cid, Codec};
 use serde_json::{Value, json};
 
-use crate::harness::{LoneNode, PATIENCE, wait_until};
+use crate::harness::{SingleNode, PATIENCE, wait_until};
 use crate::http_client::HttpClient;
 
 #[test]
 fn an_added_file_stays_while_its_other_spelling_is_pinned() {
-    let (_node, http) = LoneNode::start_with_http();
+    let (_node, http) = SingleNode::start_with_http();
     for (first, second) in [("", ""), ("&pin-name=first", "&name=second")] {
         let [v0, v1] = add(&http, first);
         http.rpc(&format!("pin/add?arg={v1}{second}")).done();
@@ -21,7 +21,7 @@ fn an_added_file_stays_while_its_other_spelling_is_pinned() {
 
 #[test]
 fn the_long_listing_shows_a_root_as_it_was_pinned() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     let [v0, v1] = add(&http, "");
     assert_eq!(node.done(&["pin", "ls", "--long"])[0]["cid"], v0);
     assert_eq!(node.done(&["pin", "ls"])[0]["cid"], v1);
@@ -29,7 +29,7 @@ fn the_long_listing_shows_a_root_as_it_was_pinned() {
 
 #[test]
 fn a_folder_added_with_version_1_is_listed_with_version_1() {
-    let (_node, http) = LoneNode::start_with_http();
+    let (_node, http) = SingleNode::start_with_http();
     let folder = http.upload("add?cid-version=1&wrap-with-directory=true", b"wanted").done().pop().unwrap();
     let [pin] = http.rpc("pin/ls?type=recursive&stream=true").done().try_into().unwrap();
     assert_eq!(pin["Cid"], folder["Hash"]);
@@ -38,7 +38,7 @@ fn a_folder_added_with_version_1_is_listed_with_version_1() {
 
 #[test]
 fn the_pinning_service_keeps_two_spellings_apart_and_lists_them_as_given() {
-    let (_node, http) = LoneNode::start_with_http();
+    let (_node, http) = SingleNode::start_with_http();
     let [v0, v1] = add(&http, "&pin=false");
     let [first, second] = [&v0, &v1].map(|cid| {
         let status = http.request("POST /pins", Some(&json!({ "cid": cid, "name": "same" }))).done().remove(0);

@@ -7,7 +7,7 @@ use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_files::dag::car::CarEncoder;
 
 use crate::cars::list_of;
-use crate::harness::LoneNode;
+use crate::harness::SingleNode;
 
 fn car(roots: &[Cid], codec: Codec, block: &Block) -> Vec<u8> {
     let (mut encoder, header) = CarEncoder::begin(roots);
@@ -16,7 +16,7 @@ fn car(roots: &[Cid], codec: Codec, block: &Block) -> Vec<u8> {
 
 #[test]
 fn the_parts_of_a_graph_are_judged_together() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     for kind in ["repeated", "placeholder", "rootless"] {
         let leaf = Block::hash(HashCode::Sha2_256, kind);
         let top = list_of(&[leaf.cid(Codec::RAW)]);
@@ -39,7 +39,7 @@ fn the_parts_of_a_graph_are_judged_together() {
 
 #[test]
 fn a_block_with_invalid_text_is_pinned_and_exported() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let block = Block::hash(HashCode::Sha2_256, b"\x81\x61\xff".to_vec());
     let root = block.cid(Codec::DAG_CBOR);
     let file = car(from_ref(&root), Codec::DAG_CBOR, &block);
@@ -50,7 +50,7 @@ fn a_block_with_invalid_text_is_pinned_and_exported() {
 
 #[test]
 fn a_fault_of_the_format_is_told_once_with_advice_that_works() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let block = Block::hash(HashCode::Sha2_256, vec![1; 2_000]);
     let file = car(&[block.cid(Codec::RAW)], Codec::RAW, &block);
     let told = node.run_with(&["import"], &[&file[..], &[0; 9]].concat()).stderr;

@@ -4,7 +4,7 @@ use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use crate::harness::LoneNode;
+use crate::harness::SingleNode;
 
 /// Overwrites a byte of the first `text` in any segment below `path`. Returns whether the text was found.
 fn rot(path: &Path, text: &[u8]) -> bool {
@@ -22,7 +22,7 @@ fn rot(path: &Path, text: &[u8]) -> bool {
 
 #[test]
 fn a_lone_node_keeps_a_block_that_is_put_over_a_rotten_copy() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let text = b"a stale copy";
     let bytes = text.repeat(2_000);
     let cid = node.put(&bytes);
@@ -36,7 +36,7 @@ fn a_lone_node_keeps_a_block_that_is_put_over_a_rotten_copy() {
 
 #[test]
 fn a_put_by_name_does_not_rely_on_a_fresh_copy_that_has_rotted() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let text = b"a fresh copy";
     let bytes = text.repeat(30_000);
     let cid = node.put(&bytes);

@@ -8,12 +8,12 @@ use std::process::{Command, Stdio};
 
 use blockraft_blocks::{Block, Codec, HashCode};
 
-use crate::harness::{LoneNode, program};
+use crate::harness::{SingleNode, program};
 use crate::trio::Trio;
 
 /// A node that shares all its blocks, and its address.
-fn origin() -> (LoneNode, String) {
-    let node = LoneNode::start_with_settings("swarm_share = \"all\"\nswarm_listen = \"/ip4/127.0.0.1/tcp/0\"\n");
+fn origin() -> (SingleNode, String) {
+    let node = SingleNode::start_with_settings("swarm_share = \"all\"\nswarm_listen = \"/ip4/127.0.0.1/tcp/0\"\n");
     let address = node.announced["swarm"]["addresses"][0].as_str().unwrap().to_owned();
     (node, address)
 }
@@ -26,7 +26,7 @@ const FETCHING: &str = "swarm_fetch = true\nswarm_allow = \"127.0.0.0/8\"\n";
 
 #[test]
 fn a_stuck_root_delays_no_other_and_goes_on_after_an_interrupt() {
-    let ((origin, address), node, absent) = (origin(), LoneNode::start_with_settings(FETCHING), absent());
+    let ((origin, address), node, absent) = (origin(), SingleNode::start_with_settings(FETCHING), absent());
     let bytes: Vec<u8> = (0..300_000_u32).flat_map(u32::to_le_bytes).collect();
     fs::write(origin.folder().join("file"), &bytes).unwrap();
     let root = origin.run(&["add", "--quiet", "file"]).text().trim().to_owned();
@@ -53,7 +53,7 @@ fn a_stuck_root_delays_no_other_and_goes_on_after_an_interrupt() {
 #[test]
 fn a_failed_fetch_tells_its_reason() {
     let (node, absent) =
-        (LoneNode::start_with_settings(&format!("{FETCHING}swarm_fetch_timeout_seconds = 1\n")), absent());
+        (SingleNode::start_with_settings(&format!("{FETCHING}swarm_fetch_timeout_seconds = 1\n")), absent());
     let failed = node.run_with(&["pin", "add", "--fetch", "--direct"], absent.as_bytes());
     assert!(failed.code == 3 && failed.stderr.contains("no progress for 1 s"), "{}", failed.stderr);
     assert!(!failed.stderr.contains("continues"), "{}", failed.stderr);
@@ -71,7 +71,7 @@ fn a_failed_fetch_tells_its_reason() {
 
 #[test]
 fn a_node_without_a_swarm_names_the_settings() {
-    let (node, absent) = (LoneNode::start(), absent());
+    let (node, absent) = (SingleNode::start(), absent());
     for (arguments, code, said) in [
         (&["pin", "add", &absent][..], 3, "--fetch"),
         (&["pin", "add", "--fetch", &absent], 1, "swarm_fetch = true"),
@@ -90,7 +90,7 @@ fn a_node_without_a_swarm_names_the_settings() {
 
 #[test]
 fn a_key_travels_in_files_that_only_their_owner_reads() {
-    let node = LoneNode::start_with_settings(FETCHING);
+    let node = SingleNode::start_with_settings(FETCHING);
     let id = node.done(&["key", "gen", "site"])[0]["id"].clone();
     assert_eq!(node.run(&["key", "gen", "site"]).code, 1);
     node.done(&["key", "export", "site", "--output", "named"]);
@@ -112,13 +112,13 @@ fn a_key_travels_in_files_that_only_their_owner_reads() {
 
 #[test]
 fn only_an_encrypted_backup_has_the_keys_and_a_restore_brings_them_back_on_request() {
-    let mut node = LoneNode::start_with_settings(FETCHING);
+    let mut node = SingleNode::start_with_settings(FETCHING);
     let (cid, id) = (node.put(b"site"), node.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned());
     node.done(&["ref", "set", "www", &cid]);
     node.done(&["name", "publish", "--key", "site", "--allow-offline", "www"]);
     let keys = node.done(&["key", "list"]);
     let backup =
-        |node: &LoneNode, line: &str| node.run(&[&["backup"][..], &line.split(' ').collect::<Vec<_>>()[..]].concat());
+        |node: &SingleNode, line: &str| node.run(&[&["backup"][..], &line.split(' ').collect::<Vec<_>>()[..]].concat());
 
     assert_eq!(node.done(&["backup", "create", "clear"])[0]["has_keys"], false);
     let refused = backup(&node, "restore clear --data none --address 127.0.0.1:0 --with-keys");
@@ -152,7 +152,7 @@ fn only_an_encrypted_backup_has_the_keys_and_a_restore_brings_them_back_on_reque
 
 #[test]
 fn create_verify_and_status_tell_that_a_backup_left_a_key_out() {
-    let mut node = LoneNode::start_with_settings(FETCHING);
+    let mut node = SingleNode::start_with_settings(FETCHING);
     let warns = || node.run(&["status"]).stderr.contains("the last backup lacks");
     node.done(&["key", "gen", "deleted"]);
     node.done(&["key", "rm", "deleted"]);
@@ -171,7 +171,7 @@ fn create_verify_and_status_tell_that_a_backup_left_a_key_out() {
     // Release 0.7.0 wrote no list.
     let id = backup["id"].as_str().unwrap();
     let manifest = node.folder().join("clear/manifests").join(id);
-    let mut old = blockraft_server::backup::repository::Backup::decode(id, &fs::read(&manifest).unwrap()).unwrap();
+    let mut old = blockraft_server::backup::repository::BackupManifest::decode(id, &fs::read(&manifest).unwrap()).unwrap();
     old.missing_keys.clear();
     fs::write(&manifest, old.encode()).unwrap();
     let verified = node.run(&["backup", "verify", "clear", "--json"]);
@@ -190,11 +190,11 @@ fn create_verify_and_status_tell_that_a_backup_left_a_key_out() {
 
 #[test]
 fn keys_and_a_peer_id_are_imported_from_a_backup_into_a_running_cluster() {
-    let mut node = LoneNode::start_with_settings(FETCHING);
-    let run = |node: &LoneNode, line: &str| {
+    let mut node = SingleNode::start_with_settings(FETCHING);
+    let run = |node: &SingleNode, line: &str| {
         node.run(&line.split(' ').chain(["--json", "--encryption-key", "backup.key"]).collect::<Vec<_>>())
     };
-    let listed = |node: &LoneNode, field: &str| -> Vec<_> {
+    let listed = |node: &SingleNode, field: &str| -> Vec<_> {
         node.done(&["key", "list", "--client", "restored/client"]).iter().map(|key| key[field].clone()).collect()
     };
     let peer = node.done(&["key", "list"])[0]["id"].clone();
@@ -237,7 +237,7 @@ fn keys_and_peer_id_come_from_a_kubo_repository_and_replace_no_key() {
     let own = "CAESQJMHsQpH/cCdENULmnZymIqLLGBMIEacU0Hkg3D/CKfh3ALwB9EQd7WoJj87UJ4k0sZQyYfhmtIPkSlCxjS7AVU=";
     let blog = "MCAESQCmMXHqgbiIfLe/Jzgds7AbiRH0dTgf2HQv5Qdk1XQSUEtFe+1OOyZKaPpkSkSIVVM+YNVV4FChAmb+F3GXYMY4=";
     let (node, peer_id) =
-        (LoneNode::start_with_settings(FETCHING), "12D3KooWQdCTev3PP9JCV3fnni4mJbzM4Q78P8amsaFb8ntisQvQ");
+        (SingleNode::start_with_settings(FETCHING), "12D3KooWQdCTev3PP9JCV3fnni4mJbzM4Q78P8amsaFb8ntisQvQ");
     let write = |path: &str, bytes: &[u8]| fs::write(node.folder().join(path), bytes).unwrap();
     fs::create_dir_all(node.folder().join("kubo/keystore")).unwrap();
     write("kubo/config", format!(r#"{{"Identity":{{"PrivKey":"{own}"}}}}"#).as_bytes());
@@ -277,7 +277,7 @@ fn keys_and_peer_id_come_from_a_kubo_repository_and_replace_no_key() {
 #[test]
 fn a_published_name_resolves_and_keeps_its_key() {
     let (_peer, address) = origin();
-    let node = LoneNode::start_with_settings(&format!("{FETCHING}swarm_bootstrap = \"{address}\"\n"));
+    let node = SingleNode::start_with_settings(&format!("{FETCHING}swarm_bootstrap = \"{address}\"\n"));
     let (cid, id) = (node.put(b"site"), node.done(&["key", "gen", "site"])[0]["id"].as_str().unwrap().to_owned());
     assert_eq!(node.run(&["name", "publish", "--key", "other", "www"]).code, 3);
     assert_eq!(node.run(&["name", "publish", "--key", "site", "www"]).code, 3);

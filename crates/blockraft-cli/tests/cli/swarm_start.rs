@@ -3,11 +3,11 @@
 use std::fs;
 use std::net::TcpListener;
 
-use crate::harness::{LoneNode, program, run_in};
+use crate::harness::{SingleNode, program, run_in};
 
 #[test]
 fn a_node_prints_its_peer_id_and_addresses_and_keeps_the_id() {
-    let mut node = LoneNode::start();
+    let mut node = SingleNode::start();
     let data_dir = node.folder().join("blockraft-data/node-1");
     assert!(node.announced.get("swarm").is_none() && data_dir.is_dir() && !data_dir.join("swarm").exists());
     fs::write(data_dir.join("blockraft.toml"), "swarm_listen = '127.0.0.1:0'").unwrap();

@@ -1,12 +1,12 @@
 //! The choice between one thread and several workers.
 
-use crate::harness::{LoneNode, program, run_in};
+use crate::harness::{SingleNode, program, run_in};
 use crate::trio::Trio;
 
 #[test]
 fn a_node_runs_on_the_threads_that_the_flag_names() {
     for (threads, traced) in [("1", ONE), ("3", "chose_threads threads=3 consensus=\"thread\"")] {
-        let mut node = LoneNode::start_with(&["--threads", threads]);
+        let mut node = SingleNode::start_with(&["--threads", threads]);
         assert_eq!(node.run(&["get", &node.put(b"hello")]).text(), "hello");
         assert!(node.terminate().success());
         let traces = node.traces();

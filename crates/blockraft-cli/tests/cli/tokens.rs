@@ -2,12 +2,12 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::harness::{LoneNode, PATIENCE, wait_until};
+use crate::harness::{SingleNode, PATIENCE, wait_until};
 use crate::http_client::{HTTP_API, HttpClient};
 
 #[test]
 fn the_pins_of_an_owner_outlast_its_tokens_and_a_plain_removal() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let cid = node.put(b"five!");
     let run = |line: &str, code, said: &str| {
         let run = node.run(&Vec::from_iter(line.replace("CID", &cid).split(' ')));
@@ -45,7 +45,7 @@ fn the_pins_of_an_owner_outlast_its_tokens_and_a_plain_removal() {
 
 #[test]
 fn an_owner_is_listed_with_its_garbage_and_a_refused_pin_with_the_usage() {
-    let (node, http) = LoneNode::start_with_http();
+    let (node, http) = SingleNode::start_with_http();
     let token = node.run(&["token", "add", "laptop", "--owner", "alice", "--quota", "8"]);
     let alice = HttpClient::at(http.address).with_token(token.text().trim());
     alice.upload("block/put?pin=true", b"five!").done();
@@ -63,7 +63,7 @@ fn an_owner_is_listed_with_its_garbage_and_a_refused_pin_with_the_usage() {
 
 #[test]
 fn loopback_needs_a_token_from_the_first_one_on_even_after_its_removal_and_a_restart() {
-    let (mut node, http) = LoneNode::start_with_http();
+    let (mut node, http) = SingleNode::start_with_http();
     assert_eq!(node.run(&["token", "rm", "absent"]).code, 3);
     assert_eq!(http.rpc("repo/gc").status, 200);
     let added = node.run(&["token", "add", "dashboard", "--scope", "read"]);
@@ -82,7 +82,7 @@ fn loopback_needs_a_token_from_the_first_one_on_even_after_its_removal_and_a_res
 
 #[test]
 fn a_token_is_shown_once_and_listed_until_it_is_removed() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let added = node.run(&["token", "add", "ci", "--scope", "write", "--quota", "10GiB", "--expires", "90d"]);
     let token = added.text().trim();
     assert!(added.code == 0 && token.starts_with("blockraft_ci_") && token.len() == 77, "{token} {}", added.stderr);

@@ -7,17 +7,17 @@ use blockraft_blocks::{Block, Cid, HashCode};
 use blockraft_files::dag::directory::DirectoryBuilder;
 use blockraft_files::dag::entry::Entry;
 use blockraft_files::dag::metadata::Metadata;
-use blockraft_files::dag::recipe::Recipe;
+use blockraft_files::dag::recipe::UnixFsOptions;
 use multibase::Base;
 use serde_json::json;
 
-use crate::harness::LoneNode;
+use crate::harness::SingleNode;
 use crate::http_client::HttpClient;
 use crate::migration::{Mock, raw, serve_rpc};
 
 #[test]
 fn marks_and_spaces_around_a_cid_are_no_part_of_it_but_those_of_a_name_are() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let cid = node.put(b"x");
     for (command, text) in [
         (&["pin", "add"][..], format!("{cid}\r")),
@@ -34,7 +34,7 @@ fn marks_and_spaces_around_a_cid_are_no_part_of_it_but_those_of_a_name_are() {
 
 #[test]
 fn pins_are_set_and_removed_by_a_list() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let (one, two) = (node.put(b"one"), node.put(b"two"));
     let wrong = format!("{one}\r\nnonsense\r\n");
     for (list, said) in [(wrong.as_bytes(), "line 2"), (b"\n", "no CID"), (b"\xffb", "UTF-8")] {
@@ -50,7 +50,7 @@ fn pins_are_set_and_removed_by_a_list() {
 
 #[test]
 fn arguments_without_effect_get_a_warning() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let cid = node.put(b"x");
     for (command, said) in [
         (format!("pin add --json --meta a=1 --meta a=2 {cid}"), "a=1 is dropped"),
@@ -66,7 +66,7 @@ fn arguments_without_effect_get_a_warning() {
 
 #[test]
 fn an_unreadable_folder_is_named_and_the_rest_is_put() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let path = |name: &str| node.folder().join(name);
     // Permissions don't stop root, but a path that is too long does.
     fs::create_dir(path("x")).unwrap();
@@ -84,7 +84,7 @@ fn an_unreadable_folder_is_named_and_the_rest_is_put() {
 
 #[test]
 fn links_in_a_repository_are_followed_or_named() {
-    let node = LoneNode::start();
+    let node = SingleNode::start();
     let path = |name: &str| node.folder().join(name);
     fs::create_dir(path("blocks")).unwrap();
     fs::create_dir(path("moved")).unwrap();
@@ -103,7 +103,7 @@ fn links_in_a_repository_are_followed_or_named() {
 #[test]
 fn mutable_folders_come_along_and_replace_nothing() {
     let [(source, address), (target, _)] = [serve_rpc(), serve_rpc()];
-    let [theirs, ours] = [&source, &target].map(LoneNode::http);
+    let [theirs, ours] = [&source, &target].map(SingleNode::http);
     let write = |side: &HttpClient, path: &str, text: &str| {
         side.upload(&format!("files/write?arg={path}&create&parents&truncate"), text.as_bytes()).done();
     };
@@ -134,11 +134,11 @@ fn mutable_folders_come_along_and_replace_nothing() {
 
 #[test]
 fn a_folder_with_an_absent_block_comes_along_in_few_steps_and_keeps_its_mode() {
-    let mut inner = DirectoryBuilder::with_recipe(Recipe::default()).with_metadata(Metadata::new(Some(0o700), None));
+    let mut inner = DirectoryBuilder::with_recipe(UnixFsOptions::default()).with_metadata(Metadata::new(Some(0o700), None));
     for name in (0..200).map(|number: u32| number.to_string()) {
         inner.add(Entry { cid: raw(name.as_bytes()), total_size: name.len() as u64, name: name.into() }).unwrap();
     }
-    let (inner, mut top) = (inner.finish().unwrap(), DirectoryBuilder::with_recipe(Recipe::default()));
+    let (inner, mut top) = (inner.finish().unwrap(), DirectoryBuilder::with_recipe(UnixFsOptions::default()));
     top.add(inner.clone().into_entry("inner")).unwrap();
     let top = top.finish().unwrap();
     let files =
@@ -153,7 +153,7 @@ fn a_folder_with_an_absent_block_comes_along_in_few_steps_and_keeps_its_mode() {
         let found = blocks.iter().find(|block| cid.multihash() == Some(block.multihash()));
         found.map_or((500, Vec::new()), |block| (200, block.bytes().to_vec()))
     });
-    let (target, http) = LoneNode::start_with_http();
+    let (target, http) = SingleNode::start_with_http();
     let run = target.run(&["import", "--json", "--from", &format!("http://{}", mock.address)]);
     assert!(run.code == 1 && run.stderr.contains("/inner/77 of `ipfs files` stayed behind"), "{}", run.stderr);
     assert_eq!(run.objects().pop().unwrap()["paths_left"], 1);

@@ -7,7 +7,7 @@ use blockraft_files::dag::car::CarEncoder;
 use serde_json::json;
 
 use crate::cars::list_of;
-use crate::harness::LoneNode;
+use crate::harness::SingleNode;
 use crate::migration::serve_rpc;
 use crate::trio::{Trio, free_addresses};
 
@@ -27,7 +27,7 @@ fn wide_graph() -> (String, Vec<u8>) {
 
 #[test]
 fn the_rpc_pins_walks_and_exports_a_wide_block() {
-    let ((_node, http), (root, car)) = (LoneNode::start_with_http(), wide_graph());
+    let ((_node, http), (root, car)) = (SingleNode::start_with_http(), wide_graph());
     assert_eq!(http.upload("dag/import", &car).done()[0]["Root"]["PinErrorMsg"], "");
     assert_eq!(http.rpc("repo/gc").done().len(), 0);
     assert!(http.rpc(&format!("dag/export?arg={root}")).body == car);
@@ -40,7 +40,7 @@ fn the_rpc_pins_walks_and_exports_a_wide_block() {
 
 #[test]
 fn a_wide_block_is_taken_over() {
-    let (((source, address), target), (root, car)) = ((serve_rpc(), LoneNode::start()), wide_graph());
+    let (((source, address), target), (root, car)) = ((serve_rpc(), SingleNode::start()), wide_graph());
     let imported = source.run_with(&["import"], &car);
     assert_eq!(imported.code, 0, "{}", imported.stderr);
     target.done(&["import", "--from", &address]);

@@ -1,7 +1,7 @@
 use super::*;
 
-fn weights(count: usize, header_bytes: usize, body_bytes: usize) -> Vec<Weight> {
-    vec![Weight { header_bytes, body_bytes }; count]
+fn weights(count: usize, header_bytes: usize, body_bytes: usize) -> Vec<RequestWeight> {
+    vec![RequestWeight { header_bytes, body_bytes }; count]
 }
 
 #[test]

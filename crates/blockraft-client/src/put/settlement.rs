@@ -8,29 +8,29 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_protocol::client::{Answer, GiveUpReason, Operation, PutOutcome};
-use blockraft_types::{NodeId, Turn};
+use blockraft_protocol::client::{OperationResult, GiveUpReason, Operation, PutOutcome};
+use blockraft_types::{NodeId, RequestId};
 use futures::future::join_all;
 use tokio::time::{Instant, timeout};
 
-use crate::attempts::Attempts;
-use crate::pool::{AskError, DISK_FULL, Pool, RequestKind};
+use crate::attempts::RetryState;
+use crate::pool::{AskError, DISK_FULL, MemberPool, RequestKind};
 use crate::put::error::PutError;
-use crate::unavailable::Trouble;
+use crate::unavailable::MemberFailureKind;
 
-pub(super) struct Settlement<'a> {
-    pool: &'a Arc<Pool>,
+pub(super) struct PartialPutOutcomes<'a> {
+    pool: &'a Arc<MemberPool>,
     /// When the batch began.
     started: Instant,
 }
 
-impl<'a> Settlement<'a> {
-    pub(super) const fn new(pool: &'a Arc<Pool>, started: Instant) -> Self {
+impl<'a> PartialPutOutcomes<'a> {
+    pub(super) const fn new(pool: &'a Arc<MemberPool>, started: Instant) -> Self {
         Self { pool, started }
     }
 
     /// `node` has left the outcome of the batch open, whose first turn is `first`.
-    pub(super) async fn run(self, first: Turn, blocks: &[Block], node: NodeId) -> Vec<Result<PutOutcome, PutError>> {
+    pub(super) async fn run(self, first: RequestId, blocks: &[Block], node: NodeId) -> Vec<Result<PutOutcome, PutError>> {
         let settle = async |(number, block): (u64, Block)| {
             let settled = timeout(SETTLEMENT_TIME, self.settle(first.plus(number), block)).await;
             settled.ok().flatten().unwrap_or(Err(PutError::Unknown { node }))
@@ -38,32 +38,32 @@ impl<'a> Settlement<'a> {
         join_all((0..).zip(blocks.iter().cloned()).map(settle)).await
     }
 
-    async fn settle(&self, turn: Turn, block: Block) -> Option<Result<PutOutcome, PutError>> {
+    async fn settle(&self, turn: RequestId, block: Block) -> Option<Result<PutOutcome, PutError>> {
         let put = Operation::PutInSession { turn, blocks: vec![block.into()] };
-        let mut attempts = Attempts::new(STEP_TIME);
+        let mut attempts = RetryState::new(STEP_TIME);
         if let Some(outcome) = self.outcome(&put, &mut attempts).await {
             return Some(Ok(outcome));
         }
         let nothing = Multihash::wrap(HashCode::Sha2_256, &[0; 32]).expect("SHA2-256 has 32 bytes");
         let void = Operation::DeleteInSession { turn, multihashes: vec![nothing] };
-        match self.pool.ask(&void, RequestKind::Repeatable, &mut Attempts::new(STEP_TIME)).await {
+        match self.pool.ask(&void, RequestKind::Repeatable, &mut RetryState::new(STEP_TIME)).await {
             Ok(_) => {
                 if let Some(full) = self.pool.full_since(self.started) {
-                    attempts.failed(full, Trouble::Refused(DISK_FULL));
+                    attempts.failed(full, MemberFailureKind::Refused(DISK_FULL));
                 }
                 Some(Err(PutError::Unavailable(self.pool.too_late(&mut attempts))))
             }
             // The protocol has one refusal for a taken turn and an expired session.
             Err(AskError::Refused { reason: GiveUpReason::SessionExpired, .. }) => {
-                self.outcome(&put, &mut Attempts::new(STEP_TIME)).await.map(Ok)
+                self.outcome(&put, &mut RetryState::new(STEP_TIME)).await.map(Ok)
             }
             Err(_) => None,
         }
     }
 
-    async fn outcome(&self, put: &Operation, attempts: &mut Attempts) -> Option<PutOutcome> {
+    async fn outcome(&self, put: &Operation, attempts: &mut RetryState) -> Option<PutOutcome> {
         match self.pool.ask(put, RequestKind::Repeatable, attempts).await.ok()?.answer {
-            Answer::Put { outcomes } => outcomes.first().copied(),
+            OperationResult::Put { outcomes } => outcomes.first().copied(),
             _ => None,
         }
     }

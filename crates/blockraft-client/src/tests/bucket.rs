@@ -1,6 +1,6 @@
 //! Requests about the bucket at old, slow and undecided nodes.
 
-use blockraft_protocol::client::{BucketAnswer, BucketOperation};
+use blockraft_protocol::client::{BucketResult, BucketOperation};
 use blockraft_types::NodeId;
 
 use crate::bucket::BucketError;
@@ -25,7 +25,7 @@ async fn an_old_release_is_named_also_while_a_member_is_down() {
 
 #[tokio::test(start_paused = true)]
 async fn only_an_attachment_may_take_three_times_as_long() {
-    let slow = |_| (BucketAnswer::Status(Box::default()), ClientOptions::default().request_time_max.as_secs() * 3 - 1);
+    let slow = |_| (BucketResult::Status(Box::default()), ClientOptions::default().request_time_max.as_secs() * 3 - 1);
     let client = cluster(Some(slow)).client();
     client.bucket(&BucketOperation::Attach("/cold".to_owned())).await.unwrap();
     assert!(matches!(client.bucket(&BucketOperation::Purge).await, Err(BucketError::Unknown { .. })));
@@ -34,8 +34,8 @@ async fn only_an_attachment_may_take_three_times_as_long() {
 #[tokio::test(start_paused = true)]
 async fn an_unknown_outcome_is_asked_elsewhere_and_keeps_its_cause() {
     let second_knows = |node| match node {
-        NodeId(1) => (BucketAnswer::unknown("no quorum"), 0),
-        _ => (BucketAnswer::Status(Box::default()), 0),
+        NodeId(1) => (BucketResult::unknown("no quorum"), 0),
+        _ => (BucketResult::Status(Box::default()), 0),
     };
     let nodes = cluster(Some(second_knows));
     assert_eq!(nodes.client().bucket(&BucketOperation::Purge).await.unwrap().0, NodeId(2));

@@ -9,11 +9,11 @@ use blockraft_types::NodeId;
 use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::config::Member;
-use crate::dial::{Dialer, Link, Pulse};
-use crate::slot::Slot;
+use crate::config::MemberAddress;
+use crate::dial::{Dialer, MemberConnection, Liveness};
+use crate::slot::MemberHandle;
 use crate::tests::scripted::{Cluster, Life, block, honest};
-use crate::unavailable::Trouble;
+use crate::unavailable::MemberFailureKind;
 
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -43,7 +43,7 @@ async fn dials_that_fail_slowly_end_the_wait_with_their_cause() {
     for millis in (4_000..5_000).step_by(100) {
         let (nodes, begun) = (cluster([Life::FailsAfter(Duration::from_millis(millis)); 3]), Instant::now());
         let error = nodes.client().reach(LIMIT).await.unwrap_err();
-        assert!(error.members.iter().all(|member| matches!(member.trouble, Trouble::Connect(_))), "{error}");
+        assert!(error.members.iter().all(|member| matches!(member.trouble, MemberFailureKind::Connect(_))), "{error}");
         assert!(begun.elapsed() < Duration::from_secs(8), "{:?}", begun.elapsed());
     }
 }
@@ -54,25 +54,25 @@ struct Congested(Option<SocketAddr>);
 
 #[async_trait]
 impl Dialer for Congested {
-    async fn dial(&self, _: &Member) -> Result<Arc<dyn Link>, Trouble> {
+    async fn dial(&self, _: &MemberAddress) -> Result<Arc<dyn MemberConnection>, MemberFailureKind> {
         Ok(Arc::new(*self))
     }
 
-    async fn knock(&self, member: &Member, patience: Duration) -> Pulse {
+    async fn knock(&self, member: &MemberAddress, patience: Duration) -> Liveness {
         if member.address.as_str().parse::<SocketAddr>().is_ok() {
-            return Pulse::Alive;
+            return Liveness::Alive;
         }
         sleep(patience).await;
-        Pulse::Silent
+        Liveness::Silent
     }
 
-    async fn until_gone(&self, _: &Member) {
+    async fn until_gone(&self, _: &MemberAddress) {
         pending::<()>().await;
     }
 }
 
 #[async_trait]
-impl Link for Congested {
+impl MemberConnection for Congested {
     async fn request(&self, _: Bytes, _: Bytes) -> Result<(Bytes, Bytes), RequestError> {
         pending().await
     }
@@ -96,8 +96,8 @@ impl Link for Congested {
 async fn a_slow_name_does_not_make_a_connected_member_look_dead() {
     let wait = Duration::from_millis(200);
     for (address, looks_dead) in [(Some(SocketAddr::from(([127, 0, 0, 1], 4001))), false), (None, true)] {
-        let member = Member { node: NodeId(1), address: "db.test:4001".parse().unwrap() };
-        let slot = Slot::new(member, Arc::new(Congested(address)));
+        let member = MemberAddress { node: NodeId(1), address: "db.test:4001".parse().unwrap() };
+        let slot = MemberHandle::new(member, Arc::new(Congested(address)));
         let link = slot.link(LIMIT).await.unwrap();
         assert_eq!(timeout(LIMIT, slot.until_dead(&*link, wait, wait)).await.is_ok(), looks_dead);
     }
@@ -109,33 +109,33 @@ struct EmptyVolumeAt(Vec<&'static str>);
 
 #[async_trait]
 impl Dialer for EmptyVolumeAt {
-    async fn dial(&self, member: &Member) -> Result<Arc<dyn Link>, Trouble> {
+    async fn dial(&self, member: &MemberAddress) -> Result<Arc<dyn MemberConnection>, MemberFailureKind> {
         Err(if self.0.contains(&member.address.as_str()) {
-            Trouble::OtherNode { found: NodeId(0) }
+            MemberFailureKind::OtherNode { found: NodeId(0) }
         } else {
-            Trouble::NobodyListens
+            MemberFailureKind::NobodyListens
         })
     }
 
-    async fn knock(&self, _: &Member, _: Duration) -> Pulse {
-        Pulse::Gone
+    async fn knock(&self, _: &MemberAddress, _: Duration) -> Liveness {
+        Liveness::Gone
     }
 
-    async fn until_gone(&self, _: &Member) {}
+    async fn until_gone(&self, _: &MemberAddress) {}
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_empty_volume_at_the_former_ip_address_of_a_stopped_member_is_not_taken_for_that_member() {
     let (name, former_ip) = ("db.test:4001", "192.0.2.1:4001");
-    let slot = |empty| Slot::new(Member { node: NodeId(1), address: name.parse().unwrap() }, Arc::new(empty));
+    let slot = |empty| MemberHandle::new(MemberAddress { node: NodeId(1), address: name.parse().unwrap() }, Arc::new(empty));
 
     let stopped = slot(EmptyVolumeAt(vec![former_ip]));
     stopped.learn(former_ip.parse().unwrap());
     let trouble = stopped.link(LIMIT).await.unwrap_err();
-    assert!(matches!(trouble, Trouble::NobodyListens), "{trouble}");
+    assert!(matches!(trouble, MemberFailureKind::NobodyListens), "{trouble}");
 
     let wiped = slot(EmptyVolumeAt(vec![name, former_ip]));
     wiped.learn(former_ip.parse().unwrap());
     let trouble = wiped.link(LIMIT).await.unwrap_err();
-    assert!(matches!(trouble, Trouble::OtherNode { found: NodeId(0) }), "{trouble}");
+    assert!(matches!(trouble, MemberFailureKind::OtherNode { found: NodeId(0) }), "{trouble}");
 }

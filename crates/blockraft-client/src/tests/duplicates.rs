@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_protocol::client::{Answer, GiveUpReason, Operation, PutOutcome, Refusal, Request, UnverifiedBlock};
+use blockraft_protocol::client::{OperationResult, GiveUpReason, Operation, PutOutcome, Refusal, Request, UnverifiedBlock};
 use tokio::time::Instant;
 
 use crate::config::ClientOptions;
-use crate::put::OnUnknown;
+use crate::put::OnUnknownOutcome;
 use crate::tests::scripted::{Cluster, Life, Reply, answered, refused};
 
 /// A node that has some blocks. Responses to deletes are lost.
@@ -19,7 +19,7 @@ fn node(mut has: BTreeSet<Multihash>) -> impl FnMut(&Request) -> Reply + Send + 
         };
         if blocks.iter().all(UnverifiedBlock::is_name) {
             return match blocks.iter().position(|block| !has.contains(&block.multihash)) {
-                None => answered(1, Answer::Put { outcomes: vec![PutOutcome::AlreadyPresent; blocks.len()] }),
+                None => answered(1, OperationResult::Put { outcomes: vec![PutOutcome::AlreadyPresent; blocks.len()] }),
                 Some(place) => {
                     let reason = GiveUpReason::HashMismatch { number: place as u32 };
                     refused(Refusal::GiveUp { reason })
@@ -30,7 +30,7 @@ fn node(mut has: BTreeSet<Multihash>) -> impl FnMut(&Request) -> Reply + Send + 
             true => PutOutcome::Created,
             false => PutOutcome::AlreadyPresent,
         };
-        answered(1, Answer::Put { outcomes: blocks.iter().map(put).collect() })
+        answered(1, OperationResult::Put { outcomes: blocks.iter().map(put).collect() })
     }
 }
 
@@ -52,7 +52,7 @@ fn bytes(nodes: &Cluster) -> usize {
 async fn put(nodes: &Cluster, client: &crate::Client, numbers: impl IntoIterator<Item = u8>) -> (usize, usize) {
     let before = bytes(nodes);
     let blocks = blocks(numbers);
-    let outcomes = client.put_many(blocks, OnUnknown::Resolve).await;
+    let outcomes = client.put_many(blocks, OnUnknownOutcome::Resolve).await;
     let present = outcomes.into_iter().filter(|outcome| *outcome.as_ref().unwrap() == PutOutcome::AlreadyPresent);
     (present.count(), bytes(nodes) - before)
 }

@@ -5,7 +5,7 @@ use blockraft_transport_quic::{Authority, Subject};
 use blockraft_types::{ClusterId, NodeId};
 use tempfile::TempDir;
 
-use crate::config::{ClientConfig, Member};
+use crate::config::{ClientConfig, MemberAddress};
 use crate::folder::{LoadError, SaveError};
 
 fn saved() -> TempDir {
@@ -18,7 +18,7 @@ fn config() -> ClientConfig {
     let cluster = ClusterId::from_bytes([7; 16]);
     let authority = Authority::generate(cluster).unwrap();
     let credentials = authority.issue(&Subject::Client { cluster, name: "admin".parse().unwrap() }).unwrap();
-    let member = |node: u64| Member { node: NodeId(node), address: format!("127.0.0.1:400{node}").parse().unwrap() };
+    let member = |node: u64| MemberAddress { node: NodeId(node), address: format!("127.0.0.1:400{node}").parse().unwrap() };
     ClientConfig::new(cluster, vec![member(1), member(2)], credentials)
 }
 
@@ -46,7 +46,7 @@ fn members_are_brought_up_to_date_in_place_and_nothing_else_is() {
     let folder = saved();
     let before = ClientConfig::load(folder.path()).unwrap();
     let members =
-        [4, 2].map(|node| Member { node: NodeId(node), address: format!("10.0.0.{node}:1").parse().unwrap() });
+        [4, 2].map(|node| MemberAddress { node: NodeId(node), address: format!("10.0.0.{node}:1").parse().unwrap() });
     before.save_members(folder.path(), &members).unwrap();
     let after = ClientConfig::load(folder.path()).unwrap();
     assert_eq!((after.cluster, after.members.as_slice()), (before.cluster, members.as_slice()));

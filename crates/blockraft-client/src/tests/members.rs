@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use blockraft_protocol::client::{Answer, ChangeMembersOutcome, Operation, Request};
+use blockraft_protocol::client::{OperationResult, ChangeMembersOutcome, Operation, Request};
 use blockraft_types::{MembershipChange, NodeId};
 use tokio::task::yield_now;
 use tokio::time::advance;
 
 use crate::client::Client;
-use crate::config::{ClientOptions, Others};
+use crate::config::{ClientOptions, UnlistedMembers};
 use crate::put::PutError;
 use crate::tests::scripted::{Cluster, Life, Reply, answered, block, honest, scripts, status};
 
@@ -26,7 +26,7 @@ fn known(client: &Client) -> Vec<u64> {
 }
 
 /// A client that knows node 1 alone, and was used a while ago and now.
-async fn used(nodes: &Cluster, others: Others) -> Client {
+async fn used(nodes: &Cluster, others: UnlistedMembers) -> Client {
     let client = nodes.client_of(&[1], ClientOptions { others, ..ClientOptions::default() });
     for text in ["hello", "world"] {
         client.put(block(text)).await.unwrap();
@@ -43,7 +43,7 @@ async fn used(nodes: &Cluster, others: Others) -> Client {
 #[tokio::test(start_paused = true)]
 async fn a_client_goes_on_with_members_that_it_was_told_of() {
     let nodes = Cluster::new([naming(7, &[1, 2, 3]), naming(7, &[1, 2, 3]), naming(7, &[1, 2, 3])]);
-    let client = used(&nodes, Others::Learn).await;
+    let client = used(&nodes, UnlistedMembers::Learn).await;
     assert_eq!(known(&client), [1, 2, 3]);
     nodes.becomes(1, Life::Killed);
     advance(Duration::from_secs(1)).await;
@@ -55,7 +55,7 @@ async fn a_change_whose_answer_was_lost_is_none_that_was_there_before() {
     let change = || MembershipChange::Reconfigure { promote: [NodeId(4)].into(), remove: [NodeId(3)].into() };
     for (lost, expected) in [(true, ChangeMembersOutcome::Changed), (false, ChangeMembersOutcome::AlreadySo)] {
         let first = move |_: &Request| if lost { Reply::Lost } else { Reply::NotSent };
-        let second = |_: &Request| answered(7, Answer::ChangeMembers { outcome: ChangeMembersOutcome::AlreadySo });
+        let second = |_: &Request| answered(7, OperationResult::ChangeMembers { outcome: ChangeMembersOutcome::AlreadySo });
         let nodes = Cluster::new(scripts([Box::new(first), Box::new(second)]));
         assert_eq!(nodes.client().change_members(change()).await.unwrap(), expected);
     }
@@ -64,7 +64,7 @@ async fn a_change_whose_answer_was_lost_is_none_that_was_there_before() {
 #[tokio::test(start_paused = true)]
 async fn a_client_that_is_to_ask_nobody_else_asks_nobody_else() {
     let nodes = Cluster::new([naming(7, &[1, 2]), naming(7, &[1, 2])]);
-    let client = used(&nodes, Others::Never).await;
+    let client = used(&nodes, UnlistedMembers::Never).await;
     assert_eq!(known(&client), [1]);
     nodes.becomes(1, Life::Killed);
     advance(Duration::from_secs(1)).await;
@@ -78,7 +78,7 @@ async fn members_that_are_named_no_more_are_forgotten_and_an_old_word_undoes_not
     let nodes = Cluster::new([honest(1, &[]), honest(1, &[]), honest(1, &[]), honest(1, &[])]);
     let client = nodes.client_of(&[1], ClientOptions::default());
     let told = |commit, members| {
-        let Answer::Status(status) = status(commit, members) else { unreachable!() };
+        let OperationResult::Status(status) = status(commit, members) else { unreachable!() };
         client.pool.roster.learn(&status);
         known(&client)
     };

@@ -2,14 +2,14 @@ use std::time::Duration;
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Cid, HashCode};
-use blockraft_protocol::client::{Answer, GiveUpReason, Operation, PutOutcome, Refusal, Request, RetryLaterReason};
+use blockraft_protocol::client::{OperationResult, GiveUpReason, Operation, PutOutcome, Refusal, Request, RetryLaterReason};
 use blockraft_types::session::UNANSWERED_MAX;
-use blockraft_types::{NodeId, Turn};
+use blockraft_types::{NodeId, RequestId};
 use tokio::time::{Instant, timeout};
 
 use crate::config::ClientOptions;
 use crate::delete::{DeleteError, DeleteOutcome};
-use crate::put::{OnUnknown, PutError};
+use crate::put::{OnUnknownOutcome, PutError};
 use crate::tests::scripted::{Cluster, Reply, answered, block, honest, refused, scripts};
 
 #[tokio::test(start_paused = true)]
@@ -18,12 +18,12 @@ async fn a_lost_or_unknown_or_senseless_answer_to_a_put_outside_of_the_session_i
         || Reply::Lost,
         || refused(Refusal::OutcomeUnknown),
         || Reply::Garbage,
-        || answered(1, Answer::Put { outcomes: vec![PutOutcome::Created; 7] }),
+        || answered(1, OperationResult::Put { outcomes: vec![PutOutcome::Created; 7] }),
     ];
     for reply in doubtful {
         let nodes = Cluster::new(scripts([Box::new(move |_| reply()), Box::new(honest(1, &[]))]));
         let client = nodes.client();
-        let put = client.put_with(block("hello"), OnUnknown::Surface).await;
+        let put = client.put_with(block("hello"), OnUnknownOutcome::Surface).await;
         assert!(matches!(put, Err(PutError::Unknown { node: NodeId(1) })), "{:?}: {put:?}", reply());
         assert!(nodes.requests(2).is_empty(), "{:?} was tried again", reply());
     }
@@ -41,18 +41,18 @@ async fn a_put_that_is_tried_again_stays_unknown_unless_a_later_attempt_is_answe
     };
     let leaderless = |_: &Request| refused(Refusal::RetryLater { reason: RetryLaterReason::NoLeader });
     let nodes = Cluster::new(scripts([Box::new(once_lost), Box::new(leaderless)]));
-    let put = nodes.client().put_with(block("hello"), OnUnknown::Resolve).await;
+    let put = nodes.client().put_with(block("hello"), OnUnknownOutcome::Resolve).await;
     assert!(matches!(put, Err(PutError::Unknown { node: NodeId(1) })), "{put:?}");
 
     let nodes = Cluster::new(scripts([Box::new(|_| Reply::Lost), Box::new(honest(1, &[]))]));
-    let put = nodes.client().put_with(block("hello"), OnUnknown::Resolve).await;
+    let put = nodes.client().put_with(block("hello"), OnUnknownOutcome::Resolve).await;
     assert_eq!(put.unwrap(), PutOutcome::Created);
-    let never = Cluster::new([leaderless]).client().put_with(block("hello"), OnUnknown::Resolve).await;
+    let never = Cluster::new([leaderless]).client().put_with(block("hello"), OnUnknownOutcome::Resolve).await;
     assert!(matches!(never, Err(PutError::Unavailable(_))), "{never:?}");
 }
 
 /// The turn of the first block in each write that a node received.
-fn turns(nodes: &Cluster, node: u64) -> Vec<Turn> {
+fn turns(nodes: &Cluster, node: u64) -> Vec<RequestId> {
     let turn = |request: &Request| match request.operation {
         Operation::PutInSession { turn, .. } | Operation::DeleteInSession { turn, .. } => turn,
         _ => panic!("only writes of the session are expected"),
@@ -195,7 +195,7 @@ fn strict(request: &Request) -> Reply {
 async fn a_block_over_the_limit_leaves_its_neighbours_alone() {
     let nodes = Cluster::new([strict]);
     let blocks = ["a", "long", "", "c", "lang"].map(block).to_vec();
-    let outcomes = nodes.client().put_many(blocks.clone(), OnUnknown::Surface).await;
+    let outcomes = nodes.client().put_many(blocks.clone(), OnUnknownOutcome::Surface).await;
     assert_eq!(outcomes.len(), blocks.len());
     for (block, outcome) in blocks.iter().zip(outcomes) {
         match outcome {
@@ -219,7 +219,7 @@ async fn a_block_longer_than_any_format_is_refused_here() {
 
 #[tokio::test(start_paused = true)]
 async fn a_delete_of_what_a_pin_holds_is_an_error_by_that_name() {
-    let held = || answered(1, Answer::Delete { outcomes: vec![blockraft_protocol::client::DeleteOutcome::HeldByPin] });
+    let held = || answered(1, OperationResult::Delete { outcomes: vec![blockraft_protocol::client::DeleteOutcome::HeldByPin] });
     let nodes = Cluster::new(scripts([Box::new(move |request| match &request.operation {
         Operation::DeleteInSession { .. } => held(),
         _ => honest(1, &[])(request),

@@ -1,5 +1,5 @@
 use blockraft_blocks::{Block, Cid, HashCode, Multihash};
-use blockraft_protocol::client::{Answer, Consistency, Cursor, Found, ListedBlock, Operation, Request};
+use blockraft_protocol::client::{OperationResult, Consistency, ListCursor, GetResult, ListedBlock, Operation, Request};
 use bytes::Bytes;
 use futures::TryStreamExt;
 
@@ -7,11 +7,11 @@ use crate::config::ClientOptions;
 use crate::get::GetError;
 use crate::list::ListError;
 use crate::tests::scripted::{Cluster, Reply, answered, at, block, honest, scripts};
-use crate::unavailable::Trouble;
+use crate::unavailable::MemberFailureKind;
 
 fn lying(request: &Request) -> Reply {
     let Operation::Get { multihashes, .. } = &request.operation else { panic!("only gets are expected") };
-    answered(1, Answer::Get { blocks: vec![Found::Present(Bytes::from_static(b"wrong")); multihashes.len()] })
+    answered(1, OperationResult::Get { blocks: vec![GetResult::Present(Bytes::from_static(b"wrong")); multihashes.len()] })
 }
 
 #[tokio::test(start_paused = true)]
@@ -29,7 +29,7 @@ async fn when_every_node_lies_there_is_an_error_and_no_bytes() {
     let got = nodes.client().get(block("hello").multihash(), Consistency::Local).await;
     let Err(GetError::Unavailable(unavailable)) = got else { panic!("{got:?}") };
     assert!(!unavailable.is_unreachable());
-    assert!(unavailable.members.iter().all(|member| matches!(member.trouble, Trouble::WrongBytes)));
+    assert!(unavailable.members.iter().all(|member| matches!(member.trouble, MemberFailureKind::WrongBytes)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -41,17 +41,17 @@ async fn an_unreadable_copy_is_asked_for_elsewhere_and_the_others_are_kept() {
     let partly = move |request: &Request| {
         let reply = all(request);
         let Reply::Answer(blockraft_protocol::client::Response::Answered {
-            answer: Answer::Get { mut blocks }, ..
+            answer: OperationResult::Get { mut blocks }, ..
         }) = reply
         else {
             panic!("only gets are expected")
         };
         for found in &mut blocks {
-            if *found == Found::Present(rotten.bytes().clone()) {
-                *found = Found::Unreadable;
+            if *found == GetResult::Present(rotten.bytes().clone()) {
+                *found = GetResult::Unreadable;
             }
         }
-        answered(1, Answer::Get { blocks })
+        answered(1, OperationResult::Get { blocks })
     };
     let nodes = Cluster::new(scripts([Box::new(partly), Box::new(honest(1, &blocks))]));
     let got = nodes.client().get_many(&names, Consistency::Confirmed).await;
@@ -65,13 +65,13 @@ fn terse(blocks: &[Block]) -> impl FnMut(&Request) -> Reply + Send + 'static + u
     let mut all = honest(1, blocks);
     move |request| {
         let Reply::Answer(blockraft_protocol::client::Response::Answered {
-            answer: Answer::Get { mut blocks }, ..
+            answer: OperationResult::Get { mut blocks }, ..
         }) = all(request)
         else {
             panic!("only gets are expected")
         };
-        blocks.iter_mut().skip(1).for_each(|found| *found = Found::LeftOut);
-        answered(1, Answer::Get { blocks })
+        blocks.iter_mut().skip(1).for_each(|found| *found = GetResult::LeftOut);
+        answered(1, OperationResult::Get { blocks })
     }
 }
 
@@ -91,7 +91,7 @@ async fn what_an_answer_left_out_is_asked_for_again() {
 async fn an_answer_that_leaves_out_everything_ends_in_time() {
     let empty = |request: &Request| {
         let Operation::Get { multihashes, .. } = &request.operation else { panic!("only gets are expected") };
-        answered(1, Answer::Get { blocks: vec![Found::LeftOut; multihashes.len()] })
+        answered(1, OperationResult::Get { blocks: vec![GetResult::LeftOut; multihashes.len()] })
     };
     let nodes = Cluster::new([empty]);
     let got = nodes.client().get(block("hello").multihash(), Consistency::Local).await;
@@ -137,8 +137,8 @@ async fn a_listing_goes_through_all_pages() {
 #[tokio::test(start_paused = true)]
 async fn a_listing_that_stands_still_is_no_endless_one() {
     let name = *block("hello").multihash();
-    let next = Some(Cursor { after: name, position: at(1) });
-    let nodes = Cluster::new([move |_: &_| answered(1, Answer::List { blocks: vec![], next })]);
+    let next = Some(ListCursor { after: name, position: at(1) });
+    let nodes = Cluster::new([move |_: &_| answered(1, OperationResult::List { blocks: vec![], next })]);
     let client = nodes.client();
     let listed: Result<Vec<_>, _> = client.list_all(Consistency::Confirmed).try_collect().await;
     assert!(matches!(listed, Err(ListError::Unavailable(_))), "{listed:?}");
@@ -150,12 +150,12 @@ async fn a_copy_that_can_not_be_read_is_told_although_silence_came_later() {
     let damaged = move |_: &Request| {
         asked += 1;
         match asked {
-            1 => answered(1, Answer::Get { blocks: vec![Found::Unreadable] }),
+            1 => answered(1, OperationResult::Get { blocks: vec![GetResult::Unreadable] }),
             _ => Reply::Lost,
         }
     };
     let name = *block("hello").multihash();
     let got = Cluster::new([damaged]).client().get(name, Consistency::Confirmed).await;
     let Err(GetError::Unavailable(unavailable)) = got else { panic!("{got:?}") };
-    assert!(matches!(unavailable.members[0].trouble, Trouble::Unreadable), "{unavailable}");
+    assert!(matches!(unavailable.members[0].trouble, MemberFailureKind::Unreadable), "{unavailable}");
 }

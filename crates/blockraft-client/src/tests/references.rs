@@ -6,16 +6,16 @@ use blockraft_protocol::client::{BucketOperation, Consistency, ReferenceChange};
 use blockraft_types::NodeId;
 
 use super::scripted::{Cluster, block, honest};
-use crate::pins::GraphError;
+use crate::pins::DagError;
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_does_not_know_a_request_is_named_with_the_way_to_upgrade() {
     let client = Cluster::new([honest(1, &[]), honest(1, &[])]).client();
     let read = client.reference("site", Consistency::Confirmed).await;
-    assert!(matches!(read, Err(GraphError::TooOld { .. })), "{read:?}");
+    assert!(matches!(read, Err(DagError::TooOld { .. })), "{read:?}");
     let change = ReferenceChange { name: "site".to_owned(), expected: None, target: Some(block("a").cid(Codec::RAW)) };
     let changed = client.change_reference(change).await;
-    assert!(matches!(changed, Err(GraphError::TooOld { .. })), "{changed:?}");
+    assert!(matches!(changed, Err(DagError::TooOld { .. })), "{changed:?}");
     let messages = [
         client.open_import().await.unwrap_err().to_string(),
         client.kept_versions("site").await.unwrap_err().to_string(),
@@ -31,5 +31,5 @@ async fn a_node_that_does_not_know_a_request_is_named_with_the_way_to_upgrade() 
 async fn a_name_over_the_limit_is_not_sent() {
     let client = Cluster::new([honest(1, &[])]).client();
     let read = client.reference(&"n".repeat(NAME_BYTES_MAX + 1), Consistency::Confirmed).await;
-    assert!(matches!(read, Err(GraphError::NameTooLong { bytes: 256 })), "{read:?}");
+    assert!(matches!(read, Err(DagError::NameTooLong { bytes: 256 })), "{read:?}");
 }

@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, HashCode};
-use blockraft_protocol::client::swarm::{SwarmAnswer, SwarmOperation};
+use blockraft_protocol::client::swarm::{SwarmResult, SwarmOperation};
 use blockraft_protocol::client::{
-    Answer, BucketAnswer, BucketOperation, BucketStatus, Connection, Found, GiveUpReason, GraphRequest, GroupStatus,
-    Inspection, InspectionAnswer, MemberKind, MemberStatus, NodeStatus, Operation, PutOutcome, PutProgress,
+    OperationResult, BucketResult, BucketOperation, BucketStatus, Connection, GetResult, GiveUpReason, DagRequest, GroupStatus,
+    InspectionRequest, InspectionResult, MemberKind, MemberStatus, NodeStatus, Operation, PutOutcome, PutProgress,
     PutProgressRequest, Refusal, Request, Response,
 };
 use blockraft_transport_quic::{ConnectError, RequestError};
@@ -23,9 +23,9 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 
 use crate::client::Client;
-use crate::config::{ClientOptions, Member, Others};
-use crate::dial::{Dialer, Link, Pulse};
-use crate::unavailable::Trouble;
+use crate::config::{ClientOptions, MemberAddress, UnlistedMembers};
+use crate::dial::{Dialer, MemberConnection, Liveness};
+use crate::unavailable::MemberFailureKind;
 
 /// Whether a node lives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,10 +80,10 @@ pub(super) type Delivery = fn(u64) -> Option<u64>;
 pub(super) const PACED: Option<u64> = Some(u64::MAX);
 
 /// The answer of a node to a request about the bucket, and the seconds that it takes.
-pub(super) type BucketScript = fn(NodeId) -> (BucketAnswer, u64);
+pub(super) type BucketScript = fn(NodeId) -> (BucketResult, u64);
 
 /// The answer of a node to a request about the IPFS network; `None` if the node doesn't know the request.
-pub(super) type SwarmScript = Arc<dyn Fn(u64, SwarmOperation) -> Option<SwarmAnswer> + Send + Sync>;
+pub(super) type SwarmScript = Arc<dyn Fn(u64, SwarmOperation) -> Option<SwarmResult> + Send + Sync>;
 
 struct Node {
     life: Life,
@@ -143,14 +143,14 @@ impl Cluster {
 
     /// A client without background requests, so that the nodes receive only the requests of the test.
     pub(super) fn client_with(&self, options: ClientOptions) -> Client {
-        let options = ClientOptions { others: Others::Never, ..options };
+        let options = ClientOptions { others: UnlistedMembers::Never, ..options };
         let nodes: Vec<_> = self.nodes.lock().unwrap().keys().map(|node| node.0).collect();
         self.client_of(&nodes, options)
     }
 
     /// A client with these nodes in its configuration.
     pub(super) fn client_of(&self, nodes: &[u64], options: ClientOptions) -> Client {
-        let member = |&node: &u64| Member { node: NodeId(node), address: format!("node-{node}:4001").parse().unwrap() };
+        let member = |&node: &u64| MemberAddress { node: NodeId(node), address: format!("node-{node}:4001").parse().unwrap() };
         let members = nodes.iter().map(member).collect();
         Client::over(Arc::new(self.clone()), members, Some(NodeId(1)), options).unwrap()
     }
@@ -182,33 +182,33 @@ impl fmt::Debug for Cluster {
 
 #[async_trait]
 impl Dialer for Cluster {
-    async fn dial(&self, member: &Member) -> Result<Arc<dyn Link>, Trouble> {
+    async fn dial(&self, member: &MemberAddress) -> Result<Arc<dyn MemberConnection>, MemberFailureKind> {
         match self.life(member.node) {
             Life::Up | Life::Drowned | Life::Crowded => {
                 Ok(Arc::new(Scripted { cluster: self.clone(), node: member.node }))
             }
             Life::FailsAfter(time) => {
                 sleep(time).await;
-                Err(Trouble::Connect(Arc::new(ConnectError::TimedOut { address: member.address.clone() })))
+                Err(MemberFailureKind::Connect(Arc::new(ConnectError::TimedOut { address: member.address.clone() })))
             }
             Life::Distant(trip) | Life::SlowName(trip) => {
                 sleep(trip).await;
                 Ok(Arc::new(Scripted { cluster: self.clone(), node: member.node }))
             }
-            Life::Killed => Err(Trouble::NobodyListens),
-            Life::RefusesHandshakes => Err(Trouble::Busy),
+            Life::Killed => Err(MemberFailureKind::NobodyListens),
+            Life::RefusesHandshakes => Err(MemberFailureKind::Busy),
             Life::Stopped => std::future::pending().await,
         }
     }
 
-    async fn knock(&self, member: &Member, patience: Duration) -> Pulse {
+    async fn knock(&self, member: &MemberAddress, patience: Duration) -> Liveness {
         match self.life(member.node) {
-            Life::Up | Life::RefusesHandshakes => Pulse::Alive,
+            Life::Up | Life::RefusesHandshakes => Liveness::Alive,
             Life::Distant(trip) if trip <= patience => {
                 sleep(trip).await;
-                Pulse::Alive
+                Liveness::Alive
             }
-            Life::Killed => Pulse::Gone,
+            Life::Killed => Liveness::Gone,
             Life::Stopped
             | Life::Distant(_)
             | Life::Drowned
@@ -216,12 +216,12 @@ impl Dialer for Cluster {
             | Life::SlowName(_)
             | Life::FailsAfter(_) => {
                 sleep(patience).await;
-                Pulse::Silent
+                Liveness::Silent
             }
         }
     }
 
-    async fn until_gone(&self, member: &Member) {
+    async fn until_gone(&self, member: &MemberAddress) {
         if self.life(member.node) != Life::Killed {
             std::future::pending::<()>().await;
         }
@@ -235,7 +235,7 @@ struct Scripted {
 }
 
 #[async_trait]
-impl Link for Scripted {
+impl MemberConnection for Scripted {
     async fn request(&self, header: Bytes, body: Bytes) -> Result<(Bytes, Bytes), RequestError> {
         if PutProgressRequest::decode_parts(header.clone(), body.clone()).is_ok() {
             self.cluster.progress_questions.fetch_add(1, Ordering::Relaxed);
@@ -245,13 +245,13 @@ impl Link for Scripted {
             }
         }
         if let Some(delivery) = self.cluster.delivery
-            && matches!(Inspection::decode_parts(header.clone(), body.clone()), Ok(Inspection::Bucket))
+            && matches!(InspectionRequest::decode_parts(header.clone(), body.clone()), Ok(InspectionRequest::Bucket))
         {
             let mut status = BucketStatus::default();
             (status.cold_blocks, status.traffic.cold_reads) = (1, 1);
             status.paces_puts = delivery(self.cluster.begun.elapsed().as_secs()) == PACED;
             status.traffic.read_bytes = delivery(self.cluster.begun.elapsed().as_secs()).unwrap_or(0);
-            return Ok(InspectionAnswer::Bucket(Box::new(status)).encode().unwrap().into_parts());
+            return Ok(InspectionResult::Bucket(Box::new(status)).encode().unwrap().into_parts());
         }
         if let Some(script) = self.cluster.bucket
             && BucketOperation::decode_parts(header.clone(), body.clone()).is_ok()
@@ -270,7 +270,7 @@ impl Link for Scripted {
                 return Ok(answer.encode(Position::ZERO).unwrap().into_parts());
             }
         }
-        if self.cluster.delivery.is_some() && GraphRequest::decode_parts(header.clone(), body.clone()).is_ok() {
+        if self.cluster.delivery.is_some() && DagRequest::decode_parts(header.clone(), body.clone()).is_ok() {
             return Err(RequestError::Unknown);
         }
         let Ok(request) = Request::decode_parts(header, body) else {
@@ -286,7 +286,7 @@ impl Link for Scripted {
             let node = nodes.get_mut(&self.node).unwrap();
             if node.life.answers() && request.operation == Operation::OpenSession {
                 let opened = LogIndex(self.cluster.sessions.fetch_add(1, Ordering::Relaxed) + 1);
-                Some(answered(1, Answer::SessionOpened { session: SessionId { opened, number: 0 } }))
+                Some(answered(1, OperationResult::SessionOpened { session: SessionId { opened, number: 0 } }))
             } else if node.life.answers() {
                 node.requests.push(request.clone());
                 Some((node.script)(&request))
@@ -348,7 +348,7 @@ pub(super) fn at(index: u64) -> Position {
     Position { term: Term(1), index: LogIndex(index) }
 }
 
-pub(super) fn answered(index: u64, answer: Answer) -> Reply {
+pub(super) fn answered(index: u64, answer: OperationResult) -> Reply {
     Reply::Answer(Response::Answered { position: at(index), answer })
 }
 
@@ -362,23 +362,23 @@ pub(super) fn honest(index: u64, blocks: &[Block]) -> impl FnMut(&Request) -> Re
     move |request| answered(index, answer(&request.operation, &blocks))
 }
 
-fn answer(operation: &Operation, blocks: &BTreeMap<blockraft_blocks::Multihash, Bytes>) -> Answer {
-    use blockraft_protocol::client::{DeleteOutcome, ListedBlock, Presence};
+fn answer(operation: &Operation, blocks: &BTreeMap<blockraft_blocks::Multihash, Bytes>) -> OperationResult {
+    use blockraft_protocol::client::{DeleteOutcome, ListedBlock, BlockPresence};
     let find = |multihash| blocks.get(multihash).cloned();
     match operation {
         Operation::Put { blocks } | Operation::PutInSession { blocks, .. } => {
-            Answer::Put { outcomes: vec![PutOutcome::Created; blocks.len()] }
+            OperationResult::Put { outcomes: vec![PutOutcome::Created; blocks.len()] }
         }
-        Operation::Get { multihashes, .. } => Answer::Get {
-            blocks: multihashes.iter().map(|name| find(name).map_or(Found::Absent, Found::Present)).collect(),
+        Operation::Get { multihashes, .. } => OperationResult::Get {
+            blocks: multihashes.iter().map(|name| find(name).map_or(GetResult::Absent, GetResult::Present)).collect(),
         },
         Operation::Stat { multihashes, .. } => {
             let presence =
-                |name| find(name).map_or(Presence::Absent, |bytes| Presence::Present { length: bytes.len() as u32 });
-            Answer::Stat { presences: multihashes.iter().map(presence).collect() }
+                |name| find(name).map_or(BlockPresence::Absent, |bytes| BlockPresence::Present { length: bytes.len() as u32 });
+            OperationResult::Stat { presences: multihashes.iter().map(presence).collect() }
         }
         Operation::Delete { multihashes } | Operation::DeleteInSession { multihashes, .. } => {
-            Answer::Delete { outcomes: vec![DeleteOutcome::Deleted; multihashes.len()] }
+            OperationResult::Delete { outcomes: vec![DeleteOutcome::Deleted; multihashes.len()] }
         }
         Operation::List { cursor, limit, .. } => {
             let after = cursor.map(|cursor| cursor.after);
@@ -389,10 +389,10 @@ fn answer(operation: &Operation, blocks: &BTreeMap<blockraft_blocks::Multihash, 
             };
             let page: Vec<_> = rest.by_ref().take((*limit).min(2) as usize).map(listed).collect();
             let next = rest.peek().and(page.last());
-            let next = next.map(|last| blockraft_protocol::client::Cursor { after: last.multihash, position: at(1) });
-            Answer::List { blocks: page, next }
+            let next = next.map(|last| blockraft_protocol::client::ListCursor { after: last.multihash, position: at(1) });
+            OperationResult::List { blocks: page, next }
         }
-        Operation::OpenSession => Answer::SessionOpened { session: SessionId { opened: LogIndex(1), number: 0 } },
+        Operation::OpenSession => OperationResult::SessionOpened { session: SessionId { opened: LogIndex(1), number: 0 } },
         Operation::Status => status(1, &[]),
         Operation::ChangeMembers(_) | Operation::ChangeMembersAcceptingDataLoss(_) => {
             panic!("no script of these tests is asked for this")
@@ -401,7 +401,7 @@ fn answer(operation: &Operation, blocks: &BTreeMap<blockraft_blocks::Multihash, 
 }
 
 /// The status of a node with these members that knows entry `commit` to be committed.
-pub(super) fn status(commit: u64, members: &[u64]) -> Answer {
+pub(super) fn status(commit: u64, members: &[u64]) -> OperationResult {
     let member = |&node: &u64| MemberStatus {
         node: NodeId(node),
         kind: MemberKind::Voter,
@@ -425,7 +425,7 @@ pub(super) fn status(commit: u64, members: &[u64]) -> Answer {
         block_bytes: 0,
         members: members.iter().map(member).collect(),
     };
-    Answer::Status(NodeStatus {
+    OperationResult::Status(NodeStatus {
         cluster: ClusterId::from_bytes([7; 16]),
         node: NodeId(1),
         incarnation: Incarnation::from_bytes([1; 16]),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use blockraft_protocol::client::graph::PinId;
 use blockraft_protocol::client::swarm::{
-    FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
+    FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmResult, SwarmFailureKind, SwarmOperation,
 };
 use blockraft_protocol::client::{PinOptions, Request};
 use blockraft_types::{LogIndex, NodeId};
@@ -19,14 +19,14 @@ use crate::tests::scripted::{self, Cluster, Life, answered, honest};
 const PIN: PinId = PinId { opened: LogIndex(7), number: 0 };
 
 /// Three nodes. The script gives `None` for a request that the node doesn't know.
-fn cluster(script: impl Fn(u64, SwarmOperation) -> Option<SwarmAnswer> + Send + Sync + 'static) -> Cluster {
+fn cluster(script: impl Fn(u64, SwarmOperation) -> Option<SwarmResult> + Send + Sync + 'static) -> Cluster {
     let mut nodes = Cluster::new([honest(1, &[]), honest(1, &[]), honest(1, &[])]);
     nodes.swarm = Some(Arc::new(script));
     nodes
 }
 
-fn off() -> Option<SwarmAnswer> {
-    Some(SwarmAnswer::failed(SwarmFault::Off, "set swarm_fetch"))
+fn off() -> Option<SwarmResult> {
+    Some(SwarmResult::failed(SwarmFailureKind::Off, "set swarm_fetch"))
 }
 
 async fn order(nodes: &Cluster) -> Result<PinId, SwarmError> {
@@ -35,7 +35,7 @@ async fn order(nodes: &Cluster) -> Result<PinId, SwarmError> {
 
 #[tokio::test(start_paused = true)]
 async fn an_order_goes_to_the_member_that_fetches_also_if_that_is_far_away() {
-    let nodes = cluster(|node, _| [off(), off(), Some(SwarmAnswer::Ordered(PIN))][node as usize - 1].clone());
+    let nodes = cluster(|node, _| [off(), off(), Some(SwarmResult::Ordered(PIN))][node as usize - 1].clone());
     assert_eq!(order(&nodes).await.unwrap(), PIN);
     nodes.becomes(3, Life::Distant(Duration::from_secs(1)));
     assert_eq!(order(&nodes).await.unwrap(), PIN);
@@ -50,10 +50,10 @@ async fn without_a_member_that_fetches_each_reason_is_told_at_once() {
     assert!(begun.elapsed() < Duration::from_secs(1));
 }
 
-fn status(phase: FetchPhase) -> Option<SwarmAnswer> {
+fn status(phase: FetchPhase) -> Option<SwarmResult> {
     let mut status = FetchStatus::default();
     (status.phase, status.asked) = (phase, vec!["a peer: lacks it".to_owned()]);
-    Some(SwarmAnswer::Fetch(Box::new(status)))
+    Some(SwarmResult::Fetch(Box::new(status)))
 }
 
 #[tokio::test(start_paused = true)]
@@ -84,7 +84,7 @@ async fn a_wait_ends_with_the_reason_of_a_failure() {
 async fn a_path_below_a_name_follows_its_value() {
     let nodes = cluster(|node, operation| match operation {
         SwarmOperation::Resolve { name, .. } if node == 2 && name == "k" => {
-            Some(SwarmAnswer::Resolved { path: "/ipfs/root".into(), ttl_seconds: 1 })
+            Some(SwarmResult::Resolved { path: "/ipfs/root".into(), ttl_seconds: 1 })
         }
         _ => off(),
     });
@@ -112,19 +112,19 @@ fn key_holders(keys: &[(u64, &str, u8)]) -> (Cluster, Held) {
             SwarmOperation::Keys(after) => {
                 let own =
                     held.iter().filter(|((holder, _), _)| *holder == node).map(|((_, name), key)| told(name, *key));
-                SwarmAnswer::Keys(own.filter(|key| after.as_ref() < Some(key)).take(KEYS_MAX).collect())
+                SwarmResult::Keys(own.filter(|key| after.as_ref() < Some(key)).take(KEYS_MAX).collect())
             }
             SwarmOperation::AddKey(name, key) => {
                 let key = key.map_or(node as u8, |key| key.expose()[0]);
                 match *held.entry((node, name.clone())).or_insert(key) == key {
-                    true => SwarmAnswer::Key(told(&name, key)),
-                    false => SwarmAnswer::failed(SwarmFault::Invalid, "taken"),
+                    true => SwarmResult::Key(told(&name, key)),
+                    false => SwarmResult::failed(SwarmFailureKind::Invalid, "taken"),
                 }
             }
-            SwarmOperation::ExportKey(name) => SwarmAnswer::PrivateKey(private(held[&(node, name)])),
-            SwarmOperation::RemoveKey(name) => SwarmAnswer::Key(told(&name, held.remove(&(node, name.clone()))?)),
-            SwarmOperation::Publish { key, .. } => SwarmAnswer::Key(told(&key, held[&(node, key.clone())])),
-            SwarmOperation::Unpublish(key) if key == "k9" => SwarmAnswer::Key(told("published", 9)),
+            SwarmOperation::ExportKey(name) => SwarmResult::PrivateKey(private(held[&(node, name)])),
+            SwarmOperation::RemoveKey(name) => SwarmResult::Key(told(&name, held.remove(&(node, name.clone()))?)),
+            SwarmOperation::Publish { key, .. } => SwarmResult::Key(told(&key, held[&(node, key.clone())])),
+            SwarmOperation::Unpublish(key) if key == "k9" => SwarmResult::Key(told("published", 9)),
             _ => return None,
         })
     });
@@ -182,7 +182,7 @@ async fn an_export_passes_over_a_damaged_copy() {
         let current = nodes.swarm.clone().unwrap();
         nodes.swarm = Some(Arc::new(move |node: u64, operation: SwarmOperation| match operation {
             SwarmOperation::ExportKey(_) if node == damaged => {
-                Some(SwarmAnswer::failed(SwarmFault::Failed, "the file is no key"))
+                Some(SwarmResult::failed(SwarmFailureKind::Failed, "the file is no key"))
             }
             operation => current(node, operation),
         }));
@@ -196,7 +196,7 @@ async fn an_export_of_all_keys_names_the_members_that_are_down_or_refuse() {
     let current = nodes.swarm.clone().unwrap();
     nodes.swarm = Some(Arc::new(move |node: u64, operation: SwarmOperation| match operation {
         SwarmOperation::ExportKey(name) if node == 2 && name == "self" => {
-            Some(SwarmAnswer::failed(SwarmFault::Invalid, "the key stays at its node"))
+            Some(SwarmResult::failed(SwarmFailureKind::Invalid, "the key stays at its node"))
         }
         operation => current(node, operation),
     }));

@@ -7,17 +7,17 @@ use std::path::{Path, PathBuf};
 use blockraft_blocks::{Block, HashCode};
 use blockraft_log::LogStore;
 use blockraft_log_rocksdb::{OpenError, RocksLog, RocksLogConfig};
-use blockraft_node::{Consistency, Node, Obstacle, WriteError};
+use blockraft_node::{Consistency, Node, NotProposedReason, WriteError};
 use blockraft_transport_quic::{Authority, Subject};
 use blockraft_types::{GroupId, Incarnation};
 
 use crate::data_dir::DataDir;
-use crate::init::{Formed, InitOptions, run};
+use crate::init::{InitializedCluster, InitOptions, run};
 use crate::location::{LONE_ADDRESS, free_port};
 use crate::tests::settle::{WATCHDOG, eventually};
 use crate::{ErrorKind, RaftConfig, Server};
 
-fn form(dir: &Path) -> Formed {
+fn form(dir: &Path) -> InitializedCluster {
     let anywhere = SocketAddr::new(LONE_ADDRESS.ip(), 0);
     let addresses = (0..3).map(|_| free_port(anywhere).expect("loopback has free ports")).collect();
     run(InitOptions { dir: dir.to_owned(), addresses }).expect("formed")
@@ -41,7 +41,7 @@ async fn serve_with(data_dir: &Path, config: RaftConfig) -> Server {
 
 /// Wipes the first member's data directory and makes another one under the same id, as with the authority's key but
 /// without the old disk.
-fn wipe_and_reissue(cluster: &Path, formed: &Formed) {
+fn wipe_and_reissue(cluster: &Path, formed: &InitializedCluster) {
     let first = &formed.members[0];
     let mut identity = DataDir::open(&first.data_dir).expect("opened").identity.clone();
     fs::remove_dir_all(&first.data_dir).expect("wiped");
@@ -64,7 +64,7 @@ async fn gets_nowhere(stranger: &Node, others: [&Node; 2]) {
     let unwanted = Block::hash(HashCode::Blake3, vec![1; 10]);
     let refused = stranger.put(unwanted.clone()).await.expect_err("no leader takes it");
     // The outcome is unknown if the timeout expires during an attempt, so the members confirm that it had no effect.
-    let is_leaderless = matches!(refused, WriteError::NotProposed { reason: Obstacle::NoLeader, .. });
+    let is_leaderless = matches!(refused, WriteError::NotProposed { reason: NotProposedReason::NoLeader, .. });
     assert!(is_leaderless || matches!(refused, WriteError::Unknown { .. }), "{refused:?}");
     assert_eq!(stranger.current_leader(), None);
     let read = others[0].get(*unwanted.multihash(), Consistency::Linearizable).await.expect("two of three confirm");

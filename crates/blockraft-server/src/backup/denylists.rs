@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::{anyhow, ensure};
-use blockraft_catalog::settings_records::{Head, PART_BYTES, SETTINGS, Stored, cid_of};
+use blockraft_catalog::settings_records::{KeyRecord, PART_BYTES, SETTINGS, StoredChunk, cid_of};
 use blockraft_catalog::{
-    BatchBuilder, BatchLimits, ClusterVersion, GraphCommand, Label, ReferenceChange, RequestCommand, Target,
+    BatchBuilder, BatchLimits, ClusterVersion, DagCommand, Label, ReferenceChange, RequestCommand, ReferenceTarget,
 };
 use blockraft_log::Anchor;
 
@@ -32,19 +32,19 @@ pub(super) fn check(lists: &BTreeMap<String, String>) -> Result<(), anyhow::Erro
 pub(super) fn replace(catalog: &mut RestoredCatalog, lists: &BTreeMap<String, String>) -> Result<(), anyhow::Error> {
     for (key, list) in lists {
         apply(catalog, [RequestCommand::RaiseVersion(ClusterVersion::NEWEST)])?;
-        let run = Stored { generation: catalog.state().position.index.0, bytes: list.len() };
+        let run = StoredChunk { generation: catalog.state().position.index.0, bytes: list.len() };
         for (page, bytes) in list.as_bytes().chunks(PARTS_PER_ENTRY * PART_BYTES).enumerate() {
             let mut parts = Vec::new();
             for (number, part) in bytes.chunks(PART_BYTES).enumerate() {
                 let name = Label::new(run.part_name(key, page * PARTS_PER_ENTRY + number))?;
-                let change = ReferenceChange { name, expected: None, target: Some(Target(cid_of(&part))) };
+                let change = ReferenceChange { name, expected: None, target: Some(ReferenceTarget(cid_of(&part))) };
                 parts.push(RequestCommand::ChangeReference(change));
             }
             apply(catalog, parts)?;
         }
         let name = Label::new(format!("{SETTINGS}{key}"))?;
         let expected = catalog.reader().reference(&name)?.value.map(|head| head.target);
-        let target = Some(Target(cid_of(&Head { claimed: run.generation, value: Some(vec![run]) })));
+        let target = Some(ReferenceTarget(cid_of(&KeyRecord { claimed: run.generation, value: Some(vec![run]) })));
         apply(catalog, [RequestCommand::ChangeReference(ReferenceChange { name, expected, target })])?;
     }
     Ok(())
@@ -56,7 +56,7 @@ fn apply(
 ) -> Result<(), anyhow::Error> {
     let mut batch = BatchBuilder::new(BatchLimits::default());
     for command in commands {
-        batch.push(GraphCommand::Request(command))?;
+        batch.push(DagCommand::Request(command))?;
     }
     let state = catalog.state();
     let entry = entry_after(Anchor { position: state.position, chain: state.chain }, batch)?;

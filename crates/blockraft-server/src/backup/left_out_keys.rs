@@ -1,20 +1,20 @@
 //! The cluster's record that its last backup left keys out: a reference with their number, which exists only then.
 
-use blockraft_catalog::{Reserved, Target};
-use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
+use blockraft_catalog::{Reserved, ReferenceTarget};
+use blockraft_client::{Client, Consistency, DagError, ReferenceChange};
 
-use crate::backup::repository::Backup;
+use crate::backup::repository::BackupManifest;
 
 /// Whether the last backup left out IPNS or peer keys, as far as the responding member knows.
 ///
 /// # Errors
 /// The request failed.
-pub async fn last_backup_lacks_keys(client: &Client) -> Result<bool, GraphError> {
+pub async fn last_backup_lacks_keys(client: &Client) -> Result<bool, DagError> {
     Ok(client.reference(NAME, Consistency::Local).await?.is_some())
 }
 
 /// Makes the record describe `backup`. Writes nothing if it does already.
-pub(super) async fn record(client: &Client, backup: &Backup) -> Result<(), GraphError> {
+pub(super) async fn record(client: &Client, backup: &BackupManifest) -> Result<(), DagError> {
     let expected = client.reference(NAME, Consistency::Linearizable).await?.map(|reference| reference.current.target);
     let target = target(backup.missing_keys.len()).map(|target| target.0);
     if expected == target {
@@ -22,14 +22,14 @@ pub(super) async fn record(client: &Client, backup: &Backup) -> Result<(), Graph
     }
     match client.change_reference(ReferenceChange { name: NAME.into(), expected, target }).await {
         // Another backup has just ended.
-        Err(GraphError::ReferenceDiffers) => Ok(()),
+        Err(DagError::ReferenceDiffers) => Ok(()),
         changed => changed,
     }
 }
 
 /// The record's value for this number of left-out keys.
-pub(super) fn target(count: usize) -> Option<Target> {
-    Target::of_record(&(count as u64)).ok().filter(|_| count > 0)
+pub(super) fn target(count: usize) -> Option<ReferenceTarget> {
+    ReferenceTarget::of_record(&(count as u64)).ok().filter(|_| count > 0)
 }
 
 const NAME: &str = Reserved::BackupLacksKeys.prefix();

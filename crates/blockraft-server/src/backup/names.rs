@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, ensure};
-use blockraft_catalog::{Catalog, ReferenceChange, Reserved, Table, Target};
+use blockraft_catalog::{Catalog, ReferenceChange, Reserved, Table, ReferenceTarget};
 use blockraft_client::SELF_KEY;
 use blockraft_log::Anchor;
 use blockraft_transport_quic::pki::files::write_secret;
@@ -78,16 +78,16 @@ pub(super) fn raise_sequences(catalog: &mut Catalog<Arc<dyn Table>>, backup_time
     }
 }
 
-/// The reference, the sequence offset and the other fields of `Binding` in `blockraft-swarm`.
-type Binding = (String, u64, (u32, u32, bool));
+/// The reference, the sequence offset and the other fields of `NameBinding` in `blockraft-swarm`.
+type NameBinding = (String, u64, (u32, u32, bool));
 
 /// A sequence number grows with the log, by less than one per microsecond, and `name publish` raises it to the time
 /// in microseconds.
-fn raised(binding: &Target, then: Duration, now: Duration) -> Option<Target> {
-    let (reference, offset, rest) = binding.record::<Binding>().ok()?;
+fn raised(binding: &ReferenceTarget, then: Duration, now: Duration) -> Option<ReferenceTarget> {
+    let (reference, offset, rest) = binding.record::<NameBinding>().ok()?;
     let micros = |time: Duration| u64::try_from(time.as_micros()).ok();
     let offset = offset.checked_add(micros(now.saturating_sub(then))?)?.max(micros(now)?);
-    Target::of_record(&(reference, offset, rest)).ok()
+    ReferenceTarget::of_record(&(reference, offset, rest)).ok()
 }
 
 /// With a number behind them, this many letters of four bytes still fit into the name of a key.
@@ -99,7 +99,7 @@ const PAGE: usize = 100;
 mod tests {
     use std::time::Duration;
 
-    use blockraft_catalog::Target;
+    use blockraft_catalog::ReferenceTarget;
     use blockraft_types::NodeId;
 
     use super::{by_file_name, raised};
@@ -116,7 +116,7 @@ mod tests {
 
     #[test]
     fn an_offset_rises_to_the_time_and_by_the_age_of_the_backup() {
-        let binding = |offset: u64| Target::of_record(&("www", offset, (60_u32, 5_u32, false))).unwrap();
+        let binding = |offset: u64| ReferenceTarget::of_record(&("www", offset, (60_u32, 5_u32, false))).unwrap();
         for (before, after) in [(5, 12_000_000), (50_000_000, 52_000_000)] {
             assert_eq!(
                 raised(&binding(before), Duration::from_secs(10), Duration::from_secs(12)),

@@ -6,30 +6,30 @@ use std::sync::Arc;
 
 use anyhow::{Context, ensure};
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{Amount, Backfill, ColdChange, ColdCommand, Epoch, Offsets, Stamp, Tier};
+use blockraft_catalog::cold::{BlockTotals, BackfillProgress, ColdChange, ColdCommand, Epoch, BlockOffsets, CommandPosition, BucketTier};
 use blockraft_catalog::{ClusterVersion, Label, Names, RequestCommand};
 use blockraft_node::BucketOpener;
-use blockraft_node_core::tiering::{ColdError, Folder, Hearing, Host, Uploader, inherit};
+use blockraft_node_core::tiering::{ColdError, BucketPrefix, TakeoverWait, TieringHost, PackUploader, inherit};
 use blockraft_objects::ObjectStore;
 use blockraft_types::ClusterId;
 use futures::FutureExt;
 
 use crate::backup::offline_host::{OfflineHost, RestoredCatalog};
-use crate::backup::packer::Packer;
-use crate::backup::repository::{Backup, Lack, OnLack, Patience, Repository};
-use crate::backup::unfinished::Unfinished;
+use crate::backup::packer::RestorePacker;
+use crate::backup::repository::{BackupManifest, MissingBlocks, OnMissingBlocks, OutageRetry, Repository};
+use crate::backup::unfinished::UnfinishedRestore;
 
 /// The folder that a restored cluster takes from its original, with all packs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Takeover {
+pub struct BucketTakeover {
     /// The name of the folder in [the bucket](crate::backup::RestoreOptions::bucket). The checkpoint must be from there.
     pub folder: String,
     /// How long a running original has to answer; 45 seconds by default. Members look twice a minute.
     pub wait: Duration,
 }
 
-impl Takeover {
+impl BucketTakeover {
     /// The takeover of the folder with this name.
     #[must_use]
     pub fn new(folder: impl Into<String>) -> Self {
@@ -42,12 +42,12 @@ impl Takeover {
     /// The bucket fails, or the new cluster is running, has adopted the prefix, or has writes whose loss isn't accepted.
     #[doc(hidden)]
     pub async fn undo(&self, opener: &dyn BucketOpener, bucket: &str, accepts_loss: bool) -> Result<(), anyhow::Error> {
-        let folder = Folder::new(opener.open(bucket).await?, self.folder.clone(), None);
+        let folder = BucketPrefix::new(opener.open(bucket).await?, self.folder.clone(), None);
         Ok(folder.undo_takeover(self.hearing(), accepts_loss).await?)
     }
 
-    fn hearing(&self) -> Hearing {
-        Hearing { time: self.wait, sleep: |time| tokio::time::sleep(time).boxed() }
+    fn hearing(&self) -> TakeoverWait {
+        TakeoverWait { time: self.wait, sleep: |time| tokio::time::sleep(time).boxed() }
     }
 }
 
@@ -62,7 +62,7 @@ impl NewBucket {
     pub(super) async fn open(
         opener: &dyn BucketOpener,
         address: &str,
-        patience: &Patience,
+        patience: &OutageRetry,
     ) -> Result<Self, anyhow::Error> {
         let label = Label::new(address).context("the address of a bucket has at most 255 bytes")?;
         let store = opener.open(address).await?;
@@ -78,15 +78,15 @@ impl NewBucket {
         &self,
         (dir, cluster): (&Path, ClusterId),
         catalog: RestoredCatalog,
-        source: (&Repository, &Backup),
-        on_lack: OnLack,
-    ) -> Result<(Lack, String), anyhow::Error> {
-        let unfinished = Unfinished::open(dir, cluster, &self.store, |name| self.address_of(name)).await?;
+        source: (&Repository, &BackupManifest),
+        on_lack: OnMissingBlocks,
+    ) -> Result<(MissingBlocks, String), anyhow::Error> {
+        let unfinished = UnfinishedRestore::open(dir, cluster, &self.store, |name| self.address_of(name)).await?;
         let host = Arc::new(OfflineHost::new(catalog, unfinished.folder.clone(), Some(unfinished.journal()?)));
         let tier = self.attach(&host, unfinished.id).await.context("attaching the bucket")?;
-        let address = self.address_of(&Folder::name(cluster, tier.id));
+        let address = self.address_of(&BucketPrefix::name(cluster, tier.id));
         let filling = async {
-            inherit(&*host, &tier, Stamp::ZERO, &|key| unfinished.packs.contains(key)).await?;
+            inherit(&*host, &tier, CommandPosition::ZERO, &|key| unfinished.packs.contains(key)).await?;
             let lack = pack_queue(host, tier, source, on_lack).await?;
             unfinished.end(&self.store).await.map(|()| lack)
         };
@@ -98,18 +98,18 @@ impl NewBucket {
     /// Takes the folder of the checkpoint, and returns its address. Only blocks without a usable index are copied.
     pub(super) async fn take_over(
         &self,
-        (takeover, cluster): (&Takeover, ClusterId),
+        (takeover, cluster): (&BucketTakeover, ClusterId),
         catalog: RestoredCatalog,
-        (repository, backup): (&Repository, &Backup),
-        on_lack: OnLack,
-    ) -> Result<(Lack, String), anyhow::Error> {
+        (repository, backup): (&Repository, &BackupManifest),
+        on_lack: OnMissingBlocks,
+    ) -> Result<(MissingBlocks, String), anyhow::Error> {
         let epoch = Epoch(rand::random());
         let holder = Label::new(format!("{cluster}-{:08x}", epoch.0))?;
-        let folder = Folder::new(Arc::clone(&self.store), takeover.folder.clone(), Some(&holder));
+        let folder = BucketPrefix::new(Arc::clone(&self.store), takeover.folder.clone(), Some(&holder));
         let offline = Arc::new(OfflineHost::new(catalog, folder.clone(), None));
         let tier = self.attach(&offline, rand::random()).await.context("attaching the bucket")?;
         offline.apply(RequestCommand::RaiseVersion(ClusterVersion::NEWEST).into())?;
-        let (host, address): (&dyn Host, _) = (&*offline, self.address_of(&takeover.folder));
+        let (host, address): (&dyn TieringHost, _) = (&*offline, self.address_of(&takeover.folder));
         let taken = folder.take_over(&backup.id, epoch, takeover.hearing()).await;
         ensure!(
             !matches!(taken, Err(ColdError::Outdated)),
@@ -119,7 +119,7 @@ impl NewBucket {
         let change = taken?;
         let filling = async {
             host.change(&tier, change).await?;
-            inherit(host, &tier, Stamp::end_of(backup.position.index), &|_| true).await?;
+            inherit(host, &tier, CommandPosition::end_of(backup.position.index), &|_| true).await?;
             let lack = pack_queue(Arc::clone(&offline), tier, (repository, backup), on_lack).await?;
             folder.check_marker().await?;
             Ok::<_, anyhow::Error>(lack)
@@ -135,9 +135,9 @@ impl NewBucket {
     }
 
     /// Does what an attachment does on a running cluster, except for the [`backfill`].
-    async fn attach(&self, offline: &OfflineHost, id: u64) -> Result<Tier, anyhow::Error> {
+    async fn attach(&self, offline: &OfflineHost, id: u64) -> Result<BucketTier, anyhow::Error> {
         offline.apply(RequestCommand::Enable.into())?;
-        let host: &dyn Host = offline;
+        let host: &dyn TieringHost = offline;
         host.commit(ColdCommand { tier: id, change: ColdChange::Propose(self.address.clone()) }).await?;
         let tier = host.rows().tier()?.value.context("the catalog refuses the bucket")?;
         host.change(&tier, ColdChange::Attach(tier.since)).await?;
@@ -148,15 +148,15 @@ impl NewBucket {
 /// Packs the blocks that have no place yet.
 async fn pack_queue(
     host: Arc<OfflineHost>,
-    tier: Tier,
-    (repository, backup): (&Repository, &Backup),
-    on_lack: OnLack,
-) -> Result<Lack, anyhow::Error> {
+    tier: BucketTier,
+    (repository, backup): (&Repository, &BackupManifest),
+    on_lack: OnMissingBlocks,
+) -> Result<MissingBlocks, anyhow::Error> {
     backfill(&*host, &tier).await?;
     if host.rows().tier()?.value.is_some_and(|tier| tier.queued.blocks == 0) {
-        return Ok(Lack::default());
+        return Ok(MissingBlocks::default());
     }
-    let packer = Packer::new(Arc::<OfflineHost>::clone(&host), tier.clone());
+    let packer = RestorePacker::new(Arc::<OfflineHost>::clone(&host), tier.clone());
     let packing = async {
         let lack = repository.restore_blocks(backup, &packer, on_lack).await?;
         packer.finish().await?;
@@ -171,10 +171,10 @@ async fn pack_queue(
 }
 
 /// Queues the blocks that are in no inherited pack. After a takeover there are usually none, and no row is read.
-async fn backfill(host: &dyn Host, tier: &Tier) -> Result<(), anyhow::Error> {
+async fn backfill(host: &dyn TieringHost, tier: &BucketTier) -> Result<(), anyhow::Error> {
     let rows = host.rows();
     if rows.tier()?.value.is_some_and(|tier| tier.packed.blocks == rows.state().blocks) {
-        host.change(tier, ColdChange::Enqueue(Names::new(Vec::new())?, Backfill::Done)).await?;
+        host.change(tier, ColdChange::Enqueue(Names::new(Vec::new())?, BackfillProgress::Done)).await?;
         return Ok(());
     }
     let mut after = None;
@@ -184,7 +184,7 @@ async fn backfill(host: &dyn Host, tier: &Tier) -> Result<(), anyhow::Error> {
         let places = rows.places(&names)?;
         let names =
             Names::new(names.into_iter().zip(places).filter_map(|(name, at)| at.is_none().then_some(name)).collect())?;
-        host.change(tier, ColdChange::Enqueue(names, page.next.map_or(Backfill::Done, Backfill::Through))).await?;
+        host.change(tier, ColdChange::Enqueue(names, page.next.map_or(BackfillProgress::Done, BackfillProgress::Through))).await?;
         after = page.next;
         if after.is_none() {
             return Ok(());
@@ -195,12 +195,12 @@ async fn backfill(host: &dyn Host, tier: &Tier) -> Result<(), anyhow::Error> {
 /// Moves the queued blocks into records of damaged packs that have no object, as if a running cluster had lost them.
 ///
 /// In the queue, they would count as a backlog, and every checkpoint and restore point would search for them again.
-async fn record_as_damaged(host: &dyn Host, tier: &Tier) -> Result<(), anyhow::Error> {
+async fn record_as_damaged(host: &dyn TieringHost, tier: &BucketTier) -> Result<(), anyhow::Error> {
     let mut after = None;
     loop {
-        let (mut written, mut offsets) = (Amount::default(), Vec::new());
+        let (mut written, mut offsets) = (BlockTotals::default(), Vec::new());
         for block in host.rows().contents(None, after.as_ref())?.value {
-            if Uploader::is_full(&host.policy(), written, block.length) {
+            if PackUploader::is_full(&host.policy(), written, block.length) {
                 break;
             }
             offsets.push((block.name, u32::try_from(written.bytes)?));
@@ -213,7 +213,7 @@ async fn record_as_damaged(host: &dyn Host, tier: &Tier) -> Result<(), anyhow::E
         let (nonce, length, time) = (host.random(), u32::try_from(written.bytes)?, host.now().as_secs());
         let id = host.change(tier, ColdChange::Reserve { nonce, length, written, seen: tier.since, time }).await?;
         host.change(tier, ColdChange::MarkDamaged(id)).await?;
-        for offsets in Offsets::lists(&offsets) {
+        for offsets in BlockOffsets::lists(&offsets) {
             host.change(tier, ColdChange::Locate(id, offsets)).await?;
         }
         host.change(tier, ColdChange::Seal(id)).await?;

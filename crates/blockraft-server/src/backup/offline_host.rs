@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
-use blockraft_catalog::cold::{ColdChange, ColdCommand, Stamp, Tier};
+use blockraft_catalog::cold::{ColdChange, ColdCommand, CommandPosition, BucketTier};
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, BatchBuilder, BatchLimits, Catalog, GraphCommand, GraphOutcome, Request, Table,
+    AnyCommand, AnyOutcome, BatchBuilder, BatchLimits, Catalog, DagCommand, DagOutcome, Request, Table,
 };
-use blockraft_node_core::tiering::{ColdError, ColdPolicy, Folder, Host, Rows, pack_key};
+use blockraft_node_core::tiering::{ColdError, ColdPolicy, BucketPrefix, TieringHost, TieringCatalog, pack_key};
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, Position};
 use parking_lot::Mutex;
 use tokio::task::spawn_blocking;
@@ -20,14 +20,14 @@ pub(super) type RestoredCatalog = Catalog<Arc<dyn Table>>;
 
 pub(super) struct OfflineHost {
     catalog: Mutex<RestoredCatalog>,
-    rows: Rows,
-    folder: Folder,
+    rows: TieringCatalog,
+    folder: BucketPrefix,
     /// Takes the key of each sealed pack.
     journal: Option<File>,
 }
 
 impl OfflineHost {
-    pub(super) fn new(catalog: RestoredCatalog, folder: Folder, journal: Option<File>) -> Self {
+    pub(super) fn new(catalog: RestoredCatalog, folder: BucketPrefix, journal: Option<File>) -> Self {
         Self { rows: catalog.reader(), catalog: Mutex::new(catalog), folder, journal }
     }
 
@@ -45,8 +45,8 @@ impl OfflineHost {
 }
 
 #[async_trait]
-impl Host for OfflineHost {
-    fn rows(&self) -> &Rows {
+impl TieringHost for OfflineHost {
+    fn rows(&self) -> &TieringCatalog {
         &self.rows
     }
 
@@ -67,21 +67,21 @@ impl Host for OfflineHost {
         drop(spawn_blocking(work).await);
     }
 
-    async fn commit(&self, command: ColdCommand) -> Result<Option<Stamp>, ColdError> {
+    async fn commit(&self, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError> {
         if let (ColdChange::Seal(id), Some(mut journal)) = (&command.change, self.journal.as_ref())
             && let Some(pack) = self.rows.pack(*id)?.value
         {
             let noted = journal.write_all(format!("{}\n", pack_key(&pack)).as_bytes());
             noted.map_err(|error| ColdError::Local(format!("noting a stored pack: {error}")))?;
         }
-        match self.apply(GraphCommand::Cold(command).into()) {
-            Ok(Some(AnyOutcome::Graph(GraphOutcome::ColdDone { stamp }))) => Ok(Some(stamp)),
+        match self.apply(DagCommand::Cold(command).into()) {
+            Ok(Some(AnyOutcome::Graph(DagOutcome::ColdDone { stamp }))) => Ok(Some(stamp)),
             Ok(_) => Ok(None),
             Err(error) => Err(ColdError::Local(format!("writing the catalog: {error:#}"))),
         }
     }
 
-    async fn folder(&self, _: &Tier) -> Result<Folder, ColdError> {
+    async fn folder(&self, _: &BucketTier) -> Result<BucketPrefix, ColdError> {
         Ok(self.folder.clone())
     }
 }

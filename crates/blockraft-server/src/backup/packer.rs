@@ -4,28 +4,28 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
-use blockraft_catalog::cold::{Amount, Tier};
+use blockraft_catalog::cold::{BlockTotals, BucketTier};
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_node_core::tiering::{ColdError, Host, Uploader};
+use blockraft_node_core::tiering::{ColdError, TieringHost, PackUploader};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
 /// A destination that has the blocks with a place in a pack. Blocks are durable only after [`finish`](Self::finish).
-pub(super) struct Packer {
-    host: Arc<dyn Host>,
-    tier: Tier,
-    state: Mutex<State>,
+pub(super) struct RestorePacker {
+    host: Arc<dyn TieringHost>,
+    tier: BucketTier,
+    state: Mutex<PackerState>,
 }
 
 #[derive(Default)]
-struct State {
+struct PackerState {
     blocks: Vec<Block>,
-    amount: Amount,
+    amount: BlockTotals,
     uploads: JoinSet<Result<(), ColdError>>,
 }
 
-impl Packer {
-    pub(super) fn new(host: Arc<dyn Host>, tier: Tier) -> Self {
+impl RestorePacker {
+    pub(super) fn new(host: Arc<dyn TieringHost>, tier: BucketTier) -> Self {
         Self { host, tier, state: Mutex::default() }
     }
 
@@ -41,16 +41,16 @@ impl Packer {
         self.state.into_inner().uploads.shutdown().await;
     }
 
-    async fn close_pack(&self, state: &mut State) -> Result<(), AccessError> {
+    async fn close_pack(&self, state: &mut PackerState) -> Result<(), AccessError> {
         state.await_uploads(UPLOADS_MAX - 1).await?;
         let (host, tier, blocks) = (Arc::clone(&self.host), self.tier.clone(), std::mem::take(&mut state.blocks));
-        state.amount = Amount::default();
-        state.uploads.spawn(async move { Uploader::default().store(&*host, &tier, blocks).await });
+        state.amount = BlockTotals::default();
+        state.uploads.spawn(async move { PackUploader::default().store(&*host, &tier, blocks).await });
         Ok(())
     }
 }
 
-impl State {
+impl PackerState {
     async fn await_uploads(&mut self, left: usize) -> Result<(), AccessError> {
         while left < self.uploads.len()
             && let Some(ended) = self.uploads.join_next().await
@@ -64,12 +64,12 @@ impl State {
 }
 
 #[async_trait]
-impl BlockAccess for Packer {
+impl BlockAccess for RestorePacker {
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         let (mut state, outcomes) = (self.state.lock().await, vec![PutOutcome::Created; blocks.len()]);
         for block in blocks {
             let length = block.bytes().len() as u32;
-            if Uploader::is_full(&self.host.policy(), state.amount, length) {
+            if PackUploader::is_full(&self.host.policy(), state.amount, length) {
                 self.close_pack(&mut state).await?;
             }
             state.amount.add(length);

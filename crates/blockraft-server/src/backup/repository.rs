@@ -28,18 +28,18 @@
 //! # Dependencies
 //!
 //! Layer 3, built on the interface in `blockraft-objects`, which `blockraft-objects-s3` implements for buckets and
-//! directories. The `backup` module of `blockraft-server` reads a cluster as a [`Source`] and restores into a new data
+//! directories. The `backup` module of `blockraft-server` reads a cluster as a [`BackupSource`] and restores into a new data
 //! directory.
 //!
 //! # Example
 //!
 //! ```
-//! use blockraft_server::backup::repository::{BackupError, Repository, Retention, Source};
+//! use blockraft_server::backup::repository::{BackupError, Repository, RetentionPolicy, BackupSource};
 //!
-//! async fn nightly(repository: &Repository, cluster: &mut dyn Source) -> Result<(), BackupError> {
+//! async fn nightly(repository: &Repository, cluster: &mut dyn BackupSource) -> Result<(), BackupError> {
 //!     let created = repository.create(cluster).await?;
 //!     println!("{}: {} new blocks", created.backup.id, created.new_blocks);
-//!     repository.prune(&Retention::default().keep_last(7)).await?;
+//!     repository.prune(&RetentionPolicy::default().keep_last(7)).await?;
 //!     Ok(())
 //! }
 //! ```
@@ -80,21 +80,21 @@ pub(crate) mod source;
 mod swarm_keys;
 mod verify;
 
-pub use blockraft_node_core::packs::manifest::Backup;
+pub use blockraft_node_core::packs::manifest::BackupManifest;
 pub use blockraft_objects_age::EncryptionKey;
-pub use create::Created;
-pub use error::{BackupError, Cause};
+pub use create::CreatedBackup;
+pub use error::{BackupError, ErrorSource};
 pub use formation::FORMATION_REFERENCE;
-pub use histories::Histories;
-pub use intact::{Intact, Search};
+pub use histories::HistoryForks;
+pub use intact::{NewestIntactState, IntactSearchOptions};
 pub(crate) use lineage::ANCESTOR_REFERENCES;
 pub use opened::{Listing, Repository};
-pub use patience::Patience;
-pub use prune::Pruned;
-pub use restore::{Lack, OnLack};
-pub use retention::Retention;
-pub use source::{Source, SourcePage};
-pub use verify::{Depth, Verified};
+pub use patience::OutageRetry;
+pub use prune::PruneReport;
+pub use restore::{MissingBlocks, OnMissingBlocks};
+pub use retention::RetentionPolicy;
+pub use source::{BackupSource, SourcePage};
+pub use verify::{VerifyDepth, VerifyReport};
 
 #[cfg(test)]
 mod tests;

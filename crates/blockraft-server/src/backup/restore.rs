@@ -14,7 +14,7 @@ use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
 use blockraft_catalog::dump::DumpImporter;
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_catalog::{CatalogState, Label, OnRestore, ReferenceChange, Reserved, Table, Target};
+use blockraft_catalog::{CatalogState, Label, OnRestore, ReferenceChange, Reserved, Table, ReferenceTarget};
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_files::StoreAccess;
 use blockraft_log::{Anchor, Batch, LogStore};
@@ -27,9 +27,9 @@ use futures::TryStreamExt;
 
 use crate::address::{ip_of, listening_for};
 use crate::backup::denylists;
-use crate::backup::new_bucket::{NewBucket, Takeover};
+use crate::backup::new_bucket::{NewBucket, BucketTakeover};
 use crate::backup::offline_host::RestoredCatalog;
-use crate::backup::repository::{ANCESTOR_REFERENCES, Backup, FORMATION_REFERENCE, Lack, OnLack, Repository};
+use crate::backup::repository::{ANCESTOR_REFERENCES, BackupManifest, FORMATION_REFERENCE, MissingBlocks, OnMissingBlocks, Repository};
 use crate::backup::{left_out_keys, names, unfinished};
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDirError, NodeFile, SWARM_FOLDER, UNFINISHED_RESTORE, UNFORMED_RESTORE, make_new};
@@ -49,18 +49,18 @@ pub struct RestoreOptions {
     pub address: Option<PeerAddress>,
     /// Whether the tokens of the backup are valid again, including those that were removed since.
     pub with_tokens: bool,
-    /// Whether the node gets the backup's [peer and IPNS keys](Backup::swarm_keys), including those that were removed
+    /// Whether the node gets the backup's [peer and IPNS keys](BackupManifest::swarm_keys), including those that were removed
     /// since. With a swarm, it then publishes the original cluster's names, so that cluster must be stopped.
     pub with_keys: bool,
     /// What to do about blocks without a good copy. The node lists such blocks as damaged.
-    pub on_lack: OnLack,
+    pub on_lack: OnMissingBlocks,
     /// The address of a bucket that the new cluster starts with. All blocks then go there, and none to the disk.
     pub bucket: Option<String>,
     /// Opens that bucket, as for [a server](crate::ServerBuilder::bucket_opener). By default, the keys come from
     /// `bucket.env` in the new folder, or from the environment.
     pub bucket_opener: Option<Arc<dyn BucketOpener>>,
     /// Keeps the blocks in the checkpoint's folder in that bucket, instead of copying them. The original loses the folder.
-    pub takeover: Option<Takeover>,
+    pub takeover: Option<BucketTakeover>,
     /// The texts of denylists that replace the backup's, by [key](crate::cluster_settings::is_denylist).
     pub denylists: BTreeMap<String, String>,
 }
@@ -68,9 +68,9 @@ pub struct RestoreOptions {
 /// The result of [`restore`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Restored {
+pub struct RestoreOutcome {
     /// The blocks without a good copy.
-    pub lack: Lack,
+    pub lack: MissingBlocks,
     /// The address of the new cluster's folder in its bucket.
     pub bucket_folder: Option<String>,
     /// The address of the folder that the attempt before has left in a bucket. The new cluster doesn't use it.
@@ -90,10 +90,10 @@ pub struct Restored {
 /// [`BackupError`](crate::backup::repository::BackupError).
 pub async fn restore(
     repository: &Repository,
-    backup: &Backup,
+    backup: &BackupManifest,
     folder: &Path,
     options: &RestoreOptions,
-) -> Result<Restored, ServerError> {
+) -> Result<RestoreOutcome, ServerError> {
     restore_through(repository, backup, folder, options, &|table| Arc::new(table)).await
 }
 
@@ -102,11 +102,11 @@ type WrapTable = dyn Fn(RocksTable) -> Arc<dyn Table> + Sync;
 
 pub(crate) async fn restore_through(
     repository: &Repository,
-    backup: &Backup,
+    backup: &BackupManifest,
     folder: &Path,
     options: &RestoreOptions,
     wrap: &WrapTable,
-) -> Result<Restored, ServerError> {
+) -> Result<RestoreOutcome, ServerError> {
     let default_opener = DefaultOpener::new(&lone_data_dir(folder));
     let opener = options.bucket_opener.as_deref().unwrap_or(&default_opener);
     let restoring = async {
@@ -126,7 +126,7 @@ pub(crate) async fn restore_through(
     restored
 }
 
-fn check_options(backup: &Backup, options: &RestoreOptions) -> Result<(), anyhow::Error> {
+fn check_options(backup: &BackupManifest, options: &RestoreOptions) -> Result<(), anyhow::Error> {
     ensure!(
         !options.with_keys || backup.swarm_keys.is_some(),
         "this backup has no peer or IPNS keys: restore it without them, or choose an encrypted backup that has them"
@@ -139,12 +139,12 @@ fn check_options(backup: &Backup, options: &RestoreOptions) -> Result<(), anyhow
 }
 
 async fn write_node(
-    (repository, backup): (&Repository, &Backup),
+    (repository, backup): (&Repository, &BackupManifest),
     folder: &Path,
     options: &RestoreOptions,
     bucket: Option<NewBucket>,
     wrap: &WrapTable,
-) -> Result<Restored, anyhow::Error> {
+) -> Result<RestoreOutcome, anyhow::Error> {
     let dir = lone_data_dir(folder);
     let keys = if options.with_keys { Some(repository.swarm_keys(backup).await?) } else { None };
     let (identity, _lock) = begin(folder, options.address.clone())?;
@@ -169,15 +169,15 @@ async fn write_node(
     let is_pin_expiry_paused = rows.is_expiry_paused()?.value;
     unfinished::forget(&dir)?;
     rename(&dir, UNFINISHED_RESTORE, "node.toml")?;
-    Ok(Restored { lack, bucket_folder, abandoned_folder, is_pin_expiry_paused })
+    Ok(RestoreOutcome { lack, bucket_folder, abandoned_folder, is_pin_expiry_paused })
 }
 
 async fn write_blocks(
     repository: &Repository,
-    backup: &Backup,
+    backup: &BackupManifest,
     path: &Path,
-    on_lack: OnLack,
-) -> Result<Lack, anyhow::Error> {
+    on_lack: OnMissingBlocks,
+) -> Result<MissingBlocks, anyhow::Error> {
     // The node's own settings decide about the reserve of the disk.
     let segments = SegmentOptions { reserve_bytes: 0, ..SegmentOptions::default() };
     let blocks = SegmentStore::open_existing_bounded(path, segments, OpenFiles::claim().store());
@@ -256,7 +256,7 @@ fn own_file(folder: &Path) -> io::Result<Option<PathBuf>> {
 
 async fn write_catalog(
     repository: &Repository,
-    backup: &Backup,
+    backup: &BackupManifest,
     path: &Path,
     identity: &NodeFile,
     options: &RestoreOptions,
@@ -294,11 +294,11 @@ fn require_tokens(catalog: &mut RestoredCatalog) -> Result<(), anyhow::Error> {
     if catalog.reader().reference(&name)?.value.is_some() {
         return Ok(());
     }
-    add_reference(catalog, name, Target(cid_of(&())))
+    add_reference(catalog, name, ReferenceTarget(cid_of(&())))
 }
 
 /// A cluster updates this record only after a backup's dump, so the dumped record describes the backup before.
-fn record_left_out_keys(catalog: &mut RestoredCatalog, backup: &Backup) -> Result<(), anyhow::Error> {
+fn record_left_out_keys(catalog: &mut RestoredCatalog, backup: &BackupManifest) -> Result<(), anyhow::Error> {
     let name = Label::new(Reserved::BackupLacksKeys.prefix())?;
     let expected = catalog.reader().reference(&name)?.value.map(|reference| reference.target);
     let target = left_out_keys::target(backup.missing_keys.len());
@@ -308,7 +308,7 @@ fn record_left_out_keys(catalog: &mut RestoredCatalog, backup: &Backup) -> Resul
     change_reference(catalog, ReferenceChange { name, expected, target })
 }
 
-fn add_reference(catalog: &mut RestoredCatalog, name: Label, target: Target) -> Result<(), anyhow::Error> {
+fn add_reference(catalog: &mut RestoredCatalog, name: Label, target: ReferenceTarget) -> Result<(), anyhow::Error> {
     change_reference(catalog, ReferenceChange { name, expected: None, target: Some(target) })
 }
 
@@ -319,12 +319,12 @@ fn change_reference(catalog: &mut RestoredCatalog, change: ReferenceChange) -> R
 }
 
 /// Lets the new cluster's backups continue those of the original. Without a formation, there are none to continue.
-fn record_ancestor(catalog: &mut RestoredCatalog, backup: &Backup) -> Result<(), anyhow::Error> {
+fn record_ancestor(catalog: &mut RestoredCatalog, backup: &BackupManifest) -> Result<(), anyhow::Error> {
     if catalog.reader().reference(&Label::new(FORMATION_REFERENCE)?)?.value.is_none() {
         return Ok(());
     }
     let name = Label::new(format!("{ANCESTOR_REFERENCES}{}", backup.cluster))?;
-    add_reference(catalog, name, Target::of_record(&backup.position)?)
+    add_reference(catalog, name, ReferenceTarget::of_record(&backup.position)?)
 }
 
 /// Makes a log that is compacted up to `state`.

@@ -8,17 +8,17 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_catalog::dump::DumpedPin;
 use blockraft_catalog::record::DecodeRecordError;
 use blockraft_catalog::{Owner, PinMode, PinRoot};
-use blockraft_client::{Client, ClusterTime, GraphError, PinExtent, PinOptions, PinOutcome, PinRow, PinSearch, PinSet};
+use blockraft_client::{Client, ClusterTime, DagError, PinExtent, PinOptions, PinOutcome, PinRow, PinSearch, PinSet};
 use blockraft_files::dag::car::CarOptions;
 use blockraft_files::{
-    BlockRecord, ExportError, ImportError, Keeping, Progress, Written, export, export_large, import,
+    BlockRecord, ExportError, ImportError, PinningImport, WriteProgress, Written, export, export_large, import,
 };
 use blockraft_node::ORDER_NOTE;
 use blockraft_node::swarm::SHARED_PREFIX;
 use futures::TryStreamExt;
 use thiserror::Error;
 
-use crate::backup::repository::{Backup, BackupError, Repository};
+use crate::backup::repository::{BackupManifest, BackupError, Repository};
 
 /// The restore of one root: [`plan`](Self::plan) finds the pins, and [`run`](Self::run) copies the blocks and pins them.
 ///
@@ -73,10 +73,10 @@ pub enum RootRestoreError {
     Import(#[from] ImportError),
     /// The cluster didn't open an import or set a pin.
     #[error("pinning the DAG")]
-    Pin(#[from] GraphError),
+    Pin(#[from] DagError),
     /// The cluster refused pins with an owner or an expiry; this is the first. All other pins were set.
     #[error("a plain pin keeps the blocks, since the pin {} was refused", .0.as_ref().map_or("with an expiry".to_owned(), |owner| format!("of {owner}")))]
-    Refused(Option<Owner>, #[source] Box<GraphError>),
+    Refused(Option<Owner>, #[source] Box<DagError>),
     /// No owner was chosen, and the backups have pins of these. `None` stands for pins without an owner.
     #[error("several owners have pinned this root: {}", listed(.0))]
     SeveralOwners(Vec<Option<Owner>>),
@@ -92,7 +92,7 @@ impl<'a> RootRestore<'a> {
     /// # Errors
     /// See [`RootRestoreError`]. If the backups have pins of several owners, use [`plan_for`](Self::plan_for).
     pub async fn plan(repository: &'a Repository, id: Option<&str>, root: Cid) -> Result<Self, RootRestoreError> {
-        Self::search(repository, id, root, Whose::TheOnly).await
+        Self::search(repository, id, root, OwnerFilter::TheOnly).await
     }
 
     /// Like [`plan`](Self::plan), for the newest pins of `owner`. `None` selects the pins without an owner.
@@ -105,14 +105,14 @@ impl<'a> RootRestore<'a> {
         root: Cid,
         owner: Option<&Owner>,
     ) -> Result<Self, RootRestoreError> {
-        Self::search(repository, id, root, Whose::Chosen(owner.cloned())).await
+        Self::search(repository, id, root, OwnerFilter::Chosen(owner.cloned())).await
     }
 
     async fn search(
         repository: &'a Repository,
         id: Option<&str>,
         root: Cid,
-        whose: Whose,
+        whose: OwnerFilter,
     ) -> Result<Self, RootRestoreError> {
         let (backups, mut skipped) = if id.is_some() {
             (vec![repository.find(id).await?], Vec::new())
@@ -127,7 +127,7 @@ impl<'a> RootRestore<'a> {
         // Only a move makes a version, and a failed move would remove a pin with such a name.
         let (versions, pins): (Vec<_>, Vec<_>) = found.iter().partition(|pin| pin.name.kept_reference().is_some());
         let pins = pins.into_iter().map(|pin| request_of(pin, &root)).collect();
-        let owner = if let Whose::Chosen(owner) = whose { owner } else { None };
+        let owner = if let OwnerFilter::Chosen(owner) = whose { owner } else { None };
         let plan = Self { repository, root, pins, owner, publishes: false, was_pinned: !found.is_empty(), skipped };
         Ok(if plan.pins.is_empty() || !versions.is_empty() { plan.recursive() } else { plan })
     }
@@ -179,7 +179,7 @@ impl<'a> RootRestore<'a> {
         &self,
         client: &Client,
         record: Option<&mut dyn BlockRecord>,
-        watch: &(dyn Fn(Progress) + Send + Sync),
+        watch: &(dyn Fn(WriteProgress) + Send + Sync),
     ) -> Result<Written, RootRestoreError> {
         self.run_reporting(client, record, watch, &mut |_, _| ()).await
     }
@@ -192,7 +192,7 @@ impl<'a> RootRestore<'a> {
         &self,
         client: &Client,
         record: Option<&mut dyn BlockRecord>,
-        watch: &(dyn Fn(Progress) + Send + Sync),
+        watch: &(dyn Fn(WriteProgress) + Send + Sync),
         report: &mut (dyn FnMut(&RestoredPin, PinOutcome) + Send),
     ) -> Result<Written, RootRestoreError> {
         // A raw block has no links, so a direct pin gets its block alone.
@@ -207,7 +207,7 @@ impl<'a> RootRestore<'a> {
             }
         };
         let options = CarOptions { block_bytes_max: BLOCK_BYTES_MAX as usize, ..CarOptions::default() };
-        let keeping = Keeping::begin(client.pin_set()).await?;
+        let keeping = PinningImport::begin(client.pin_set()).await?;
         let restoring = async {
             let written = match tokio::join!(exporting, import(client, reader, options, watch)) {
                 // A failed import closes the pipe.
@@ -221,7 +221,7 @@ impl<'a> RootRestore<'a> {
         written
     }
 
-    async fn pin(&self, client: &Client, report: Report<'_>) -> Result<(), RootRestoreError> {
+    async fn pin(&self, client: &Client, report: PinReportCallback<'_>) -> Result<(), RootRestoreError> {
         let (mut refused, time) = (Vec::new(), client.cluster_time().await);
         for pin in &self.pins {
             let mut pin = pin.clone().judged_at(time);
@@ -233,7 +233,7 @@ impl<'a> RootRestore<'a> {
             }
             match pin.set(client).await {
                 Ok(outcome) => report(&pin, outcome),
-                Err(error @ GraphError::Impossible { .. }) => refused.push((pin, error)),
+                Err(error @ DagError::Impossible { .. }) => refused.push((pin, error)),
                 Err(error) => return Err(error.into()),
             }
         }
@@ -253,7 +253,7 @@ impl<'a> RootRestore<'a> {
     }
 }
 
-type Report<'a> = &'a mut (dyn FnMut(&RestoredPin, PinOutcome) + Send);
+type PinReportCallback<'a> = &'a mut (dyn FnMut(&RestoredPin, PinOutcome) + Send);
 
 impl RestoredPin {
     fn nameless(root: Cid, extent: PinExtent, owner: Option<Owner>) -> Self {
@@ -275,7 +275,7 @@ impl RestoredPin {
     }
 
     /// An existing pin keeps its expiry, which replaces the one in `self`. It is completed if necessary.
-    async fn set(&mut self, client: &Client) -> Result<PinOutcome, GraphError> {
+    async fn set(&mut self, client: &Client) -> Result<PinOutcome, DagError> {
         if let Some(row) = self.existing(client).await? {
             (self.expires, self.has_expired) = (row.expires.map(|seconds| seconds.saturating_mul(1_000)), false);
             if row.is_complete {
@@ -285,7 +285,7 @@ impl RestoredPin {
         self.pin_set(client).expiring(self.expires).add(&self.root, &self.options).await
     }
 
-    async fn existing(&self, client: &Client) -> Result<Option<PinRow>, GraphError> {
+    async fn existing(&self, client: &Client) -> Result<Option<PinRow>, DagError> {
         let root = PinRoot::for_cid(&self.root);
         let root = if self.options.is_exact { root } else { PinRoot::any(root.vertex()) };
         let is_same = |row: &PinRow| {
@@ -311,7 +311,7 @@ impl RestoredPin {
 }
 
 /// Whose pins to restore. The pins without an owner count as those of one more owner.
-enum Whose {
+enum OwnerFilter {
     TheOnly,
     Chosen(Option<Owner>),
 }
@@ -319,8 +319,8 @@ enum Whose {
 /// One owner's pins of `root`, from the last backup that has any of them.
 async fn newest_pins(
     repository: &Repository,
-    backups: &[Backup],
-    (root, whose): (&Cid, &Whose),
+    backups: &[BackupManifest],
+    (root, whose): (&Cid, &OwnerFilter),
     skipped: &mut Vec<BackupError>,
 ) -> Result<Vec<DumpedPin>, RootRestoreError> {
     let (mut newest, mut owners) = (Vec::new(), BTreeSet::new());
@@ -334,7 +334,7 @@ async fn newest_pins(
             pins => pins?,
         };
         owners.extend(pins.iter().map(|pin| pin.owner.clone()));
-        if let Whose::Chosen(owner) = whose {
+        if let OwnerFilter::Chosen(owner) = whose {
             pins.retain(|pin| pin.owner == *owner);
             if !pins.is_empty() {
                 return Ok(pins);
@@ -344,13 +344,13 @@ async fn newest_pins(
         }
     }
     match whose {
-        Whose::TheOnly if 1 < owners.len() => Err(RootRestoreError::SeveralOwners(Vec::from_iter(owners))),
-        Whose::Chosen(Some(owner)) => Err(RootRestoreError::NotPinnedBy(owner.clone())),
-        Whose::TheOnly | Whose::Chosen(None) => Ok(newest),
+        OwnerFilter::TheOnly if 1 < owners.len() => Err(RootRestoreError::SeveralOwners(Vec::from_iter(owners))),
+        OwnerFilter::Chosen(Some(owner)) => Err(RootRestoreError::NotPinnedBy(owner.clone())),
+        OwnerFilter::TheOnly | OwnerFilter::Chosen(None) => Ok(newest),
     }
 }
 
-async fn pins_in(repository: &Repository, backup: &Backup, root: &Cid) -> Result<Vec<DumpedPin>, RootRestoreError> {
+async fn pins_in(repository: &Repository, backup: &BackupManifest, root: &Cid) -> Result<Vec<DumpedPin>, RootRestoreError> {
     let (mut pins, vertex) = (Vec::new(), PinRoot::for_cid(root).vertex());
     let mut pages = repository.catalog(backup);
     while let Some(page) = pages.try_next().await? {

@@ -3,20 +3,20 @@
 use anyhow::Context;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Codec, Multihash};
-use blockraft_catalog::Target;
+use blockraft_catalog::ReferenceTarget;
 use blockraft_catalog::dump::LAST_BACKUP;
 use blockraft_client::status::furthest;
-use blockraft_client::{Client, Consistency, GraphError, ReferenceChange};
-use blockraft_protocol::client::{DumpAnswer, DumpOperation};
+use blockraft_client::{Client, Consistency, DagError, ReferenceChange};
+use blockraft_protocol::client::{DumpResult, DumpOperation};
 use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
 use tokio::task::spawn_blocking;
 
 use crate::backup::left_out_keys;
 use crate::backup::repository::source::SwarmKey;
-use crate::backup::repository::{Backup, Cause, FORMATION_REFERENCE, Source, SourcePage};
+use crate::backup::repository::{BackupManifest, ErrorSource, FORMATION_REFERENCE, BackupSource, SourcePage};
 
-/// A cluster as the [`Source`] of backups.
+/// A cluster as the [`BackupSource`] of backups.
 #[derive(Debug)]
 pub struct ClusterSource {
     client: Client,
@@ -39,7 +39,7 @@ impl ClusterSource {
     ///
     /// # Errors
     /// The time may not be recorded. The backup is complete all the same.
-    pub async fn finish(self, backup: &Backup) -> Result<(), GraphError> {
+    pub async fn finish(self, backup: &BackupManifest) -> Result<(), DagError> {
         self.client.dump(&DumpOperation::Close { dump: self.dump }).await?;
         left_out_keys::record(&self.client, backup).await?;
         if backup.lost_blocks > 0 {
@@ -47,16 +47,16 @@ impl ClusterSource {
         }
         let expected = self.client.reference(LAST_BACKUP, Consistency::Linearizable).await?;
         let expected = expected.map(|reference| reference.current.target);
-        let target = Target::of_record(&backup.time).ok().map(|target| target.0);
+        let target = ReferenceTarget::of_record(&backup.time).ok().map(|target| target.0);
         match self.client.change_reference(ReferenceChange { name: LAST_BACKUP.into(), expected, target }).await {
             // Another backup has just ended.
-            Err(GraphError::ReferenceDiffers) => Ok(()),
+            Err(DagError::ReferenceDiffers) => Ok(()),
             changed => changed,
         }
     }
 
     /// Fills the gaps with the copies of any member. Tells whether all members have denied the other blocks.
-    async fn ask_each_member(&self, wanted: &[(Multihash, u32)], blocks: &mut [Option<Block>]) -> Result<bool, Cause> {
+    async fn ask_each_member(&self, wanted: &[(Multihash, u32)], blocks: &mut [Option<Block>]) -> Result<bool, ErrorSource> {
         let statuses = self.client.status_all().await;
         let group = furthest(&statuses).and_then(|status| status.groups.first());
         let Some(group) = group.filter(|group| group.leader.is_some()) else { return Ok(false) };
@@ -70,7 +70,7 @@ impl ClusterSource {
                 break;
             }
             let operation = DumpOperation::Blocks { dump: self.dump, blocks: asked.clone() };
-            let Some(DumpAnswer::Blocks(copies)) = self.client.dump_at(member.node, &operation).await else {
+            let Some(DumpResult::Blocks(copies)) = self.client.dump_at(member.node, &operation).await else {
                 return Ok(false);
             };
             for (gap, block) in gaps.into_iter().zip(verified(&asked, copies).await?) {
@@ -81,11 +81,11 @@ impl ClusterSource {
     }
 
     /// Sets [`FORMATION_REFERENCE`] unless it exists.
-    async fn name_formation(&self) -> Result<(), GraphError> {
+    async fn name_formation(&self) -> Result<(), DagError> {
         if self.client.reference(FORMATION_REFERENCE, Consistency::Linearizable).await?.is_none() {
             let last = self.client.reference(LAST_BACKUP, Consistency::Linearizable).await?;
             // Beyond all times, and exact in every reader of JSON.
-            let drawn = Target::of_record(&rand::random_range(1_u64 << 52..1 << 53)).ok().map(|target| target.0);
+            let drawn = ReferenceTarget::of_record(&rand::random_range(1_u64 << 52..1 << 53)).ok().map(|target| target.0);
             let target = last.map(|reference| reference.current.target).or(drawn);
             let change = ReferenceChange { name: FORMATION_REFERENCE.into(), expected: None, target };
             // Another backup may be first, and a cluster that takes no writes still needs its backup.
@@ -96,7 +96,7 @@ impl ClusterSource {
 }
 
 #[async_trait]
-impl Source for ClusterSource {
+impl BackupSource for ClusterSource {
     fn cluster(&self) -> ClusterId {
         self.cluster
     }
@@ -113,7 +113,7 @@ impl Source for ClusterSource {
         )
     }
 
-    async fn page(&mut self, number: u64) -> Result<SourcePage, Cause> {
+    async fn page(&mut self, number: u64) -> Result<SourcePage, ErrorSource> {
         if number == 0 {
             self.node = None;
             let dump = std::mem::replace(&mut self.dump, rand::random());
@@ -123,16 +123,16 @@ impl Source for ClusterSource {
         let (node, answer) = self.client.dump(&DumpOperation::Page { dump: self.dump, number }).await?;
         Ok(match answer {
             _ if *self.node.get_or_insert(node) != node => SourcePage::Lost,
-            DumpAnswer::Page(page) if page.is_empty() => SourcePage::End,
-            DumpAnswer::Page(page) => SourcePage::Next(page),
+            DumpResult::Page(page) if page.is_empty() => SourcePage::End,
+            DumpResult::Page(page) => SourcePage::Next(page),
             _ => SourcePage::Lost,
         })
     }
 
-    async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, Cause> {
+    async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, ErrorSource> {
         let names: Vec<Multihash> = wanted.iter().map(|(name, _)| *name).collect();
         let (_, answer) = self.client.dump(&DumpOperation::Blocks { dump: self.dump, blocks: wanted.clone() }).await?;
-        let DumpAnswer::Blocks(copies) = answer else { return Err("the node sent no blocks".into()) };
+        let DumpResult::Blocks(copies) = answer else { return Err("the node sent no blocks".into()) };
         let mut blocks = verified(&wanted, copies).await?;
         if blocks.iter().all(Option::is_some) || self.ask_each_member(&wanted, &mut blocks).await? {
             return Ok(blocks);
@@ -148,7 +148,7 @@ impl Source for ClusterSource {
     }
 }
 
-async fn verified(wanted: &[(Multihash, u32)], copies: Vec<Option<Bytes>>) -> Result<Vec<Option<Block>>, Cause> {
+async fn verified(wanted: &[(Multihash, u32)], copies: Vec<Option<Bytes>>) -> Result<Vec<Option<Block>>, ErrorSource> {
     let said = wanted.iter().zip(copies).map(|((name, _), copy)| (*name, copy.unwrap_or_default())).collect();
     Ok(spawn_blocking(move || Block::verify_many(said)).await?.into_iter().map(Result::ok).collect())
 }

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
-use blockraft_node_core::tiering::Folder;
+use blockraft_node_core::tiering::BucketPrefix;
 use blockraft_objects::ObjectStore;
 use blockraft_types::ClusterId;
 use bytes::Bytes;
@@ -18,10 +18,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::durable_file;
 
-pub(super) struct Unfinished {
+pub(super) struct UnfinishedRestore {
     /// The attachment.
     pub(super) id: u64,
-    pub(super) folder: Folder,
+    pub(super) folder: BucketPrefix,
     /// The keys of the packs that earlier attempts have read back.
     pub(super) packs: BTreeSet<String>,
     name: String,
@@ -29,11 +29,11 @@ pub(super) struct Unfinished {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Note {
+struct RestoreNote {
     folder: String,
 }
 
-impl Unfinished {
+impl UnfinishedRestore {
     /// The folder of the last attempt in `dir`, if that is in this bucket and unfinished. Otherwise a new folder.
     pub(super) async fn open(
         dir: &Path,
@@ -43,8 +43,8 @@ impl Unfinished {
     ) -> Result<Self, anyhow::Error> {
         let (last, journal) = (last_folder(dir)?.unwrap_or_default(), dir.join(JOURNAL));
         if let Some(id) = last.rsplit('-').next().and_then(|digits| u64::from_str_radix(digits, 16).ok()) {
-            let name = Folder::name(cluster, id);
-            let folder = Folder::new(Arc::clone(store), name.clone(), None);
+            let name = BucketPrefix::name(cluster, id);
+            let folder = BucketPrefix::new(Arc::clone(store), name.clone(), None);
             if address_of(&name) == last && folder.read(FLAG, 0..1).await?.is_some() {
                 // A lost line only costs the upload of its pack.
                 let lines = fs::read(&journal).unwrap_or_default();
@@ -53,9 +53,9 @@ impl Unfinished {
             }
         }
         let id = rand::random();
-        let name = Folder::name(cluster, id);
-        let folder = Folder::create(Arc::clone(store), name.clone()).await?;
-        durable_file::replace_toml(&dir.join(NOTE), &Note { folder: address_of(&name) })?;
+        let name = BucketPrefix::name(cluster, id);
+        let folder = BucketPrefix::create(Arc::clone(store), name.clone()).await?;
+        durable_file::replace_toml(&dir.join(NOTE), &RestoreNote { folder: address_of(&name) })?;
         store.put(&format!("{name}/{FLAG}"), Bytes::from_static(b"\n")).await?;
         Ok(Self { id, folder, packs: BTreeSet::new(), name, journal })
     }
@@ -79,7 +79,7 @@ pub(super) fn last_folder(dir: &Path) -> Result<Option<String>, anyhow::Error> {
     let attempt = || format!("reading {}", file.display());
     match fs::read_to_string(&file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        text => Ok(Some(toml::from_str::<Note>(&text.with_context(attempt)?).with_context(attempt)?.folder)),
+        text => Ok(Some(toml::from_str::<RestoreNote>(&text.with_context(attempt)?).with_context(attempt)?.folder)),
     }
 }
 

@@ -17,13 +17,13 @@ use crate::side_threads::SideThreads;
 
 /// Threads that begin with the first work.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Aside {
-    state: Arc<Mutex<State>>,
+pub(super) struct BucketThreads {
+    state: Arc<Mutex<BucketThreadsState>>,
     was_refused: Arc<AtomicBool>,
 }
 
 #[derive(Debug, Default)]
-enum State {
+enum BucketThreadsState {
     #[default]
     Unused,
     Running(SideThreads),
@@ -32,12 +32,12 @@ enum State {
 
 /// A store whose requests run aside.
 #[derive(Debug)]
-pub(super) struct AsideStore {
+pub(super) struct ThreadedObjectStore {
     pub(super) store: Arc<dyn ObjectStore>,
-    pub(super) aside: Aside,
+    pub(super) aside: BucketThreads,
 }
 
-impl Aside {
+impl BucketThreads {
     /// The result of `work`. Dropping the future cancels the work.
     pub(super) async fn run<T: Send + 'static>(
         &self,
@@ -47,11 +47,11 @@ impl Aside {
         let mut task = JoinSet::new();
         {
             let mut state = self.state.lock();
-            if matches!(*state, State::Unused) {
+            if matches!(*state, BucketThreadsState::Unused) {
                 let threads = SideThreads::start("bucket", WORKERS);
-                *state = State::Running(threads.map_err(|error| failed(format!("starting threads: {error}")))?);
+                *state = BucketThreadsState::Running(threads.map_err(|error| failed(format!("starting threads: {error}")))?);
             }
-            if let State::Running(threads) = &*state {
+            if let BucketThreadsState::Running(threads) = &*state {
                 task.spawn_on(work, threads.handle());
             }
         }
@@ -73,15 +73,15 @@ impl Aside {
 
     /// Ends the threads for good.
     pub(super) async fn stop(&self) {
-        let state = core::mem::replace(&mut *self.state.lock(), State::Stopped);
-        if let State::Running(threads) = state {
+        let state = core::mem::replace(&mut *self.state.lock(), BucketThreadsState::Stopped);
+        if let BucketThreadsState::Running(threads) = state {
             threads.stop().await;
         }
     }
 }
 
 #[async_trait]
-impl ObjectStore for AsideStore {
+impl ObjectStore for ThreadedObjectStore {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
         let (store, key) = (Arc::clone(&self.store), key.to_owned());
         self.aside.run(async move { store.put(&key, bytes).await }).await

@@ -12,14 +12,14 @@ use blockraft_objects_s3::{S3Settings, Target};
 use parking_lot::Mutex;
 use tracing::warn;
 
-use crate::bucket::aside::{Aside, AsideStore};
+use crate::bucket::aside::{BucketThreads, ThreadedObjectStore};
 use crate::bucket::key_file::{self, KeyFile};
 
 /// The opener of a server, unless a program brings its own.
 #[derive(Clone, Debug)]
 pub(crate) struct DefaultOpener {
     data_dir: PathBuf,
-    aside: Aside,
+    aside: BucketThreads,
     warned: Arc<Once>,
     last: Arc<Mutex<Option<OpenBucket>>>,
 }
@@ -42,7 +42,7 @@ impl DefaultOpener {
     pub(crate) fn new(data_dir: &Path) -> Self {
         Self {
             data_dir: data_dir.to_owned(),
-            aside: Aside::default(),
+            aside: BucketThreads::default(),
             warned: Arc::new(Once::new()),
             last: Arc::default(),
         }
@@ -93,7 +93,7 @@ impl BucketOpener for DefaultOpener {
     async fn open(&self, address: &str) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         let (opener, address) = (self.clone(), address.to_owned());
         let store = self.aside.run(async move { opener.open_here(&address, |name| std::env::var(name).ok()) }).await?;
-        Ok(Arc::new(AsideStore { store, aside: self.aside.clone() }))
+        Ok(Arc::new(ThreadedObjectStore { store, aside: self.aside.clone() }))
     }
 }
 

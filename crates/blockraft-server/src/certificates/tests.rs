@@ -5,14 +5,14 @@ use std::path::Path;
 
 use blockraft_client::ClientConfig;
 
-use super::{AuthorityFolder, CertificateError};
+use super::{CaDirectory, CertificateError};
 use crate::data_dir::DataDir;
-use crate::init::{self, Formed, InitOptions};
+use crate::init::{self, InitializedCluster, InitOptions};
 
-fn form(dir: &Path) -> (Formed, AuthorityFolder) {
+fn form(dir: &Path) -> (InitializedCluster, CaDirectory) {
     let addresses = (1..=3).map(|port| SocketAddr::from(([127, 0, 0, 1], port))).collect();
     let formed = init::run(InitOptions { dir: dir.to_owned(), addresses }).unwrap();
-    (formed, AuthorityFolder::open(dir).unwrap())
+    (formed, CaDirectory::open(dir).unwrap())
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn an_old_authority_is_kept_while_a_client_needs_it() {
     let backup = folder.path().join("backup");
     authority.issue_client(&"backup".parse().unwrap(), &backup).unwrap();
     authority.renew_authority().unwrap();
-    let mut authority = AuthorityFolder::open(&folder.path().join("cluster")).unwrap();
+    let mut authority = CaDirectory::open(&folder.path().join("cluster")).unwrap();
     authority.renew_client(&formed.client_dir).unwrap();
     let kept = authority.drop_predecessor().unwrap_err();
     assert!(matches!(&kept, CertificateError::StillInUse { clients } if clients.len() == 1), "{kept}");

@@ -4,7 +4,7 @@ use core::fmt::Write;
 use core::time::Duration;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use blockraft_catalog::Target;
+use blockraft_catalog::ReferenceTarget;
 use blockraft_catalog::settings_records::cid_of;
 use blockraft_transport_quic::pki::authority::Validity;
 use blockraft_transport_quic::{ClientName, KeyFingerprint};
@@ -27,7 +27,7 @@ pub(crate) struct CopiedRecord {
 }
 
 /// The start and the end of the validity in seconds since 1970, and the issuer.
-type Stored = (u64, u64, Option<[u8; 32]>);
+type StoredValidity = (u64, u64, Option<[u8; 32]>);
 
 impl KeyRecord {
     pub(crate) fn is_admin(&self) -> bool {
@@ -35,14 +35,14 @@ impl KeyRecord {
     }
 
     /// The reference's name after [`KEYS`], and its target.
-    pub(crate) fn to_reference(&self) -> (String, Target) {
+    pub(crate) fn to_reference(&self) -> (String, ReferenceTarget) {
         let Validity { from, until } = self.validity;
-        let stored: Stored = (seconds(from), seconds(until), self.issuer.map(|issuer| *issuer.as_bytes()));
-        (format!("{}/{}", self.name, self.key), Target(cid_of(&stored)))
+        let stored: StoredValidity = (seconds(from), seconds(until), self.issuer.map(|issuer| *issuer.as_bytes()));
+        (format!("{}/{}", self.name, self.key), ReferenceTarget(cid_of(&stored)))
     }
 
-    pub(crate) fn of_reference(name: &str, target: &Target) -> Option<Self> {
-        let ((name, key), (from, until, issuer)) = (name.split_once('/')?, target.record::<Stored>().ok()?);
+    pub(crate) fn of_reference(name: &str, target: &ReferenceTarget) -> Option<Self> {
+        let ((name, key), (from, until, issuer)) = (name.split_once('/')?, target.record::<StoredValidity>().ok()?);
         Self::parse(name, key, (from, until), issuer.map(KeyFingerprint::from_bytes))
     }
 

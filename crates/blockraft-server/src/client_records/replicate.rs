@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::Context;
-use blockraft_catalog::Target;
+use blockraft_catalog::ReferenceTarget;
 use blockraft_node::{Consistency, Node};
 use blockraft_transport_quic::KeyFingerprint;
 use blockraft_types::Position;
@@ -15,15 +15,15 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::{debug, warn};
 
-use crate::certificates::{ADMIN_FOLDER, AuthorityFolder, ISSUED};
+use crate::certificates::{ADMIN_FOLDER, CaDirectory, ISSUED};
 use crate::client_records::record::{COPY, CopiedRecord, IN_USE, KEYS, KeyRecord, encode_copy};
 use crate::lost_keys::LOST_KEYS;
-use crate::own_references::{self, Listing};
+use crate::own_references::{self, ReferenceListing};
 use crate::{durable_file, file_access};
 
 /// Runs until the node stops. Writes nothing while the volume and the cluster agree.
 pub(crate) async fn run(node: Node, volume: PathBuf) {
-    let mut task = Task { node, volume, scan: None, copied: None, settled: None, is_caught_up: false, warned: None };
+    let mut task = RecordReplicator { node, volume, scan: None, copied: None, settled: None, is_caught_up: false, warned: None };
     loop {
         let pause = match Box::pin(task.step()).await {
             // A command may be waiting for its record to appear in the copy.
@@ -38,10 +38,10 @@ pub(crate) async fn run(node: Node, volume: PathBuf) {
     }
 }
 
-struct Task {
+struct RecordReplicator {
     node: Node,
     volume: PathBuf,
-    scan: Option<Scan>,
+    scan: Option<VolumeScan>,
     /// The records in the volume's copy, if this task has checked it since the last scan.
     copied: Option<Vec<CopiedRecord>>,
     /// The catalog's position at which nothing was left to do for the last scan.
@@ -51,7 +51,7 @@ struct Task {
 }
 
 /// What the volume held when it was last read.
-struct Scan {
+struct VolumeScan {
     at: Instant,
     modified: [Option<SystemTime>; 2],
     /// How long the scan stands while `modified` stays the same.
@@ -60,7 +60,7 @@ struct Scan {
     admin: Option<KeyFingerprint>,
 }
 
-impl Task {
+impl RecordReplicator {
     /// Returns the number of changed records.
     async fn step(&mut self) -> Result<usize, anyhow::Error> {
         if self.node.current_leader().is_none() {
@@ -103,8 +103,8 @@ impl Task {
             }
             // Some file systems have coarse times, and miss a second change.
             let lifetime = if is_unchanged { IDLE_RESCAN_INTERVAL } else { RESCAN_INTERVAL };
-            let (records, admin) = AuthorityFolder::open(&volume)?.key_records()?;
-            Ok::<_, anyhow::Error>(Some(Scan { at: Instant::now(), modified, lifetime, records, admin }))
+            let (records, admin) = CaDirectory::open(&volume)?.key_records()?;
+            Ok::<_, anyhow::Error>(Some(VolumeScan { at: Instant::now(), modified, lifetime, records, admin }))
         };
         if let Some(scan) = spawn_blocking(read).await?? {
             (self.scan, self.copied, self.settled) = (Some(scan), None, None);
@@ -112,7 +112,7 @@ impl Task {
         Ok(())
     }
 
-    async fn copy(&mut self, listing: &Listing, revoked: &Listing) -> Result<(), anyhow::Error> {
+    async fn copy(&mut self, listing: &ReferenceListing, revoked: &ReferenceListing) -> Result<(), anyhow::Error> {
         let records = listing.iter().filter_map(|(name, target)| KeyRecord::of_reference(name, target));
         // Each volume has its own `admin` credentials, which the others' must not hide in `client list`.
         let records: Vec<_> = records
@@ -126,17 +126,17 @@ impl Task {
         Ok(())
     }
 
-    async fn publish(&mut self, listing: &Listing) -> Result<usize, anyhow::Error> {
+    async fn publish(&mut self, listing: &ReferenceListing) -> Result<usize, anyhow::Error> {
         let (node, Some(scan)) = (&self.node, &self.scan) else { return Ok(0) };
         let in_use = own_references::list(node, IN_USE, Consistency::Local).await?;
-        let admin = scan.admin.map(|key| Target::of_record(key.as_bytes())).transpose()?;
+        let admin = scan.admin.map(|key| ReferenceTarget::of_record(key.as_bytes())).transpose()?;
         own_references::set(node, IN_USE, &in_use, &node.status().node().to_string(), admin).await?;
         own_references::delete_those_of_removed(node, IN_USE, &in_use).await?;
 
         let now = UNIX_EPOCH + Duration::from_millis(node.cluster_time().now());
         // A renewal writes `issued/` before the credentials, so a new `admin` key may not look in use yet.
         let own = scan.records.iter().filter(|record| !record.is_admin() || INTERVAL <= scan.at.elapsed());
-        let Changes { changes, left_out } = changes(own, listing, now, RECORDS_MAX);
+        let ReferenceChanges { changes, left_out } = changes(own, listing, now, RECORDS_MAX);
         let count = changes.len();
         for (name, target) in changes {
             own_references::set(node, KEYS, listing, &name, target).await?;
@@ -157,8 +157,8 @@ impl Task {
 
 /// The next changes of references, in order.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Changes {
-    pub(super) changes: Vec<(String, Option<Target>)>,
+pub(super) struct ReferenceChanges {
+    pub(super) changes: Vec<(String, Option<ReferenceTarget>)>,
     /// The keys for which the cluster has no space.
     pub(super) left_out: usize,
 }
@@ -168,15 +168,15 @@ pub(super) struct Changes {
 /// An expired record is deleted only to make space, so that a wrong clock can't empty the list.
 pub(super) fn changes<'a>(
     own: impl IntoIterator<Item = &'a KeyRecord>,
-    listing: &Listing,
+    listing: &ReferenceListing,
     now: SystemTime,
     records_max: usize,
-) -> Changes {
+) -> ReferenceChanges {
     let mut expired = listing
         .iter()
         .filter(|(name, target)| KeyRecord::of_reference(name, target).is_some_and(|it| it.validity.until < now));
     let unexpired = own.into_iter().filter(|record| now <= record.validity.until).map(KeyRecord::to_reference);
-    let (mut next, mut added) = (Changes::default(), BTreeSet::new());
+    let (mut next, mut added) = (ReferenceChanges::default(), BTreeSet::new());
     for (name, target) in unexpired.filter(|(name, _)| !listing.contains_key(name)) {
         if ADDITIONS_MAX <= added.len() {
             break;

@@ -6,16 +6,16 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
-use blockraft_catalog::{Reserved, Target};
+use blockraft_catalog::{Reserved, ReferenceTarget};
 use blockraft_test_inputs::check_parser;
 use blockraft_transport_quic::KeyFingerprint;
 use blockraft_transport_quic::pki::authority::Validity;
 
-use crate::certificates::{AuthorityFolder, CertificateError, Signer};
+use crate::certificates::{CaDirectory, CertificateError, SigningAuthority};
 use crate::client_records::record::{CopiedRecord, IN_USE, KEYS, KeyRecord, decode_copy, encode_copy};
-use crate::client_records::replicate::{Changes, changes};
+use crate::client_records::replicate::{ReferenceChanges, changes};
 use crate::init::{self, InitOptions};
-use crate::own_references::Listing;
+use crate::own_references::ReferenceListing;
 
 fn record(key: u8, until: u64) -> KeyRecord {
     KeyRecord {
@@ -59,7 +59,7 @@ fn mutated_client_records_survive_encoding() {
     });
     let (name, target) = record(0xab, 300).to_reference();
     check_parser(&[Vec::from(target)], |bytes| {
-        let target = Target::try_from(bytes.to_vec()).ok();
+        let target = ReferenceTarget::try_from(bytes.to_vec()).ok();
         let Some(record) = target.and_then(|target| KeyRecord::of_reference(&name, &target)) else { return false };
         assert_eq!(KeyRecord::of_reference(&name, &record.to_reference().1), Some(record));
         true
@@ -69,14 +69,14 @@ fn mutated_client_records_survive_encoding() {
 #[test]
 fn expired_records_are_deleted_only_to_stay_within_the_limit() {
     let now = UNIX_EPOCH + Duration::from_secs(100);
-    let listing: Listing = [record(1, 50), record(2, 200)].iter().map(KeyRecord::to_reference).collect();
+    let listing: ReferenceListing = [record(1, 50), record(2, 200)].iter().map(KeyRecord::to_reference).collect();
     let own = [record(2, 200), record(3, 200), record(3, 200), record(4, 200), record(5, 50)];
     let add = |key| (record(key, 200).to_reference().0, Some(record(key, 200).to_reference().1));
     let delete = || (record(1, 50).to_reference().0, None);
-    assert_eq!(changes(&own, &listing, now, 4), Changes { changes: vec![add(3), add(4)], left_out: 0 });
-    assert_eq!(changes(&own, &listing, now, 3), Changes { changes: vec![add(3), delete(), add(4)], left_out: 0 });
-    assert_eq!(changes(&own, &listing, now, 2), Changes { changes: vec![delete(), add(3)], left_out: 1 });
-    assert_eq!(changes(&[], &listing, now, 2), Changes::default());
+    assert_eq!(changes(&own, &listing, now, 4), ReferenceChanges { changes: vec![add(3), add(4)], left_out: 0 });
+    assert_eq!(changes(&own, &listing, now, 3), ReferenceChanges { changes: vec![add(3), delete(), add(4)], left_out: 0 });
+    assert_eq!(changes(&own, &listing, now, 2), ReferenceChanges { changes: vec![delete(), add(3)], left_out: 1 });
+    assert_eq!(changes(&[], &listing, now, 2), ReferenceChanges::default());
 }
 
 /// Leaves the directory with only the cluster's copy of the client `laptop`, as on another member's volume.
@@ -93,7 +93,7 @@ fn another_members_client_is_listed_and_holds_its_name_and_the_old_ca_until_it_i
     let parent = tempfile::tempdir().unwrap();
     let (dir, laptop) = (parent.path().join("cluster"), "laptop".parse().unwrap());
     init::run(InitOptions { dir: dir.clone(), addresses: vec![SocketAddr::from(([127, 0, 0, 1], 1))] }).unwrap();
-    let mut authority = AuthorityFolder::open(&dir).unwrap();
+    let mut authority = CaDirectory::open(&dir).unwrap();
     authority.issue_client(&laptop, &parent.path().join("laptop")).unwrap();
     let (listed, (records, admin)) = (authority.clients().unwrap(), authority.key_records().unwrap());
     assert_eq!(records.len(), 2);
@@ -105,7 +105,7 @@ fn another_members_client_is_listed_and_holds_its_name_and_the_old_ca_until_it_i
     assert!(matches!(authority.issue_client(&laptop, &again), Err(CertificateError::NameTaken { .. })));
     authority.renew_authority().unwrap();
     authority.renew_client(&dir.join("client")).unwrap();
-    assert_eq!(authority.clients().unwrap()[1].signer, Signer::Predecessor);
+    assert_eq!(authority.clients().unwrap()[1].signer, SigningAuthority::Predecessor);
     let unused = authority.check_unused();
     assert!(
         matches!(&unused, Err(CertificateError::StillInUse { clients }) if clients.contains(&laptop)),
@@ -125,7 +125,7 @@ fn the_record_of_an_expired_key_is_listed_but_holds_no_name() {
     init::run(InitOptions { dir: dir.clone(), addresses: vec![SocketAddr::from(([127, 0, 0, 1], 1))] }).unwrap();
     fs::create_dir_all(dir.join("issued")).unwrap();
     fs::write(dir.join("issued/cluster.txt"), golden_copy()).unwrap();
-    let authority = AuthorityFolder::open(&dir).unwrap();
+    let authority = CaDirectory::open(&dir).unwrap();
     assert_eq!(authority.clients().unwrap().len(), 2);
     authority.issue_client(&"laptop".parse().unwrap(), &parent.path().join("laptop")).unwrap();
 }

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::Target;
-use blockraft_catalog::settings_records::{DENYLIST_PIN, Head, SETTINGS, SHORT_VALUE_BYTES_MAX};
+use blockraft_catalog::ReferenceTarget;
+use blockraft_catalog::settings_records::{DENYLIST_PIN, KeyRecord, SETTINGS, SHORT_VALUE_BYTES_MAX};
 use blockraft_client::{
-    Client, Consistency, GraphError, OnUnknown, PinExtent, PinOptions, PutError, UnpinExtents, UnpinOptions,
+    Client, Consistency, DagError, OnUnknownOutcome, PinExtent, PinOptions, PutError, UnpinExtents, UnpinOptions,
 };
-use blockraft_node_core::member::settings_store::Found;
+use blockraft_node_core::member::settings_store::SettingValue;
 use tracing::debug;
 
 use crate::cluster_settings::in_force::until_in_force;
-use crate::cluster_settings::list_file::{FILE_RULE, Layout, ListFile, appended, index_key};
+use crate::cluster_settings::list_file::{FILE_RULE, ListLayout, ListFile, appended, index_key};
 use crate::cluster_settings::values::{ClusterSettingError, listed, read, remove, text, write};
 use crate::settings::shared::{DENYLIST, NAMED_DENYLISTS_MAX, is_denylist};
 
@@ -20,7 +20,7 @@ use crate::settings::shared::{DENYLIST, NAMED_DENYLISTS_MAX, is_denylist};
 ///
 /// # Errors
 /// A request failed.
-pub async fn named_denylists(client: &Client) -> Result<Vec<String>, GraphError> {
+pub async fn named_denylists(client: &Client) -> Result<Vec<String>, DagError> {
     Ok(names(client).await?.into_iter().filter_map(|(key, is_set)| is_set.then_some(key)).collect())
 }
 
@@ -48,18 +48,18 @@ pub async fn appended_rules(client: &Client, key: &str) -> Result<String, Cluste
 }
 
 /// The key of every named list that ever existed, and whether it is set.
-async fn names(client: &Client) -> Result<Vec<(String, bool)>, GraphError> {
+async fn names(client: &Client) -> Result<Vec<(String, bool)>, DagError> {
     let heads = listed(client, &format!("{SETTINGS}{DENYLIST}."), Consistency::Linearizable).await?;
     let named = heads.into_iter().filter_map(|head| {
         let key = head.name.strip_prefix(SETTINGS).filter(|key| is_denylist(key))?.to_owned();
-        let is_unset = Target(head.current.target).record::<Head>().is_ok_and(|head| head.value.is_none());
+        let is_unset = ReferenceTarget(head.current.target).record::<KeyRecord>().is_ok_and(|head| head.value.is_none());
         Some((key, !is_unset))
     });
     Ok(named.collect())
 }
 
 /// The whole text of a list.
-pub(super) async fn list_text(client: &Client, key: &str, found: &Found) -> Result<String, ClusterSettingError> {
+pub(super) async fn list_text(client: &Client, key: &str, found: &SettingValue) -> Result<String, ClusterSettingError> {
     let value = text(found, key)?;
     if !value.contains(FILE_RULE) {
         return Ok(value);
@@ -78,7 +78,7 @@ pub(super) async fn list_text(client: &Client, key: &str, found: &Found) -> Resu
 
 async fn read_file(client: &Client, key: &str, value: &str) -> Result<Option<String>, ClusterSettingError> {
     let (_, index) = read_index(client, key).await?;
-    let Some(Layout { before, chunks, after }) = Layout::of(value, &index) else { return Ok(None) };
+    let Some(ListLayout { before, chunks, after }) = ListLayout::of(value, &index) else { return Ok(None) };
     let mut bytes = before.as_bytes().to_vec();
     for chunk in chunks {
         let block = client.get(chunk, Consistency::Linearizable).await.map_err(|error| block_failure(key, error))?;
@@ -97,7 +97,7 @@ async fn read_file(client: &Client, key: &str, value: &str) -> Result<Option<Str
 pub(super) async fn append_in_catalog(
     client: &Client,
     key: &str,
-    found: Found,
+    found: SettingValue,
     value: &str,
 ) -> Result<(), ClusterSettingError> {
     if key != DENYLIST && found.claim.value.is_none() {
@@ -110,7 +110,7 @@ pub(super) async fn append_in_catalog(
 pub(super) async fn replace_list(
     client: &Client,
     key: &str,
-    found: Found,
+    found: SettingValue,
     list: &str,
 ) -> Result<(), ClusterSettingError> {
     if key != DENYLIST && found.claim.value.is_none() {
@@ -175,7 +175,7 @@ async fn check_new_name(client: &Client, key: &str) -> Result<(), ClusterSetting
 /// Stores and pins a file. Returns false if the cluster's `block_bytes_max` is too small for it.
 async fn upload(client: &Client, key: &str, file: &ListFile, blocks: Vec<Block>) -> Result<bool, ClusterSettingError> {
     let import = client.open_import().await?;
-    let failed = client.put_many(blocks, OnUnknown::default()).await.into_iter().find_map(Result::err);
+    let failed = client.put_many(blocks, OnUnknownOutcome::default()).await.into_iter().find_map(Result::err);
     let stored = match failed {
         None => {
             let (pins, options) = (client.pin_set(), PinOptions::new(PinExtent::Recursive).named(DENYLIST_PIN));
@@ -189,7 +189,7 @@ async fn upload(client: &Client, key: &str, file: &ListFile, blocks: Vec<Block>)
 }
 
 /// A damaged index counts as empty, so that the list stays replaceable.
-async fn read_index(client: &Client, key: &str) -> Result<(Found, String), ClusterSettingError> {
+async fn read_index(client: &Client, key: &str) -> Result<(SettingValue, String), ClusterSettingError> {
     let found = read(client, &index_key(key)).await?;
     let index = found.texts.as_ref().map(|texts| texts.concat()).unwrap_or_default();
     Ok((found, index))

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::Target;
-use blockraft_catalog::settings_records::Head;
-use blockraft_client::internal::reports::Asked;
-use blockraft_client::{Client, Consistency, GraphError, ListedReference};
+use blockraft_catalog::ReferenceTarget;
+use blockraft_catalog::settings_records::KeyRecord;
+use blockraft_client::internal::reports::QueriedMember;
+use blockraft_client::{Client, Consistency, DagError, ListedReference};
 use blockraft_node::internal::SETTINGS;
 use blockraft_types::NodeId;
 use serde::de::DeserializeOwned;
 
-use crate::cluster_settings::records::{NO_GATEWAY, STANCES, Stance};
+use crate::cluster_settings::records::{NO_GATEWAY, STANCES, SettingReport};
 use crate::cluster_settings::values::listed;
 use crate::settings::shared::{DENYLIST, KEYS};
 
@@ -20,16 +20,16 @@ use crate::settings::shared::{DENYLIST, KEYS};
 ///
 /// # Errors
 /// A request failed.
-pub async fn differences(client: &Client, nodes: &[Asked]) -> Result<Vec<String>, GraphError> {
+pub async fn differences(client: &Client, nodes: &[QueriedMember]) -> Result<Vec<String>, DagError> {
     let records = listed(client, STANCES, Consistency::Local).await?;
     let heads = listed(client, SETTINGS, Consistency::Local).await?;
     let marks = listed(client, NO_GATEWAY, Consistency::Local).await?;
     let stances = |node: NodeId| Some((node, record(&records, &format!("{STANCES}{}", node.0))?));
     let members = nodes.iter().filter_map(|(member, _)| stances(member.node));
     let is_set =
-        |key: &str| record::<Head>(&heads, &format!("{SETTINGS}{key}")).is_some_and(|head| head.value.is_some());
+        |key: &str| record::<KeyRecord>(&heads, &format!("{SETTINGS}{key}")).is_some_and(|head| head.value.is_some());
     let mut sentences = compare(&members.collect(), is_set);
-    let lacks_gateway = |(member, _): &Asked| record::<()>(&marks, &format!("{NO_GATEWAY}{}", member.node.0)).is_some();
+    let lacks_gateway = |(member, _): &QueriedMember| record::<()>(&marks, &format!("{NO_GATEWAY}{}", member.node.0)).is_some();
     if !nodes.is_empty() && nodes.iter().all(lacks_gateway) {
         sentences.push(UNSERVED.to_owned());
     }
@@ -40,10 +40,10 @@ const UNSERVED: &str = "no member can serve http_sites, because none has a gatew
     blockraft.toml of a member, and restart that member";
 
 fn record<R: DeserializeOwned>(all: &[ListedReference], name: &str) -> Option<R> {
-    Target(all.iter().find(|listed| listed.name == name)?.current.target.clone()).record().ok()
+    ReferenceTarget(all.iter().find(|listed| listed.name == name)?.current.target.clone()).record().ok()
 }
 
-fn compare(members: &BTreeMap<NodeId, Vec<Stance>>, is_set: impl Fn(&str) -> bool) -> Vec<String> {
+fn compare(members: &BTreeMap<NodeId, Vec<SettingReport>>, is_set: impl Fn(&str) -> bool) -> Vec<String> {
     let mut sentences = Vec::new();
     for (place, key) in KEYS.iter().enumerate() {
         let mut groups = BTreeMap::<_, Vec<String>>::new();
@@ -76,12 +76,12 @@ mod tests {
     use blockraft_types::NodeId;
 
     use super::compare;
-    use crate::cluster_settings::records::Stance;
+    use crate::cluster_settings::records::SettingReport;
     use crate::settings::shared::KEYS;
 
     #[test]
     fn a_value_of_the_cluster_ends_every_difference_but_that_of_denylists() {
-        let own = vec![Stance { own: Some([0xff; 4]), fails: false }; KEYS.len()];
+        let own = vec![SettingReport { own: Some([0xff; 4]), fails: false }; KEYS.len()];
         let _fits = cid_of(&own);
         let mut members = [1, 2].map(|node| (NodeId(node), own.clone())).into();
         assert!(compare(&members, |_| false).is_empty());

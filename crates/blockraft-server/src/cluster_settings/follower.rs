@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use blockraft_catalog::settings_records::{Head, SHORT_VALUE_BYTES_MAX, Stored, VALUE_BYTES_MAX};
-use blockraft_http::{ActiveDenylist, Hosts};
+use blockraft_catalog::settings_records::{KeyRecord, SHORT_VALUE_BYTES_MAX, StoredChunk, VALUE_BYTES_MAX};
+use blockraft_http::{ActiveDenylist, VirtualHosts};
 use blockraft_node::internal::{SETTINGS, SettingsWatch};
 use blockraft_node::{ColdPolicy, Consistency, Node, ReadError};
 use blockraft_protocol::client::SettingStatus;
@@ -20,34 +20,34 @@ use tokio::task::{spawn_blocking, yield_now};
 use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
-use crate::cluster_settings::kept::{Kept, LongDenylist};
+use crate::cluster_settings::kept::{SettingsCache, LongDenylist};
 use crate::cluster_settings::list_file::{FILE_RULE, index_key};
 use crate::cluster_settings::list_load::{DAMAGED, ListLoad, PAGES_MAX, interim_key};
-use crate::cluster_settings::reporter::{Listeners, Reporter};
+use crate::cluster_settings::reporter::{ListenerProblems, SettingsReporter};
 use crate::cluster_settings::sites::keep_sites;
-use crate::settings::shared::{DENYLIST, SHARE, Shared, Values, is_denylist};
+use crate::settings::shared::{DENYLIST, SHARE, EffectiveSettings, ClusterValues, is_denylist};
 
 /// A member's own settings, and the last known ones of the cluster.
-pub(crate) struct Known {
-    own: Shared,
+pub(crate) struct KnownSettings {
+    own: EffectiveSettings,
     data_dir: PathBuf,
-    kept: Arc<Kept>,
+    kept: Arc<SettingsCache>,
 }
 
-pub(crate) struct Follower {
+pub(crate) struct SettingsFollower {
     node: Node,
     watch: SettingsWatch,
-    known: Known,
+    known: KnownSettings,
     /// The index of the last change that was read from the catalog.
     read: Option<u64>,
     /// The runs from which the known values were read. A run never changes.
-    runs: BTreeMap<String, Vec<Stored>>,
+    runs: BTreeMap<String, Vec<StoredChunk>>,
     /// The known value of each denylist in force, possibly an earlier one.
-    lists: Values,
+    lists: ClusterValues,
     /// The placeholder of each long denylist that was read from the cluster, and copied to the data directory.
-    copied: Values,
+    copied: ClusterValues,
     /// The long denylists whose latest version isn't in force yet.
-    pending: BTreeMap<String, Pending>,
+    pending: BTreeMap<String, PendingDenylist>,
     /// The problems of the values that couldn't be read from the catalog.
     unreadable: BTreeMap<String, String>,
     /// Whether the member has caught up since it last had no leader. Only then do the commands that change a list
@@ -57,15 +57,15 @@ pub(crate) struct Follower {
     is_unsaved: bool,
     /// Whether a change was obeyed without reading the other values.
     is_check_due: bool,
-    in_force: Shared,
+    in_force: EffectiveSettings,
     denylist: ActiveDenylist,
-    hosts: watch::Sender<Arc<Hosts>>,
+    hosts: watch::Sender<Arc<VirtualHosts>>,
     unusable: watch::Sender<BTreeSet<String>>,
-    listeners: watch::Sender<Listeners>,
+    listeners: watch::Sender<ListenerProblems>,
 }
 
 #[derive(Clone)]
-struct Pending {
+struct PendingDenylist {
     load: Arc<ListLoad>,
     /// Whether requests wait for the next attempt.
     holds_requests: bool,
@@ -75,10 +75,10 @@ struct Pending {
     problem: Option<String>,
 }
 
-impl Known {
+impl KnownSettings {
     /// Blocks on the file.
-    pub(crate) fn read(data_dir: &Path, own: Shared) -> Self {
-        Self { own, data_dir: data_dir.to_owned(), kept: Arc::new(Kept::read(data_dir)) }
+    pub(crate) fn read(data_dir: &Path, own: EffectiveSettings) -> Self {
+        Self { own, data_dir: data_dir.to_owned(), kept: Arc::new(SettingsCache::read(data_dir)) }
     }
 
     /// The policy to start the node with.
@@ -87,22 +87,22 @@ impl Known {
     }
 }
 
-impl Follower {
+impl SettingsFollower {
     /// Puts in force what the member knows by itself.
-    pub(crate) async fn start(node: &Node, known: Known, denylist: ActiveDenylist) -> Self {
+    pub(crate) async fn start(node: &Node, known: KnownSettings, denylist: ActiveDenylist) -> Self {
         let mut follower = Self {
             node: node.clone(),
             watch: SettingsWatch::new(node.clone()),
             read: None,
             runs: BTreeMap::new(),
-            lists: Values::new(),
-            copied: Values::new(),
+            lists: ClusterValues::new(),
+            copied: ClusterValues::new(),
             pending: BTreeMap::new(),
             unreadable: BTreeMap::new(),
             is_current: false,
             is_unsaved: false,
             is_check_due: false,
-            in_force: Shared { cold: known.cold(), collection: node.collection_policy(), ..Shared::default() },
+            in_force: EffectiveSettings { cold: known.cold(), collection: node.collection_policy(), ..EffectiveSettings::default() },
             known,
             denylist,
             hosts: watch::Sender::default(),
@@ -111,7 +111,7 @@ impl Follower {
         };
         follower.look().await;
         if follower.read.is_none() {
-            follower.obey(Kept::clone(&follower.known.kept), None).await;
+            follower.obey(SettingsCache::clone(&follower.known.kept), None).await;
         }
         let loads: Vec<_> = follower.pending.values().map(|pending| Arc::clone(&pending.load)).collect();
         for load in loads {
@@ -120,12 +120,12 @@ impl Follower {
         follower
     }
 
-    pub(crate) fn hosts(&self) -> watch::Receiver<Arc<Hosts>> {
+    pub(crate) fn hosts(&self) -> watch::Receiver<Arc<VirtualHosts>> {
         self.hosts.subscribe()
     }
 
     /// To be set once the member serves HTTP.
-    pub(crate) fn listeners(&self) -> watch::Sender<Listeners> {
+    pub(crate) fn listeners(&self) -> watch::Sender<ListenerProblems> {
         self.listeners.clone()
     }
 
@@ -134,7 +134,7 @@ impl Follower {
         let (node, denylist) = (self.node.clone(), self.denylist.clone());
         let (own, unusable) = (self.known.own.unusual(), self.unusable.subscribe());
         let reporter =
-            Reporter { node, own, denylist, unusable, hosts: self.hosts(), listeners: self.listeners.subscribe() };
+            SettingsReporter { node, own, denylist, unusable, hosts: self.hosts(), listeners: self.listeners.subscribe() };
         tokio::join!(reporter.run(), keep_sites(self.node.clone(), self.hosts()), self.follow());
     }
 
@@ -191,7 +191,7 @@ impl Follower {
         else {
             return;
         };
-        let (mut kept, is_latest) = (Kept::clone(&self.known.kept), pending.load.placeholder == load.placeholder);
+        let (mut kept, is_latest) = (SettingsCache::clone(&self.known.kept), pending.load.placeholder == load.placeholder);
         pending.holds_requests &= !is_latest;
         pending.problem = loaded.as_ref().err().cloned();
         if is_latest {
@@ -239,12 +239,12 @@ impl Follower {
             found = self.watch.look()?;
         }
         if self.read != Some(found.changed.0) {
-            let (mut values, mut problems, mut read) = (Values::new(), BTreeMap::new(), BTreeMap::new());
-            let mut pending = BTreeMap::<String, Pending>::new();
+            let (mut values, mut problems, mut read) = (ClusterValues::new(), BTreeMap::new(), BTreeMap::new());
+            let mut pending = BTreeMap::<String, PendingDenylist>::new();
             // In reverse, a list's index comes before the list.
             for (name, reference) in found.all.iter().rev() {
                 let key = name.as_str().trim_start_matches(SETTINGS);
-                let text = match reference.target.record::<Head>().map(|head| head.value) {
+                let text = match reference.target.record::<KeyRecord>().map(|head| head.value) {
                     Ok(None) => continue,
                     Ok(Some(runs)) if self.runs.get(key) == Some(&runs) => {
                         self.is_check_due = true;
@@ -282,7 +282,7 @@ impl Follower {
                 return Ok(());
             }
             (self.read, self.runs, self.pending, self.unreadable) = (Some(found.changed.0), read, pending, problems);
-            self.obey(Kept { changed: found.changed.0, values }, None).await;
+            self.obey(SettingsCache { changed: found.changed.0, values }, None).await;
         } else if core::mem::take(&mut self.is_check_due) {
             // No request waits now. The next look reports a damaged value, which a new member couldn't read.
             for (key, runs) in core::mem::take(&mut self.runs) {
@@ -301,7 +301,7 @@ impl Follower {
     }
 
     /// `None` if this version is in force.
-    fn pending_for(&self, load: ListLoad) -> Option<Pending> {
+    fn pending_for(&self, load: ListLoad) -> Option<PendingDenylist> {
         let key = &load.key;
         if [&self.lists, &self.copied, &self.known.kept.values].iter().all(|it| it.get(key) == Some(&load.placeholder))
         {
@@ -314,7 +314,7 @@ impl Follower {
             || earlier.is_some_and(|it| it.holds_requests)
             || self.unusable.borrow().contains(key) && !self.lists.contains_key(key);
         let problem = earlier.filter(|it| load.value.starts_with(&it.load.value)).and_then(|it| it.problem.clone());
-        Some(Pending { load: Arc::new(load), holds_requests, due: Instant::now(), problem })
+        Some(PendingDenylist { load: Arc::new(load), holds_requests, due: Instant::now(), problem })
     }
 
     /// A member that has no version of one of the cluster's denylists serves nothing, rather than everything.
@@ -332,7 +332,7 @@ impl Follower {
         }
     }
 
-    async fn text(&self, key: &str, runs: &[Stored]) -> Result<Option<String>, ReadError> {
+    async fn text(&self, key: &str, runs: &[StoredChunk]) -> Result<Option<String>, ReadError> {
         let ((sender, mut pages), mut bytes) = (mpsc::channel::<Vec<u8>>(PAGES_MAX), Vec::new());
         let collect = async {
             while let Some(page) = pages.recv().await {
@@ -344,7 +344,7 @@ impl Follower {
     }
 
     /// Sends the bytes of a value, and returns whether it has all its parts.
-    async fn send_pages(&self, key: &str, runs: &[Stored], pages: mpsc::Sender<Vec<u8>>) -> Result<bool, ReadError> {
+    async fn send_pages(&self, key: &str, runs: &[StoredChunk], pages: mpsc::Sender<Vec<u8>>) -> Result<bool, ReadError> {
         if VALUE_BYTES_MAX < length(runs) {
             return Ok(false);
         }
@@ -369,7 +369,7 @@ impl Follower {
         Ok(true)
     }
 
-    async fn obey(&mut self, kept: Kept, long: Option<(String, LongDenylist)>) {
+    async fn obey(&mut self, kept: SettingsCache, long: Option<(String, LongDenylist)>) {
         let (mut problems, mut untried) = (self.unreadable.clone(), BTreeSet::new());
         for (key, pending) in &self.pending {
             problems.extend(pending.problem.clone().map(|problem| (key.clone(), problem)));
@@ -446,7 +446,7 @@ fn is_long_denylist(key: &str, value: &str) -> bool {
     is_denylist(key) && (SHORT_VALUE_BYTES_MAX < value.len() || value.contains(FILE_RULE))
 }
 
-fn length(runs: &[Stored]) -> usize {
+fn length(runs: &[StoredChunk]) -> usize {
     runs.iter().map(|run| run.bytes).fold(0, usize::saturating_add)
 }
 

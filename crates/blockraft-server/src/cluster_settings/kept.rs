@@ -14,27 +14,27 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use crate::durable_file;
-use crate::settings::shared::{DENYLIST, Values, is_denylist};
+use crate::settings::shared::{DENYLIST, ClusterValues, is_denylist};
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct Kept {
+pub(super) struct SettingsCache {
     /// The index of the last change.
     pub(super) changed: u64,
     /// A long denylist appears as [`PLACEHOLDER`] and the hash of its value.
-    pub(super) values: Values,
+    pub(super) values: ClusterValues,
 }
 
 /// A long denylist that was read.
 pub(super) struct LongDenylist {
     pub(super) rules: Denylist,
-    /// The file with the text, for [`Kept::write`]. The rules apply even if the disk is full.
+    /// The file with the text, for [`SettingsCache::write`]. The rules apply even if the disk is full.
     pub(super) staged: io::Result<File>,
 }
 
 /// Reads pages as one text.
-struct Pages<I>(Cursor<Vec<u8>>, I);
+struct PageReader<I>(Cursor<Vec<u8>>, I);
 
-impl Kept {
+impl SettingsCache {
     /// Without a readable file, the catalog alone counts.
     pub(super) fn read(data_dir: &Path) -> Self {
         let path = data_dir.join(SETTINGS_FILE);
@@ -95,7 +95,7 @@ impl LongDenylist {
                 staged = Err(error);
             }
         });
-        let rules = Denylist::from_reader(BufReader::new(Pages(Cursor::default(), pages))).ok()?;
+        let rules = Denylist::from_reader(BufReader::new(PageReader(Cursor::default(), pages))).ok()?;
         Some(Self { rules, staged })
     }
 
@@ -105,7 +105,7 @@ impl LongDenylist {
     }
 }
 
-impl<I: Iterator<Item = Vec<u8>>> Read for Pages<I> {
+impl<I: Iterator<Item = Vec<u8>>> Read for PageReader<I> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.0.position() == self.0.get_ref().len() as u64
             && let Some(page) = self.1.next()
@@ -133,7 +133,7 @@ pub(super) const PLACEHOLDER: &str = "//see-cluster-denylist:";
 
 #[cfg(test)]
 mod tests {
-    use super::{DENYLIST, DENYLIST_FILE, Kept, LongDenylist, PLACEHOLDER};
+    use super::{DENYLIST, DENYLIST_FILE, SettingsCache, LongDenylist, PLACEHOLDER};
 
     #[test]
     fn a_long_denylist_has_its_own_file_until_it_is_unset() {
@@ -142,11 +142,11 @@ mod tests {
         let long =
             LongDenylist::read(dir, DENYLIST, list.as_bytes().chunks(3).flat_map(|page| [page.to_vec(), Vec::new()]))
                 .unwrap();
-        let kept = Kept { changed: 9, values: [(DENYLIST.to_owned(), PLACEHOLDER.to_owned())].into() };
+        let kept = SettingsCache { changed: 9, values: [(DENYLIST.to_owned(), PLACEHOLDER.to_owned())].into() };
         kept.write(dir, &kept, [(DENYLIST.to_owned(), long.staged)].into()).unwrap();
         kept.write(dir, &kept, [].into()).unwrap();
-        assert_eq!([long.rules.len(), Kept::read(dir).denylist(dir, DENYLIST).unwrap().len()], [2, 2]);
-        Kept::default().write(dir, &kept, [].into()).unwrap();
+        assert_eq!([long.rules.len(), SettingsCache::read(dir).denylist(dir, DENYLIST).unwrap().len()], [2, 2]);
+        SettingsCache::default().write(dir, &kept, [].into()).unwrap();
         assert!(kept.denylist(dir, DENYLIST).unwrap_err().contains(DENYLIST_FILE));
     }
 }

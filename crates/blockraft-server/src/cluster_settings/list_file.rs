@@ -19,7 +19,7 @@ pub(super) struct ListFile {
 }
 
 /// The text of a list in order: `before`, the chunks, and `after` on a new line.
-pub(super) struct Layout<'a> {
+pub(super) struct ListLayout<'a> {
     pub(super) before: &'a str,
     pub(super) chunks: Vec<Multihash>,
     pub(super) after: &'a str,
@@ -69,7 +69,7 @@ impl ListFile {
     }
 }
 
-impl<'a> Layout<'a> {
+impl<'a> ListLayout<'a> {
     /// `None` if the value names a file that the index lacks, or several files.
     pub(super) fn of(value: &'a str, index: &str) -> Option<Self> {
         let Some((before, rest)) = value.split_once(FILE_RULE) else {
@@ -105,7 +105,7 @@ const CHUNKS_MAX: usize = blockraft_catalog::settings_records::VALUE_BYTES_MAX.d
 mod tests {
     use blockraft_http::Denylist;
 
-    use super::{Layout, ListFile};
+    use super::{ListLayout, ListFile};
 
     #[test]
     fn the_root_has_the_bytes_that_release_0_5_wrote() {
@@ -124,9 +124,9 @@ mod tests {
 
         let value = new.value() + "/ipns/appended.test";
         assert_eq!(value.parse::<Denylist>().unwrap().len(), 2);
-        let layout = Layout::of(&value, &index).unwrap();
+        let layout = ListLayout::of(&value, &index).unwrap();
         assert_eq!((layout.before, &layout.chunks, layout.after), ("", &new.chunks, "/ipns/appended.test"));
-        assert!(Layout::of(&value, &old.index_entry()).is_none());
-        assert!(Layout::of(&(old.value() + &value), &index).is_none());
+        assert!(ListLayout::of(&value, &old.index_entry()).is_none());
+        assert!(ListLayout::of(&(old.value() + &value), &index).is_none());
     }
 }

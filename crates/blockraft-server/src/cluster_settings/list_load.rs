@@ -11,7 +11,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use crate::cluster_settings::kept::{LongDenylist, PLACEHOLDER};
-use crate::cluster_settings::list_file::{Layout, ListFile, appended};
+use crate::cluster_settings::list_file::{ListLayout, ListFile, appended};
 
 /// What a member needs to read one version of a list.
 pub(super) struct ListLoad {
@@ -40,7 +40,7 @@ impl ListLoad {
 
     /// The list, or the problem with it. A block may take `block_time`.
     pub(super) async fn run(&self, node: &Node, data_dir: &Path, block_time: Duration) -> Result<LongDenylist, String> {
-        let layout = Layout::of(&self.value, &self.index).ok_or(DAMAGED)?;
+        let layout = ListLayout::of(&self.value, &self.index).ok_or(DAMAGED)?;
         let ((sender, mut pages), dir, key) = (mpsc::channel(PAGES_MAX), data_dir.to_owned(), self.key.clone());
         let parsed =
             spawn_blocking(move || LongDenylist::read(&dir, &key, core::iter::from_fn(|| pages.blocking_recv())));
@@ -52,7 +52,7 @@ impl ListLoad {
 
 async fn send_text(
     node: &Node,
-    layout: Layout<'_>,
+    layout: ListLayout<'_>,
     pages: mpsc::Sender<Vec<u8>>,
     block_time: Duration,
 ) -> Result<(), String> {

@@ -3,19 +3,19 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use blockraft_catalog::Target;
+use blockraft_catalog::ReferenceTarget;
 use blockraft_catalog::settings_records::{PIN_EXPIRY_PAUSED, SHORT_VALUE_BYTES_MAX, VALUE_BYTES_MAX};
-use blockraft_client::{Client, Consistency, GraphError};
-use blockraft_http::{Denylist, Hosts};
-use blockraft_node_core::member::settings_store::{self, Found};
+use blockraft_client::{Client, Consistency, DagError};
+use blockraft_http::{Denylist, VirtualHosts};
+use blockraft_node_core::member::settings_store::{self, SettingValue};
 use tokio::time::{Instant, sleep};
 
 use crate::cluster_settings::denylists::{INLINE_BYTES_MAX, append_in_catalog, list_text, remove_list, replace_list};
 use crate::cluster_settings::in_force::until_in_force;
 use crate::cluster_settings::list_file::FILE_RULE;
-use crate::cluster_settings::records::{STANCES, Stance};
-use crate::cluster_settings::values::{ClusterSettingError, References, failed, listed, read, remove, text, write};
-use crate::settings::shared::{DENYLIST, KEYS, Shared, check_key, checked, is_denylist};
+use crate::cluster_settings::records::{STANCES, SettingReport};
+use crate::cluster_settings::values::{ClusterSettingError, SettingReferences, failed, listed, read, remove, text, write};
+use crate::settings::shared::{DENYLIST, KEYS, EffectiveSettings, check_key, checked, is_denylist};
 
 /// Gives a setting a value at all members. They see the old value or the whole new one.
 ///
@@ -145,12 +145,12 @@ async fn insert_sites(client: &Client, added: &BTreeMap<String, String>) -> Resu
 /// # Errors
 /// See [`ClusterSettingError`]. The call may be repeated after any error.
 pub async fn remove_site(client: &Client, host: &str) -> Result<bool, ClusterSettingError> {
-    let mut removed = Hosts::default();
+    let mut removed = VirtualHosts::default();
     removed.add_site(host, "any").map_err(|error| ClusterSettingError::Invalid(error.to_string()))?;
     retry_overtaken(|| remove_sites(client, &removed)).await
 }
 
-async fn remove_sites(client: &Client, removed: &Hosts) -> Result<bool, ClusterSettingError> {
+async fn remove_sites(client: &Client, removed: &VirtualHosts) -> Result<bool, ClusterSettingError> {
     let (found, mut all) = sites_to_change(client).await?;
     let existed = removed.sites().any(|(normalised, _)| all.remove(normalised).is_some());
     if existed {
@@ -168,7 +168,7 @@ pub async fn list_sites(client: &Client) -> Result<Option<BTreeMap<String, Strin
     get(client, SITES).await?.as_deref().map(stored_sites).transpose()
 }
 
-async fn sites_to_change(client: &Client) -> Result<(Found, BTreeMap<String, String>), ClusterSettingError> {
+async fn sites_to_change(client: &Client) -> Result<(SettingValue, BTreeMap<String, String>), ClusterSettingError> {
     let found = read(client, SITES).await?;
     if found.claim.value.is_none() && has_own_sites(client).await? {
         let problem = "members have http_sites in their own settings, which the cluster's list would override: \
@@ -183,21 +183,21 @@ fn stored_sites(value: &str) -> Result<BTreeMap<String, String>, ClusterSettingE
     valid(SITES, value).map(sites_of).map_err(|_| ClusterSettingError::Foreign(SITES.to_owned()))
 }
 
-async fn write_sites(client: &Client, found: Found, all: &BTreeMap<String, String>) -> Result<(), ClusterSettingError> {
+async fn write_sites(client: &Client, found: SettingValue, all: &BTreeMap<String, String>) -> Result<(), ClusterSettingError> {
     let all: Vec<String> = all.iter().map(|(host, name)| format!("{host}={name}")).collect();
     write(client, SITES, found, valid(SITES, &all.join(","))?).await
 }
 
 /// Whether a member reports sites from its settings file or environment.
-async fn has_own_sites(client: &Client) -> Result<bool, GraphError> {
+async fn has_own_sites(client: &Client) -> Result<bool, DagError> {
     let records = listed(client, STANCES, Consistency::Linearizable).await?;
-    let members = records.into_iter().filter_map(|listed| Target(listed.current.target).record::<Vec<Stance>>().ok());
+    let members = records.into_iter().filter_map(|listed| ReferenceTarget(listed.current.target).record::<Vec<SettingReport>>().ok());
     Ok(members.flat_map(|stances| KEYS.iter().zip(stances)).any(|(key, stance)| *key == SITES && stance.own.is_some()))
 }
 
 /// The references by normalised host name.
 fn sites_of(value: &str) -> BTreeMap<String, String> {
-    let (shared, _) = Shared::default().under(&[(SITES.to_owned(), value.to_owned())].into());
+    let (shared, _) = EffectiveSettings::default().under(&[(SITES.to_owned(), value.to_owned())].into());
     shared.hosts.sites().map(|(host, name)| (host.to_owned(), name.to_owned())).collect()
 }
 
@@ -227,7 +227,7 @@ pub async fn get(client: &Client, key: &str) -> Result<Option<String>, ClusterSe
 /// See [`ClusterSettingError`].
 pub async fn is_pin_expiry_paused(client: &Client) -> Result<bool, ClusterSettingError> {
     let found =
-        settings_store::read(&References(client, Consistency::Local), PIN_EXPIRY_PAUSED).await.map_err(failed)?;
+        settings_store::read(&SettingReferences(client, Consistency::Local), PIN_EXPIRY_PAUSED).await.map_err(failed)?;
     Ok(found.texts.is_none_or(|texts| found.claim.value.is_some() && texts.concat() != "false"))
 }
 
@@ -235,7 +235,7 @@ pub async fn is_pin_expiry_paused(client: &Client) -> Result<bool, ClusterSettin
 ///
 /// # Errors
 /// A request failed.
-pub async fn list(client: &Client) -> Result<BTreeMap<&'static str, Result<String, ClusterSettingError>>, GraphError> {
+pub async fn list(client: &Client) -> Result<BTreeMap<&'static str, Result<String, ClusterSettingError>>, DagError> {
     let mut values = BTreeMap::new();
     for key in KEYS {
         match get(client, key).await {

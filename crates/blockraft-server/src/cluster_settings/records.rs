@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// What a member says of one key. Its record has a list of these; there are no records while all have the defaults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Stance {
+pub(super) struct SettingReport {
     /// A digest of the member's own value; `None` for the default.
     pub(super) own: Option<[u8; 4]>,
     /// Whether the member can't use the cluster's value, or a part of it.

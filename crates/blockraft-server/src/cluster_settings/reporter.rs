@@ -6,35 +6,35 @@ use std::sync::Arc;
 
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_catalog::{Label, ReferenceChange, Reserved, Target};
-use blockraft_http::{ActiveDenylist, Hosts};
+use blockraft_catalog::{Label, ReferenceChange, Reserved, ReferenceTarget};
+use blockraft_http::{ActiveDenylist, VirtualHosts};
 use blockraft_node::token::TOKENS;
 use blockraft_node::{Consistency, Node};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::debug;
 
-use crate::cluster_settings::records::{NO_GATEWAY, OPEN_LOOPBACK, STANCES, Stance};
-use crate::settings::shared::{DENYLIST, KEYS, Values};
+use crate::cluster_settings::records::{NO_GATEWAY, OPEN_LOOPBACK, STANCES, SettingReport};
+use crate::settings::shared::{DENYLIST, KEYS, ClusterValues};
 
-pub(super) struct Reporter {
+pub(super) struct SettingsReporter {
     pub(super) node: Node,
     /// The member's values that aren't the defaults.
-    pub(super) own: Values,
+    pub(super) own: ClusterValues,
     pub(super) denylist: ActiveDenylist,
     /// The keys whose value in the cluster the member can't use.
     pub(super) unusable: watch::Receiver<BTreeSet<String>>,
-    pub(super) hosts: watch::Receiver<Arc<Hosts>>,
-    pub(super) listeners: watch::Receiver<Listeners>,
+    pub(super) hosts: watch::Receiver<Arc<VirtualHosts>>,
+    pub(super) listeners: watch::Receiver<ListenerProblems>,
 }
 
 /// What the member's HTTP listeners lack. Everything is false until they have started.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Listeners {
+pub(crate) struct ListenerProblems {
     pub(crate) lacks_gateway: bool,
 }
 
-impl Reporter {
+impl SettingsReporter {
     /// Nothing is written while the record is right.
     pub(super) async fn run(self) {
         loop {
@@ -55,15 +55,15 @@ impl Reporter {
             node.memberships().borrow().membership.members().map(|(id, _)| format!("{STANCES}{}", id.0)).collect();
         let name = Label::new(format!("{STANCES}{}", node.status().node().0))?;
         let expected = records.iter().find(|(other, _)| *other == name).map(|(_, record)| record.target.clone());
-        let stances: Vec<Stance> = KEYS.iter().map(|key| self.stance(key)).collect();
+        let stances: Vec<SettingReport> = KEYS.iter().map(|key| self.stance(key)).collect();
         let others = records.iter().filter(|(other, _)| *other != name);
         // A single node can't differ from others, but adding a site must not override the node's own sites.
         let is_reported = 1 < members.len() || self.own.contains_key("http_sites");
         let is_needed = stances.iter().any(|stance| stance.fails || stance.own.is_some() && is_reported)
             || others
-                .flat_map(|(_, record)| record.target.record::<Vec<Stance>>().unwrap_or_default())
+                .flat_map(|(_, record)| record.target.record::<Vec<SettingReport>>().unwrap_or_default())
                 .any(|stance| stance.own.is_some());
-        let target = is_needed.then(|| Target(cid_of(&stances)));
+        let target = is_needed.then(|| ReferenceTarget(cid_of(&stances)));
         if expected != target && members.iter().any(|member| member == name.as_str()) {
             node.change_reference(ReferenceChange { name, expected, target }).await?;
         }
@@ -75,9 +75,9 @@ impl Reporter {
         Ok(())
     }
 
-    /// A member without a gateway is normal beside one that has a gateway, so this is no failing [`Stance`].
+    /// A member without a gateway is normal beside one that has a gateway, so this is no failing [`SettingReport`].
     async fn report_listeners(&self) -> Result<(), anyhow::Error> {
-        let Listeners { lacks_gateway } = *self.listeners.borrow();
+        let ListenerProblems { lacks_gateway } = *self.listeners.borrow();
         let has_sites = self.hosts.borrow().sites().next().is_some();
         self.mark(NO_GATEWAY, lacks_gateway && has_sites).await?;
         // Release 0.7.0 may have left this mark, and its `status` warns of it.
@@ -91,7 +91,7 @@ impl Reporter {
         if node.reference(name.clone(), Consistency::Local).await?.value.is_none()
             && !node.references(TOKENS.to_owned(), None, 1, Consistency::Local).await?.value.references.is_empty()
         {
-            node.change_reference(ReferenceChange { name, expected: None, target: Some(Target(cid_of(&()))) }).await?;
+            node.change_reference(ReferenceChange { name, expected: None, target: Some(ReferenceTarget(cid_of(&()))) }).await?;
         }
         Ok(())
     }
@@ -101,21 +101,21 @@ impl Reporter {
         let node = &self.node;
         let name = Label::new(format!("{prefix}{}", node.status().node().0))?;
         let expected = node.reference(name.clone(), Consistency::Local).await?.value.map(|mark| mark.target);
-        let target = is_needed.then(|| Target(cid_of(&())));
+        let target = is_needed.then(|| ReferenceTarget(cid_of(&())));
         if expected != target {
             node.change_reference(ReferenceChange { name, expected, target }).await?;
         }
         Ok(())
     }
 
-    fn stance(&self, key: &str) -> Stance {
+    fn stance(&self, key: &str) -> SettingReport {
         let hash = match key {
             DENYLIST => self.denylist.fingerprint(),
             _ => self.own.get(key).map(|text| Multihash::of(HashCode::Sha2_256, text.as_bytes())),
         };
         let own = hash.and_then(|hash| hash.as_bytes().last_chunk().copied());
         let is_meant = |other: &String| other == key || key == DENYLIST && other.starts_with(DENYLIST);
-        Stance { own, fails: self.unusable.borrow().iter().any(is_meant) }
+        SettingReport { own, fails: self.unusable.borrow().iter().any(is_meant) }
     }
 }
 

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_catalog::Label;
-use blockraft_http::Hosts;
+use blockraft_http::VirtualHosts;
 use blockraft_node::Node;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tracing::debug;
 
 /// Runs until the sender of `hosts` is dropped.
-pub(super) async fn keep_sites(node: Node, mut hosts: watch::Receiver<Arc<Hosts>>) {
+pub(super) async fn keep_sites(node: Node, mut hosts: watch::Receiver<Arc<VirtualHosts>>) {
     loop {
         let sites: BTreeSet<Label> =
             hosts.borrow_and_update().sites().filter_map(|(_, name)| Label::new(name).ok()).collect();

@@ -2,8 +2,8 @@
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::settings_records::{PART_BYTES, VALUE_BYTES_MAX};
-use blockraft_client::{Client, Consistency, GraphError, ListedReference, ReferenceChange};
-use blockraft_node_core::member::settings_store::{self, Change, Failure, Found, Store};
+use blockraft_client::{Client, Consistency, DagError, ListedReference, ReferenceChange};
+use blockraft_node_core::member::settings_store::{self, SettingChange, SettingsError, SettingValue, SettingsStore};
 use blockraft_types::LogIndex;
 use thiserror::Error;
 
@@ -32,7 +32,7 @@ pub enum ClusterSettingError {
     },
     /// A request failed.
     #[error(transparent)]
-    Cluster(#[from] GraphError),
+    Cluster(#[from] DagError),
     /// A large denylist was stored, but some members haven't loaded it. They keep trying.
     #[error(
         "the cluster's {key} is stored, but not in force everywhere: {problem}; check `blockraft status`, and look for \
@@ -46,53 +46,53 @@ pub enum ClusterSettingError {
     },
 }
 
-pub(super) fn text(found: &Found, key: &str) -> Result<String, ClusterSettingError> {
+pub(super) fn text(found: &SettingValue, key: &str) -> Result<String, ClusterSettingError> {
     Ok(found.texts.as_ref().ok_or_else(|| ClusterSettingError::Foreign(key.to_owned()))?.concat())
 }
 
-pub(super) async fn read(client: &Client, key: &str) -> Result<Found, ClusterSettingError> {
-    settings_store::read(&References(client, Consistency::Linearizable), key).await.map_err(failed)
+pub(super) async fn read(client: &Client, key: &str) -> Result<SettingValue, ClusterSettingError> {
+    settings_store::read(&SettingReferences(client, Consistency::Linearizable), key).await.map_err(failed)
 }
 
 /// Fails if the key has changed since it was `found`.
-pub(super) async fn write(client: &Client, key: &str, found: Found, value: &str) -> Result<(), ClusterSettingError> {
-    settings_store::write(&References(client, Consistency::Linearizable), key, found, value).await.map_err(failed)
+pub(super) async fn write(client: &Client, key: &str, found: SettingValue, value: &str) -> Result<(), ClusterSettingError> {
+    settings_store::write(&SettingReferences(client, Consistency::Linearizable), key, found, value).await.map_err(failed)
 }
 
 /// Returns whether the key had a value.
 pub(super) async fn remove(client: &Client, key: &str) -> Result<bool, ClusterSettingError> {
-    settings_store::unset(&References(client, Consistency::Linearizable), key).await.map_err(failed)
+    settings_store::unset(&SettingReferences(client, Consistency::Linearizable), key).await.map_err(failed)
 }
 
-pub(super) fn failed(failure: Failure<GraphError>) -> ClusterSettingError {
+pub(super) fn failed(failure: SettingsError<DagError>) -> ClusterSettingError {
     match failure {
-        Failure::Overtaken(key) => ClusterSettingError::Overtaken(key),
-        Failure::Store(error) => error.into(),
+        SettingsError::Overtaken(key) => ClusterSettingError::Overtaken(key),
+        SettingsError::Store(error) => error.into(),
     }
 }
 
-pub(super) struct References<'a>(pub(super) &'a Client, pub(super) Consistency);
+pub(super) struct SettingReferences<'a>(pub(super) &'a Client, pub(super) Consistency);
 
-impl Store for References<'_> {
-    type Error = GraphError;
+impl SettingsStore for SettingReferences<'_> {
+    type Error = DagError;
 
-    async fn get(&self, name: String) -> Result<Option<(Cid, LogIndex)>, GraphError> {
+    async fn get(&self, name: String) -> Result<Option<(Cid, LogIndex)>, DagError> {
         let found = self.0.reference(&name, self.1).await?;
         Ok(found.map(|reference| (reference.current.target, reference.current.set.index)))
     }
 
-    async fn list(&self, prefix: String) -> Result<Vec<(String, Cid)>, GraphError> {
+    async fn list(&self, prefix: String) -> Result<Vec<(String, Cid)>, DagError> {
         self.list_others(prefix, &[]).await
     }
 
-    async fn list_others(&self, prefix: String, unwanted: &[String]) -> Result<Vec<(String, Cid)>, GraphError> {
+    async fn list_others(&self, prefix: String, unwanted: &[String]) -> Result<Vec<(String, Cid)>, DagError> {
         let all = listed_skipping(self.0, &prefix, unwanted, self.1).await?;
         Ok(all.into_iter().map(|listed| (listed.name, listed.current.target)).collect())
     }
 
-    async fn change(&self, Change { name, expected, target }: Change) -> Result<bool, GraphError> {
+    async fn change(&self, SettingChange { name, expected, target }: SettingChange) -> Result<bool, DagError> {
         match self.0.change_reference(ReferenceChange { name, expected, target }).await {
-            Err(GraphError::ReferenceDiffers) => Ok(false),
+            Err(DagError::ReferenceDiffers) => Ok(false),
             changed => changed.map(|()| true),
         }
     }
@@ -103,7 +103,7 @@ pub(super) async fn listed(
     client: &Client,
     prefix: &str,
     consistency: Consistency,
-) -> Result<Vec<ListedReference>, GraphError> {
+) -> Result<Vec<ListedReference>, DagError> {
     listed_skipping(client, prefix, &[], consistency).await
 }
 
@@ -113,7 +113,7 @@ async fn listed_skipping(
     prefix: &str,
     unwanted: &[String],
     consistency: Consistency,
-) -> Result<Vec<ListedReference>, GraphError> {
+) -> Result<Vec<ListedReference>, DagError> {
     let (mut all, mut after) = (Vec::new(), None::<String>);
     loop {
         let page = client.references(prefix, after.as_deref(), u32::MAX, consistency).await?;

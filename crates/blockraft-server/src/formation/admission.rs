@@ -14,12 +14,12 @@ use futures::future::join_all;
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 
-use crate::formation::inquiry::{Answer, Running, ask};
+use crate::formation::inquiry::{InquiryResponse, RunningMember, ask};
 
 /// A member after [`admit`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Admitted {
+pub struct AdmittedMember {
     /// The member's id.
     pub node: NodeId,
     /// The members that this call removed, because they had the same address.
@@ -66,12 +66,12 @@ pub enum AdmitError {
 ///
 /// # Errors
 /// See [`AdmitError`].
-pub async fn admit(config: &ClientConfig, address: &PeerAddress) -> Result<Admitted, AdmitError> {
+pub async fn admit(config: &ClientConfig, address: &PeerAddress) -> Result<AdmittedMember, AdmitError> {
     let answer = ask(address, &config.credentials, config.cluster).await;
     let (incarnation, address) = match answer.map_err(|error| AdmitError::NoNewcomer(error.into()))? {
         // The member's own spelling of its address is the one in the configuration.
-        Answer::Empty(mut empty) => (empty.incarnation, empty.listed.remove(&empty.name)),
-        Answer::Running(running) => (running.incarnation, None),
+        InquiryResponse::Empty(mut empty) => (empty.incarnation, empty.listed.remove(&empty.name)),
+        InquiryResponse::Running(running) => (running.incarnation, None),
     };
     if let Some(address) = &address {
         check_holder(config, address, incarnation).await?;
@@ -91,7 +91,7 @@ async fn change_members(
     config: &ClientConfig,
     incarnation: Incarnation,
     address: Option<String>,
-) -> Result<Admitted, AdmitError> {
+) -> Result<AdmittedMember, AdmitError> {
     let deadline = Instant::now() + config.options.request_time_max;
     let (mut replaced, mut admitted) = (BTreeSet::new(), None);
     while Instant::now() < deadline {
@@ -102,7 +102,7 @@ async fn change_members(
         if let Some(member) = running.member(incarnation) {
             admitted = Some(member.node);
             if member.is_voter {
-                return Ok(Admitted { node: member.node, replaced, is_voter: true, key_warnings: Vec::new() });
+                return Ok(AdmittedMember { node: member.node, replaced, is_voter: true, key_warnings: Vec::new() });
             }
         } else if admitted.is_none() {
             let address = address.as_ref().ok_or(AdmitError::NotEmpty)?;
@@ -132,7 +132,7 @@ async fn change_members(
         sleep(PAUSE).await;
     }
     admitted
-        .map(|node| Admitted { node, replaced, is_voter: false, key_warnings: Vec::new() })
+        .map(|node| AdmittedMember { node, replaced, is_voter: false, key_warnings: Vec::new() })
         .ok_or(AdmitError::TimedOut)
 }
 
@@ -140,8 +140,8 @@ async fn change_members(
 async fn check_holder(config: &ClientConfig, address: &str, incarnation: Incarnation) -> Result<(), AdmitError> {
     let elsewhere = || AdmitError::NotAtItsAddress(address.to_owned());
     match ask(&address.parse().map_err(|_| elsewhere())?, &config.credentials, config.cluster).await {
-        Ok(Answer::Empty(empty)) if empty.incarnation == incarnation => Ok(()),
-        Ok(Answer::Running(running)) if running.incarnation == incarnation => Ok(()),
+        Ok(InquiryResponse::Empty(empty)) if empty.incarnation == incarnation => Ok(()),
+        Ok(InquiryResponse::Running(running)) if running.incarnation == incarnation => Ok(()),
         _ => Err(elsewhere()),
     }
 }
@@ -149,11 +149,11 @@ async fn check_holder(config: &ClientConfig, address: &str, incarnation: Incarna
 /// The newest committed configuration that a member reports.
 ///
 /// The configuration may be outdated. The leader then refuses its next id, unless that id is still free.
-async fn newest(client: &Client, config: &ClientConfig) -> Option<Running> {
+async fn newest(client: &Client, config: &ClientConfig) -> Option<RunningMember> {
     let members = client.members();
     let answers =
         join_all(members.iter().map(|member| ask(&member.address, &config.credentials, config.cluster))).await;
-    let running = answers.iter().flatten().filter_map(Answer::running);
+    let running = answers.iter().flatten().filter_map(InquiryResponse::running);
     running.filter(|running| running.is_committed).max_by_key(|running| running.index).cloned()
 }
 

@@ -2,82 +2,82 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_peers::founding::{Found, Founding, Verdict};
+use blockraft_peers::founding::{BootstrapResponse, Bootstrap, BootstrapDecision};
 use blockraft_types::{Incarnation, NodeId};
 
 use crate::address::listening_for;
 use crate::data_dir::{FORMAT, MemberEntry, NodeFile};
-use crate::formation::inquiry::{Answer, Running};
+use crate::formation::inquiry::{InquiryResponse, RunningMember};
 use crate::formation::plan::ClusterPlan;
-use crate::whereabouts::Whereabouts;
+use crate::whereabouts::MemberAddresses;
 
 /// The answers of the other members in one round, by name, or the reason for a missing answer.
-pub(crate) type Round = BTreeMap<String, Result<Answer, String>>;
+pub(crate) type InquiryRound = BTreeMap<String, Result<InquiryResponse, String>>;
 
 /// The next step of an empty member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum BootstrapStep {
     /// Format the data directory.
-    Format(NodeFile, Whereabouts),
+    Format(NodeFile, MemberAddresses),
     /// The cluster exists without this volume. Wait for an operator.
-    AwaitAdmission(Running),
+    AwaitAdmission(RunningMember),
     /// Ask again. The text names the members that hold up a new cluster, if any.
     AwaitMembers(String),
 }
 
 /// The state of an empty member.
 #[derive(Debug)]
-pub(crate) struct Decider<'a> {
+pub(crate) struct BootstrapDecider<'a> {
     plan: &'a ClusterPlan,
     incarnation: Incarnation,
-    founding: Founding<String>,
+    founding: Bootstrap<String>,
     /// Why this member takes part in no bootstrap.
     pub(crate) veto: Option<String>,
 }
 
-impl<'a> Decider<'a> {
+impl<'a> BootstrapDecider<'a> {
     pub(crate) fn new(plan: &'a ClusterPlan, incarnation: Incarnation) -> Self {
-        let founding = Founding::new(plan.name.clone(), incarnation, plan.members.keys().cloned().collect());
+        let founding = Bootstrap::new(plan.name.clone(), incarnation, plan.members.keys().cloned().collect());
         Self { plan, incarnation, founding, veto: None }
     }
 
     /// Takes a round, which must have begun after the end of the previous round.
-    pub(crate) fn decide(&mut self, round: &Round) -> Step {
+    pub(crate) fn decide(&mut self, round: &InquiryRound) -> BootstrapStep {
         let running = |name: &String| round.get(name)?.as_ref().ok()?.running();
         let found = |name: &String| match running(name) {
-            Some(running) => Some(Found::Running { names_us: self.identity_in(running).is_some() }),
-            None => self.incarnation_of(name, round).ok().map(Found::Empty),
+            Some(running) => Some(BootstrapResponse::Running { names_us: self.identity_in(running).is_some() }),
+            None => self.incarnation_of(name, round).ok().map(BootstrapResponse::Empty),
         };
         let found = round.keys().filter_map(|name| Some((name.clone(), found(name)?))).collect();
         match self.founding.decide(&found) {
-            Verdict::Join(name) => {
+            BootstrapDecision::Join(name) => {
                 running(&name).and_then(|running| self.identity_in(running)).expect("that answer names this volume")
             }
-            Verdict::AwaitAdmission => {
+            BootstrapDecision::AwaitAdmission => {
                 let newest = round.keys().filter_map(running).max_by_key(|running| running.index);
-                Step::AwaitAdmission(newest.expect("a member runs").clone())
+                BootstrapStep::AwaitAdmission(newest.expect("a member runs").clone())
             }
-            Verdict::Found(founders) if self.has_usual_size() && self.veto.is_none() => {
-                let addresses: Whereabouts = (1..).map(NodeId).zip(self.plan.members.values().cloned()).collect();
+            BootstrapDecision::Found(founders) if self.has_usual_size() && self.veto.is_none() => {
+                let addresses: MemberAddresses = (1..).map(NodeId).zip(self.plan.members.values().cloned()).collect();
                 let genesis = addresses.iter().zip(founders.into_values()).map(|((node, address), incarnation)| {
                     MemberEntry { node: *node, incarnation, address: listening_for(address) }
                 });
                 self.format(NodeId(1), genesis.collect(), addresses)
             }
-            Verdict::Found(_) => Step::AwaitMembers(self.obstacles(round, &[])),
-            Verdict::AwaitMembers { copies } => Step::AwaitMembers(self.obstacles(round, &copies)),
+            BootstrapDecision::Found(_) => BootstrapStep::AwaitMembers(self.obstacles(round, &[])),
+            BootstrapDecision::AwaitMembers { copies } => BootstrapStep::AwaitMembers(self.obstacles(round, &copies)),
         }
     }
 
     /// The identity that the first configuration, or a committed one, has for this volume.
-    pub(crate) fn identity_in(&self, running: &Running) -> Option<Step> {
+    pub(crate) fn identity_in(&self, running: &RunningMember) -> Option<BootstrapStep> {
         let founder =
             running.genesis.iter().find(|member| member.incarnation == self.incarnation).map(|member| member.node);
         let node = founder.or(running.member(self.incarnation).map(|member| member.node))?;
         Some(self.format(node, running.genesis.clone(), running.addresses()))
     }
 
-    fn format(&self, node: NodeId, mut members: Vec<MemberEntry>, mut addresses: Whereabouts) -> Step {
+    fn format(&self, node: NodeId, mut members: Vec<MemberEntry>, mut addresses: MemberAddresses) -> BootstrapStep {
         let listen = listening_for(&self.plan.address);
         let mut joined = Some(listen);
         if let Some(founder) = members.iter_mut().find(|member| member.node == node) {
@@ -85,7 +85,7 @@ impl<'a> Decider<'a> {
         }
         addresses.insert(node, self.plan.address.clone());
         let (cluster, incarnation) = (self.plan.secret.cluster(), self.incarnation);
-        Step::Format(NodeFile { format: FORMAT, cluster, node, incarnation, joined, members }, addresses)
+        BootstrapStep::Format(NodeFile { format: FORMAT, cluster, node, incarnation, joined, members }, addresses)
     }
 
     fn has_usual_size(&self) -> bool {
@@ -93,7 +93,7 @@ impl<'a> Decider<'a> {
     }
 
     /// What holds up a new cluster.
-    fn obstacles(&self, round: &Round, copies: &[String]) -> String {
+    fn obstacles(&self, round: &InquiryRound, copies: &[String]) -> String {
         let mut obstacles = Vec::new();
         for name in self.plan.members.keys() {
             if copies.contains(name) {
@@ -108,20 +108,20 @@ impl<'a> Decider<'a> {
         obstacles.join("; ")
     }
 
-    fn incarnation_of(&self, name: &str, round: &Round) -> Result<Incarnation, String> {
+    fn incarnation_of(&self, name: &str, round: &InquiryRound) -> Result<Incarnation, String> {
         match round.get(name) {
             _ if name == self.plan.name => self.veto.clone().map_or(Ok(self.incarnation), Err),
-            Some(Ok(Answer::Empty(empty))) if empty.name != name => {
+            Some(Ok(InquiryResponse::Empty(empty))) if empty.name != name => {
                 Err(format!("{} answers at that address", empty.name))
             }
-            Some(Ok(Answer::Empty(empty))) if empty.listed != self.plan.listed() => {
+            Some(Ok(InquiryResponse::Empty(empty))) if empty.listed != self.plan.listed() => {
                 let listed: Vec<String> =
                     empty.listed.iter().map(|(name, address)| format!("{name}={address}")).collect();
                 Err(format!("has another list of members ({})", listed.join(",")))
             }
-            Some(Ok(Answer::Empty(empty))) => empty.veto.clone().map_or(Ok(empty.incarnation), Err),
+            Some(Ok(InquiryResponse::Empty(empty))) => empty.veto.clone().map_or(Ok(empty.incarnation), Err),
             Some(Err(trouble)) => Err(trouble.clone()),
-            Some(Ok(Answer::Running(_))) | None => Err("is not known to be empty".to_owned()),
+            Some(Ok(InquiryResponse::Running(_))) | None => Err("is not known to be empty".to_owned()),
         }
     }
 }

@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use anyhow::{Context, anyhow};
-use blockraft_node::{InForce, Node, Standing};
+use blockraft_node::{ActiveMembership, Node, MembershipStatus};
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::{ClientConnection, ConnectError, Credentials};
 use blockraft_types::{ClusterId, Incarnation, NodeId};
@@ -16,20 +16,20 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::data_dir::{DataDir, MemberEntry, hex};
-use crate::formation::volume::Volume;
-use crate::whereabouts::{self, Whereabouts};
+use crate::formation::volume::MemberVolume;
+use crate::whereabouts::{self, MemberAddresses};
 
 /// A member's answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Answer {
-    Empty(Empty),
-    Running(Running),
+pub(crate) enum InquiryResponse {
+    Empty(EmptyMember),
+    Running(RunningMember),
 }
 
 /// A member without a data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Empty {
+pub(crate) struct EmptyMember {
     pub(crate) name: String,
     #[serde(with = "hex")]
     pub(crate) incarnation: Incarnation,
@@ -42,7 +42,7 @@ pub(crate) struct Empty {
 
 /// A member with a data directory, and its configuration in force.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Running {
+pub(crate) struct RunningMember {
     #[serde(with = "hex")]
     pub(crate) incarnation: Incarnation,
     /// The log index of the configuration.
@@ -50,7 +50,7 @@ pub(crate) struct Running {
     pub(crate) is_committed: bool,
     pub(crate) next_id: NodeId,
     pub(crate) genesis: Vec<MemberEntry>,
-    pub(crate) members: Vec<Known>,
+    pub(crate) members: Vec<KnownMember>,
     /// The addresses in the member's plan, by name. Empty without a plan.
     #[serde(default)]
     pub(crate) listed: BTreeMap<String, String>,
@@ -58,7 +58,7 @@ pub(crate) struct Running {
 
 /// A member of a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Known {
+pub(crate) struct KnownMember {
     pub(crate) node: NodeId,
     #[serde(with = "hex")]
     pub(crate) incarnation: Incarnation,
@@ -67,30 +67,30 @@ pub(crate) struct Known {
     pub(crate) address: Option<String>,
 }
 
-impl Running {
-    pub(crate) fn addresses(&self) -> Whereabouts {
+impl RunningMember {
+    pub(crate) fn addresses(&self) -> MemberAddresses {
         self.members.iter().filter_map(|member| Some((member.node, member.address.as_ref()?.parse().ok()?))).collect()
     }
 
     /// The member with this incarnation, if the configuration is committed.
-    pub(crate) fn member(&self, incarnation: Incarnation) -> Option<&Known> {
+    pub(crate) fn member(&self, incarnation: Incarnation) -> Option<&KnownMember> {
         self.members.iter().find(|member| self.is_committed && member.incarnation == incarnation)
     }
 
     /// The members that have `address`.
-    pub(crate) fn at(&self, address: &str) -> impl Iterator<Item = &Known> {
+    pub(crate) fn at(&self, address: &str) -> impl Iterator<Item = &KnownMember> {
         self.members
             .iter()
             .filter(move |member| member.address.as_ref().is_some_and(|own| own.eq_ignore_ascii_case(address)))
     }
 }
 
-impl Answer {
+impl InquiryResponse {
     pub(crate) fn encode(&self) -> Option<Bytes> {
         toml::to_string(self).ok().map(Bytes::from)
     }
 
-    pub(crate) const fn running(&self) -> Option<&Running> {
+    pub(crate) const fn running(&self) -> Option<&RunningMember> {
         match self {
             Self::Running(running) => Some(running),
             Self::Empty(_) => None,
@@ -103,7 +103,7 @@ pub(crate) async fn ask(
     address: &PeerAddress,
     credentials: &Credentials,
     cluster: ClusterId,
-) -> Result<Answer, anyhow::Error> {
+) -> Result<InquiryResponse, anyhow::Error> {
     // Connecting has its own timeouts, which allow for a slow lookup and for several addresses.
     let connection = ClientConnection::connect(address, credentials, cluster).await.map_err(|error| match error {
         ConnectError::Handshake { .. } => anyhow!(error).context("no handshake; compare the secrets and the clocks"),
@@ -123,33 +123,33 @@ pub(crate) async fn ask(
 pub(crate) fn answerer(
     directory: &DataDir,
     node: &Node,
-    pending_addresses: watch::Receiver<Whereabouts>,
+    pending_addresses: watch::Receiver<MemberAddresses>,
 ) -> impl Fn(&[u8]) -> Option<Bytes> + Send + use<> {
     let (path, file, memberships) = (directory.path().to_owned(), directory.identity.clone(), node.memberships());
     // An unreadable plan has stopped the start of a member that has one.
-    let listed = Volume::listed_around(&path).unwrap_or_default();
+    let listed = MemberVolume::listed_around(&path).unwrap_or_default();
     move |head| {
         if head != QUESTION {
             return None;
         }
-        let InForce { membership, standing, index, .. } = memberships.borrow().clone();
+        let ActiveMembership { membership, standing, index, .. } = memberships.borrow().clone();
         let addresses = whereabouts::of_members_with(pending_addresses.borrow().clone(), &file, &membership);
-        let known = |(node, incarnation)| Known {
+        let known = |(node, incarnation)| KnownMember {
             node,
             incarnation,
             is_voter: membership.is_voter(node) && !membership.is_joint(),
             address: addresses.get(&node).map(ToString::to_string),
         };
-        let running = Running {
+        let running = RunningMember {
             incarnation: file.incarnation,
             index: index.0,
-            is_committed: standing == Standing::Committed,
+            is_committed: standing == MembershipStatus::Committed,
             next_id: membership.next_id(),
             genesis: file.members.clone(),
             members: membership.members().map(known).collect(),
             listed: listed.clone(),
         };
-        Answer::Running(running).encode()
+        InquiryResponse::Running(running).encode()
     }
 }
 

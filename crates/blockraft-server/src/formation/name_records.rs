@@ -6,10 +6,10 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use blockraft_catalog::{Reserved, Target};
+use blockraft_catalog::{Reserved, ReferenceTarget};
 use blockraft_client::Client;
 use blockraft_node::{Consistency, Node};
-use blockraft_protocol::health::Names;
+use blockraft_protocol::health::NodeNames;
 use blockraft_types::{Membership, NodeId};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
@@ -17,10 +17,10 @@ use tokio::time::{sleep, timeout};
 use tracing::debug;
 
 use crate::formation::names::MemberNames;
-use crate::own_references::{self, Listing};
+use crate::own_references::{self, ReferenceListing};
 
 /// The names in the catalog of any one member. Needs no quorum, and is empty if no member responds quickly.
-pub async fn recorded_names(client: &Client) -> Names {
+pub async fn recorded_names(client: &Client) -> NodeNames {
     let read = own_references::list_through(client, PREFIX, blockraft_client::Consistency::Local);
     let listing = timeout(READ_TIMEOUT, Box::pin(read)).await.ok().and_then(Result::ok);
     decode(&listing.unwrap_or_default())
@@ -61,7 +61,7 @@ async fn record(
     node: &Node,
     membership: &Membership,
     listed: &MemberNames,
-    listing: &Listing,
+    listing: &ReferenceListing,
 ) -> Result<(), anyhow::Error> {
     let own = node.status().node();
     // A new member first replays the configurations from before its admission.
@@ -71,7 +71,7 @@ async fn record(
     for (id, name) in listed.unique().iter() {
         let key = id.to_string();
         // A name that is too long for a record is known only from the lists.
-        if let Ok(target) = Target::of_record(&name)
+        if let Ok(target) = ReferenceTarget::of_record(&name)
             && (id == own || !listing.contains_key(&key))
         {
             own_references::set(node, PREFIX, listing, &key, Some(target)).await?;
@@ -81,9 +81,9 @@ async fn record(
 }
 
 /// Skips records that commands would read as an id, or that could disturb a terminal.
-fn decode(listing: &Listing) -> Names {
+fn decode(listing: &ReferenceListing) -> NodeNames {
     let is_name = |name: &String| !name.is_empty() && name.parse::<u64>().is_err() && !name.contains(char::is_control);
-    let named = |(id, target): (&String, &Target)| {
+    let named = |(id, target): (&String, &ReferenceTarget)| {
         Some((NodeId(id.parse().ok()?), target.record::<String>().ok().filter(is_name)?))
     };
     listing.iter().filter_map(named).collect()
@@ -97,7 +97,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[cfg(test)]
 mod tests {
-    use blockraft_catalog::Target;
+    use blockraft_catalog::ReferenceTarget;
     use blockraft_test_inputs::check_parser;
     use blockraft_types::NodeId;
 
@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn a_name_record_has_its_golden_bytes() {
-        let target = Target::of_record(&"db-3").unwrap();
+        let target = ReferenceTarget::of_record(&"db-3").unwrap();
         assert_eq!(Vec::from(target.clone()), DB_3);
         assert_eq!(decode(&[("4".to_owned(), target)].into()).label(NodeId(4)), "db-3 (node 4)");
     }
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn mutated_name_records_give_no_id_and_no_control_character() {
         check_parser(&[DB_3], |bytes| {
-            let Ok(target) = Target::try_from(bytes.to_vec()) else { return false };
+            let Ok(target) = ReferenceTarget::try_from(bytes.to_vec()) else { return false };
             let names = decode(&[("4".to_owned(), target)].into());
             let Some(name) = names.get(NodeId(4)) else { return false };
             assert!(name.parse::<u64>().is_err() && !name.contains(char::is_control));

@@ -7,22 +7,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use blockraft_client::ClientConfig;
-use blockraft_protocol::health::Names;
+use blockraft_protocol::health::NodeNames;
 use blockraft_transport::PeerAddress;
 use blockraft_types::{Membership, NodeId};
 use futures::future::join_all;
 
 use crate::data_dir::NodeFile;
-use crate::formation::inquiry::{Answer, ask};
-use crate::formation::volume::Volume;
-use crate::whereabouts::{self, Whereabouts};
+use crate::formation::inquiry::{InquiryResponse, ask};
+use crate::formation::volume::MemberVolume;
+use crate::whereabouts::{self, MemberAddresses};
 
 /// The names in the members' lists, in lower case. Lists that differ can give a name several meanings.
 #[derive(Clone, Debug, Default)]
-pub struct MemberNames(BTreeMap<String, Meanings>);
+pub struct MemberNames(BTreeMap<String, NameMatches>);
 
 #[derive(Clone, Debug, Default)]
-struct Meanings {
+struct NameMatches {
     nodes: BTreeSet<NodeId>,
     addresses: BTreeSet<String>,
 }
@@ -32,7 +32,7 @@ impl MemberNames {
     pub async fn ask(config: &ClientConfig) -> Self {
         let asking = config.members.iter().map(|member| ask(&member.address, &config.credentials, config.cluster));
         let answers = join_all(asking).await;
-        let running = || answers.iter().flatten().filter_map(Answer::running);
+        let running = || answers.iter().flatten().filter_map(InquiryResponse::running);
         let mut names = Self::default();
         let Some(newest) = running().max_by_key(|running| running.index) else { return names };
         for running in running() {
@@ -51,11 +51,11 @@ impl MemberNames {
     pub fn read(data_dir: &Path, membership: &Membership) -> Result<Self, anyhow::Error> {
         let addresses = whereabouts::of_members(data_dir, &NodeFile::read(data_dir)?, membership);
         let mut names = Self::default();
-        names.add(&Volume::listed_around(data_dir)?, &addresses);
+        names.add(&MemberVolume::listed_around(data_dir)?, &addresses);
         Ok(names)
     }
 
-    fn add(&mut self, listed: &BTreeMap<String, String>, addresses: &Whereabouts) {
+    fn add(&mut self, listed: &BTreeMap<String, String>, addresses: &MemberAddresses) {
         // Commands read a number as an id, which may be that of another member.
         for (name, address) in listed.iter().filter(|(name, _)| name.parse::<u64>().is_err()) {
             let holders = addresses.iter().filter(|(_, held)| held.as_str().eq_ignore_ascii_case(address));
@@ -66,7 +66,7 @@ impl MemberNames {
     }
 
     /// Adds the `recorded` names of the members that no list names. The lists are newer, so their names keep their meaning.
-    pub fn complete(&mut self, recorded: &Names, is_member: impl Fn(NodeId) -> bool) {
+    pub fn complete(&mut self, recorded: &NodeNames, is_member: impl Fn(NodeId) -> bool) {
         let is_listed = |(node, name)| self.members().any(|listed| listed.0 == name || listed.1 == node);
         let missing: Vec<_> = recorded.iter().filter(|it| is_member(it.0) && !is_listed(*it)).collect();
         for (node, name) in missing {
@@ -76,7 +76,7 @@ impl MemberNames {
 
     /// The members that have a name to themselves.
     #[must_use]
-    pub fn unique(&self) -> Names {
+    pub fn unique(&self) -> NodeNames {
         self.members().filter_map(|(_, node)| Some((node, self.of(node)?.to_owned()))).collect()
     }
 

@@ -22,18 +22,18 @@ use crate::file_access::{is_absent, is_present, with_owner};
 use crate::formation::secret::ClusterSecret;
 use crate::init::{draw_reset_key, first_validity};
 use crate::location::{ON_VOLUME, SETTINGS};
-use crate::whereabouts::Whereabouts;
+use crate::whereabouts::MemberAddresses;
 use crate::{durable_file, whereabouts};
 
 /// The unfinished data directory of a volume, locked until the value is dropped.
 #[derive(Debug)]
-pub(crate) struct Unfinished {
+pub(crate) struct UnfinishedDataDir {
     pub(crate) path: PathBuf,
     pub(crate) incarnation: Incarnation,
     _lock: File,
 }
 
-impl Unfinished {
+impl UnfinishedDataDir {
     /// Opens or makes the folder on `volume`.
     pub(crate) fn open(volume: &Path) -> Result<Self, anyhow::Error> {
         if !is_present(volume)? {
@@ -80,7 +80,7 @@ impl Unfinished {
     pub(crate) fn finish(
         self,
         file: &NodeFile,
-        addresses: &Whereabouts,
+        addresses: &MemberAddresses,
         secret: &ClusterSecret,
     ) -> Result<PathBuf, anyhow::Error> {
         // An earlier attempt may have been interrupted.

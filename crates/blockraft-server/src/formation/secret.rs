@@ -14,7 +14,7 @@ use rand::random;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::certificates::AuthorityFolder;
+use crate::certificates::CaDirectory;
 use crate::data_dir::hex;
 use crate::typed::refuse_secret;
 
@@ -73,7 +73,7 @@ impl ClusterSecret {
 
     /// The secret of an existing cluster.
     #[must_use]
-    pub fn of(folder: AuthorityFolder) -> Self {
+    pub fn of(folder: CaDirectory) -> Self {
         Self { cluster: folder.birth.cluster, authority: Arc::new(folder.into_authority()) }
     }
 

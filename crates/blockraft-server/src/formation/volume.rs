@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::{Context, ensure};
-use blockraft_client::{ClientConfig, Member};
+use blockraft_client::{ClientConfig, MemberAddress};
 use blockraft_input::shell::ShellCommand;
 use blockraft_node::Node;
 use serde::{Deserialize, Serialize};
@@ -21,8 +21,8 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use crate::birth::Birth;
-use crate::certificates::{ADMIN_FOLDER, AUTHORITY_CERTIFICATE, AUTHORITY_KEY, AuthorityFolder, BIRTH, leads_back};
+use crate::birth::BootstrapRecord;
+use crate::certificates::{ADMIN_FOLDER, AUTHORITY_CERTIFICATE, AUTHORITY_KEY, CaDirectory, BIRTH, leads_back};
 use crate::data_dir::{DataDir, FORMAT, NodeFile, read_credentials};
 use crate::error::{ErrorKind, OrKind, ServerError};
 use crate::file_access::{is_present, with_owner};
@@ -30,12 +30,12 @@ use crate::formation::plan::ClusterPlan;
 use crate::formation::secret::ClusterSecret;
 use crate::location::{self, ON_VOLUME};
 use crate::shown_certificate::{INVALID_CHECK_INTERVAL, RENEWAL_DAYS, is_from_the_future};
-use crate::whereabouts::Whereabouts;
+use crate::whereabouts::MemberAddresses;
 use crate::{durable_file, whereabouts};
 
 /// The folder of a member.
 #[derive(Clone, Debug)]
-pub(crate) struct Volume(PathBuf);
+pub(crate) struct MemberVolume(PathBuf);
 
 #[derive(PartialEq, Eq, Serialize, Deserialize)]
 struct PlanFile {
@@ -44,7 +44,7 @@ struct PlanFile {
     members: BTreeMap<String, String>,
 }
 
-impl Volume {
+impl MemberVolume {
     pub(crate) fn at(path: &Path) -> Self {
         Self(path.to_owned())
     }
@@ -105,7 +105,7 @@ impl Volume {
         // Before the node listens: after a restart, an operator expects that the old authority isn't trusted.
         let trusted = secret.authority.certificate_pem();
         if directory.credentials.authority_pem != trusted && !leads_back(&directory.credentials, trusted)? {
-            AuthorityFolder::open(&self.0)?.renew_node(directory.path())?;
+            CaDirectory::open(&self.0)?.renew_node(directory.path())?;
             directory.credentials = read_credentials(directory.path())?;
         }
         let mut addresses = match ClientConfig::load(&self.0.join(ADMIN_FOLDER)) {
@@ -116,7 +116,7 @@ impl Volume {
         };
         let now = PlanFile { format: FORMAT, name: plan.name.clone(), members: plan.listed() };
         if last.as_ref() != Some(&now) {
-            let mut moved = Whereabouts::new();
+            let mut moved = MemberAddresses::new();
             for (name, old) in last.iter().flat_map(|last| &last.members) {
                 let new = plan.members.get(name).filter(|new| new.as_str() != old);
                 let node = addresses.iter().rfind(|(_, address)| address.as_str() == old).map(|(node, _)| *node);
@@ -138,7 +138,7 @@ impl Volume {
 
     /// Writes the authority of `secret` unless the volume has a later one, and returns the volume's authority.
     fn take_authority(&self, file: &NodeFile, secret: &ClusterSecret) -> Result<ClusterSecret, anyhow::Error> {
-        let birth = Birth { format: FORMAT, cluster: file.cluster, members: file.members.clone() };
+        let birth = BootstrapRecord { format: FORMAT, cluster: file.cluster, members: file.members.clone() };
         // Missing or damaged files are replaced below. Unreadable ones may hold a later CA than the secret.
         for path in [BIRTH, AUTHORITY_CERTIFICATE, AUTHORITY_KEY].map(|name| self.0.join(name)) {
             if is_present(&path)? {
@@ -146,7 +146,7 @@ impl Volume {
                 read.with_context(|| format!("reading {}", path.display()))?;
             }
         }
-        let kept = AuthorityFolder::open(&self.0).ok().filter(|kept| kept.birth.cluster == file.cluster);
+        let kept = CaDirectory::open(&self.0).ok().filter(|kept| kept.birth.cluster == file.cluster);
         if kept.as_ref().is_none_or(|kept| kept.birth != birth) {
             durable_file::replace_toml(&self.0.join(BIRTH), &birth)?;
         }
@@ -172,13 +172,13 @@ impl Volume {
     }
 
     /// Makes the client's folder, or updates its members. A member runs without the folder too.
-    pub(crate) fn provide_client(&self, secret: &ClusterSecret, addresses: &Whereabouts) {
+    pub(crate) fn provide_client(&self, secret: &ClusterSecret, addresses: &MemberAddresses) {
         if let Err(error) = self.write_client(secret, addresses) {
             warn!(error = format!("{error:#}"), "client_folder_not_updated");
         }
     }
 
-    fn write_client(&self, secret: &ClusterSecret, addresses: &Whereabouts) -> Result<(), anyhow::Error> {
+    fn write_client(&self, secret: &ClusterSecret, addresses: &MemberAddresses) -> Result<(), anyhow::Error> {
         let path = self.0.join(ADMIN_FOLDER);
         if is_present(&path)? {
             let is_ours = ClientConfig::load(&path)?.cluster == secret.cluster();
@@ -194,7 +194,7 @@ impl Volume {
         durable_file::rename(&unfinished, &path).with_context(|| format!("making {}", path.display()))
     }
 
-    fn save_members(&self, addresses: &Whereabouts) -> Result<(), anyhow::Error> {
+    fn save_members(&self, addresses: &MemberAddresses) -> Result<(), anyhow::Error> {
         let path = self.0.join(ADMIN_FOLDER);
         let (client, members) = (ClientConfig::load(&path)?, members(addresses));
         if client.members != members {
@@ -204,7 +204,7 @@ impl Volume {
     }
 
     fn renew_client_if_due(&self) -> Result<(), anyhow::Error> {
-        let (path, folder) = (self.0.join(ADMIN_FOLDER), AuthorityFolder::open(&self.0)?);
+        let (path, folder) = (self.0.join(ADMIN_FOLDER), CaDirectory::open(&self.0)?);
         let held = ClientConfig::load(&path)?.credentials;
         let is_due = held.validity()?.days_left() < RENEWAL_DAYS || is_from_the_future(&held);
         if is_due || held.authority_pem != folder.authority().certificate_pem() {
@@ -226,7 +226,7 @@ impl Volume {
     }
 
     /// After the loss of all listed volumes, a new cluster would form beside the members that aren't listed.
-    fn warn_of_unlisted(&self, addresses: &Whereabouts) -> Result<(), anyhow::Error> {
+    fn warn_of_unlisted(&self, addresses: &MemberAddresses) -> Result<(), anyhow::Error> {
         let listed: Vec<String> = self.last_plan()?.into_iter().flat_map(|plan| plan.members.into_values()).collect();
         for (node, address) in
             addresses.iter().filter(|(_, address)| !listed.contains(&address.as_str().to_lowercase()))
@@ -275,7 +275,7 @@ fn check(directory: &Path, file: &NodeFile, plan: &ClusterPlan, last: Option<&Pl
          `blockraft secret --ca DIR` prints from a folder with ca.key, such as a restored volume"
     );
     // The folder of a restored or lone node is a volume too. No other folder may get the authority's key.
-    let is_own = |folder: &Path| last.is_some() || Birth::read(folder).is_ok_and(|birth| birth.cluster == found);
+    let is_own = |folder: &Path| last.is_some() || BootstrapRecord::read(folder).is_ok_and(|birth| birth.cluster == found);
     ensure!(
         directory.ends_with(ON_VOLUME) || (location::is_lone(directory) && directory.parent().is_some_and(is_own)),
         "{path} was not made with a secret: start without one, or move the directory to `{ON_VOLUME}` in a folder of its own"
@@ -290,8 +290,8 @@ fn check(directory: &Path, file: &NodeFile, plan: &ClusterPlan, last: Option<&Pl
     Ok(())
 }
 
-fn members(addresses: &Whereabouts) -> Vec<Member> {
-    addresses.iter().map(|(node, address)| Member { node: *node, address: address.clone() }).collect()
+fn members(addresses: &MemberAddresses) -> Vec<MemberAddress> {
+    addresses.iter().map(|(node, address)| MemberAddress { node: *node, address: address.clone() }).collect()
 }
 
 const PLAN: &str = "plan.toml";
@@ -306,8 +306,8 @@ mod tests {
     use blockraft_client::ClientConfig;
     use blockraft_transport_quic::pki::authority::Validity;
 
-    use super::Volume;
-    use crate::certificates::AuthorityFolder;
+    use super::MemberVolume;
+    use crate::certificates::CaDirectory;
     use crate::init::{self, InitOptions};
 
     /// As after one start with a clock that was six years ahead.
@@ -319,13 +319,13 @@ mod tests {
         let held = || ClientConfig::load(&client).unwrap().credentials;
         let in_days = |days: u64| SystemTime::now() + Duration::from_secs(days * 86_400);
         let (folder, validity) =
-            (AuthorityFolder::open(&dir).unwrap(), Validity { from: in_days(2_200), until: in_days(4_000) });
+            (CaDirectory::open(&dir).unwrap(), Validity { from: in_days(2_200), until: in_days(4_000) });
         let early = folder.authority().issue_for(&held().subject().unwrap(), validity).unwrap();
         fs::write(client.join("client.pem"), &early.certificate_pem).unwrap();
         fs::write(client.join("client.key"), &early.key_pem).unwrap();
         assert!(held().check_time().is_err());
 
-        let volume = Volume::at(&dir);
+        let volume = MemberVolume::at(&dir);
         volume.until_client_is_from_the_future().await;
         volume.renew_client_if_due().unwrap();
         let renewed = held();

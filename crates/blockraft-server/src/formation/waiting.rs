@@ -23,15 +23,15 @@ use crate::address::{NO_PEERS, listening_for};
 use crate::certificates::ADMIN_FOLDER;
 use crate::data_dir::NodeFile;
 use crate::error::{ErrorKind, OrKind, ServerError, blocking};
-use crate::formation::decision::{Decider, Round, Step};
-use crate::formation::inquiry::{self, Answer, Empty, QUESTION, Running};
-use crate::formation::newcomer::Unfinished;
+use crate::formation::decision::{BootstrapDecider, InquiryRound, BootstrapStep};
+use crate::formation::inquiry::{self, InquiryResponse, EmptyMember, QUESTION, RunningMember};
+use crate::formation::newcomer::UnfinishedDataDir;
 use crate::formation::plan::ClusterPlan;
 use crate::formation::vetoes;
-use crate::formation::volume::Volume;
+use crate::formation::volume::MemberVolume;
 use crate::init::draw_reset_key;
 use crate::settings::Settings;
-use crate::whereabouts::Whereabouts;
+use crate::whereabouts::MemberAddresses;
 
 /// Waits for an identity, formats the data directory on the volume `dir`, and returns the directory's path.
 pub(crate) async fn until_formatted(
@@ -39,19 +39,19 @@ pub(crate) async fn until_formatted(
     plan: &ClusterPlan,
     settings: &Settings,
 ) -> Result<PathBuf, ServerError> {
-    let (volume, opened) = (Volume::at(dir), dir.to_owned());
-    let unfinished = blocking(move || Unfinished::open(&opened).or_kind(ErrorKind::Storage)).await?;
+    let (volume, opened) = (MemberVolume::at(dir), dir.to_owned());
+    let unfinished = blocking(move || UnfinishedDataDir::open(&opened).or_kind(ErrorKind::Storage)).await?;
     let incarnation = unfinished.incarnation;
     let (file, addresses) = loop {
         let (path, own_plan) = (unfinished.path.clone(), plan.clone());
         let veto = blocking(move || vetoes::find(&path, &own_plan).or_kind(ErrorKind::Storage)).await?;
-        let mut decider = Decider::new(plan, incarnation);
+        let mut decider = BootstrapDecider::new(plan, incarnation);
         decider.veto.clone_from(&veto);
-        let own = Answer::Empty(Empty { name: plan.name.clone(), incarnation, listed: plan.listed(), veto });
+        let own = InquiryResponse::Empty(EmptyMember { name: plan.name.clone(), incarnation, listed: plan.listed(), veto });
         let (endpoint, questions) = listen(plan, NodeId(0), incarnation, settings).or_kind(ErrorKind::Network)?;
         info!(name = plan.name, address = %endpoint.local_address(), "started_on_empty_volume");
         let deciding = ask_until_decided(&volume, plan, decider);
-        let Decided { file, addresses, is_bootstrap } = answer_during(&endpoint, questions, &own, deciding).await??;
+        let AssignedIdentity { file, addresses, is_bootstrap } = answer_during(&endpoint, questions, &own, deciding).await??;
         if !is_bootstrap {
             break (file, addresses);
         }
@@ -74,9 +74,9 @@ pub(crate) async fn until_formatted(
 }
 
 /// The identity that an empty member has got.
-struct Decided {
+struct AssignedIdentity {
     file: NodeFile,
-    addresses: Whereabouts,
+    addresses: MemberAddresses,
     /// Whether this member has made the first configuration itself.
     is_bootstrap: bool,
 }
@@ -107,7 +107,7 @@ fn listen(
 async fn answer_during<T>(
     endpoint: &QuicTransport,
     questions: ClientListener,
-    own: &Answer,
+    own: &InquiryResponse,
     work: impl Future<Output = T>,
 ) -> Result<T, ServerError> {
     let done = tokio::select! {
@@ -119,7 +119,7 @@ async fn answer_during<T>(
     done
 }
 
-async fn answer(questions: ClientListener, own: &Answer) {
+async fn answer(questions: ClientListener, own: &InquiryResponse) {
     while let Some(ClientRequest { header, responder, .. }) = questions.accept().await {
         match own.encode().filter(|_| header == QUESTION) {
             Some(head) => drop(responder.respond(head, Bytes::new()).await),
@@ -129,12 +129,12 @@ async fn answer(questions: ClientListener, own: &Answer) {
 }
 
 async fn ask_until_decided(
-    volume: &Volume,
+    volume: &MemberVolume,
     plan: &ClusterPlan,
-    mut decider: Decider<'_>,
-) -> Result<Decided, ServerError> {
+    mut decider: BootstrapDecider<'_>,
+) -> Result<AssignedIdentity, ServerError> {
     let credentials = plan.secret.admin().or_kind(ErrorKind::Failed)?;
-    let mut told: Option<(Step, Instant)> = None;
+    let mut told: Option<(BootstrapStep, Instant)> = None;
     let began = Instant::now();
     loop {
         let round = ask_all(plan, &credentials, &decider).await;
@@ -144,22 +144,22 @@ async fn ask_until_decided(
             told = Some((step.clone(), Instant::now()));
         }
         match step {
-            Step::Format(file, addresses) => {
-                let is_bootstrap = !round.values().any(|answer| matches!(answer, Ok(Answer::Running(_))));
-                return Ok(Decided { file, addresses, is_bootstrap });
+            BootstrapStep::Format(file, addresses) => {
+                let is_bootstrap = !round.values().any(|answer| matches!(answer, Ok(InquiryResponse::Running(_))));
+                return Ok(AssignedIdentity { file, addresses, is_bootstrap });
             }
             _ if is_told => {}
-            Step::AwaitMembers(obstacles) if obstacles.is_empty() => {
+            BootstrapStep::AwaitMembers(obstacles) if obstacles.is_empty() => {
                 info!(first = plan.members.keys().next(), "waiting_for_first_member_to_form_the_cluster");
             }
             // Members never start at the same moment. The reminder is a warning.
-            Step::AwaitMembers(obstacles)
+            BootstrapStep::AwaitMembers(obstacles)
                 if began.elapsed() < REMINDER_INTERVAL && round.values().any(Result::is_err) =>
             {
                 info!(obstacles, "waiting_for_members");
             }
-            Step::AwaitMembers(obstacles) => warn!(obstacles, "waiting_for_members"),
-            Step::AwaitAdmission(running) => {
+            BootstrapStep::AwaitMembers(obstacles) => warn!(obstacles, "waiting_for_members"),
+            BootstrapStep::AwaitAdmission(running) => {
                 let (written, secret, addresses) = (volume.clone(), plan.secret.clone(), running.addresses());
                 spawn_blocking(move || written.provide_client(&secret, &addresses)).await.or_kind(ErrorKind::Failed)?;
                 warn!(advice = advice(volume, plan, &running, &round), "waiting_for_admission");
@@ -170,14 +170,14 @@ async fn ask_until_decided(
 }
 
 /// Asks all other members. An answer with this member's identity ends the round early.
-async fn ask_all(plan: &ClusterPlan, credentials: &Credentials, decider: &Decider<'_>) -> Round {
+async fn ask_all(plan: &ClusterPlan, credentials: &Credentials, decider: &BootstrapDecider<'_>) -> InquiryRound {
     let mut asking = FuturesUnordered::new();
     for (name, address) in plan.members.iter().filter(|(name, _)| **name != plan.name) {
         asking.push(async move { (name, inquiry::ask(address, credentials, plan.secret.cluster()).await) });
     }
-    let mut round = Round::new();
+    let mut round = InquiryRound::new();
     while let Some((name, answer)) = asking.next().await {
-        let is_enough = matches!(&answer, Ok(Answer::Running(running)) if decider.identity_in(running).is_some());
+        let is_enough = matches!(&answer, Ok(InquiryResponse::Running(running)) if decider.identity_in(running).is_some());
         round.insert(name.clone(), answer.map_err(|error| format!("{error:#}")));
         if is_enough {
             break;
@@ -186,7 +186,7 @@ async fn ask_all(plan: &ClusterPlan, credentials: &Credentials, decider: &Decide
     round
 }
 
-fn advice(volume: &Volume, plan: &ClusterPlan, running: &Running, round: &Round) -> String {
+fn advice(volume: &MemberVolume, plan: &ClusterPlan, running: &RunningMember, round: &InquiryRound) -> String {
     let command = format!(
         "`{}`",
         ShellCommand::new("blockraft members admit")
@@ -202,7 +202,7 @@ fn advice(volume: &Volume, plan: &ClusterPlan, running: &Running, round: &Round)
         let removals: String = unlisted.into_iter().map(removal).collect();
         return format!("the cluster exists without this member. {removals}To add this member, run {command}");
     };
-    let is_empty = |name: &String| *name == plan.name || matches!(round.get(name), Some(Ok(Answer::Empty(_))));
+    let is_empty = |name: &String| *name == plan.name || matches!(round.get(name), Some(Ok(InquiryResponse::Empty(_))));
     let empty = plan.members.iter().filter(|(name, _)| is_empty(name));
     let lost = empty.flat_map(|(_, address)| running.at(address.as_str())).filter(|member| member.is_voter).count();
     let voters = running.members.iter().filter(|member| member.is_voter).count();

@@ -7,7 +7,7 @@ use std::path::Path;
 use blockraft_types::Membership;
 
 use crate::data_dir::{DataDir, DataDirError};
-use crate::whereabouts::{self, Whereabouts};
+use crate::whereabouts::{self, MemberAddresses};
 
 /// Adds the other members of `before`, the configuration that a forced recovery has replaced.
 pub(crate) fn record(directory: &DataDir, before: &Membership) -> Result<(), DataDirError> {
@@ -18,7 +18,7 @@ pub(crate) fn record(directory: &DataDir, before: &Membership) -> Result<(), Dat
 }
 
 /// The recorded addresses. A damaged file counts as empty, since the member list usually has them too.
-pub(crate) fn read(data_dir: &Path) -> Whereabouts {
+pub(crate) fn read(data_dir: &Path) -> MemberAddresses {
     whereabouts::read_file(data_dir.join(FILE)).unwrap_or_default()
 }
 

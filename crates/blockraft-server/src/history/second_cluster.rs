@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_node::{Consistency, InForce, Node};
+use blockraft_node::{Consistency, ActiveMembership, Node};
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer};
 use blockraft_types::{Incarnation, Membership, NodeId};
 use tokio::sync::watch;
@@ -53,7 +53,7 @@ impl IdentityPolicy for ObservedPolicy {
 /// A node gets its id from a committed configuration, so such a peer belongs to another history. While this cluster still
 /// has its `first` members, the other history is the longer one. After a forced recovery it might be an abandoned one.
 pub(crate) async fn guard(node: Node, first: Membership, mut highest_peer: watch::Receiver<NodeId>) {
-    let has_changed = |in_force: &InForce| differs(&first, &in_force.membership);
+    let has_changed = |in_force: &ActiveMembership| differs(&first, &in_force.membership);
     let mut memberships = node.memberships();
     let unknown_peer = async {
         let peer = highest_peer.wait_for(|peer| *peer >= first.next_id()).await.map(|peer| *peer).ok()?;

@@ -10,8 +10,8 @@ use std::path::PathBuf;
 use blockraft_client::ClientConfig;
 use blockraft_driver::forced_recovery::TERMS_AHEAD;
 use blockraft_node::Node;
-use blockraft_protocol::client::{Inspection, InspectionAnswer, MemberReport};
-use blockraft_protocol::health::Observations;
+use blockraft_protocol::client::{InspectionRequest, InspectionResult, MemberReport};
+use blockraft_protocol::health::ClusterObservations;
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::{ClientConnection, Credentials};
 use blockraft_types::NodeId;
@@ -21,22 +21,22 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::error;
 
-use crate::certificates::{ADMIN_FOLDER, AuthorityFolder};
+use crate::certificates::{ADMIN_FOLDER, CaDirectory};
 use crate::data_dir::NodeFile;
 use crate::formation::secret::ClusterSecret;
-use crate::formation::volume::Volume;
+use crate::formation::volume::MemberVolume;
 use crate::history::former_members;
 use crate::{stored_fence, whereabouts};
 
 /// A running node, and the files with which it reaches its former members.
 pub(crate) struct RecoveryGuard {
     pub(crate) node: Node,
-    pub(crate) files: Files,
+    pub(crate) files: ConnectionFiles,
 }
 
 /// The sources of addresses and credentials. They are read for each round, since certificates get renewed.
 #[derive(Clone)]
-pub(crate) struct Files {
+pub(crate) struct ConnectionFiles {
     pub(crate) data_dir: PathBuf,
     pub(crate) identity: NodeFile,
     /// The directory with the CA, if the node has one.
@@ -47,7 +47,7 @@ impl RecoveryGuard {
     /// Asks the members that this node's own recovery has removed. Call this before the node serves clients.
     pub(crate) async fn check_at_start(&self) {
         if self.may_be_undone() {
-            let addresses = |files: &Files| former_members::read(&files.data_dir).into_values().collect();
+            let addresses = |files: &ConnectionFiles| former_members::read(&files.data_dir).into_values().collect();
             let reporter = timeout(START_TIMEOUT, self.ask_former_members(addresses)).await;
             self.fence(reporter.ok().flatten()).await;
         }
@@ -59,7 +59,7 @@ impl RecoveryGuard {
         loop {
             sleep(CHECK_INTERVAL).await;
             if self.may_be_undone() && !self.node.removal_fence().refused_peers().is_empty() {
-                self.fence(self.ask_former_members(Files::known_addresses).await).await;
+                self.fence(self.ask_former_members(ConnectionFiles::known_addresses).await).await;
             }
             if self.may_be_undone() && members_asked.elapsed() >= MEMBERS_INTERVAL {
                 members_asked = Instant::now();
@@ -82,7 +82,7 @@ impl RecoveryGuard {
     }
 
     /// The first node at one of the `addresses` that has undone the recovery behind this cluster.
-    async fn ask_former_members(&self, addresses: fn(&Files) -> Vec<PeerAddress>) -> Option<NodeId> {
+    async fn ask_former_members(&self, addresses: fn(&ConnectionFiles) -> Vec<PeerAddress>) -> Option<NodeId> {
         let files = self.files.clone();
         let membership = self.node.memberships().borrow().membership.clone();
         let read = move || {
@@ -110,12 +110,12 @@ impl RecoveryGuard {
 
     async fn report_at(&self, address: &PeerAddress, credentials: &Credentials) -> Option<MemberReport> {
         let cluster = self.files.identity.cluster;
-        let (head, tail) = Inspection::Report.encode().ok()?.into_parts();
+        let (head, tail) = InspectionRequest::Report.encode().ok()?.into_parts();
         let connection = ClientConnection::connect(address, credentials, cluster).await.ok()?;
         let response = connection.request(head, tail).await;
         connection.close().await;
         let (head, tail) = response.ok()?;
-        let InspectionAnswer::Report(report) = InspectionAnswer::decode_parts(head, tail).ok()? else { return None };
+        let InspectionResult::Report(report) = InspectionResult::decode_parts(head, tail).ok()? else { return None };
         (report.status.cluster == cluster).then_some(*report)
     }
 }
@@ -124,21 +124,21 @@ impl RecoveryGuard {
 ///
 /// One old member without a quorum must not stop the only cluster that works.
 fn supersedes(former: &MemberReport, own: &MemberReport) -> bool {
-    Observations::has_undone(former, own) && former.group().is_some_and(|group| group.leader.is_some())
+    ClusterObservations::has_undone(former, own) && former.group().is_some_and(|group| group.leader.is_some())
 }
 
-impl Files {
+impl ConnectionFiles {
     /// The record of a recovery is missing if an older release has made it, or another member.
     fn known_addresses(&self) -> Vec<PeerAddress> {
         let first = whereabouts::of_members(&self.data_dir, &self.identity, &self.identity.genesis());
-        let listed = Volume::listed_around(&self.data_dir).unwrap_or_default();
+        let listed = MemberVolume::listed_around(&self.data_dir).unwrap_or_default();
         let listed = listed.into_values().filter_map(|address| address.parse().ok());
         former_members::read(&self.data_dir).into_values().chain(first.into_values()).chain(listed).collect()
     }
 
     /// A node's own certificate isn't valid for clients.
     fn credentials(&self) -> Option<Credentials> {
-        let authority = self.authority.as_deref().and_then(|dir| AuthorityFolder::open(dir).ok());
+        let authority = self.authority.as_deref().and_then(|dir| CaDirectory::open(dir).ok());
         if let Some(authority) = authority {
             return ClusterSecret::of(authority).admin().ok();
         }

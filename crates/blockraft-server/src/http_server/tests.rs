@@ -15,13 +15,13 @@ use blockraft_transport::{Network, Peer};
 use blockraft_transport_quic::{Authority, Subject};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 
-use super::{Addresses, Certificate, bind_free, check};
+use super::{HttpAddresses, HttpsCertificate, bind_free, check};
 use crate::server::Server;
-use crate::settings::Beside;
+use crate::settings::ServiceSettings;
 use crate::tests::settle::WATCHDOG;
 
 /// Writes a new certificate, and its key for its owner alone.
-fn write(folder: &Path) -> Beside {
+fn write(folder: &Path) -> ServiceSettings {
     let cluster = ClusterId::from_bytes([1; 16]);
     let subject = Subject::Node { cluster, node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]) };
     let issued = Authority::generate(cluster).unwrap().issue(&subject).unwrap();
@@ -29,14 +29,14 @@ fn write(folder: &Path) -> Beside {
     fs::write(&certificate, issued.certificate_pem).unwrap();
     fs::write(&key, issued.key_pem).unwrap();
     fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
-    Beside { http_certificate: Some(certificate), http_key: Some(key), ..Beside::default() }
+    ServiceSettings { http_certificate: Some(certificate), http_key: Some(key), ..ServiceSettings::default() }
 }
 
 #[test]
 fn an_address_for_other_machines_needs_a_certificate_or_the_word_insecure() {
     let of = |api: &str, gateway: &str, http_insecure| {
         let (http_api, http_gateway) = (api.parse().ok(), gateway.parse().ok());
-        Beside { http_api, http_gateway, http_insecure, ..Beside::default() }
+        ServiceSettings { http_api, http_gateway, http_insecure, ..ServiceSettings::default() }
     };
     assert!(check(&of("127.0.0.1:1", "[::1]:2", false), false).is_ok());
     for beside in [of("0.0.0.0:1", "", false), of("127.0.0.1:1", "[::]:2", false)] {
@@ -45,14 +45,14 @@ fn an_address_for_other_machines_needs_a_certificate_or_the_word_insecure() {
         assert!(check(&beside, true).is_ok());
     }
     assert!(check(&of("0.0.0.0:1", "", true), false).is_ok());
-    assert!(check(&Beside { http_allow_plaintext: true, ..of("0.0.0.0:1", "", false) }, false).is_ok());
+    assert!(check(&ServiceSettings { http_allow_plaintext: true, ..of("0.0.0.0:1", "", false) }, false).is_ok());
 }
 
 #[test]
 fn a_certificate_is_read_again_and_a_bad_one_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let beside = write(folder.path());
-    let mut certificate = Certificate::of(&beside).unwrap().unwrap();
+    let mut certificate = HttpsCertificate::of(&beside).unwrap().unwrap();
     let old_key = fs::read(folder.path().join("key.pem")).unwrap();
     write(folder.path());
     let found = certificate.files.read().unwrap();
@@ -70,9 +70,9 @@ fn a_key_that_others_may_read_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let beside = write(folder.path());
     fs::set_permissions(folder.path().join("key.pem"), fs::Permissions::from_mode(0o644)).unwrap();
-    assert!(format!("{:#}", Certificate::of(&beside).unwrap_err()).contains("key.pem"));
-    assert!(Certificate::of(&Beside { http_key: None, ..beside }).is_err(), "a certificate needs its key");
-    assert!(Certificate::of(&Beside::default()).unwrap().is_none());
+    assert!(format!("{:#}", HttpsCertificate::of(&beside).unwrap_err()).contains("key.pem"));
+    assert!(HttpsCertificate::of(&ServiceSettings { http_key: None, ..beside }).is_err(), "a certificate needs its key");
+    assert!(HttpsCertificate::of(&ServiceSettings::default()).unwrap().is_none());
 }
 
 async fn lone_node() -> Node {
@@ -97,7 +97,7 @@ async fn a_taken_port_costs_one_default_address() {
     let other_program = TcpListener::bind(any_port).unwrap();
     let taken = other_program.local_addr().unwrap();
     for (api, gateway) in [(any_port, any_port), (any_port, taken), (taken, any_port), (taken, taken)] {
-        let server = bind_free(&node, Addresses { api, gateway }, HttpConfig::new("0.7.0"), &denylist).await.unwrap();
+        let server = bind_free(&node, HttpAddresses { api, gateway }, HttpConfig::new("0.7.0"), &denylist).await.unwrap();
         assert!(server.denylist().denies(&denied), "a default gateway obeys the swarm's list");
         let bound = (server.api_address().is_some(), server.gateway_address().is_some());
         assert_eq!(bound, (api == any_port, gateway == any_port));
@@ -154,7 +154,7 @@ fn a_refusal_names_the_source_of_the_value_and_no_other() {
 fn api_and_gateway_share_no_port() {
     for (port, is_valid) in [(0, true), (1, false)] {
         let address = Some(SocketAddr::from(([127, 0, 0, 1], port)));
-        let beside = Beside { http_api: address, http_gateway: address, ..Beside::default() };
+        let beside = ServiceSettings { http_api: address, http_gateway: address, ..ServiceSettings::default() };
         assert_eq!(check(&beside, false).is_ok(), is_valid);
     }
 }

@@ -5,22 +5,22 @@
 
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::settings_records::DENYLIST_PIN;
-use blockraft_catalog::{Reserved, Target};
-use blockraft_node::internal::{Head, SETTINGS};
+use blockraft_catalog::{Reserved, ReferenceTarget};
+use blockraft_node::internal::{KeyRecord, SETTINGS};
 use blockraft_protocol::client::graph::CollectPurpose;
 use blockraft_protocol::client::swarm::SwarmOperation;
 use blockraft_protocol::client::{
-    AnyRequest, AuditScope, BucketOperation, DumpOperation, GraphChange, GraphOperation, Inspection, Operation,
+    AnyRequest, AuditScope, BucketOperation, DumpOperation, DagChange, DagOperation, InspectionRequest, Operation,
     OwnerUpdate, PinEdit, PinTerms, ReferenceChange, UnpinNames, UnverifiedBlock,
 };
 use blockraft_types::{MembershipChange, NodeId};
 
 /// A request as the logs describe it.
-pub(crate) struct Action<'a>(pub(crate) &'static str, pub(crate) Audited, pub(crate) Object<'a>);
+pub(crate) struct LoggedAction<'a>(pub(crate) &'static str, pub(crate) AuditPolicy, pub(crate) ActionTarget<'a>);
 
 /// Whether a request gets a line in the audit log.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Audited {
+pub(crate) enum AuditPolicy {
     Yes,
     No,
     /// Unless this page of a collection removes nothing, or this step leaves the value of a setting alone.
@@ -28,7 +28,7 @@ pub(crate) enum Audited {
 }
 
 /// What a request is about. Pins may have a name.
-pub(crate) enum Object<'a> {
+pub(crate) enum ActionTarget<'a> {
     None,
     Blocks(&'a [Multihash]),
     Uploads(&'a [UnverifiedBlock]),
@@ -49,7 +49,7 @@ pub(crate) enum Object<'a> {
     Scope(&'a AuditScope),
 }
 
-impl<'a> Action<'a> {
+impl<'a> LoggedAction<'a> {
     pub(crate) const MALFORMED: Self = plain("malformed");
 
     pub(crate) fn of(request: &'a AnyRequest) -> Self {
@@ -69,183 +69,183 @@ impl<'a> Action<'a> {
     pub(crate) fn names_denylist_pin(&self) -> bool {
         matches!(
             self.2,
-            Object::Pin(_, Some(DENYLIST_PIN))
-                | Object::OwnedPin(_, Some(DENYLIST_PIN), _)
-                | Object::Expiry(_, DENYLIST_PIN, _)
-                | Object::Edit(_, DENYLIST_PIN, ..)
+            ActionTarget::Pin(_, Some(DENYLIST_PIN))
+                | ActionTarget::OwnedPin(_, Some(DENYLIST_PIN), _)
+                | ActionTarget::Expiry(_, DENYLIST_PIN, _)
+                | ActionTarget::Edit(_, DENYLIST_PIN, ..)
         )
     }
 }
 
-fn basic(operation: &Operation) -> Action<'_> {
+fn basic(operation: &Operation) -> LoggedAction<'_> {
     match operation {
         Operation::Delete { multihashes } | Operation::DeleteInSession { multihashes, .. } => {
-            audited("block/rm", Object::Blocks(multihashes))
+            audited("block/rm", ActionTarget::Blocks(multihashes))
         }
-        Operation::ChangeMembers(change) => audited("members/change", Object::Members(change)),
+        Operation::ChangeMembers(change) => audited("members/change", ActionTarget::Members(change)),
         Operation::ChangeMembersAcceptingDataLoss(change) => {
-            audited("members/change", Object::MembersAcceptingDataLoss(change))
+            audited("members/change", ActionTarget::MembersAcceptingDataLoss(change))
         }
         Operation::Put { blocks } | Operation::PutInSession { blocks, .. } => {
-            about("block/put", Object::Uploads(blocks))
+            about("block/put", ActionTarget::Uploads(blocks))
         }
-        Operation::Get { multihashes, .. } => about("block/get", Object::Blocks(multihashes)),
-        Operation::Stat { multihashes, .. } => about("block/stat", Object::Blocks(multihashes)),
+        Operation::Get { multihashes, .. } => about("block/get", ActionTarget::Blocks(multihashes)),
+        Operation::Stat { multihashes, .. } => about("block/stat", ActionTarget::Blocks(multihashes)),
         Operation::List { .. } => plain("block/ls"),
         Operation::Status => plain("status"),
         Operation::OpenSession => plain("session/open"),
     }
 }
 
-pub(crate) fn graph(operation: &GraphOperation) -> Action<'_> {
+pub(crate) fn graph(operation: &DagOperation) -> LoggedAction<'_> {
     match operation {
-        GraphOperation::InSession { change, .. } => in_session(change),
-        GraphOperation::Collect { purpose: CollectPurpose::Preview, .. } | GraphOperation::Survey { .. } => {
+        DagOperation::InSession { change, .. } => in_session(change),
+        DagOperation::Collect { purpose: CollectPurpose::Preview, .. } | DagOperation::Survey { .. } => {
             plain("repo/survey")
         }
-        GraphOperation::Collect { after, .. } | GraphOperation::Sweep { after } => {
-            Action("repo/gc", if after.is_none() { Audited::Yes } else { Audited::UnlessIdle }, Object::None)
+        DagOperation::Collect { after, .. } | DagOperation::Sweep { after } => {
+            LoggedAction("repo/gc", if after.is_none() { AuditPolicy::Yes } else { AuditPolicy::UnlessIdle }, ActionTarget::None)
         }
-        GraphOperation::Pins { .. } | GraphOperation::NamedPins { .. } | GraphOperation::Cover { .. } => {
+        DagOperation::Pins { .. } | DagOperation::NamedPins { .. } | DagOperation::Cover { .. } => {
             plain("pin/ls")
         }
-        GraphOperation::Reference { name, .. } => about("ref/get", Object::Name(name)),
-        GraphOperation::References { prefix, .. } => about("ref/ls", Object::Name(prefix)),
-        GraphOperation::Owners { .. } | GraphOperation::OwnerGarbage(_) => plain("owner/ls"),
-        GraphOperation::SearchPins(..) => plain("pin/ls"),
-        GraphOperation::KeptVersions(name) => about("ref/get", Object::Name(name)),
-        GraphOperation::RequireDenylistsVersion => plain("status"),
-        GraphOperation::Imports => plain("import/ls"),
-        GraphOperation::KeepImport { .. } => plain("import/keep"),
+        DagOperation::Reference { name, .. } => about("ref/get", ActionTarget::Name(name)),
+        DagOperation::References { prefix, .. } => about("ref/ls", ActionTarget::Name(prefix)),
+        DagOperation::Owners { .. } | DagOperation::OwnerGarbage(_) => plain("owner/ls"),
+        DagOperation::SearchPins(..) => plain("pin/ls"),
+        DagOperation::KeptVersions(name) => about("ref/get", ActionTarget::Name(name)),
+        DagOperation::RequireDenylistsVersion => plain("status"),
+        DagOperation::Imports => plain("import/ls"),
+        DagOperation::KeepImport { .. } => plain("import/keep"),
         // The audit log tells the operator which client needs an upgrade.
-        GraphOperation::RetiredOpenImport
-        | GraphOperation::RetiredEndImport(_)
-        | GraphOperation::RetiredPin(..)
-        | GraphOperation::RetiredUnpin(..)
-        | GraphOperation::RetiredChangeReference(_)
-        | GraphOperation::RetiredPublish(..)
-        | GraphOperation::RetiredPinNamed(..)
-        | GraphOperation::RetiredUnpinNamed(..)
-        | GraphOperation::RetiredPinNoted(..) => UNKNOWN,
+        DagOperation::RetiredOpenImport
+        | DagOperation::RetiredEndImport(_)
+        | DagOperation::RetiredPin(..)
+        | DagOperation::RetiredUnpin(..)
+        | DagOperation::RetiredChangeReference(_)
+        | DagOperation::RetiredPublish(..)
+        | DagOperation::RetiredPinNamed(..)
+        | DagOperation::RetiredUnpinNamed(..)
+        | DagOperation::RetiredPinNoted(..) => UNKNOWN,
         _ => UNKNOWN,
     }
 }
 
-fn in_session(change: &GraphChange) -> Action<'_> {
+fn in_session(change: &DagChange) -> LoggedAction<'_> {
     match change {
-        GraphChange::SetOwner(owner, update) => audited("owner/set", Object::Rights(owner, update)),
-        GraphChange::RemoveOwner(owner) => audited("owner/rm", Object::Name(owner)),
-        GraphChange::RemovePinsOf(root, options, Some(owner)) => {
+        DagChange::SetOwner(owner, update) => audited("owner/set", ActionTarget::Rights(owner, update)),
+        DagChange::RemoveOwner(owner) => audited("owner/rm", ActionTarget::Name(owner)),
+        DagChange::RemovePinsOf(root, options, Some(owner)) => {
             let name = if let UnpinNames::Only(name) = &options.names { Some(name.as_str()) } else { None };
-            audited("pin/rm", Object::OwnedPin(root, name, owner))
+            audited("pin/rm", ActionTarget::OwnedPin(root, name, owner))
         }
-        GraphChange::RemovePins(root, options) | GraphChange::RemovePinsOf(root, options, _) => {
+        DagChange::RemovePins(root, options) | DagChange::RemovePinsOf(root, options, _) => {
             let name = if let UnpinNames::Only(name) = &options.names { Some(name.as_str()) } else { None };
-            audited("pin/rm", Object::Pin(root, name))
+            audited("pin/rm", ActionTarget::Pin(root, name))
         }
-        GraphChange::ChangeReference(change) | GraphChange::Publish(_, change) => reference(change),
-        GraphChange::AddPin(root, options) | GraphChange::AddPinWith(root, options, _) => {
-            about("pin/add", Object::Pin(root, Some(&options.name)))
+        DagChange::ChangeReference(change) | DagChange::Publish(_, change) => reference(change),
+        DagChange::AddPin(root, options) | DagChange::AddPinWith(root, options, _) => {
+            about("pin/add", ActionTarget::Pin(root, Some(&options.name)))
         }
-        GraphChange::SetExpiry(root, pin, terms) => audited("pin/set-expiry", Object::Expiry(root, &pin.name, terms)),
-        GraphChange::EditPin(root, pin, owner, edit) => {
-            audited("pin/edit", Object::Edit(root, &pin.name, owner.as_deref(), edit))
+        DagChange::SetExpiry(root, pin, terms) => audited("pin/set-expiry", ActionTarget::Expiry(root, &pin.name, terms)),
+        DagChange::EditPin(root, pin, owner, edit) => {
+            audited("pin/edit", ActionTarget::Edit(root, &pin.name, owner.as_deref(), edit))
         }
-        GraphChange::KeepVersions(name, versions) => audited("ref/keep", Object::Versions(name, *versions)),
-        GraphChange::OpenImport => plain("import/open"),
-        GraphChange::EndImport(_) => plain("import/end"),
+        DagChange::KeepVersions(name, versions) => audited("ref/keep", ActionTarget::Versions(name, *versions)),
+        DagChange::OpenImport => plain("import/open"),
+        DagChange::EndImport(_) => plain("import/end"),
         _ => UNKNOWN,
     }
 }
 
-fn reference(change: &ReferenceChange) -> Action<'_> {
+fn reference(change: &ReferenceChange) -> LoggedAction<'_> {
     if let Some(key) = change.name.strip_prefix(SETTINGS) {
         let [before, after] = [&change.expected, &change.target].map(|head| match head {
-            Some(head) => Target(head.clone()).record::<Head>().ok().map(|head| head.value),
+            Some(head) => ReferenceTarget(head.clone()).record::<KeyRecord>().ok().map(|head| head.value),
             None => Some(None),
         });
         return match after {
-            Some(_) if before == after => Action("config/begin", Audited::UnlessIdle, Object::Name(key)),
-            Some(None) => audited("config/unset", Object::Name(key)),
-            _ => audited("config/set", Object::Name(key)),
+            Some(_) if before == after => LoggedAction("config/begin", AuditPolicy::UnlessIdle, ActionTarget::Name(key)),
+            Some(None) => audited("config/unset", ActionTarget::Name(key)),
+            _ => audited("config/set", ActionTarget::Name(key)),
         };
     }
-    let audited = if change.name.starts_with(Reserved::SettingPart.prefix()) { Audited::No } else { Audited::Yes };
-    Action(if change.target.is_some() { "ref/set" } else { "ref/rm" }, audited, Object::Reference(change))
+    let audited = if change.name.starts_with(Reserved::SettingPart.prefix()) { AuditPolicy::No } else { AuditPolicy::Yes };
+    LoggedAction(if change.target.is_some() { "ref/set" } else { "ref/rm" }, audited, ActionTarget::Reference(change))
 }
 
-const fn dump(operation: &DumpOperation) -> Action<'_> {
+const fn dump(operation: &DumpOperation) -> LoggedAction<'_> {
     match operation {
-        DumpOperation::Page { number: 0, .. } => audited("backup/begin", Object::None),
+        DumpOperation::Page { number: 0, .. } => audited("backup/begin", ActionTarget::None),
         DumpOperation::Page { .. } | DumpOperation::Blocks { .. } => plain("backup/read"),
         DumpOperation::Close { .. } => plain("backup/end"),
         _ => UNKNOWN,
     }
 }
 
-const fn inspection(request: &Inspection) -> Action<'_> {
+const fn inspection(request: &InspectionRequest) -> LoggedAction<'_> {
     match request {
-        Inspection::Audit(Some(scope)) => audited("catalogs/compare", Object::Scope(scope)),
-        Inspection::Audit(_) => plain("catalogs/status"),
-        Inspection::TransferLeadership(to) => audited("members/transfer", Object::Leader(*to)),
-        Inspection::Scrub(_) => plain("repo/verify"),
-        Inspection::Health | Inspection::Report | Inspection::TrustsLoopback | Inspection::Setting(_) => {
+        InspectionRequest::Audit(Some(scope)) => audited("catalogs/compare", ActionTarget::Scope(scope)),
+        InspectionRequest::Audit(_) => plain("catalogs/status"),
+        InspectionRequest::TransferLeadership(to) => audited("members/transfer", ActionTarget::Leader(*to)),
+        InspectionRequest::Scrub(_) => plain("repo/verify"),
+        InspectionRequest::Health | InspectionRequest::Report | InspectionRequest::TrustsLoopback | InspectionRequest::Setting(_) => {
             plain("health")
         }
-        Inspection::Time => plain("time"),
-        Inspection::Bucket | Inspection::BucketFailure(_) => plain("bucket/status"),
+        InspectionRequest::Time => plain("time"),
+        InspectionRequest::Bucket | InspectionRequest::BucketFailure(_) => plain("bucket/status"),
         _ => UNKNOWN,
     }
 }
 
-const fn bucket(operation: &BucketOperation) -> Action<'_> {
+const fn bucket(operation: &BucketOperation) -> LoggedAction<'_> {
     match operation {
-        BucketOperation::Attach(_) => audited("bucket/attach", Object::None),
-        BucketOperation::Detach => audited("bucket/detach", Object::None),
-        BucketOperation::Checkpoint => audited("bucket/checkpoint", Object::None),
-        BucketOperation::Purge => audited("bucket/purge", Object::None),
-        BucketOperation::Adopt | BucketOperation::AdoptIfNewest => audited("bucket/adopt", Object::None),
+        BucketOperation::Attach(_) => audited("bucket/attach", ActionTarget::None),
+        BucketOperation::Detach => audited("bucket/detach", ActionTarget::None),
+        BucketOperation::Checkpoint => audited("bucket/checkpoint", ActionTarget::None),
+        BucketOperation::Purge => audited("bucket/purge", ActionTarget::None),
+        BucketOperation::Adopt | BucketOperation::AdoptIfNewest => audited("bucket/adopt", ActionTarget::None),
         BucketOperation::Move(_) | BucketOperation::MoveIfFound(_) | BucketOperation::MoveAcceptingLoss(_) => {
-            audited("bucket/move", Object::None)
+            audited("bucket/move", ActionTarget::None)
         }
         BucketOperation::Status => plain("bucket/status"),
         _ => UNKNOWN,
     }
 }
 
-pub(crate) fn swarm(operation: &SwarmOperation) -> Action<'_> {
+pub(crate) fn swarm(operation: &SwarmOperation) -> LoggedAction<'_> {
     match operation {
         SwarmOperation::AddKey(name, key) => {
-            audited(if key.is_some() { "key/import" } else { "key/gen" }, Object::Name(name))
+            audited(if key.is_some() { "key/import" } else { "key/gen" }, ActionTarget::Name(name))
         }
-        SwarmOperation::ExportKey(name) => audited("key/export", Object::Name(name)),
-        SwarmOperation::RemoveKey(name) => audited("key/rm", Object::Name(name)),
-        SwarmOperation::RenameKey { old, new } => audited("key/rename", Object::Names([old, new])),
+        SwarmOperation::ExportKey(name) => audited("key/export", ActionTarget::Name(name)),
+        SwarmOperation::RemoveKey(name) => audited("key/rm", ActionTarget::Name(name)),
+        SwarmOperation::RenameKey { old, new } => audited("key/rename", ActionTarget::Names([old, new])),
         SwarmOperation::Publish { key, reference, .. } | SwarmOperation::PublishWith { key, reference, .. } => {
-            audited("name/publish", Object::Names([key, reference]))
+            audited("name/publish", ActionTarget::Names([key, reference]))
         }
-        SwarmOperation::SetPeerKey(_) => audited("key/import", Object::Name("self")),
-        SwarmOperation::Unpublish(key) => audited("name/unpublish", Object::Name(key)),
+        SwarmOperation::SetPeerKey(_) => audited("key/import", ActionTarget::Name("self")),
+        SwarmOperation::Unpublish(key) => audited("name/unpublish", ActionTarget::Name(key)),
         SwarmOperation::OrderFetch { root, options, .. } | SwarmOperation::OrderFetchWith { root, options, .. } => {
-            about("pin/add", Object::Pin(root, Some(&options.name)))
+            about("pin/add", ActionTarget::Pin(root, Some(&options.name)))
         }
         SwarmOperation::Fetch(_) | SwarmOperation::FetchOf(..) => plain("pin/status"),
         SwarmOperation::Keys(_) => plain("key/ls"),
-        SwarmOperation::Resolve { name, .. } => about("name/resolve", Object::Name(name)),
+        SwarmOperation::Resolve { name, .. } => about("name/resolve", ActionTarget::Name(name)),
         _ => UNKNOWN,
     }
 }
 
-const fn audited<'a>(name: &'static str, object: Object<'a>) -> Action<'a> {
-    Action(name, Audited::Yes, object)
+const fn audited<'a>(name: &'static str, object: ActionTarget<'a>) -> LoggedAction<'a> {
+    LoggedAction(name, AuditPolicy::Yes, object)
 }
 
-const fn about<'a>(name: &'static str, object: Object<'a>) -> Action<'a> {
-    Action(name, Audited::No, object)
+const fn about<'a>(name: &'static str, object: ActionTarget<'a>) -> LoggedAction<'a> {
+    LoggedAction(name, AuditPolicy::No, object)
 }
 
-const fn plain(name: &'static str) -> Action<'static> {
-    about(name, Object::None)
+const fn plain(name: &'static str) -> LoggedAction<'static> {
+    about(name, ActionTarget::None)
 }
 
-const UNKNOWN: Action<'static> = audited("unknown", Object::None);
+const UNKNOWN: LoggedAction<'static> = audited("unknown", ActionTarget::None);

@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use blockraft_node::internal::{MemoryBudget, Parked, Reservation};
+use blockraft_node::internal::{MemoryBudget, ReclaimableValue, MemoryReservation};
 use blockraft_transport_quic::ClientName;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -16,30 +16,30 @@ use tokio::time::timeout;
 
 /// The room of a node.
 #[derive(Debug)]
-pub(crate) struct AnswerRoom {
+pub(crate) struct ResponseBudget {
     budget: MemoryBudget,
     clients: Mutex<BTreeMap<ClientName, Weak<Semaphore>>>,
 }
 
 /// The room of one answer, empty at first.
 #[derive(Debug)]
-pub(crate) struct Share {
+pub(crate) struct BudgetShare {
     budget: MemoryBudget,
     client: Arc<Semaphore>,
-    held: Option<(OwnedSemaphorePermit, Parked<Reservation>)>,
+    held: Option<(OwnedSemaphorePermit, ReclaimableValue<MemoryReservation>)>,
 }
 
 /// Other answers took the room for too long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct NoRoom;
+pub(crate) struct BudgetTimeout;
 
-impl AnswerRoom {
+impl ResponseBudget {
     pub(crate) fn new(budget: MemoryBudget) -> Self {
         Self { budget, clients: Mutex::default() }
     }
 
     /// The room for a further answer to `client`.
-    pub(crate) fn share(&self, client: &ClientName) -> Share {
+    pub(crate) fn share(&self, client: &ClientName) -> BudgetShare {
         let mut clients = self.clients.lock();
         let known = clients.get(client).and_then(Weak::upgrade);
         let room = known.unwrap_or_else(|| {
@@ -48,24 +48,24 @@ impl AnswerRoom {
             clients.insert(client.clone(), Arc::downgrade(&room));
             room
         });
-        Share { budget: self.budget.clone(), client: room, held: None }
+        BudgetShare { budget: self.budget.clone(), client: room, held: None }
     }
 }
 
-impl Share {
+impl BudgetShare {
     /// Takes room for `bytes` at once, and waits for it. Only for an answer that holds no room yet: answers that hold
     /// room while waiting for more could deadlock.
-    pub(crate) async fn take(&mut self, bytes: usize) -> Result<(), NoRoom> {
+    pub(crate) async fn take(&mut self, bytes: usize) -> Result<(), BudgetTimeout> {
         assert!(self.held.is_none(), "an answer takes its room at once");
         let taken = timeout(PATIENCE, async {
             // A small budget makes each byte count several times against the client's limit.
             let weight = CLIENT_BYTES_MAX.div_ceil((self.budget.total() / 4).max(1));
             let permits = charge(bytes.saturating_mul(weight));
-            let own = Arc::clone(&self.client).acquire_many_owned(permits).await.map_err(|_| NoRoom)?;
+            let own = Arc::clone(&self.client).acquire_many_owned(permits).await.map_err(|_| BudgetTimeout)?;
             self.held = Some((own, self.budget.reserve(bytes).await.park()));
             Ok(())
         });
-        taken.await.unwrap_or(Err(NoRoom))
+        taken.await.unwrap_or(Err(BudgetTimeout))
     }
 }
 

@@ -2,17 +2,17 @@
 
 use blockraft_node::BucketError;
 use blockraft_protocol::client::{
-    BucketAnswer, BucketOperation, GiveUpReason, Refusal, Response, RetryElsewhereReason,
+    BucketResult, BucketOperation, GiveUpReason, Refusal, Response, RetryElsewhereReason,
 };
 use blockraft_transport_quic::ClientName;
 use blockraft_types::frames::frame::{EncodeError, Frame};
 
 use crate::native::operations::{ADMINISTRATOR, elsewhere};
-use crate::native::served::Served;
+use crate::native::served::ServedNode;
 
 /// The frame of the answer, or of a refusal.
 pub(crate) async fn answer(
-    served: &Served,
+    served: &ServedNode,
     client: &ClientName,
     operation: BucketOperation,
 ) -> Result<Frame, EncodeError> {
@@ -21,11 +21,11 @@ pub(crate) async fn answer(
         return Response::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden }).encode();
     }
     match Box::pin(served.node.bucket(operation)).await {
-        Ok(status) => BucketAnswer::Status(Box::new(status)).encode(),
-        Err(BucketError::Unavailable { what }) if is_change => BucketAnswer::unknown(&what).encode(),
+        Ok(status) => BucketResult::Status(Box::new(status)).encode(),
+        Err(BucketError::Unavailable { what }) if is_change => BucketResult::unknown(&what).encode(),
         Err(BucketError::Unavailable { .. }) => {
             Response::Refused(elsewhere(served, RetryElsewhereReason::NoQuorum)).encode()
         }
-        Err(error) => BucketAnswer::failed(&error.to_string()).encode(),
+        Err(error) => BucketResult::failed(&error.to_string()).encode(),
     }
 }

@@ -4,14 +4,14 @@ use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpOperation, GiveUpReason, Re
 use blockraft_transport_quic::ClientName;
 use blockraft_types::frames::frame::{EncodeError, Frame};
 
-use crate::native::answer_room::Share;
+use crate::native::answer_room::BudgetShare;
 use crate::native::operations::{ADMINISTRATOR, unread};
-use crate::native::served::Served;
+use crate::native::served::ServedNode;
 
 pub(crate) async fn answer(
-    served: &Served,
+    served: &ServedNode,
     client: &ClientName,
-    share: &mut Share,
+    share: &mut BudgetShare,
     operation: DumpOperation,
 ) -> Result<Frame, EncodeError> {
     let refuse = |refusal| Response::Refused(refusal).encode();

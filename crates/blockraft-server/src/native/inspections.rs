@@ -2,63 +2,63 @@
 
 use blockraft_node::{CatalogAudit, Node, ReadError};
 use blockraft_protocol::client::{
-    GiveUpReason, Inspection, InspectionAnswer, Refusal, Response, ScrubCursor, ScrubPage,
+    GiveUpReason, InspectionRequest, InspectionResult, Refusal, Response, ScrubCursor, ScrubPage,
 };
 use blockraft_transport_quic::ClientName;
 use blockraft_types::frames::frame::{EncodeError, Frame};
 
 use crate::native::operations::ADMINISTRATOR;
-use crate::native::served::Served;
+use crate::native::served::ServedNode;
 
 /// The frame of the answer, or of a refusal.
 pub(crate) async fn perform(
-    served: &Served,
+    served: &ServedNode,
     client: &ClientName,
-    inspection: Inspection,
+    inspection: InspectionRequest,
 ) -> Result<Frame, EncodeError> {
     let node = &served.node;
     let refuse = |reason| Response::Refused(Refusal::GiveUp { reason }).encode();
     match inspection {
-        Inspection::Health => InspectionAnswer::Health(node.health().await).encode(),
-        Inspection::Report => InspectionAnswer::Report(Box::new(Box::pin(node.report()).await)).encode(),
-        Inspection::Scrub(_) | Inspection::Audit(Some(_)) | Inspection::TransferLeadership(_)
+        InspectionRequest::Health => InspectionResult::Health(node.health().await).encode(),
+        InspectionRequest::Report => InspectionResult::Report(Box::new(Box::pin(node.report()).await)).encode(),
+        InspectionRequest::Scrub(_) | InspectionRequest::Audit(Some(_)) | InspectionRequest::TransferLeadership(_)
             if client.as_str() != ADMINISTRATOR =>
         {
             refuse(GiveUpReason::Forbidden)
         }
-        Inspection::Audit(None) => audit(node.catalog_audit().await).encode(),
-        Inspection::Audit(Some(scope)) => match Box::pin(node.begin_catalog_audit(scope)).await {
+        InspectionRequest::Audit(None) => audit(node.catalog_audit().await).encode(),
+        InspectionRequest::Audit(Some(scope)) => match Box::pin(node.begin_catalog_audit(scope)).await {
             Ok(()) => audit(node.catalog_audit().await).encode(),
-            Err(error) => InspectionAnswer::failed(&error.to_string()).encode(),
+            Err(error) => InspectionResult::failed(&error.to_string()).encode(),
         },
-        Inspection::Scrub(cursor) => Box::pin(scrub(node, cursor)).await.encode(),
-        Inspection::TransferLeadership(to) => {
-            InspectionAnswer::Leadership(Box::pin(node.change_leader(to)).await).encode()
+        InspectionRequest::Scrub(cursor) => Box::pin(scrub(node, cursor)).await.encode(),
+        InspectionRequest::TransferLeadership(to) => {
+            InspectionResult::Leadership(Box::pin(node.change_leader(to)).await).encode()
         }
-        Inspection::Bucket => InspectionAnswer::Bucket(Box::new(node.bucket_status())).encode(),
-        Inspection::BucketFailure(block) => {
-            InspectionAnswer::bucket_failure(&served.read_failures.of_bucket(block).unwrap_or_default()).encode()
+        InspectionRequest::Bucket => InspectionResult::Bucket(Box::new(node.bucket_status())).encode(),
+        InspectionRequest::BucketFailure(block) => {
+            InspectionResult::bucket_failure(&served.read_failures.of_bucket(block).unwrap_or_default()).encode()
         }
-        Inspection::Time => InspectionAnswer::Time(node.majority_time()).encode(),
+        InspectionRequest::Time => InspectionResult::Time(node.majority_time()).encode(),
         // Clients of release 0.7.0 ask this after they have created a token, which closes loopback.
-        Inspection::TrustsLoopback => InspectionAnswer::TrustsLoopback(false).encode(),
-        Inspection::Setting(key) => InspectionAnswer::Setting(Box::pin(node.setting_status(key)).await).encode(),
+        InspectionRequest::TrustsLoopback => InspectionResult::TrustsLoopback(false).encode(),
+        InspectionRequest::Setting(key) => InspectionResult::Setting(Box::pin(node.setting_status(key)).await).encode(),
         _ => refuse(GiveUpReason::Malformed),
     }
 }
 
-fn audit(read: Result<CatalogAudit, ReadError>) -> InspectionAnswer {
-    read.map_or_else(|error| InspectionAnswer::failed(&error.to_string()), InspectionAnswer::Audit)
+fn audit(read: Result<CatalogAudit, ReadError>) -> InspectionResult {
+    read.map_or_else(|error| InspectionResult::failed(&error.to_string()), InspectionResult::Audit)
 }
 
-async fn scrub(node: &Node, cursor: Option<ScrubCursor>) -> InspectionAnswer {
+async fn scrub(node: &Node, cursor: Option<ScrubCursor>) -> InspectionResult {
     let mut run = cursor.map_or_else(|| node.scrub_now(), |cursor| node.scrub_from(cursor));
     let step = match run.step().await {
         Ok(step) => step.unwrap_or_default(),
-        Err(error) => return InspectionAnswer::failed(&error.to_string()),
+        Err(error) => return InspectionResult::failed(&error.to_string()),
     };
     let mut page = ScrubPage::default();
     (page.checked, page.repaired) = (step.checked, step.repaired);
     (page.unrepairable, page.next) = (step.unrepairable, run.cursor());
-    InspectionAnswer::Scrubbed(page)
+    InspectionResult::Scrubbed(page)
 }

@@ -3,43 +3,43 @@
 use blockraft_blocks::Cid;
 use blockraft_node::PinError;
 use blockraft_protocol::client::reference::KeptVersions;
-use blockraft_protocol::client::{GraphAnswer, PinEdit, PinOptions, PinTerms};
-use blockraft_types::Turn;
+use blockraft_protocol::client::{DagResult, PinEdit, PinOptions, PinTerms};
+use blockraft_types::RequestId;
 
 use crate::native::operations::unread;
 use crate::native::owners::{over_quota, pin_set};
-use crate::native::pinning::{Done, refused};
+use crate::native::pinning::{DagOperationOutcome, refused};
 use crate::native::references::label;
-use crate::native::served::Served;
+use crate::native::served::ServedNode;
 
 pub(crate) async fn set_expiry(
-    served: &Served,
-    turn: Turn,
+    served: &ServedNode,
+    turn: RequestId,
     root: &Cid,
     options: &PinOptions,
     terms: &PinTerms,
-) -> Done {
+) -> DagOperationOutcome {
     let setting = async {
         pin_set(served, terms.owner.as_deref())?.expiring(terms.expires).set_expiry_in(Some(turn), root, options).await
     };
     match setting.await {
-        Ok(set) => Ok((set.position, GraphAnswer::ExpirySet { existed: set.value })),
+        Ok(set) => Ok((set.position, DagResult::ExpirySet { existed: set.value })),
         Err(error) => refused(served, error),
     }
 }
 
 pub(crate) async fn edit(
-    served: &Served,
-    turn: Turn,
+    served: &ServedNode,
+    turn: RequestId,
     root: &Cid,
     options: &PinOptions,
     owner: Option<&str>,
     edit: &PinEdit,
-) -> Done {
+) -> DagOperationOutcome {
     let editing =
         async { served.node.edit_pin_in(Some(turn), pin_set(served, owner)?.owner(), root, options, edit).await };
     match Box::pin(editing).await {
-        Ok(edited) => Ok((edited.position, GraphAnswer::ExpirySet { existed: edited.value })),
+        Ok(edited) => Ok((edited.position, DagResult::ExpirySet { existed: edited.value })),
         Err(PinError::OverQuota) => {
             over_quota(served, edit.owner.as_ref().map_or(owner, Option::as_deref), root, options).await
         }
@@ -47,19 +47,19 @@ pub(crate) async fn edit(
     }
 }
 
-pub(crate) async fn keep(served: &Served, turn: Turn, name: String, versions: u8) -> Done {
+pub(crate) async fn keep(served: &ServedNode, turn: RequestId, name: String, versions: u8) -> DagOperationOutcome {
     match served.node.keep_versions_in(Some(turn), label(name)?, versions).await {
-        Ok(position) => Ok((position, GraphAnswer::ReferenceChanged)),
+        Ok(position) => Ok((position, DagResult::ReferenceChanged)),
         Err(error) => refused(served, error),
     }
 }
 
-pub(crate) async fn kept(served: &Served, name: String) -> Done {
+pub(crate) async fn kept(served: &ServedNode, name: String) -> DagOperationOutcome {
     let found = served.node.retention(label(name)?).await.map_err(|error| unread(served, &error))?;
     let mut kept = KeptVersions::default();
     if let Some(retention) = found.value {
         (kept.asked, kept.in_force) = (retention.versions, retention.in_force());
         kept.is_site = !retention.servers.is_empty();
     }
-    Ok((found.position, GraphAnswer::KeptVersions(kept)))
+    Ok((found.position, DagResult::KeptVersions(kept)))
 }

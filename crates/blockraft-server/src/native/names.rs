@@ -12,15 +12,15 @@ use tokio::time::{Instant, timeout};
 
 /// Results of lookups, remembered for a few seconds, and longer if the next lookup fails.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Names(Arc<Mutex<BTreeMap<String, Lookup>>>);
+pub(crate) struct HostCache(Arc<Mutex<BTreeMap<String, CachedLookup>>>);
 
 #[derive(Clone, Copy, Debug)]
-struct Lookup {
+struct CachedLookup {
     at: Instant,
     found: Option<SocketAddr>,
 }
 
-impl Names {
+impl HostCache {
     /// The IP address and port behind `address`, a host and a port. Waits a bounded time.
     pub(crate) async fn look_up(&self, address: &str) -> Option<SocketAddr> {
         self.look_up_with(address, |name| async { Ok(lookup_host(name).await?.next()) }).await
@@ -34,7 +34,7 @@ impl Names {
             return Some(ip);
         }
         let known = self.0.lock().get(address).copied();
-        if let Some(Lookup { found, .. }) = known.filter(|known| known.at.elapsed() < FRESH_FOR) {
+        if let Some(CachedLookup { found, .. }) = known.filter(|known| known.at.elapsed() < FRESH_FOR) {
             return found;
         }
         // Concurrent callers get the last answer, so a hanging resolver holds one thread for a name, and not one for
@@ -54,7 +54,7 @@ impl Names {
     fn remember(&self, address: &str, found: Option<SocketAddr>) {
         let mut names = self.0.lock();
         names.retain(|_, lookup| lookup.at.elapsed() < KEPT_FOR);
-        names.insert(address.to_owned(), Lookup { at: Instant::now(), found });
+        names.insert(address.to_owned(), CachedLookup { at: Instant::now(), found });
     }
 }
 

@@ -4,29 +4,29 @@ use blockraft_blocks::limits::BlockTooLarge;
 use blockraft_blocks::{Block, BlockLimits, Multihash};
 use blockraft_catalog::{self as catalog, ForeignOutcome};
 use blockraft_node::{
-    Answer as NodeAnswer, Consistency as NodeConsistency, MembersError, MembersObstacle, MembersOutcome, Obstacle,
+    ReadResponse as NodeAnswer, Consistency as NodeConsistency, MembersError, MembersObstacle, MembersOutcome, NotProposedReason,
     Outcome, ReadError, WriteError, Written,
 };
 use blockraft_protocol::client::{
-    Answer, ChangeMembersOutcome, Consistency, Cursor, DeleteOutcome, Found, GiveUpReason, LeaderHint, ListedBlock,
-    Operation, Presence, PutOutcome, Refusal, Request, Response, RetryElsewhereReason, RetryLaterReason,
+    OperationResult, ChangeMembersOutcome, Consistency, ListCursor, DeleteOutcome, GetResult, GiveUpReason, LeaderHint, ListedBlock,
+    Operation, BlockPresence, PutOutcome, Refusal, Request, Response, RetryElsewhereReason, RetryLaterReason,
     UnverifiedBlock,
 };
 use blockraft_transport_quic::ClientName;
-use blockraft_types::{Position, Turn};
+use blockraft_types::{Position, RequestId};
 use futures::FutureExt;
 use futures::future::try_join;
 use tracing::warn;
 
-use crate::native::answer_room::Share;
+use crate::native::answer_room::BudgetShare;
 use crate::native::reads;
-use crate::native::served::Served;
+use crate::native::served::ServedNode;
 use crate::native::status;
 
 /// Performs a request.
 ///
 /// The blocks of the answer count against `share` for as long as it is kept.
-pub(crate) async fn perform(served: &Served, client: &ClientName, share: &mut Share, request: Request) -> Response {
+pub(crate) async fn perform(served: &ServedNode, client: &ClientName, share: &mut BudgetShare, request: Request) -> Response {
     let Request { position, operation } = request;
     let done = match operation {
         Operation::Put { blocks } if !blocks.is_empty() && blocks.iter().all(UnverifiedBlock::is_name) => {
@@ -46,7 +46,7 @@ pub(crate) async fn perform(served: &Served, client: &ClientName, share: &mut Sh
         Operation::Status => {
             let status = status::of(served).await;
             let position = served.node.status().last_applied();
-            Ok((position, Answer::Status(status)))
+            Ok((position, OperationResult::Status(status)))
         }
         Operation::ChangeMembers(_) | Operation::ChangeMembersAcceptingDataLoss(_)
             if client.as_str() != ADMINISTRATOR =>
@@ -64,9 +64,9 @@ pub(crate) async fn perform(served: &Served, client: &ClientName, share: &mut Sh
     }
 }
 
-type Done = Result<(Position, Answer), Refusal>;
+type OperationOutcome = Result<(Position, OperationResult), Refusal>;
 
-async fn put(served: &Served, turn: Option<Turn>, blocks: Vec<UnverifiedBlock>) -> Done {
+async fn put(served: &ServedNode, turn: Option<RequestId>, blocks: Vec<UnverifiedBlock>) -> OperationOutcome {
     check_lengths(served.node.block_limits(), &blocks)?;
     let blocks = verified(served, blocks).await?;
     let results = match turn {
@@ -78,13 +78,13 @@ async fn put(served: &Served, turn: Option<Turn>, blocks: Vec<UnverifiedBlock>) 
         catalog::PutOutcome::Created => PutOutcome::Created,
         catalog::PutOutcome::AlreadyPresent => PutOutcome::AlreadyPresent,
     };
-    Ok((position, Answer::Put { outcomes: outcomes.into_iter().map(told).collect() }))
+    Ok((position, OperationResult::Put { outcomes: outcomes.into_iter().map(told).collect() }))
 }
 
 /// Puts blocks named without their bytes: the answer confirms their presence, or names a missing block. A block counts
 /// as present only with a good copy here, since the client then discards its bytes. The client doesn't wait for a
 /// repair.
-async fn put_names(served: &Served, share: &mut Share, multihashes: Vec<Multihash>) -> Done {
+async fn put_names(served: &ServedNode, share: &mut BudgetShare, multihashes: Vec<Multihash>) -> OperationOutcome {
     let lacks = |place: usize| {
         let number = u32::try_from(place).unwrap_or(u32::MAX);
         Refusal::GiveUp { reason: GiveUpReason::HashMismatch { number } }
@@ -111,11 +111,11 @@ async fn put_names(served: &Served, share: &mut Share, multihashes: Vec<Multihas
     let NodeAnswer { value: present, position } = batch.finish_put().await.map_err(|error| unread(served, &error))?;
     match present.iter().position(|is_present| !is_present) {
         Some(place) => Err(lacks(place)),
-        None => Ok((position, Answer::Put { outcomes: vec![PutOutcome::AlreadyPresent; present.len()] })),
+        None => Ok((position, OperationResult::Put { outcomes: vec![PutOutcome::AlreadyPresent; present.len()] })),
     }
 }
 
-fn members_changed(served: &Served, changed: Result<MembersOutcome, MembersError>) -> Done {
+fn members_changed(served: &ServedNode, changed: Result<MembersOutcome, MembersError>) -> OperationOutcome {
     let outcome = match changed {
         Ok(MembersOutcome::AlreadySo) => ChangeMembersOutcome::AlreadySo,
         Ok(MembersOutcome::Changed) => ChangeMembersOutcome::Changed,
@@ -131,10 +131,10 @@ fn members_changed(served: &Served, changed: Result<MembersOutcome, MembersError
         Err(MembersError::Stopping) => return Err(elsewhere(served, RetryElsewhereReason::Stopping)),
         Err(_) => ChangeMembersOutcome::NotYet { refusal: None },
     };
-    Ok((served.node.status().last_applied(), Answer::ChangeMembers { outcome }))
+    Ok((served.node.status().last_applied(), OperationResult::ChangeMembers { outcome }))
 }
 
-async fn delete(served: &Served, turn: Option<Turn>, multihashes: Vec<Multihash>) -> Done {
+async fn delete(served: &ServedNode, turn: Option<RequestId>, multihashes: Vec<Multihash>) -> OperationOutcome {
     let results = match turn {
         Some(turn) => served.node.delete_many_in(turn, multihashes).await,
         None => served.node.delete_many(multihashes).await,
@@ -145,15 +145,15 @@ async fn delete(served: &Served, turn: Option<Turn>, multihashes: Vec<Multihash>
         catalog::DeleteOutcome::Absent => DeleteOutcome::Absent,
         catalog::DeleteOutcome::HeldByPin => DeleteOutcome::HeldByPin,
     };
-    Ok((position, Answer::Delete { outcomes: outcomes.into_iter().map(told).collect() }))
+    Ok((position, OperationResult::Delete { outcomes: outcomes.into_iter().map(told).collect() }))
 }
 
-async fn open_session(served: &Served) -> Done {
+async fn open_session(served: &ServedNode) -> OperationOutcome {
     let session = served.node.open_session().await.map_err(|error| unwritten(served, &error))?;
-    Ok((served.node.status().last_applied(), Answer::SessionOpened { session }))
+    Ok((served.node.status().last_applied(), OperationResult::SessionOpened { session }))
 }
 
-async fn get(served: &Served, share: &mut Share, multihashes: Vec<Multihash>, consistency: NodeConsistency) -> Done {
+async fn get(served: &ServedNode, share: &mut BudgetShare, multihashes: Vec<Multihash>, consistency: NodeConsistency) -> OperationOutcome {
     let batch = served.node.batch(multihashes, consistency).await.map_err(|error| unread(served, &error))?;
     let lengths: Vec<_> = batch.lengths().map(|length| length.map_or(0, |length| length as usize)).collect();
     let mut room = fitting_bytes(&lengths);
@@ -168,14 +168,14 @@ async fn get(served: &Served, share: &mut Share, multihashes: Vec<Multihash>, co
     let fits = |length: &&usize| room.checked_sub(**length).map(|rest| room = rest).is_some();
     let count = lengths.iter().take_while(fits).count();
     let mut read = reads::first_blocks(served, &batch, count).await.map_err(|error| unread(served, &error))?;
-    read.resize(lengths.len(), Found::LeftOut);
+    read.resize(lengths.len(), GetResult::LeftOut);
     let NodeAnswer { value: present, position } = batch.finish().await.map_err(|error| unread(served, &error))?;
-    let found = |(found, is_present): (Found, bool)| match found {
-        Found::LeftOut => Found::LeftOut,
-        _ if !is_present => Found::Absent,
+    let found = |(found, is_present): (GetResult, bool)| match found {
+        GetResult::LeftOut => GetResult::LeftOut,
+        _ if !is_present => GetResult::Absent,
         found => found,
     };
-    Ok((position, Answer::Get { blocks: read.into_iter().zip(present).map(found).collect() }))
+    Ok((position, OperationResult::Get { blocks: read.into_iter().zip(present).map(found).collect() }))
 }
 
 /// The bytes of small blocks in a response when memory is short.
@@ -193,7 +193,7 @@ fn fitting_bytes(lengths: &[usize]) -> usize {
     bytes
 }
 
-async fn stat(served: &Served, multihashes: &[Multihash], consistency: NodeConsistency) -> Done {
+async fn stat(served: &ServedNode, multihashes: &[Multihash], consistency: NodeConsistency) -> OperationOutcome {
     // A single block may be answered from here without a read index; several blocks need a common moment.
     let rows = match multihashes {
         [multihash] => served
@@ -204,19 +204,19 @@ async fn stat(served: &Served, multihashes: &[Multihash], consistency: NodeConsi
         multihashes => served.node.stat_many(multihashes, consistency).await,
     };
     let rows = rows.map_err(|error| unread(served, &error))?;
-    let presence = |row: Option<blockraft_node::Row>| match row {
-        Some(row) => Presence::Present { length: row.length },
-        None => Presence::Absent,
+    let presence = |row: Option<blockraft_node::BlockRecord>| match row {
+        Some(row) => BlockPresence::Present { length: row.length },
+        None => BlockPresence::Absent,
     };
     let presences = rows.value.into_iter().map(presence).collect();
-    Ok((rows.position, Answer::Stat { presences }))
+    Ok((rows.position, OperationResult::Stat { presences }))
 }
 
-async fn list(served: &Served, after: Option<Multihash>, limit: u32, consistency: NodeConsistency) -> Done {
+async fn list(served: &ServedNode, after: Option<Multihash>, limit: u32, consistency: NodeConsistency) -> OperationOutcome {
     let limit = usize::try_from(limit).unwrap_or(usize::MAX);
     let page = served.node.list_present(after, limit, consistency).await.map_err(|error| unread(served, &error))?;
     let position = page.position;
-    let listed = |(multihash, row): (Multihash, blockraft_node::Row)| ListedBlock { multihash, length: row.length };
+    let listed = |(multihash, row): (Multihash, blockraft_node::BlockRecord)| ListedBlock { multihash, length: row.length };
     let mut blocks: Vec<_> = page.value.entries.into_iter().map(listed).collect();
     let fitting = fitting(&blocks);
     let mut next = page.value.next;
@@ -224,8 +224,8 @@ async fn list(served: &Served, after: Option<Multihash>, limit: u32, consistency
         blocks.truncate(fitting);
         next = blocks.last().map(|last| last.multihash);
     }
-    let next = next.map(|after| Cursor { after, position });
-    Ok((position, Answer::List { blocks, next }))
+    let next = next.map(|after| ListCursor { after, position });
+    Ok((position, OperationResult::List { blocks, next }))
 }
 
 /// How many blocks fit into the header of an answer, from the first on.
@@ -251,7 +251,7 @@ fn check_lengths(limits: BlockLimits, blocks: &[UnverifiedBlock]) -> Result<(), 
 }
 
 /// Hashes the received blocks.
-async fn verified(served: &Served, blocks: Vec<UnverifiedBlock>) -> Result<Vec<Block>, Refusal> {
+async fn verified(served: &ServedNode, blocks: Vec<UnverifiedBlock>) -> Result<Vec<Block>, Refusal> {
     let said = blocks.into_iter().map(|UnverifiedBlock { multihash, bytes }| (multihash, bytes)).collect();
     // Without an answer the runtime is shutting down: nothing was done.
     let stopping = Refusal::RetryElsewhere { reason: RetryElsewhereReason::Stopping, leader: None };
@@ -261,7 +261,7 @@ async fn verified(served: &Served, blocks: Vec<UnverifiedBlock>) -> Result<Vec<B
 }
 
 /// The outcomes of all writes, in the type of their command, or a refusal of the whole request.
-fn written<O>(served: &Served, results: Vec<Result<Written, WriteError>>) -> Result<(Position, Vec<O>), Refusal>
+fn written<O>(served: &ServedNode, results: Vec<Result<Written, WriteError>>) -> Result<(Position, Vec<O>), Refusal>
 where
     O: TryFrom<Outcome, Error = ForeignOutcome>,
 {
@@ -287,14 +287,14 @@ where
     Ok((seen, outcomes))
 }
 
-pub(crate) fn unwritten(served: &Served, error: &WriteError) -> Refusal {
+pub(crate) fn unwritten(served: &ServedNode, error: &WriteError) -> Refusal {
     match error {
         WriteError::NotProposed { reason, .. } => match reason {
-            Obstacle::NoLeader => elsewhere(served, RetryElsewhereReason::NoLeader),
-            Obstacle::NoQuorum => Refusal::RetryLater { reason: RetryLaterReason::NotEnoughCopies },
-            Obstacle::DiskFull => Refusal::RetryLater { reason: RetryLaterReason::DiskFull },
-            Obstacle::LeaderChanging => Refusal::RetryLater { reason: RetryLaterReason::NoLeader },
-            Obstacle::StoreFailed | Obstacle::Replaced | Obstacle::Superseded => {
+            NotProposedReason::NoLeader => elsewhere(served, RetryElsewhereReason::NoLeader),
+            NotProposedReason::NoQuorum => Refusal::RetryLater { reason: RetryLaterReason::NotEnoughCopies },
+            NotProposedReason::DiskFull => Refusal::RetryLater { reason: RetryLaterReason::DiskFull },
+            NotProposedReason::LeaderChanging => Refusal::RetryLater { reason: RetryLaterReason::NoLeader },
+            NotProposedReason::StoreFailed | NotProposedReason::Replaced | NotProposedReason::Superseded => {
                 elsewhere(served, RetryElsewhereReason::Stopping)
             }
             // Obstacles added by later releases of the node.
@@ -311,7 +311,7 @@ pub(crate) fn unwritten(served: &Served, error: &WriteError) -> Refusal {
     }
 }
 
-pub(crate) fn unread(served: &Served, error: &ReadError) -> Refusal {
+pub(crate) fn unread(served: &ServedNode, error: &ReadError) -> Refusal {
     let reason = match error {
         error if error.is_disk_stalled() => RetryElsewhereReason::Behind,
         ReadError::NotConfirmed { leader: None, .. } => RetryElsewhereReason::NoLeader,
@@ -325,7 +325,7 @@ pub(crate) fn unread(served: &Served, error: &ReadError) -> Refusal {
     elsewhere(served, reason)
 }
 
-pub(crate) fn elsewhere(served: &Served, reason: RetryElsewhereReason) -> Refusal {
+pub(crate) fn elsewhere(served: &ServedNode, reason: RetryElsewhereReason) -> Refusal {
     let leader = served.node.current_leader();
     let leader = leader.map(|node| LeaderHint { node, address: served.address_of(node) });
     Refusal::RetryElsewhere { reason, leader }

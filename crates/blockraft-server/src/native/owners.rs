@@ -4,19 +4,19 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, PinRoot};
 use blockraft_node::{Consistency, Owner, OwnerError, OwnerUpdate, PinError, PinOptions, PinSet, UnpinOptions};
 use blockraft_protocol::client::owner::{self as wire, OWNERS_MAX};
-use blockraft_protocol::client::{GraphAnswer, ListedOwner, PinTerms};
-use blockraft_types::Turn;
+use blockraft_protocol::client::{DagResult, ListedOwner, PinTerms};
+use blockraft_types::RequestId;
 
 use crate::native::operations::unread;
-use crate::native::pinning::{Done, added, refused, undone};
-use crate::native::served::Served;
+use crate::native::pinning::{DagOperationOutcome, added, refused, undone};
+use crate::native::served::ServedNode;
 
 /// The pins of an owner, or all pins.
-pub(crate) fn pin_set(served: &Served, owner: Option<&str>) -> Result<PinSet, PinError> {
+pub(crate) fn pin_set(served: &ServedNode, owner: Option<&str>) -> Result<PinSet, PinError> {
     Ok(owner.map(parse).transpose()?.into_iter().fold(served.node.pin_set(), PinSet::of_owner))
 }
 
-pub(crate) async fn add_pin(served: &Served, turn: Turn, cid: &Cid, options: &PinOptions, terms: &PinTerms) -> Done {
+pub(crate) async fn add_pin(served: &ServedNode, turn: RequestId, cid: &Cid, options: &PinOptions, terms: &PinTerms) -> DagOperationOutcome {
     let adding = async {
         let pins = pin_set(served, terms.owner.as_deref())?.expiring(terms.expires).dated(terms.created);
         let root = pins.prepare_root(cid).await?;
@@ -29,50 +29,50 @@ pub(crate) async fn add_pin(served: &Served, turn: Turn, cid: &Cid, options: &Pi
 }
 
 /// Refuses a pin that doesn't fit in the quota of `owner`, and gives the usage.
-pub(crate) async fn over_quota(served: &Served, owner: Option<&str>, root: &Cid, options: &PinOptions) -> Done {
+pub(crate) async fn over_quota(served: &ServedNode, owner: Option<&str>, root: &Cid, options: &PinOptions) -> DagOperationOutcome {
     if let Ok(pins) = pin_set(served, owner)
         && let Some(usage) = Box::pin(pins.quota_usage(Some((root, options.extent)))).await
     {
         let reason = format!("{} ({usage})", PinError::OverQuota);
-        return Ok((served.node.status().last_applied(), GraphAnswer::PinRefused { reason }));
+        return Ok((served.node.status().last_applied(), DagResult::PinRefused { reason }));
     }
     refused(served, PinError::OverQuota)
 }
 
 pub(crate) async fn remove_pins(
-    served: &Served,
-    turn: Turn,
+    served: &ServedNode,
+    turn: RequestId,
     cid: &Cid,
     options: &UnpinOptions,
     owner: Option<&str>,
-) -> Done {
+) -> DagOperationOutcome {
     let removing = async { pin_set(served, owner)?.remove_own_in(Some(turn), PinRoot::for_cid(cid), options).await };
     match Box::pin(removing).await {
-        Ok(removed) => Ok((removed.position, GraphAnswer::OwnPinsRemoved(removed.value))),
+        Ok(removed) => Ok((removed.position, DagResult::OwnPinsRemoved(removed.value))),
         Err(error) => refused(served, error),
     }
 }
 
-pub(crate) async fn set(served: &Served, turn: Turn, owner: &str, update: wire::OwnerUpdate) -> Done {
+pub(crate) async fn set(served: &ServedNode, turn: RequestId, owner: &str, update: wire::OwnerUpdate) -> DagOperationOutcome {
     match (parse(owner), checked(update)) {
         (Ok(owner), Ok(update)) => match served.node.set_owner(Some(turn), owner, update).await {
-            Ok(position) => Ok((position, GraphAnswer::OwnerChanged)),
+            Ok(position) => Ok((position, DagResult::OwnerChanged)),
             Err(error) => unchanged(served, error),
         },
         (Err(error), _) | (_, Err(error)) => refused(served, error),
     }
 }
 
-pub(crate) async fn remove(served: &Served, turn: Turn, owner: &str) -> Done {
-    let Ok(owner) = parse(owner) else { return Ok((served.node.status().last_applied(), GraphAnswer::OwnerAbsent)) };
+pub(crate) async fn remove(served: &ServedNode, turn: RequestId, owner: &str) -> DagOperationOutcome {
+    let Ok(owner) = parse(owner) else { return Ok((served.node.status().last_applied(), DagResult::OwnerAbsent)) };
     match served.node.remove_owner(Some(turn), owner).await {
-        Ok(removed) if removed.value => Ok((removed.position, GraphAnswer::OwnerChanged)),
-        Ok(removed) => Ok((removed.position, GraphAnswer::OwnerAbsent)),
+        Ok(removed) if removed.value => Ok((removed.position, DagResult::OwnerChanged)),
+        Ok(removed) => Ok((removed.position, DagResult::OwnerAbsent)),
         Err(error) => unchanged(served, error),
     }
 }
 
-pub(crate) async fn list(served: &Served, after: Option<&str>) -> Done {
+pub(crate) async fn list(served: &ServedNode, after: Option<&str>) -> DagOperationOutcome {
     let after = match after.map(parse).transpose() {
         Ok(after) => after,
         Err(error) => return refused(served, error),
@@ -92,10 +92,10 @@ pub(crate) async fn list(served: &Served, after: Option<&str>) -> Done {
             break;
         }
     }
-    Ok((page.position, GraphAnswer::Owners(owners)))
+    Ok((page.position, DagResult::Owners(owners)))
 }
 
-pub(crate) async fn garbage(served: &Served, names: &[String]) -> Done {
+pub(crate) async fn garbage(served: &ServedNode, names: &[String]) -> DagOperationOutcome {
     // Brings this node's replica up to date.
     let page = served.node.owners(None, 1, Consistency::Linearizable).await;
     let (position, mut bytes) = (page.map_err(|error| unread(served, &error))?.position, Vec::new());
@@ -106,7 +106,7 @@ pub(crate) async fn garbage(served: &Served, names: &[String]) -> Done {
         };
         bytes.push(served.node.owner_garbage_bytes(&owner).await.map_err(|error| unread(served, &error))?);
     }
-    Ok((position, GraphAnswer::OwnerGarbage(bytes)))
+    Ok((position, DagResult::OwnerGarbage(bytes)))
 }
 
 fn checked(told: wire::OwnerUpdate) -> Result<OwnerUpdate, PinError> {
@@ -124,10 +124,10 @@ fn parse(owner: &str) -> Result<Owner, PinError> {
     owner.parse::<Owner>().map_err(|error| PinError::Options { reason: error.to_string() })
 }
 
-fn unchanged(served: &Served, error: OwnerError) -> Done {
+fn unchanged(served: &ServedNode, error: OwnerError) -> DagOperationOutcome {
     match error {
         OwnerError::Write(error) => undone(served, &error),
-        error => Ok((served.node.status().last_applied(), GraphAnswer::PinRefused { reason: error.to_string() })),
+        error => Ok((served.node.status().last_applied(), DagResult::PinRefused { reason: error.to_string() })),
     }
 }
 

@@ -4,28 +4,28 @@ use std::collections::BTreeSet;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog as catalog;
-use blockraft_node::{Consistency, Covering, PinInfo};
-use blockraft_protocol::client::graph::{CoveringPin, NAMED_PINS_MAX, NamedPin, Note, PINS_MAX, Pin, PinId};
-use blockraft_protocol::client::{GiveUpReason, GraphAnswer, PinRows, PinSearch, Refusal};
+use blockraft_node::{Consistency, CoveringPinsPage, PinInfo};
+use blockraft_protocol::client::graph::{CoveringPin, NAMED_PINS_MAX, NamedPin, PinNote, PINS_MAX, Pin, PinId};
+use blockraft_protocol::client::{GiveUpReason, DagResult, PinRows, PinSearch, Refusal};
 use blockraft_types::Position;
 
 use crate::native::operations::unread;
 use crate::native::owners::pin_set;
-use crate::native::pinning::{Done, refused, told};
-use crate::native::served::Served;
+use crate::native::pinning::{DagOperationOutcome, refused, told};
+use crate::native::served::ServedNode;
 
-pub(crate) async fn search(served: &Served, search: &PinSearch, owner: Option<&str>) -> Done {
+pub(crate) async fn search(served: &ServedNode, search: &PinSearch, owner: Option<&str>) -> DagOperationOutcome {
     let pins = match pin_set(served, owner) {
         Ok(pins) => pins,
         Err(error) => return refused(served, error),
     };
     let page = Box::pin(pins.rows(search, PinRows::MAX)).await.map_err(|error| unread(served, &error))?;
     let page = page.ok_or(Refusal::GiveUp { reason: GiveUpReason::Malformed })?;
-    Ok((page.position, GraphAnswer::PinRows(page.value)))
+    Ok((page.position, DagResult::PinRows(page.value)))
 }
 
 /// A page of the pins that have a name or lack blocks.
-pub(crate) async fn named(served: &Served, after: Option<PinId>, seen: Position) -> Done {
+pub(crate) async fn named(served: &ServedNode, after: Option<PinId>, seen: Position) -> DagOperationOutcome {
     let (set, unread) = (served.node.pin_set(), |error| unread(served, &error));
     let page = set.list_by_id(after.map(stored_id), NAMED_PINS_MAX, Consistency::Confirmed { at_least: seen }).await;
     let mut page = page.map_err(unread)?;
@@ -33,13 +33,13 @@ pub(crate) async fn named(served: &Served, after: Option<PinId>, seen: Position)
     page.value.items.retain(|pin| !is_plain(pin, &damaged));
     let merged = set.merge_spellings(page.value.items).await.map_err(unread)?;
     let pins = merged.iter().map(|pin| named_pin(pin, &damaged)).collect();
-    Ok((page.position, GraphAnswer::NamedPins { pins, next: page.value.next.map(told_id) }))
+    Ok((page.position, DagResult::NamedPins { pins, next: page.value.next.map(told_id) }))
 }
 
-pub(crate) async fn cover(served: &Served, multihash: Multihash, after: Option<PinId>) -> Done {
+pub(crate) async fn cover(served: &ServedNode, multihash: Multihash, after: Option<PinId>) -> DagOperationOutcome {
     let (set, unread) = (served.node.pin_set(), |error| unread(served, &error));
     let page = set.covering(multihash, after.map(stored_id), COVER_PAGE).await.map_err(unread)?;
-    let Covering { pins, untraced, next, .. } = page.value;
+    let CoveringPinsPage { pins, untraced, next, .. } = page.value;
     let merged = set.merge_spellings(pins).await.map_err(unread)?;
     let mut damaged = BTreeSet::new();
     for pin in &merged {
@@ -51,15 +51,15 @@ pub(crate) async fn cover(served: &Served, multihash: Multihash, after: Option<P
     }
     let covering = |pin: &PinInfo| CoveringPin {
         pin: named_pin(pin, &damaged),
-        notes: pin.meta().map(|(key, value)| Note { key: key.to_owned(), value: value.to_owned() }).collect(),
+        notes: pin.meta().map(|(key, value)| PinNote { key: key.to_owned(), value: value.to_owned() }).collect(),
         progress: pin.progress,
     };
     let pins = merged.iter().map(covering).collect();
-    Ok((page.position, GraphAnswer::Cover { pins, untraced, next: next.map(told_id) }))
+    Ok((page.position, DagResult::Cover { pins, untraced, next: next.map(told_id) }))
 }
 
 /// A page of the other pins. Most blocks with recorded links have no pin, so the search looks at many blocks.
-pub(crate) async fn plain(served: &Served, mut after: Option<Multihash>, seen: Position) -> Done {
+pub(crate) async fn plain(served: &ServedNode, mut after: Option<Multihash>, seen: Position) -> DagOperationOutcome {
     let consistency = Consistency::Confirmed { at_least: seen };
     let mut pins: Vec<Pin> = Vec::new();
     let mut position = seen;
@@ -73,7 +73,7 @@ pub(crate) async fn plain(served: &Served, mut after: Option<Multihash>, seen: P
             // A page ends between two blocks, never between two pins of one block.
             let last = pins.last().map(|pin| pin.root.multihash);
             if PINS_MAX - PINS_PER_BLOCK < pins.len() && last != Some(root.multihash) {
-                return Ok((position, GraphAnswer::Pins { pins, next: last }));
+                return Ok((position, DagResult::Pins { pins, next: last }));
             }
             pins.push(Pin { root: told(root), extent });
         }
@@ -82,7 +82,7 @@ pub(crate) async fn plain(served: &Served, mut after: Option<Multihash>, seen: P
             break;
         }
     }
-    Ok((position, GraphAnswer::Pins { pins, next: after }))
+    Ok((position, DagResult::Pins { pins, next: after }))
 }
 
 fn is_plain(pin: &PinInfo, damaged: &BTreeSet<catalog::PinId>) -> bool {

@@ -4,53 +4,53 @@ use core::error::Error;
 
 use blockraft_catalog::{self as catalog, PinRoot};
 use blockraft_node::{Outcome, PinError, PinOptions, Pinning, UnpinOptions, WriteError};
-use blockraft_protocol::client::graph::{MISSING_MAX, REASON_BYTES_MAX, Vertex};
-use blockraft_protocol::client::{GraphAnswer, Refusal};
-use blockraft_types::{Position, Turn};
+use blockraft_protocol::client::graph::{MISSING_MAX, REASON_BYTES_MAX, DagNodeId};
+use blockraft_protocol::client::{DagResult, Refusal};
+use blockraft_types::{Position, RequestId};
 
 use crate::native::operations::{unread, unwritten};
-use crate::native::served::Served;
+use crate::native::served::ServedNode;
 
-pub(crate) type Done = Result<(Position, GraphAnswer), Refusal>;
+pub(crate) type DagOperationOutcome = Result<(Position, DagResult), Refusal>;
 
-pub(crate) async fn add(served: &Served, turn: Turn, root: PinRoot, options: &PinOptions) -> Done {
+pub(crate) async fn add(served: &ServedNode, turn: RequestId, root: PinRoot, options: &PinOptions) -> DagOperationOutcome {
     added(served, served.node.pin_set().add_in(Some(turn), root, options).await)
 }
 
-pub(crate) fn added(served: &Served, pinning: Result<Pinning, PinError>) -> Done {
+pub(crate) fn added(served: &ServedNode, pinning: Result<Pinning, PinError>) -> DagOperationOutcome {
     match pinning {
         Ok(Pinning::Done(written)) => {
-            Ok((written.position, GraphAnswer::Pinned { already: written.outcome == Outcome::AlreadyPinned }))
+            Ok((written.position, DagResult::Pinned { already: written.outcome == Outcome::AlreadyPinned }))
         }
-        Ok(Pinning::GoesOn { position }) => Ok((position, GraphAnswer::PinGoesOn)),
+        Ok(Pinning::GoesOn { position }) => Ok((position, DagResult::PinGoesOn)),
         Err(error) => refused(served, error),
     }
 }
 
-pub(crate) async fn remove(served: &Served, turn: Turn, root: PinRoot, options: &UnpinOptions) -> Done {
+pub(crate) async fn remove(served: &ServedNode, turn: RequestId, root: PinRoot, options: &UnpinOptions) -> DagOperationOutcome {
     match served.node.pin_set().remove_in(Some(turn), root, options).await {
-        Ok(removed) => Ok((removed.position, GraphAnswer::PinsRemoved { widest: removed.value })),
+        Ok(removed) => Ok((removed.position, DagResult::PinsRemoved { widest: removed.value })),
         Err(error) => refused(served, error),
     }
 }
 
-pub(crate) fn refused(served: &Served, error: PinError) -> Done {
+pub(crate) fn refused(served: &ServedNode, error: PinError) -> DagOperationOutcome {
     match error {
         PinError::Incomplete { missing, position } => {
             let missing = missing.iter().map(|missing| told(missing.vertex)).take(MISSING_MAX).collect();
-            Ok((position, GraphAnswer::PinIncomplete { missing }))
+            Ok((position, DagResult::PinIncomplete { missing }))
         }
         PinError::Write(error) => undone(served, &error),
         PinError::Read(error) => Err(unread(served, &error)),
-        error => Ok((served.node.status().last_applied(), GraphAnswer::PinRefused { reason: sentence(&error) })),
+        error => Ok((served.node.status().last_applied(), DagResult::PinRefused { reason: sentence(&error) })),
     }
 }
 
 /// The answer to a write that needs all members to run a recent release.
-pub(crate) fn undone(served: &Served, error: &WriteError) -> Result<(Position, GraphAnswer), Refusal> {
+pub(crate) fn undone(served: &ServedNode, error: &WriteError) -> Result<(Position, DagResult), Refusal> {
     match error {
         WriteError::MemberTooOld { node } => {
-            Ok((served.node.status().last_applied(), GraphAnswer::MemberTooOld { node: *node }))
+            Ok((served.node.status().last_applied(), DagResult::MemberTooOld { node: *node }))
         }
         error => Err(unwritten(served, error)),
     }
@@ -69,8 +69,8 @@ fn sentence(error: &dyn Error) -> String {
     text
 }
 
-pub(crate) const fn told(vertex: catalog::Vertex) -> Vertex {
-    Vertex { multihash: vertex.multihash, codec: vertex.codec }
+pub(crate) const fn told(vertex: catalog::DagNodeId) -> DagNodeId {
+    DagNodeId { multihash: vertex.multihash, codec: vertex.codec }
 }
 
 #[cfg(test)]

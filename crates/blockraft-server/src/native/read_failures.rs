@@ -10,10 +10,10 @@ use parking_lot::Mutex;
 
 /// The last failed reads, oldest first.
 #[derive(Debug, Default)]
-pub(crate) struct ReadFailures(Mutex<VecDeque<Failure>>);
+pub(crate) struct ReadFailures(Mutex<VecDeque<ReadFailure>>);
 
 #[derive(Debug)]
-struct Failure {
+struct ReadFailure {
     /// `None` if a whole request was refused.
     block: Option<Multihash>,
     /// `None` if the bucket wasn't the cause.
@@ -31,7 +31,7 @@ impl ReadFailures {
         if FAILURES_MAX <= failures.len() {
             failures.pop_front();
         }
-        failures.push_back(Failure { block, of_bucket });
+        failures.push_back(ReadFailure { block, of_bucket });
     }
 
     /// The cause of the last such failure, if it was the bucket's.

@@ -1,13 +1,13 @@
 //! Reads the blocks of a get.
 
 use blockraft_node::{BucketPhase, ReadBatch, ReadError};
-use blockraft_protocol::client::Found;
+use blockraft_protocol::client::GetResult;
 use futures::future::join_all;
 
-use crate::native::served::Served;
+use crate::native::served::ServedNode;
 
 /// The first `count` blocks of a batch, or fewer after a failure of the bucket, so that the answer comes in time.
-pub(crate) async fn first_blocks(served: &Served, batch: &ReadBatch, count: usize) -> Result<Vec<Found>, ReadError> {
+pub(crate) async fn first_blocks(served: &ServedNode, batch: &ReadBatch, count: usize) -> Result<Vec<GetResult>, ReadError> {
     // Reads from a bucket overlap, so that neighbours in a pack share requests.
     let has_bucket = 1 < count && served.node.bucket_status().phase != BucketPhase::None;
     let at_once = if has_bucket { READS_MAX } else { 1 };
@@ -17,12 +17,12 @@ pub(crate) async fn first_blocks(served: &Served, batch: &ReadBatch, count: usiz
         // The client hashes the bytes.
         for read in join_all(places.map(|place| batch.read_vouched(place))).await {
             found.push(match read {
-                Ok(Some(block)) => Found::Present(block.bytes().clone()),
-                Ok(None) => Found::Unreadable,
+                Ok(Some(block)) => GetResult::Present(block.bytes().clone()),
+                Ok(None) => GetResult::Unreadable,
                 Err(error @ (ReadError::NoCopy { multihash } | ReadError::Bucket { multihash, .. })) => {
                     has_failed |= matches!(error, ReadError::Bucket { .. });
                     served.read_failures.note(Some(multihash), &error);
-                    Found::Unreadable
+                    GetResult::Unreadable
                 }
                 Err(error) => return Err(error),
             });

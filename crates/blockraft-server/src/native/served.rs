@@ -8,21 +8,21 @@ use std::time::Instant;
 use blockraft_node::Node;
 use blockraft_types::NodeId;
 
-use crate::native::names::Names;
+use crate::native::names::HostCache;
 use crate::native::read_failures::ReadFailures;
 
 /// A node, with facts unknown to the node itself.
 #[derive(Clone, Debug)]
-pub(crate) struct Served {
+pub(crate) struct ServedNode {
     pub(crate) node: Node,
-    pub(crate) about: Arc<About>,
-    pub(crate) names: Names,
+    pub(crate) about: Arc<NodeInfo>,
+    pub(crate) names: HostCache,
     pub(crate) read_failures: Arc<ReadFailures>,
 }
 
 /// Facts about a node, for its clients, that the node itself doesn't know.
 #[derive(Clone, Debug)]
-pub struct About {
+pub struct NodeInfo {
     /// The running release.
     pub release: String,
     /// When the process started.
@@ -31,8 +31,8 @@ pub struct About {
     pub addresses: BTreeMap<NodeId, SocketAddr>,
 }
 
-impl Served {
-    /// The address of `node` for clients: from the configuration, or else from [`About`]. A host name requires
+impl ServedNode {
+    /// The address of `node` for clients: from the configuration, or else from [`NodeInfo`]. A host name requires
     /// [`look_up`](Self::look_up).
     pub(crate) fn address_of(&self, node: NodeId) -> Option<SocketAddr> {
         match self.named(node) {

@@ -13,42 +13,42 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::{debug, error};
 
-use crate::native::answer_room::{AnswerRoom, Share};
-use crate::native::audit::Records;
+use crate::native::answer_room::{ResponseBudget, BudgetShare};
+use crate::native::audit::RequestRecords;
 use crate::native::buckets;
 use crate::native::dumps;
 use crate::native::graphs;
 use crate::native::inspections;
-use crate::native::names::Names;
+use crate::native::names::HostCache;
 use crate::native::operations;
-use crate::native::served::{About, Served};
+use crate::native::served::{NodeInfo, ServedNode};
 use crate::native::swarm;
 
 /// Serves the clients of a node.
 #[derive(Clone, Debug)]
 pub struct Service {
-    served: Served,
+    served: ServedNode,
     requests: Arc<Semaphore>,
     is_finishing: Arc<AtomicBool>,
-    room: Arc<AnswerRoom>,
+    room: Arc<ResponseBudget>,
 }
 
 /// An answer in the two parts of its frame; its blocks take up room until the value is dropped.
 #[derive(Debug)]
-pub struct Answering {
+pub struct OutgoingResponse {
     /// The first part; at most 64 KiB.
     pub head: Bytes,
     /// The blocks.
     pub tail: Bytes,
-    _share: Share,
+    _share: BudgetShare,
 }
 
 impl Service {
     /// A service over `node`.
     #[must_use]
-    pub fn new(node: Node, about: About) -> Self {
-        let room = Arc::new(AnswerRoom::new(node.memory_budget().clone()));
-        let served = Served { node, about: Arc::new(about), names: Names::default(), read_failures: Arc::default() };
+    pub fn new(node: Node, about: NodeInfo) -> Self {
+        let room = Arc::new(ResponseBudget::new(node.memory_budget().clone()));
+        let served = ServedNode { node, about: Arc::new(about), names: HostCache::default(), read_failures: Arc::default() };
         let requests = Arc::new(Semaphore::new(REQUESTS_MAX));
         Self { served, requests, is_finishing: Arc::default(), room }
     }
@@ -76,7 +76,7 @@ impl Service {
             }
             let service = self.clone();
             tokio::spawn(async move {
-                let Answering { head, tail, _share } = service.answer(&client, header, body).await;
+                let OutgoingResponse { head, tail, _share } = service.answer(&client, header, body).await;
                 if let Err(error) = responder.respond(head, tail).await {
                     debug!(%client, error = &error as &dyn std::error::Error, "answer_not_sent");
                 }
@@ -101,12 +101,12 @@ impl Service {
     /// Answers a client's request; malformed bytes get a refusal.
     ///
     /// Waits a bounded time for room while answers hold too many bytes of blocks.
-    pub async fn answer(&self, client: &ClientName, head: Bytes, tail: Bytes) -> Answering {
+    pub async fn answer(&self, client: &ClientName, head: Bytes, tail: Bytes) -> OutgoingResponse {
         let mut share = self.room.share(client);
         let served = &self.served;
         let _received = served.node.memory_budget().charge(tail.len());
         let request = AnyRequest::decode_parts(head, tail);
-        let records = Records::begin(client, request.as_ref().ok());
+        let records = RequestRecords::begin(client, request.as_ref().ok());
         let frame = match request {
             Ok(AnyRequest::Basic(request)) => operations::perform(served, client, &mut share, request).await.encode(),
             Ok(AnyRequest::PutTimes) => served.node.put_times().encode(),
@@ -124,7 +124,7 @@ impl Service {
                 refused(GiveUpReason::Malformed).encode()
             }
         };
-        let answering = Answering::of(frame, share);
+        let answering = OutgoingResponse::of(frame, share);
         if let Some(records) = records {
             records.end(&answering.head, &answering.tail);
         }
@@ -132,8 +132,8 @@ impl Service {
     }
 }
 
-impl Answering {
-    fn of(frame: Result<Frame, EncodeError>, share: Share) -> Self {
+impl OutgoingResponse {
+    fn of(frame: Result<Frame, EncodeError>, share: BudgetShare) -> Self {
         let (head, tail) = match frame {
             Ok(frame) => frame.into_parts(),
             Err(error) => {

@@ -3,10 +3,10 @@
 use blockraft_protocol::client::NodeStatus;
 use futures::future::join_all;
 
-use crate::native::served::Served;
+use crate::native::served::ServedNode;
 
 /// The node's present status, with the facts that only the service knows.
-pub(crate) async fn of(served: &Served) -> NodeStatus {
+pub(crate) async fn of(served: &ServedNode) -> NodeStatus {
     let mut status = served.node.wire_status();
     let members = status.groups.iter_mut().flat_map(|group| &mut group.members);
     let members: Vec<_> = members.collect();

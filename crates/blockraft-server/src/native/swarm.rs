@@ -8,7 +8,7 @@ use blockraft_catalog::PinId;
 use blockraft_node::swarm::{FetchError, FetchRequest, Publishing, Swarm, SwarmError, SwarmErrorKind, SwarmKey};
 use blockraft_node::{Consistency, PinError, PinInfo, PinOptions, PinState, ReadError, WriteError};
 use blockraft_protocol::client::swarm::{
-    ASKED_MAX, FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
+    ASKED_MAX, FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmResult, SwarmFailureKind, SwarmOperation,
 };
 use blockraft_protocol::client::{GiveUpReason, PinTerms, Refusal, Response};
 use blockraft_transport_quic::ClientName;
@@ -19,11 +19,11 @@ use crate::native::actions;
 use crate::native::operations::{ADMINISTRATOR, unread, unwritten};
 use crate::native::owners;
 use crate::native::pin_lists::{stored_id, told_id};
-use crate::native::served::Served;
+use crate::native::served::ServedNode;
 
 /// The frame of the answer, or of a refusal. Only the administrator may touch private keys, publish and unpublish.
 pub(crate) async fn answer(
-    served: &Served,
+    served: &ServedNode,
     client: &ClientName,
     operation: SwarmOperation,
 ) -> Result<Frame, EncodeError> {
@@ -42,7 +42,7 @@ pub(crate) async fn answer(
         operation => {
             let answer = match served.node.swarm() {
                 Some(swarm) => of_swarm(swarm, operation).await.unwrap_or_else(|error| failed(&error)),
-                None => SwarmAnswer::failed(SwarmFault::Off, NO_SWARM),
+                None => SwarmResult::failed(SwarmFailureKind::Off, NO_SWARM),
             };
             Ok((Position::ZERO, answer))
         }
@@ -67,15 +67,15 @@ fn needs_administrator(operation: &SwarmOperation) -> bool {
     ) || actions::swarm(operation).names_denylist_pin()
 }
 
-type Answered = (Position, SwarmAnswer);
+type PositionedResult = (Position, SwarmResult);
 
 async fn order(
-    served: &Served,
+    served: &ServedNode,
     root: &Cid,
     options: &PinOptions,
     origins: &[String],
     terms: &PinTerms,
-) -> Result<Answered, Refusal> {
+) -> Result<PositionedResult, Refusal> {
     let ordering = async {
         let request = FetchRequest::default().with_origins(&served.node, origins)?;
         owners::pin_set(served, terms.owner.as_deref())?
@@ -85,7 +85,7 @@ async fn order(
             .await
     };
     let answer = match ordering.await {
-        Ok(pin) => SwarmAnswer::Ordered(told_id(pin)),
+        Ok(pin) => SwarmResult::Ordered(told_id(pin)),
         Err(error @ FetchError::Off) => failed(&SwarmErrorKind::Off.from_error(&error)),
         Err(FetchError::Pin(PinError::Write(error))) if !matches!(error, WriteError::MemberTooOld { .. }) => {
             return Err(unwritten(served, &error));
@@ -100,7 +100,7 @@ async fn order(
 /// The status of a root's pin, in either spelling. Pins with a fetch take precedence.
 ///
 /// A pin covers nothing while the root is absent, so clients can't look up the name. A part of the name is enough then.
-async fn status_of(served: &Served, root: &Cid, options: &PinOptions) -> Result<Answered, ReadError> {
+async fn status_of(served: &ServedNode, root: &Cid, options: &PinOptions) -> Result<PositionedResult, ReadError> {
     let (pins, mut chosen) = (served.node.pin_set(), None);
     let stored = root.multihash().copied();
     let mut found = pins.of(&stored.map_or_else(|| root.clone(), |name| Cid::v1(root.codec(), name))).await?;
@@ -120,11 +120,11 @@ async fn status_of(served: &Served, root: &Cid, options: &PinOptions) -> Result<
     }
     match chosen {
         Some(id) => status(served, id).await,
-        None => Ok((Position::ZERO, SwarmAnswer::Fetch(Box::default()))),
+        None => Ok((Position::ZERO, SwarmResult::Fetch(Box::default()))),
     }
 }
 
-async fn status(served: &Served, id: PinId) -> Result<Answered, ReadError> {
+async fn status(served: &ServedNode, id: PinId) -> Result<PositionedResult, ReadError> {
     let (pins, mut status) = (served.node.pin_set(), FetchStatus::default());
     // After a linearizable read the replica has every acknowledged order.
     let fetch = pins.fetch_state(id, Consistency::Linearizable).await?;
@@ -143,20 +143,20 @@ async fn status(served: &Served, id: PinId) -> Result<Answered, ReadError> {
         }
     };
     let position = served.node.gradual_pin(id, Consistency::Local).await?.position;
-    Ok((position, SwarmAnswer::Fetch(Box::new(status))))
+    Ok((position, SwarmResult::Fetch(Box::new(status))))
 }
 
-async fn of_swarm(swarm: Arc<dyn Swarm>, operation: SwarmOperation) -> Result<SwarmAnswer, SwarmError> {
+async fn of_swarm(swarm: Arc<dyn Swarm>, operation: SwarmOperation) -> Result<SwarmResult, SwarmError> {
     let changed = match operation {
         SwarmOperation::Keys(after) => {
             let mut keys: Vec<IpnsKey> = swarm.keys().await?.into_iter().map(told).collect();
             keys.retain(|key| after.as_ref().is_none_or(|after| after < key));
             keys.sort();
             keys.truncate(KEYS_MAX);
-            return Ok(SwarmAnswer::Keys(keys));
+            return Ok(SwarmResult::Keys(keys));
         }
         SwarmOperation::ExportKey(name) => {
-            let key = PrivateKey::new(swarm.export_key(&name).await?).map(SwarmAnswer::PrivateKey);
+            let key = PrivateKey::new(swarm.export_key(&name).await?).map(SwarmResult::PrivateKey);
             return key.ok_or_else(|| SwarmErrorKind::Failed.because("the key is too long to be sent"));
         }
         SwarmOperation::Resolve { name, may_be_cached } => {
@@ -164,7 +164,7 @@ async fn of_swarm(swarm: Arc<dyn Swarm>, operation: SwarmOperation) -> Result<Sw
             if PATH_BYTES_MAX < resolved.path.len() {
                 return Err(SwarmErrorKind::Invalid.because(format!("the value has more than {PATH_BYTES_MAX} bytes")));
             }
-            return Ok(SwarmAnswer::Resolved { path: resolved.path, ttl_seconds: resolved.ttl.as_secs() });
+            return Ok(SwarmResult::Resolved { path: resolved.path, ttl_seconds: resolved.ttl.as_secs() });
         }
         SwarmOperation::AddKey(name, key) => swarm.add_key(&name, key.map(|key| key.expose().to_vec())).await,
         SwarmOperation::RemoveKey(name) => swarm.remove_key(&name).await,
@@ -183,7 +183,7 @@ async fn of_swarm(swarm: Arc<dyn Swarm>, operation: SwarmOperation) -> Result<Sw
         SwarmOperation::Unpublish(key) => swarm.unpublish(&key).await,
         _ => Err(SwarmErrorKind::Invalid.because("this release doesn't know the request")),
     };
-    changed.map(told).map(SwarmAnswer::Key)
+    changed.map(told).map(SwarmResult::Key)
 }
 
 fn told(key: SwarmKey) -> IpnsKey {
@@ -192,15 +192,15 @@ fn told(key: SwarmKey) -> IpnsKey {
     told
 }
 
-fn failed(error: &SwarmError) -> SwarmAnswer {
+fn failed(error: &SwarmError) -> SwarmResult {
     let fault = match error.kind {
-        SwarmErrorKind::Invalid => SwarmFault::Invalid,
-        SwarmErrorKind::Off => SwarmFault::Off,
-        SwarmErrorKind::Absent => SwarmFault::Absent,
-        SwarmErrorKind::Unreachable => SwarmFault::Unreachable,
-        _ => SwarmFault::Failed,
+        SwarmErrorKind::Invalid => SwarmFailureKind::Invalid,
+        SwarmErrorKind::Off => SwarmFailureKind::Off,
+        SwarmErrorKind::Absent => SwarmFailureKind::Absent,
+        SwarmErrorKind::Unreachable => SwarmFailureKind::Unreachable,
+        _ => SwarmFailureKind::Failed,
     };
-    SwarmAnswer::failed(fault, &error.message)
+    SwarmResult::failed(fault, &error.message)
 }
 
 const NO_SWARM: &str = "this node has no swarm: set swarm_bootstrap in its blockraft.toml";

@@ -22,8 +22,8 @@ use blockraft_catalog::MemoryTable;
 use blockraft_log::MemoryDisk;
 use blockraft_node::{Identity, Node, NodeConfig, Parts};
 use blockraft_protocol::client::{
-    Answer, Consistency, Found, GiveUpReason, GroupStatus, Operation, Presence, PutOutcome, PutProgress,
-    PutProgressRequest, Refusal, Request, Reserve, Response,
+    OperationResult, Consistency, GetResult, GiveUpReason, GroupStatus, Operation, BlockPresence, PutOutcome, PutProgress,
+    PutProgressRequest, Refusal, Request, QuorumReserve, Response,
 };
 use blockraft_transport::limits::BULK_HEADER_BYTES_MAX;
 use blockraft_transport::{Network, Peer, Transport};
@@ -33,8 +33,8 @@ use bytes::Bytes;
 use futures::future::join_all;
 use tokio::time::timeout;
 
-use crate::native::service::Answering;
-use crate::native::{About, Service};
+use crate::native::service::OutgoingResponse;
+use crate::native::{NodeInfo, Service};
 
 /// A service whose node takes blocks of up to `block_bytes_max` bytes.
 async fn service(block_bytes_max: u64) -> Service {
@@ -44,7 +44,7 @@ async fn service(block_bytes_max: u64) -> Service {
 }
 
 fn service_of(node: Node) -> Service {
-    Service::new(node, About { release: "test".to_owned(), started: Instant::now(), addresses: BTreeMap::new() })
+    Service::new(node, NodeInfo { release: "test".to_owned(), started: Instant::now(), addresses: BTreeMap::new() })
 }
 
 /// Node `id` of a new cluster with some founding voters.
@@ -75,7 +75,7 @@ async fn start(config: NodeConfig, network: &Network, disk: &MemoryDisk) -> Node
 async fn ask(service: &Service, operation: Operation) -> Response {
     let request = Request { position: Position::ZERO, operation };
     let (head, tail) = request.encode().unwrap().into_parts();
-    let Answering { head, tail, .. } = service.answer(&client("alice"), head, tail).await;
+    let OutgoingResponse { head, tail, .. } = service.answer(&client("alice"), head, tail).await;
     assert!(head.len() <= BULK_HEADER_BYTES_MAX, "no lane carries a header of {} bytes", head.len());
     Response::decode_parts(head, tail).unwrap()
 }
@@ -88,7 +88,7 @@ async fn put(service: &Service, blocks: &[Block]) -> Response {
     ask(service, Operation::Put { blocks: blocks.iter().cloned().map(Into::into).collect() }).await
 }
 
-fn answer(response: Response) -> Answer {
+fn answer(response: Response) -> OperationResult {
     let Response::Answered { answer, .. } = response else { panic!("{response:?}") };
     answer
 }
@@ -103,7 +103,7 @@ async fn a_page_of_the_longest_names_ends_where_the_lanes_header_does() {
     let (mut listed, mut cursor, mut pages) = (Vec::new(), None, 0);
     loop {
         let operation = Operation::List { cursor, limit: 1_000, consistency: Consistency::Confirmed };
-        let Answer::List { blocks, next } = answer(ask(&service, operation).await) else { panic!("no page") };
+        let OperationResult::List { blocks, next } = answer(ask(&service, operation).await) else { panic!("no page") };
         listed.extend(blocks.iter().map(|block| block.multihash));
         pages += 1;
         match next {
@@ -125,10 +125,10 @@ async fn a_batch_with_a_block_over_the_limit_is_refused_before_any_of_it_is_writ
     assert_eq!(put(&service, &blocks).await, Response::Refused(Refusal::GiveUp { reason }));
     let multihashes: Vec<_> = blocks.iter().map(|block| *block.multihash()).collect();
     let stat = Operation::Stat { multihashes, consistency: Consistency::Linearizable };
-    assert_eq!(answer(ask(&service, stat).await), Answer::Stat { presences: vec![Presence::Absent; 3] });
+    assert_eq!(answer(ask(&service, stat).await), OperationResult::Stat { presences: vec![BlockPresence::Absent; 3] });
 
     let fitting = [blocks[0].clone(), blocks[2].clone()];
-    assert_eq!(answer(put(&service, &fitting).await), Answer::Put { outcomes: vec![PutOutcome::Created; 2] });
+    assert_eq!(answer(put(&service, &fitting).await), OperationResult::Put { outcomes: vec![PutOutcome::Created; 2] });
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -138,13 +138,13 @@ async fn the_empty_block_is_a_block_like_any_other() {
     let multihashes = vec![*empty.multihash()];
     for outcome in [PutOutcome::Created, PutOutcome::AlreadyPresent] {
         let again = put(&service, std::slice::from_ref(&empty)).await;
-        assert_eq!(answer(again), Answer::Put { outcomes: vec![outcome] });
+        assert_eq!(answer(again), OperationResult::Put { outcomes: vec![outcome] });
     }
     let consistency = Consistency::Linearizable;
     let get = ask(&service, Operation::Get { multihashes: multihashes.clone(), consistency }).await;
-    assert_eq!(answer(get), Answer::Get { blocks: vec![Found::Present(empty.into_bytes())] });
+    assert_eq!(answer(get), OperationResult::Get { blocks: vec![GetResult::Present(empty.into_bytes())] });
     let stat = ask(&service, Operation::Stat { multihashes, consistency }).await;
-    assert_eq!(answer(stat), Answer::Stat { presences: vec![Presence::Present { length: 0 }] });
+    assert_eq!(answer(stat), OperationResult::Stat { presences: vec![BlockPresence::Present { length: 0 }] });
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -153,7 +153,7 @@ async fn a_finished_put_has_no_progress() {
     let block = Block::hash(HashCode::Blake3, vec![1; 100_000]);
     answer(put(&service, std::slice::from_ref(&block)).await);
     let (head, tail) = PutProgressRequest { multihashes: vec![*block.multihash()] }.encode().unwrap().into_parts();
-    let Answering { head, tail, .. } = service.answer(&client("alice"), head, tail).await;
+    let OutgoingResponse { head, tail, .. } = service.answer(&client("alice"), head, tail).await;
     assert_eq!(PutProgress::decode_parts(head, tail).unwrap(), PutProgress { delivered_bytes: None });
 }
 
@@ -170,13 +170,13 @@ async fn one_name_asked_for_many_times_fills_no_more_than_one_answer() {
     let (head, tail) = get(vec![*block.multihash(); 32]);
     let answering = service.answer(&client("alice"), head, tail).await;
     assert_eq!(answering.tail.len(), 8 << 20);
-    let Response::Answered { answer: Answer::Get { blocks }, .. } =
+    let Response::Answered { answer: OperationResult::Get { blocks }, .. } =
         Response::decode_parts(answering.head, answering.tail).unwrap()
     else {
         panic!("no blocks")
     };
-    assert_eq!(blocks.iter().filter(|found| matches!(found, Found::Present(_))).count(), 4);
-    assert!(blocks[4..].iter().all(|found| *found == Found::LeftOut), "what doesn't fit is left out");
+    assert_eq!(blocks.iter().filter(|found| matches!(found, GetResult::Present(_))).count(), 4);
+    assert!(blocks[4..].iter().all(|found| *found == GetResult::LeftOut), "what doesn't fit is left out");
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -230,12 +230,12 @@ async fn a_leader_knows_what_its_members_lack_and_a_lone_one_has_nobody_in_reser
     answer(put(&service, &[Block::hash(HashCode::Blake3, vec![1; 5_000])]).await);
     let told = async || Some(group(&service).await).filter(|group| group.reserve.is_some());
     let group = settle::settle("the reserve is known", settle::PATIENCE, told).await;
-    assert_eq!(group.reserve, Some(Reserve::Impossible));
+    assert_eq!(group.reserve, Some(QuorumReserve::Impossible));
     assert_eq!(group.members[0].payload_lag_bytes, Some(0));
 }
 
 /// The node's status of its group.
 async fn group(service: &Service) -> GroupStatus {
-    let Answer::Status(status) = answer(ask(service, Operation::Status).await) else { panic!("no status") };
+    let OperationResult::Status(status) = answer(ask(service, Operation::Status).await) else { panic!("no status") };
     status.groups.into_iter().next().unwrap()
 }

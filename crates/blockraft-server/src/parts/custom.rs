@@ -78,7 +78,7 @@ impl TransportContext {
 }
 
 /// Opens a part.
-pub(crate) type Opener<C, T> = Box<dyn FnOnce(C) -> BoxFuture<'static, Result<T, OpenFailed>> + Send>;
+pub(crate) type PartOpener<C, T> = Box<dyn FnOnce(C) -> BoxFuture<'static, Result<T, OpenFailed>> + Send>;
 
 #[derive(Debug, Error)]
 #[error("opening the custom {part}")]
@@ -90,15 +90,15 @@ pub(crate) struct OpenFailed {
 /// The stores that a program replaces.
 #[derive(Default)]
 pub(crate) struct CustomStores {
-    pub(crate) log: Option<Opener<StoreContext, Box<dyn LogStore>>>,
-    pub(crate) blocks: Option<Opener<StoreContext, Arc<dyn BlockStore>>>,
-    pub(crate) table: Option<Opener<StoreContext, Arc<dyn Table>>>,
-    pub(crate) rebuild: Rebuild,
+    pub(crate) log: Option<PartOpener<StoreContext, Box<dyn LogStore>>>,
+    pub(crate) blocks: Option<PartOpener<StoreContext, Arc<dyn BlockStore>>>,
+    pub(crate) table: Option<PartOpener<StoreContext, Arc<dyn Table>>>,
+    pub(crate) rebuild: RebuildTiming,
 }
 
 /// When a marked catalog is rebuilt.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Rebuild {
+pub(crate) enum RebuildTiming {
     #[default]
     AtStart,
     /// For a program that starts its server again.
@@ -109,7 +109,7 @@ pub(crate) enum Rebuild {
 #[derive(Default)]
 pub(crate) struct CustomParts {
     pub(crate) stores: CustomStores,
-    pub(crate) transport: Option<Opener<TransportContext, Arc<dyn Transport>>>,
+    pub(crate) transport: Option<PartOpener<TransportContext, Arc<dyn Transport>>>,
     pub(crate) bucket_opener: Option<Arc<dyn BucketOpener>>,
 }
 
@@ -118,7 +118,7 @@ pub(crate) fn opener<C, T: 'static, U: 'static, F>(
     part: &'static str,
     open: impl FnOnce(C) -> F + Send + 'static,
     erase: fn(T) -> U,
-) -> Opener<C, U>
+) -> PartOpener<C, U>
 where
     F: Future<Output = Result<T, PartError>> + Send + 'static,
 {

@@ -19,7 +19,7 @@ use crate::file_access::is_absent;
 /// The contents of the file. Without custom stores there is no file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Record {
+pub(crate) struct CustomStoresRecord {
     format: u32,
     /// The replaced stores, by the folder of the default store.
     custom: BTreeSet<String>,
@@ -27,7 +27,7 @@ pub(crate) struct Record {
     pub(crate) used: bool,
 }
 
-impl Record {
+impl CustomStoresRecord {
     /// Checks that `custom` names the stores of the earlier starts, or records them for the first start.
     pub(crate) fn settle(directory: &DataDir, custom: BTreeSet<String>) -> Result<Option<Self>, ServerError> {
         let record = match Self::read(directory).or_kind(ErrorKind::Storage)? {

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use anyhow::{Context, anyhow, ensure};
 use blockraft_blocks::BlockStore;
-use blockraft_blocks_segment::{OpenError as BlocksError, Options as SegmentOptions, Recovered, SegmentStore};
+use blockraft_blocks_segment::{OpenError as BlocksError, Options as SegmentOptions, RecoveryReport, SegmentStore};
 use blockraft_catalog::{Catalog, Table};
 use blockraft_catalog_rocksdb::{OpenError as TableError, RocksTable, RocksTableOptions};
 use blockraft_driver::restore::RestoreFailure;
@@ -15,42 +15,42 @@ use blockraft_log::{LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_node::NodeConfig;
 use blockraft_node_core::member::lost_tail;
-use blockraft_table_rocksdb::{Health, WatchedTable};
+use blockraft_table_rocksdb::{DatabaseHealth, WatchedTable};
 use tracing::warn;
 
 use crate::data_dir::{DataDir, is_empty_folder};
 use crate::error::{CatalogDamage, ErrorKind, OrKind, ServerError, blocking};
 use crate::file_access::{is_absent, is_directory, is_present};
 use crate::open_files::OpenFiles;
-use crate::parts::custom::{CustomStores, Opener, Rebuild, StoreContext};
+use crate::parts::custom::{CustomStores, PartOpener, RebuildTiming, StoreContext};
 use crate::parts::file_watch::FileWatch;
-use crate::parts::record::Record;
+use crate::parts::record::CustomStoresRecord;
 use crate::rebuild::{kept, membership_file, replacement};
 use crate::recover;
 
 /// The opened stores.
-pub(crate) struct Stores {
+pub(crate) struct OpenedStores {
     pub(crate) log: Box<dyn LogStore>,
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) table: Arc<dyn Table>,
     pub(crate) file_watch: Arc<FileWatch>,
     /// To be marked as used once the node has started.
-    pub(crate) record: Option<Record>,
+    pub(crate) record: Option<CustomStoresRecord>,
     /// The damage that the block store reported when it was opened.
     pub(crate) damage: Option<String>,
     /// `None` with a custom log or table, which the server can't rebuild.
-    pub(crate) catalog_health: Option<Arc<Health>>,
+    pub(crate) catalog_health: Option<Arc<DatabaseHealth>>,
 }
 
 /// The settings that limit the default stores.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Room {
+pub(crate) struct StoreLimits {
     pub(crate) reserve_bytes: Option<u64>,
     pub(crate) local_bytes: Option<u64>,
     pub(crate) cache_bytes: Option<u64>,
 }
 
-impl Room {
+impl StoreLimits {
     /// The free space that the default block store leaves on its disk.
     pub(crate) fn reserve_or_default(self) -> u64 {
         self.reserve_bytes.unwrap_or_else(|| SegmentOptions::default().reserve_bytes)
@@ -63,28 +63,28 @@ impl Room {
     }
 }
 
-impl Stores {
+impl OpenedStores {
     pub(crate) async fn open(
         directory: &Arc<DataDir>,
         custom: CustomStores,
         config: &NodeConfig,
-        room: Room,
+        room: StoreLimits,
     ) -> Result<Self, ServerError> {
         let CustomStores { log, blocks, table, rebuild } = custom;
         let replaced = [("log", log.is_some()), ("blocks", blocks.is_some()), ("catalog", table.is_some())];
         let replaced =
             replaced.iter().filter(|(_, is_custom)| *is_custom).map(|(name, _)| (*name).to_owned()).collect();
         let locked = Arc::clone(directory);
-        let record = blocking(move || Record::settle(&locked, replaced)).await?;
+        let record = blocking(move || CustomStoresRecord::settle(&locked, replaced)).await?;
         let was_used = record.as_ref().is_some_and(|record| record.used);
-        let opening = Opening { directory, is_new: !was_used };
+        let opening = StoreOpener { directory, is_new: !was_used };
         let files = OpenFiles::claim();
 
         let (table, log, catalog_health) = if log.is_none() && table.is_none() {
             let (locked, config) = (Arc::clone(directory), config.clone());
             blocking(move || {
                 kept::finish_return(&locked).context("finishing a recovery").or_kind(ErrorKind::Storage)?;
-                let health = Arc::new(Health::of(&locked.catalog()));
+                let health = Arc::new(DatabaseHealth::of(&locked.catalog()));
                 let (table, log) =
                     open_or_rebuild(&locked, files, room, &config, &health, rebuild).or_kind(ErrorKind::Storage)?;
                 Ok((table, log, Some(health)))
@@ -112,16 +112,16 @@ impl Stores {
     }
 }
 
-struct Opening<'a> {
+struct StoreOpener<'a> {
     directory: &'a Arc<DataDir>,
     is_new: bool,
 }
 
-impl Opening<'_> {
+impl StoreOpener<'_> {
     async fn store<T: Send + 'static>(
         &self,
         name: &str,
-        custom: Option<Opener<StoreContext, T>>,
+        custom: Option<PartOpener<StoreContext, T>>,
         default: impl FnOnce(&DataDir) -> Result<T, anyhow::Error> + Send + 'static,
     ) -> Result<T, ServerError> {
         let directory = Arc::clone(self.directory);
@@ -137,10 +137,10 @@ type TableAndLog = (Arc<dyn Table>, Box<dyn LogStore>);
 fn open_or_rebuild(
     directory: &DataDir,
     files: OpenFiles,
-    room: Room,
+    room: StoreLimits,
     config: &NodeConfig,
-    health: &Arc<Health>,
-    rebuild: Rebuild,
+    health: &Arc<DatabaseHealth>,
+    rebuild: RebuildTiming,
 ) -> Result<TableAndLog, anyhow::Error> {
     let open = || open_watched(directory, files, room, config, health);
     if is_present(&health.marker())? && fs::read(health.marker()).is_ok_and(|marker| marker == replacement::POSTPONED) {
@@ -157,7 +157,7 @@ fn open_or_rebuild(
             Err(error) if health.is_damaged() => warn!(error = format!("{error:#}"), "catalog_not_opened"),
             opened => return opened,
         }
-    } else if rebuild == Rebuild::InTurn
+    } else if rebuild == RebuildTiming::InTurn
         && replacement::may_wait(directory, health)
         && let Ok((table, log)) = open()
         && replacement::defer(directory, config, health, &*log)?
@@ -180,9 +180,9 @@ fn seems_unmounted(folder: &Path) -> bool {
 fn open_watched(
     directory: &DataDir,
     files: OpenFiles,
-    room: Room,
+    room: StoreLimits,
     config: &NodeConfig,
-    health: &Arc<Health>,
+    health: &Arc<DatabaseHealth>,
 ) -> Result<TableAndLog, anyhow::Error> {
     let table = open_table(directory, files, room).inspect_err(|error| match error.downcast_ref() {
         Some(TableError::Missing { .. } | TableError::Foreign { .. } | TableError::VersionRecordDamaged { .. }) => {
@@ -210,7 +210,7 @@ fn open_watched(
     Ok((table, log))
 }
 
-fn open_table(directory: &DataDir, files: OpenFiles, room: Room) -> Result<Arc<dyn Table>, anyhow::Error> {
+fn open_table(directory: &DataDir, files: OpenFiles, room: StoreLimits) -> Result<Arc<dyn Table>, anyhow::Error> {
     let files = u32::try_from(files.database).unwrap_or(u32::MAX);
     let options = RocksTableOptions { cache_bytes: room.cache_bytes_each(), ..RocksTableOptions::default() };
     let table = RocksTable::open_bounded(&directory.catalog(), &options, files);
@@ -235,7 +235,7 @@ fn open_log(
 fn open_blocks(
     directory: &DataDir,
     files: OpenFiles,
-    room: Room,
+    room: StoreLimits,
     report: &OnceLock<(Weak<SegmentStore>, Option<String>)>,
 ) -> Result<Arc<dyn BlockStore>, anyhow::Error> {
     let files = files.store().with_index_cache(room.cache_bytes_each());
@@ -253,7 +253,7 @@ fn open_blocks(
     let blocks = Arc::new(blocks.context("opening the block store")?);
     blocks.bound_bytes(room.local_bytes).context("applying local_bytes")?;
     let damage = warn_of_damage(blocks.recovered()).then(|| {
-        let Recovered { damaged, gaps, lost_segments, .. } = blocks.recovered();
+        let RecoveryReport { damaged, gaps, lost_segments, .. } = blocks.recovered();
         format!("{damaged:?} {gaps:?} {lost_segments:?}")
     });
     report.get_or_init(|| (Arc::downgrade(&blocks), damage));
@@ -266,8 +266,8 @@ fn has_peers(directory: &DataDir) -> bool {
 }
 
 /// Reports damage in the block store, and returns whether there is any.
-fn warn_of_damage(recovered: &Recovered) -> bool {
-    let Recovered { damaged, gaps, lost_segments, .. } = recovered;
+fn warn_of_damage(recovered: &RecoveryReport) -> bool {
+    let RecoveryReport { damaged, gaps, lost_segments, .. } = recovered;
     for block in damaged.iter().take(DAMAGE_LINES_MAX) {
         warn!(block = %block.multihash, segment = block.segment, "block_damaged");
     }

@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_table_rocksdb::Health;
+use blockraft_table_rocksdb::DatabaseHealth;
 
 use crate::data_dir::{DAMAGED_CATALOG, DataDir};
 use crate::durable_file;
@@ -60,7 +60,7 @@ pub(crate) fn finish_return(directory: &DataDir) -> io::Result<()> {
         for_files(&log, |name| fs::remove_file(log.join(name)))?;
         for_folders(&log, |name| fs::remove_dir_all(log.join(name)))?;
         copy_folder(&old.join("log"), &log)?;
-        durable_file::remove(&Health::of(&catalog).marker())?;
+        durable_file::remove(&DatabaseHealth::of(&catalog).marker())?;
         durable_file::rename(&old, &spent)?;
     }
     remove_folder(&spent)

@@ -15,7 +15,7 @@ use blockraft_log::{Anchor, Cause, LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_node::NodeConfig;
 use blockraft_node_core::member::lost_tail;
-use blockraft_table_rocksdb::Health;
+use blockraft_table_rocksdb::DatabaseHealth;
 use blockraft_types::{ChainDigest, Membership, NodeId, Position};
 use tracing::warn;
 
@@ -28,14 +28,14 @@ use crate::rebuild::membership_file;
 use crate::{durable_file, recover, whereabouts};
 
 /// Where the contents of the new catalog come from.
-enum Source {
+enum CatalogSource {
     /// The log, which begins with the first entry.
     Log,
     /// The other members of this configuration.
     Members(Membership),
 }
 
-impl Source {
+impl CatalogSource {
     fn of(log: &LogState, remembered: Option<&Membership>, node: NodeId) -> Option<Self> {
         if log.anchor.position == Position::ZERO {
             return Some(Self::Log);
@@ -61,11 +61,11 @@ pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
     let log = RocksLog::open(directory.log()).context("opening the log")?.load(recover::GROUP)?;
     let log = log.context("the node has never run")?;
     ensure!(
-        Source::of(&log, remembered.as_ref(), directory.identity.node).is_some(),
+        CatalogSource::of(&log, remembered.as_ref(), directory.identity.node).is_some(),
         "nothing was changed, because the log lacks its first entries and the other voters are no quorum: run \
          `blockraft recover` on a healthy member, or use `blockraft backup restore`"
     );
-    let marker = Health::of(&directory.catalog()).marker();
+    let marker = DatabaseHealth::of(&directory.catalog()).marker();
     // A start clears a postponed marker, and with it the request.
     if !is_present(&marker)? || fs::read(&marker).context("reading the last request")? == POSTPONED {
         durable_file::replace(&marker, REQUESTED).context("saving the request")?;
@@ -74,7 +74,7 @@ pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
 }
 
 /// Whether the marker lets the node try its catalog first: no rebuild is due, or under way.
-pub(crate) fn may_wait(directory: &DataDir, health: &Health) -> bool {
+pub(crate) fn may_wait(directory: &DataDir, health: &DatabaseHealth) -> bool {
     is_absent(&aside(directory.path())) && !fs::read(health.marker()).is_ok_and(|marker| marker.trim_ascii() == DUE)
 }
 
@@ -82,12 +82,12 @@ pub(crate) fn may_wait(directory: &DataDir, health: &Health) -> bool {
 pub(crate) fn defer(
     directory: &DataDir,
     config: &NodeConfig,
-    health: &Health,
+    health: &DatabaseHealth,
     log: &dyn LogStore,
 ) -> Result<bool, anyhow::Error> {
     let remembered = membership_file::read(directory.path()).context("reading the file `membership`")?;
-    let source = log.load(config.group)?.and_then(|log| Source::of(&log, remembered.as_ref(), config.identity.node));
-    let costs_log = matches!(source, Some(Source::Members(_)));
+    let source = log.load(config.group)?.and_then(|log| CatalogSource::of(&log, remembered.as_ref(), config.identity.node));
+    let costs_log = matches!(source, Some(CatalogSource::Members(_)));
     if costs_log {
         durable_file::replace(&health.marker(), REQUESTED).context("keeping the request for a rebuild")?;
     }
@@ -99,14 +99,14 @@ pub(crate) fn replace(
     directory: &DataDir,
     files: OpenFiles,
     config: &NodeConfig,
-    health: &Health,
+    health: &DatabaseHealth,
 ) -> Result<bool, anyhow::Error> {
     recover::put_in_place(directory)?;
     let remembered = membership_file::read(directory.path()).context("reading the file `membership`")?;
-    let source = |log: &LogState| Source::of(log, remembered.as_ref(), config.identity.node);
+    let source = |log: &LogState| CatalogSource::of(log, remembered.as_ref(), config.identity.node);
     let may_go_on = |_, left: &LogState| match source(left) {
-        Some(Source::Log) => lost_tail::judge(config, Arc::new(MemoryTable::new()), left),
-        Some(Source::Members(_)) => Ok(()),
+        Some(CatalogSource::Log) => lost_tail::judge(config, Arc::new(MemoryTable::new()), left),
+        Some(CatalogSource::Members(_)) => Ok(()),
         None => Err(Cause::from(CatalogDamage::NoSource)),
     };
     let open_log = || {
@@ -116,10 +116,10 @@ pub(crate) fn replace(
     let Some(source) = open_log()?.load(config.group)?.as_ref().and_then(source) else { return Ok(false) };
 
     let (place, aside) = (directory.catalog(), aside(directory.path()));
-    warn!(kept = %aside.display(), keeps_log = matches!(source, Source::Log), "rebuilding_catalog");
+    warn!(kept = %aside.display(), keeps_log = matches!(source, CatalogSource::Log), "rebuilding_catalog");
     durable_file::replace(&health.marker(), DUE).context("marking the catalog as damaged")?;
     fs::create_dir_all(&aside).with_context(|| format!("making {}", aside.display()))?;
-    if let Source::Members(membership) = source {
+    if let CatalogSource::Members(membership) = source {
         let mut told = whereabouts::read(directory.path())?;
         for (node, address) in membership.addresses.iter().filter(|(node, _)| **node != config.identity.node) {
             if let Ok(address) = address.parse() {

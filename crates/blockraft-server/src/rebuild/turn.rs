@@ -5,13 +5,13 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{Label, ReferenceChange, Reserved, Target};
+use blockraft_catalog::{Label, ReferenceChange, Reserved, ReferenceTarget};
 use blockraft_node::{Consistency, Node, ReadError};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 
 /// The node, and a random number.
-type Claim = (u64, u64);
+type RebuildClaim = (u64, u64);
 
 /// Resolves when the others can spare this node, which must then stop.
 pub(crate) async fn take(node: &Node) {
@@ -34,8 +34,8 @@ pub(crate) async fn take(node: &Node) {
         if expected.as_ref().is_some_and(|claim| !is_own(node, claim)) && seen.1.elapsed() < TAKEOVER_TIME {
             continue;
         }
-        let (begun, own): (_, Claim) = (Instant::now(), (before.node().0, rand::random()));
-        let change = ReferenceChange { name: name(), expected, target: Target::of_record(&own).ok() };
+        let (begun, own): (_, RebuildClaim) = (Instant::now(), (before.node().0, rand::random()));
+        let change = ReferenceChange { name: name(), expected, target: ReferenceTarget::of_record(&own).ok() };
         let Ok(claimed) = node.change_reference(change).await else { continue };
         while begun.elapsed() < CLAIM_LIFETIME {
             if can_spare(node, claimed.index) {
@@ -54,12 +54,12 @@ pub(crate) async fn release(node: &Node) {
     }
 }
 
-async fn claim(node: &Node) -> Result<Option<Target>, ReadError> {
+async fn claim(node: &Node) -> Result<Option<ReferenceTarget>, ReadError> {
     Ok(node.reference(name(), Consistency::Linearizable).await?.value.map(|reference| reference.target))
 }
 
-fn is_own(node: &Node, claim: &Target) -> bool {
-    claim.record().is_ok_and(|(holder, _): Claim| holder == node.status().node().0)
+fn is_own(node: &Node, claim: &ReferenceTarget) -> bool {
+    claim.record().is_ok_and(|(holder, _): RebuildClaim| holder == node.status().node().0)
 }
 
 /// Whether there is a leader, all members hold the entry `index`, and the connected peers are a quorum.

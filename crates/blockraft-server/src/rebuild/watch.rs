@@ -8,7 +8,7 @@ use std::sync::Arc;
 use blockraft_catalog::Table;
 use blockraft_node::{Consistency, Node};
 use blockraft_table::KeyRange;
-use blockraft_table_rocksdb::Health;
+use blockraft_table_rocksdb::DatabaseHealth;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
@@ -58,7 +58,7 @@ pub(crate) async fn scan(table: Arc<dyn Table>, period: Duration) {
 }
 
 /// Resolves once the catalog is damaged and the cluster can do without this node. Until then, the sound part is served.
-pub(crate) async fn rebuild_is_due(node: &Node, health: &Health) {
+pub(crate) async fn rebuild_is_due(node: &Node, health: &DatabaseHealth) {
     while !health.is_damaged() {
         sleep(LOOK_INTERVAL).await;
     }
@@ -83,7 +83,7 @@ pub(crate) async fn rebuild_is_due(node: &Node, health: &Health) {
 }
 
 /// Lets the next start rebuild the catalog.
-pub(crate) fn demand_rebuild(health: &Health) {
+pub(crate) fn demand_rebuild(health: &DatabaseHealth) {
     let _or_the_damage_is_found_again = fs::write(health.marker(), replacement::DUE);
 }
 

@@ -8,13 +8,13 @@ use std::time::Duration;
 use blockraft_types::NodeId;
 
 use super::{RenewalError, RenewalToken};
-use crate::certificates::AuthorityFolder;
+use crate::certificates::CaDirectory;
 use crate::init::{self, InitOptions};
 
-fn form(dir: &Path) -> (PathBuf, AuthorityFolder) {
+fn form(dir: &Path) -> (PathBuf, CaDirectory) {
     let addresses = (1..=3).map(|port| SocketAddr::from(([127, 0, 0, 1], port))).collect();
     init::run(InitOptions { dir: dir.to_owned(), addresses }).unwrap();
-    (dir.join("node-1"), AuthorityFolder::open(dir).unwrap())
+    (dir.join("node-1"), CaDirectory::open(dir).unwrap())
 }
 
 #[test]
@@ -22,7 +22,7 @@ fn a_foreign_damaged_or_old_token_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let (data, mut ours) = form(&folder.path().join("one"));
     let (_, theirs) = form(&folder.path().join("two"));
-    let issue = |authority: &AuthorityFolder, node, incarnation| {
+    let issue = |authority: &CaDirectory, node, incarnation| {
         RenewalToken::issue(authority, NodeId(node), incarnation, Duration::from_secs(3_600)).unwrap().0
     };
     let (own, other) = (ours.birth.members[0].incarnation, ours.birth.members[1].incarnation);
@@ -56,7 +56,7 @@ fn tokens_lead_only_forward_through_a_change_of_the_authority_right_after_init()
     let folder = tempfile::tempdir().unwrap();
     let (data, mut authority) = form(&folder.path().join("one"));
     let incarnation = authority.birth.members[0].incarnation;
-    let issue = |authority: &AuthorityFolder| {
+    let issue = |authority: &CaDirectory| {
         RenewalToken::issue(authority, NodeId(1), incarnation, Duration::from_secs(3_600)).unwrap().0
     };
     let of_predecessor = issue(&authority);

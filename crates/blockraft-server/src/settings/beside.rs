@@ -6,17 +6,17 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use blockraft_catalog_rocksdb::RocksTableOptions;
-use blockraft_http::{AddDefaults, ApiOrigin, GatewayUrl, Hosts, HttpConfig, TrustedProxy};
-use blockraft_node::{ColdPolicy, CollectionMode, CollectionPolicy, ScrubPolicy};
+use blockraft_http::{AddDefaults, ApiOrigin, GatewayUrl, VirtualHosts, HttpConfig, TrustedProxy};
+use blockraft_node::{ColdPolicy, GcMode, GcPolicy, ScrubPolicy};
 
-use crate::settings::forms::Endpoint;
-use crate::settings::keys::{Collect, Keys, Mistake, or_default, seconds_or};
+use crate::settings::forms::HttpEndpoint;
+use crate::settings::keys::{GcSetting, SettingKeys, InvalidSetting, or_default, seconds_or};
 use crate::settings::memory::default_transfer_bytes;
 use crate::settings::swarm::SwarmSettings;
 
 /// Settings beside `Settings`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Beside {
+pub(crate) struct ServiceSettings {
     /// The folder with the authority's key, from which the node renews its certificate.
     pub(crate) renew_from: Option<PathBuf>,
     /// How long a shutdown only fails `/ready`, before the drain.
@@ -56,7 +56,7 @@ pub(crate) struct Beside {
     /// The list of content that the gateway, the RPC and the swarm refuse.
     pub(crate) http_denylist: Option<PathBuf>,
     /// The web sites, and the domains with a subdomain for each root.
-    pub(crate) http_hosts: Hosts,
+    pub(crate) http_hosts: VirtualHosts,
     /// Whether web pages of all origins may read the gateway's answers.
     pub(crate) http_cors: bool,
     /// The address under which clients reach the gateway.
@@ -70,7 +70,7 @@ pub(crate) struct Beside {
     /// The memory budget for all transfers, if the setting was given.
     pub(crate) transfer_memory_bytes: Option<u64>,
     /// Whether and how fast blocks without a pin are collected.
-    pub(crate) collection: CollectionPolicy,
+    pub(crate) collection: GcPolicy,
     /// How often and how fast the node hashes its blocks.
     pub(crate) scrub: ScrubPolicy,
     /// The room for local blocks, and the work on a bucket.
@@ -79,17 +79,17 @@ pub(crate) struct Beside {
     pub(crate) swarm: Option<SwarmSettings>,
 }
 
-impl Beside {
+impl ServiceSettings {
     /// The memory budget for all transfers.
     pub(crate) fn memory_budget_bytes(&self) -> usize {
         usize::try_from(self.transfer_memory_bytes.unwrap_or_else(default_transfer_bytes)).unwrap_or(usize::MAX)
     }
 
     /// Refuses the settings among `given` that have no effect on a node without the default addresses.
-    pub(super) fn require_addresses(&self, given: &[&str]) -> Result<(), Mistake> {
+    pub(super) fn require_addresses(&self, given: &[&str]) -> Result<(), InvalidSetting> {
         let (has_api, has_gateway) = (given.contains(&"http_api"), given.contains(&"http_gateway"));
         let require = |keys: &[&str], is_met: bool, needed: &str| {
-            keys.iter().try_for_each(|key| Mistake::unused(&[(*key, given.contains(key) && !is_met, needed)]))
+            keys.iter().try_for_each(|key| InvalidSetting::unused(&[(*key, given.contains(key) && !is_met, needed)]))
         };
         require(
             &["http_denylist"],
@@ -110,17 +110,17 @@ impl Beside {
     }
 
     /// Uses `keys`, of which those in `given` were set. Relative paths start at `folder`.
-    pub(super) fn of(keys: &mut Keys, given: &[&str], folder: &Path) -> Result<Self, Mistake> {
+    pub(super) fn of(keys: &mut SettingKeys, given: &[&str], folder: &Path) -> Result<Self, InvalidSetting> {
         let swarm = SwarmSettings::of(keys, folder)?;
         if keys.http_tokens_on_loopback == Some(true) && keys.http_insecure == Some(true) {
-            return Err(Mistake::new(
+            return Err(InvalidSetting::new(
                 "http_insecure",
                 "does without the tokens that http_tokens_on_loopback demands: remove one",
             ));
         }
         for (key, value) in [("http_public_reads", keys.http_public_reads), ("http_insecure", keys.http_insecure)] {
             if keys.http_public_shared == Some(true) && value == Some(true) {
-                return Err(Mistake::new(key, "opens the content that http_public_shared hides: remove one"));
+                return Err(InvalidSetting::new(key, "opens the content that http_public_shared hides: remove one"));
             }
         }
         let path = |field: &mut Option<PathBuf>| {
@@ -137,8 +137,8 @@ impl Beside {
             drain_timeout: seconds_or(&mut keys.drain_timeout_seconds, DRAIN_TIMEOUT),
             names_http: given.iter().any(|key| OF_EXPOSURE.contains(key)),
             unset_http_addresses: ["http_api", "http_gateway"].into_iter().filter(|key| !given.contains(key)).collect(),
-            http_api: keys.http_api.get_or_insert(Endpoint::Off).address(),
-            http_gateway: keys.http_gateway.get_or_insert(Endpoint::Off).address(),
+            http_api: keys.http_api.get_or_insert(HttpEndpoint::Off).address(),
+            http_gateway: keys.http_gateway.get_or_insert(HttpEndpoint::Off).address(),
             http_certificate: path(&mut keys.http_certificate),
             http_key: path(&mut keys.http_key),
             http_public_reads: or_default(&mut keys.http_public_reads),
@@ -152,16 +152,16 @@ impl Beside {
             http_api_origins: origins(keys)?,
             http_add_defaults: AddDefaults::parse(or_default(&mut keys.http_add_defaults).iter().map(String::as_str))
                 .map_err(|error| {
-                Mistake::new("http_add_defaults", format!("has the invalid item {error}"))
+                InvalidSetting::new("http_add_defaults", format!("has the invalid item {error}"))
             })?,
             http_hosts: hosts(keys)?,
             http_cors: or_default(&mut keys.http_cors),
-            http_gateway_url: url.map_err(|_| Mistake::new("http_gateway_url", URL))?,
+            http_gateway_url: url.map_err(|_| InvalidSetting::new("http_gateway_url", URL))?,
             http_kubo_version: keys.http_kubo_version.clone(),
             inline_under_load: or_default(&mut keys.inline_under_load),
             database_cache_bytes: keys.database_cache_bytes.replace(cache_bytes),
             transfer_memory_bytes: keys.transfer_memory_bytes.replace(transfer_bytes),
-            collection: collection(keys, CollectionPolicy::default()),
+            collection: collection(keys, GcPolicy::default()),
             scrub: scrub(keys),
             cold: cold(keys, ColdPolicy::default()),
             swarm,
@@ -169,45 +169,45 @@ impl Beside {
     }
 }
 
-fn origins(keys: &mut Keys) -> Result<Vec<ApiOrigin>, Mistake> {
-    let invalid = |error| Mistake::new("http_api_origins", format!("is invalid: {error}"));
+fn origins(keys: &mut SettingKeys) -> Result<Vec<ApiOrigin>, InvalidSetting> {
+    let invalid = |error| InvalidSetting::new("http_api_origins", format!("is invalid: {error}"));
     or_default(&mut keys.http_api_origins).iter().map(|text| text.parse::<ApiOrigin>().map_err(invalid)).collect()
 }
 
-fn proxies(keys: &mut Keys) -> Result<Vec<TrustedProxy>, Mistake> {
+fn proxies(keys: &mut SettingKeys) -> Result<Vec<TrustedProxy>, InvalidSetting> {
     let parse = |text: &String| {
-        let invalid = |error| Mistake::new("http_trusted_proxies", format!("has the invalid item {text:?}: {error}"));
+        let invalid = |error| InvalidSetting::new("http_trusted_proxies", format!("has the invalid item {text:?}: {error}"));
         text.parse::<TrustedProxy>().map_err(invalid)
     };
     or_default(&mut keys.http_trusted_proxies).iter().map(parse).collect()
 }
 
-fn hosts(keys: &mut Keys) -> Result<Hosts, Mistake> {
-    let mut hosts = Hosts::default();
+fn hosts(keys: &mut SettingKeys) -> Result<VirtualHosts, InvalidSetting> {
+    let mut hosts = VirtualHosts::default();
     for domain in or_default(&mut keys.http_subdomain_hosts) {
         hosts
             .add_domain(&domain)
-            .map_err(|error| Mistake::new("http_subdomain_hosts", format!("is invalid: {error}")))?;
+            .map_err(|error| InvalidSetting::new("http_subdomain_hosts", format!("is invalid: {error}")))?;
     }
     for (host, name) in or_default(&mut keys.http_sites) {
-        hosts.add_site(&host, &name).map_err(|error| Mistake::new("http_sites", format!("is invalid: {error}")))?;
+        hosts.add_site(&host, &name).map_err(|error| InvalidSetting::new("http_sites", format!("is invalid: {error}")))?;
     }
     Ok(hosts)
 }
 
-pub(super) fn collection(keys: &mut Keys, defaults: CollectionPolicy) -> CollectionPolicy {
-    let usual = if defaults.mode == CollectionMode::Off { Collect::Off } else { Collect::Continuous };
-    CollectionPolicy {
+pub(super) fn collection(keys: &mut SettingKeys, defaults: GcPolicy) -> GcPolicy {
+    let usual = if defaults.mode == GcMode::Off { GcSetting::Off } else { GcSetting::Continuous };
+    GcPolicy {
         mode: match keys.collect.get_or_insert(usual) {
-            Collect::Off => CollectionMode::Off,
-            Collect::Continuous => CollectionMode::Continuous,
+            GcSetting::Off => GcMode::Off,
+            GcSetting::Continuous => GcMode::Continuous,
         },
         grace: seconds_or(&mut keys.collect_after_seconds, defaults.grace),
         blocks_per_second: *keys.collect_blocks_per_second.get_or_insert(defaults.blocks_per_second.into()) as u32,
     }
 }
 
-fn scrub(keys: &mut Keys) -> ScrubPolicy {
+fn scrub(keys: &mut SettingKeys) -> ScrubPolicy {
     let mut policy = ScrubPolicy::default();
     policy.period = period_or(&mut keys.scrub_period_seconds, policy.period);
     let rate = *keys.scrub_bytes_per_second.get_or_insert(policy.bytes_per_second.get());
@@ -215,7 +215,7 @@ fn scrub(keys: &mut Keys) -> ScrubPolicy {
     policy
 }
 
-pub(super) fn cold(keys: &mut Keys, mut policy: ColdPolicy) -> ColdPolicy {
+pub(super) fn cold(keys: &mut SettingKeys, mut policy: ColdPolicy) -> ColdPolicy {
     policy.local_bytes = keys.local_bytes.or(policy.local_bytes);
     policy.pack_delay = seconds_or(&mut keys.bucket_pack_delay_seconds, policy.pack_delay);
     policy.checkpoint_interval = seconds_or(&mut keys.bucket_checkpoint_interval_seconds, policy.checkpoint_interval);

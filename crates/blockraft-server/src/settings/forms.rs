@@ -17,7 +17,7 @@ use crate::{address, typed};
 
 /// A value as it was given.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) enum Given {
+pub(super) enum RawValue {
     /// In the file.
     Toml(Value),
     /// In a variable or flag, already cleaned.
@@ -27,20 +27,20 @@ pub(super) enum Given {
 /// An address for HTTP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Endpoint {
+pub(super) enum HttpEndpoint {
     Off,
     #[serde(untagged)]
     At(SocketAddr),
 }
 
 /// An enum whose variants are written as words.
-pub(super) trait Word: DeserializeOwned {
+pub(super) trait KeywordEnum: DeserializeOwned {
     const CHOICE: &str;
 }
 
-type Read<'de, D, T> = Result<Option<T>, <D as Deserializer<'de>>::Error>;
+type ReadResult<'de, D, T> = Result<Option<T>, <D as Deserializer<'de>>::Error>;
 
-impl Given {
+impl RawValue {
     fn text(&self) -> Option<&str> {
         match self {
             Self::Toml(value) => value.as_str(),
@@ -49,7 +49,7 @@ impl Given {
     }
 }
 
-impl Endpoint {
+impl HttpEndpoint {
     pub(super) const fn address(self) -> Option<SocketAddr> {
         match self {
             Self::Off => None,
@@ -58,24 +58,24 @@ impl Endpoint {
     }
 }
 
-pub(super) fn flag<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, bool> {
+pub(super) fn flag<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, bool> {
     read(from, "true or false, without quotes", |given| match given {
-        Given::Toml(value) => value.as_bool(),
-        Given::Text(text) => value::flag(&text).ok(),
+        RawValue::Toml(value) => value.as_bool(),
+        RawValue::Text(text) => value::flag(&text).ok(),
     })
 }
 
-pub(super) fn count<'de, D: Deserializer<'de>, const MIN: u64, const MAX: u64>(from: D) -> Read<'de, D, u64> {
+pub(super) fn count<'de, D: Deserializer<'de>, const MIN: u64, const MAX: u64>(from: D) -> ReadResult<'de, D, u64> {
     number(from, (MIN, MAX), "a whole number", "", |_| None)
 }
 
-pub(super) fn bytes<'de, D: Deserializer<'de>, const MIN: u64, const MAX: u64>(from: D) -> Read<'de, D, u64> {
+pub(super) fn bytes<'de, D: Deserializer<'de>, const MIN: u64, const MAX: u64>(from: D) -> ReadResult<'de, D, u64> {
     number(from, (MIN, MAX), "a number of bytes", ", plain or with a unit such as MiB, and without `_`", |text| {
         size::parse(text).ok()
     })
 }
 
-pub(super) fn seconds<'de, D: Deserializer<'de>, const MIN: u64, const MAX: u64>(from: D) -> Read<'de, D, u64> {
+pub(super) fn seconds<'de, D: Deserializer<'de>, const MIN: u64, const MAX: u64>(from: D) -> ReadResult<'de, D, u64> {
     let parse = |text: &str| duration::parse_in(text, Duration::from_secs(1)).ok();
     number(
         from,
@@ -86,44 +86,44 @@ pub(super) fn seconds<'de, D: Deserializer<'de>, const MIN: u64, const MAX: u64>
     )
 }
 
-pub(super) fn milliseconds<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, u64> {
+pub(super) fn milliseconds<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, u64> {
     let parse = |text: &str| duration::parse_in(text, Duration::from_millis(1)).ok();
     number(from, (0, U32), "a whole number of milliseconds", ", or a duration such as \"1.5s\"", parse)
 }
 
-pub(super) fn text<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, String> {
+pub(super) fn text<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, String> {
     read(from, "a text in quotes", |given| given.text().map(str::to_owned))
 }
 
-pub(super) fn word<'de, D: Deserializer<'de>, T: Word>(from: D) -> Read<'de, D, T> {
+pub(super) fn word<'de, D: Deserializer<'de>, T: KeywordEnum>(from: D) -> ReadResult<'de, D, T> {
     read(from, T::CHOICE, |given| Value::from(given.text()?.trim().to_lowercase()).try_into().ok())
 }
 
 /// A path from the file stays relative; any other starts at the working folder.
-pub(super) fn path<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, PathBuf> {
-    match Given::deserialize(from)? {
-        Given::Toml(Value::String(text)) => Ok(Some(text.into())),
-        Given::Toml(_) => Err(Error::custom("must be a path in quotes")),
-        Given::Text(text) => absolute(typed::path(text).map_err(invalid)?).map(Some).map_err(invalid),
+pub(super) fn path<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, PathBuf> {
+    match RawValue::deserialize(from)? {
+        RawValue::Toml(Value::String(text)) => Ok(Some(text.into())),
+        RawValue::Toml(_) => Err(Error::custom("must be a path in quotes")),
+        RawValue::Text(text) => absolute(typed::path(text).map_err(invalid)?).map(Some).map_err(invalid),
     }
 }
 
-pub(super) fn listen<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, SocketAddr> {
-    address::parse_listen(Given::deserialize(from)?.text().unwrap_or_default()).map(Some).map_err(invalid)
+pub(super) fn listen<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, SocketAddr> {
+    address::parse_listen(RawValue::deserialize(from)?.text().unwrap_or_default()).map(Some).map_err(invalid)
 }
 
-pub(super) fn endpoint<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, Endpoint> {
-    match Given::deserialize(from)?.text() {
-        Some(text) if is_off(text) => Ok(Some(Endpoint::Off)),
-        Some(text) => address::parse_listen(text).map(Endpoint::At).map(Some).map_err(invalid),
+pub(super) fn endpoint<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, HttpEndpoint> {
+    match RawValue::deserialize(from)?.text() {
+        Some(text) if is_off(text) => Ok(Some(HttpEndpoint::Off)),
+        Some(text) => address::parse_listen(text).map(HttpEndpoint::At).map(Some).map_err(invalid),
         None => Err(Error::custom("must be \"HOST:PORT\", such as \"127.0.0.1:5001\", or \"off\"")),
     }
 }
 
 /// A list of texts, or one text with commas or spaces between the items.
-pub(super) fn list<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, Vec<String>> {
+pub(super) fn list<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, Vec<String>> {
     read(from, "a list of texts, such as [\"a\", \"b\"]", |given| {
-        if let Given::Toml(Value::Array(items)) = given {
+        if let RawValue::Toml(Value::Array(items)) = given {
             let items = items.iter().map(|item| item.as_str().map(str::trim));
             return items.map(|item| item.filter(|item| !item.is_empty()).map(str::to_owned)).collect();
         }
@@ -132,10 +132,10 @@ pub(super) fn list<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, Vec<Strin
     })
 }
 
-pub(super) fn sites<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, BTreeMap<String, String>> {
-    let text = match Given::deserialize(from)? {
-        Given::Text(text) => text,
-        Given::Toml(value) => {
+pub(super) fn sites<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, BTreeMap<String, String>> {
+    let text = match RawValue::deserialize(from)? {
+        RawValue::Text(text) => text,
+        RawValue::Toml(value) => {
             let form = "must have host names and references in quotes: { \"www.example.org\" = \"www\" }";
             return value.try_into().map(Some).map_err(|_| Error::custom(form));
         }
@@ -155,7 +155,7 @@ pub(super) fn sites<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, BTreeMap
     Ok(Some(sites))
 }
 
-pub(super) fn dht<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, String> {
+pub(super) fn dht<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, String> {
     read(from, "\"public\", \"lan\" or the id of a protocol, such as \"/own/kad/1.0.0\"", |given| {
         let text = given.text()?.trim();
         let word = ["public", "lan"].into_iter().find(|word| word.eq_ignore_ascii_case(text));
@@ -163,7 +163,7 @@ pub(super) fn dht<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, String> {
     })
 }
 
-pub(super) fn dns_server<'de, D: Deserializer<'de>>(from: D) -> Read<'de, D, SocketAddr> {
+pub(super) fn dns_server<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, SocketAddr> {
     read(from, "an IP address, such as \"10.0.0.2\" or \"10.0.0.2:53\"", |given| {
         let text = given.text()?.trim();
         let address = text.parse().or_else(|_| text.parse::<IpAddr>().map(|ip| SocketAddr::new(ip, DNS_PORT))).ok()?;
@@ -177,7 +177,7 @@ fn number<'de, D: Deserializer<'de>>(
     plain: &str,
     other: &str,
     with_unit: fn(&str) -> Option<u64>,
-) -> Read<'de, D, u64> {
+) -> ReadResult<'de, D, u64> {
     let in_mib = format!("{} MiB", min / MIB);
     let range = match (min, max) {
         (0, ANY) => String::new(),
@@ -187,7 +187,7 @@ fn number<'de, D: Deserializer<'de>>(
     };
     read(from, &format!("{plain}{range}{other}"), |given| {
         let found = match given {
-            Given::Toml(Value::Integer(number)) => u64::try_from(number).ok(),
+            RawValue::Toml(Value::Integer(number)) => u64::try_from(number).ok(),
             other => other.text().and_then(|text| text.replace('_', "").parse().ok().or_else(|| with_unit(text))),
         };
         // Programs pass `u64::MAX` for no limit.
@@ -198,9 +198,9 @@ fn number<'de, D: Deserializer<'de>>(
 fn read<'de, D: Deserializer<'de>, T>(
     from: D,
     expected: &str,
-    parse: impl FnOnce(Given) -> Option<T>,
-) -> Read<'de, D, T> {
-    parse(Given::deserialize(from)?).map(Some).ok_or_else(|| Error::custom(format!("must be {expected}")))
+    parse: impl FnOnce(RawValue) -> Option<T>,
+) -> ReadResult<'de, D, T> {
+    parse(RawValue::deserialize(from)?).map(Some).ok_or_else(|| Error::custom(format!("must be {expected}")))
 }
 
 fn invalid<E: Error>(cause: impl Display) -> E {

@@ -1,6 +1,6 @@
 //! The one list of settings.
 //!
-//! A field of [`Keys`] is a key of the file, a variable, and a row of the report. The code that uses a field writes the
+//! A field of [`SettingKeys`] is a key of the file, a variable, and a row of the report. The code that uses a field writes the
 //! default back, so the report shows the value in force.
 
 use core::fmt::Display;
@@ -14,13 +14,13 @@ use serde::de::{Error as _, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, forward_to_deserialize_any};
 use toml::Value;
 
-use crate::settings::forms::{self, ANY, Endpoint, Given, U32, Word};
+use crate::settings::forms::{self, ANY, HttpEndpoint, RawValue, U32, KeywordEnum};
 use crate::settings::memory::TRANSFER_BYTES_MIN;
 
 /// All settings, as `docs/reference/settings.md` describes them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct Keys {
+pub(super) struct SettingKeys {
     #[serde(deserialize_with = "forms::listen")]
     pub(super) listen: Option<SocketAddr>,
     #[serde(deserialize_with = "forms::bytes::<_, 0, ANY>")]
@@ -58,7 +58,7 @@ pub(super) struct Keys {
     #[serde(deserialize_with = "forms::bytes::<_, 1, ANY>")]
     pub(super) scrub_bytes_per_second: Option<u64>,
     #[serde(deserialize_with = "forms::word")]
-    pub(super) collect: Option<Collect>,
+    pub(super) collect: Option<GcSetting>,
     #[serde(deserialize_with = "forms::seconds::<_, 0, ANY>")]
     pub(super) collect_after_seconds: Option<u64>,
     #[serde(deserialize_with = "forms::count::<_, 1, U32>")]
@@ -86,9 +86,9 @@ pub(super) struct Keys {
     #[serde(deserialize_with = "forms::path", serialize_with = "lossy")]
     pub(super) renew_from: Option<PathBuf>,
     #[serde(deserialize_with = "forms::endpoint")]
-    pub(super) http_api: Option<Endpoint>,
+    pub(super) http_api: Option<HttpEndpoint>,
     #[serde(deserialize_with = "forms::endpoint")]
-    pub(super) http_gateway: Option<Endpoint>,
+    pub(super) http_gateway: Option<HttpEndpoint>,
     #[serde(deserialize_with = "forms::path", serialize_with = "lossy")]
     pub(super) http_certificate: Option<PathBuf>,
     #[serde(deserialize_with = "forms::path", serialize_with = "lossy")]
@@ -136,7 +136,7 @@ pub(super) struct Keys {
     #[serde(deserialize_with = "forms::path", serialize_with = "lossy")]
     pub(super) swarm_key_file: Option<PathBuf>,
     #[serde(deserialize_with = "forms::word")]
-    pub(super) swarm_share: Option<Share>,
+    pub(super) swarm_share: Option<ShareSetting>,
     #[serde(deserialize_with = "forms::flag")]
     pub(super) swarm_announce: Option<bool>,
     #[serde(deserialize_with = "forms::count::<_, 0, 1_000_000>")]
@@ -161,19 +161,19 @@ pub(super) struct Keys {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Collect {
+pub(super) enum GcSetting {
     #[default]
     Off,
     Continuous,
 }
 
-impl Word for Collect {
+impl KeywordEnum for GcSetting {
     const CHOICE: &str = "\"off\" or \"continuous\"";
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Share {
+pub(super) enum ShareSetting {
     #[default]
     Off,
     Marked,
@@ -181,26 +181,26 @@ pub(super) enum Share {
     All,
 }
 
-impl Word for Share {
+impl KeywordEnum for ShareSetting {
     const CHOICE: &str = "\"off\", \"marked\", \"pinned\" or \"all\"";
 }
 
 /// What is wrong with one setting.
-pub(super) struct Mistake {
+pub(super) struct InvalidSetting {
     pub(super) key: String,
     /// The rest of a sentence that begins with the key.
     pub(super) problem: String,
 }
 
-impl Keys {
-    pub(super) fn read(entries: Vec<(&str, &Given)>) -> Result<Self, Mistake> {
+impl SettingKeys {
+    pub(super) fn read(entries: Vec<(&str, &RawValue)>) -> Result<Self, InvalidSetting> {
         let mut current = "";
         let entries = entries.into_iter().map(|(key, given)| {
             current = key;
             (key, Value::try_from(given).expect("a text or a value of TOML"))
         });
         let read: Result<Self, toml::de::Error> = Self::deserialize(MapDeserializer::new(entries));
-        read.map_err(|error| Mistake::new(current, error.message()))
+        read.map_err(|error| InvalidSetting::new(current, error.message()))
     }
 
     /// The names of the fields.
@@ -211,7 +211,7 @@ impl Keys {
     }
 }
 
-impl Mistake {
+impl InvalidSetting {
     pub(super) fn new(key: &str, problem: impl Display) -> Self {
         Self { key: key.to_owned(), problem: problem.to_string() }
     }

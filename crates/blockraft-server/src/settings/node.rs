@@ -16,7 +16,7 @@ use serde::{Deserialize, Deserializer};
 use thiserror::Error;
 
 use crate::address;
-use crate::settings::keys::Keys;
+use crate::settings::keys::SettingKeys;
 
 /// The settings of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -103,12 +103,12 @@ pub enum SettingsError {
 
 impl Settings {
     /// Takes the given values, and leaves those in force in `keys`.
-    pub(super) fn of(keys: &mut Keys) -> Self {
+    pub(super) fn of(keys: &mut SettingKeys) -> Self {
         let take = |field: &mut Option<u64>, default: u64| field.replace(field.unwrap_or(default));
         let narrow = |field: &mut Option<u64>, default: u32| take(field, default.into()).map(|found| found as u32);
         let (tick_ms, core) = (DriverConfig::default().tick.as_millis() as u32, Options::default());
         let log = CompactionPolicy::default();
-        let catch_up = blockraft_node_core::payloads::Config::for_ticks_of(tick_ms).snapshot_tick_bytes_max;
+        let catch_up = blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick_ms).snapshot_tick_bytes_max;
         Self {
             listen: keys.listen,
             block_bytes_max: take(&mut keys.block_bytes_max, BlockLimits::default().block_bytes_max().into()),
@@ -163,7 +163,7 @@ impl Settings {
             }
             let tick_ms = u32::try_from(config.driver.tick.as_millis()).unwrap_or(u32::MAX).max(1);
             let exchange =
-                config.exchange.get_or_insert_with(|| blockraft_node_core::payloads::Config::for_ticks_of(tick_ms));
+                config.exchange.get_or_insert_with(|| blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick_ms));
             exchange.snapshot_tick_bytes_max = found.saturating_mul(tick_ms.into()) / 1_000;
         }
         config.driver.replica.core = self.times(config.driver.tick)?;

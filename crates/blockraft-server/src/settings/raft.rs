@@ -7,11 +7,11 @@ use blockraft_driver::RaftConfig;
 use blockraft_node::{Identity, NodeConfig};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 
-use crate::settings::keys::Keys;
+use crate::settings::keys::SettingKeys;
 use crate::settings::node::Settings;
 
 /// Gives the keys without a value those of a checked `raft`.
-pub(super) fn fill(keys: &mut Keys, raft: &RaftConfig) {
+pub(super) fn fill(keys: &mut SettingKeys, raft: &RaftConfig) {
     keys.heartbeat_ms.get_or_insert(raft.heartbeat_interval.as_millis() as u64);
     keys.election_min_ms.get_or_insert(raft.election_timeout_min.as_millis() as u64);
     keys.election_max_ms.get_or_insert(raft.election_timeout_max.as_millis() as u64);

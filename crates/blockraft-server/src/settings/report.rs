@@ -12,7 +12,7 @@ pub struct Report {
     /// The settings file, if one was read.
     pub file: Option<PathBuf>,
     /// Every setting.
-    pub settings: Vec<Setting>,
+    pub settings: Vec<ReportedSetting>,
     /// Likely mistakes that don't prevent a start.
     pub warnings: Vec<String>,
 }
@@ -20,7 +20,7 @@ pub struct Report {
 /// One setting of a [`Report`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct Setting {
+pub struct ReportedSetting {
     /// The key in the settings file.
     pub key: &'static str,
     /// The value, in the unit of the key. `None` if the setting is unset and has no fixed default.
@@ -28,13 +28,13 @@ pub struct Setting {
     /// In a URL, `***` stands for credentials and query.
     pub value: Option<Value>,
     /// Where the value comes from.
-    pub source: Source,
+    pub source: SettingSource,
 }
 
 /// Where the value of a setting comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Source {
+pub enum SettingSource {
     /// Nothing sets the value.
     Default,
     /// The settings file.
@@ -55,7 +55,7 @@ impl Report {
     /// Records a default that depends on the data directory.
     pub(crate) fn set_default(&mut self, key: &str, value: impl fmt::Display) {
         if let Some(setting) =
-            self.settings.iter_mut().find(|found| found.key == key && found.source == Source::Default)
+            self.settings.iter_mut().find(|found| found.key == key && found.source == SettingSource::Default)
         {
             setting.value = Some(value.to_string().into());
         }
@@ -67,17 +67,17 @@ impl Report {
         let words: Vec<&str> = said.split([' ', ',', ':', '`']).collect();
         let is_quoted =
             |value: &Value| value.as_str().is_some_and(|text| text.contains(['/', ':']) && said.contains(text));
-        let given = self.settings.iter().filter(|setting| setting.source != Source::Default);
+        let given = self.settings.iter().filter(|setting| setting.source != SettingSource::Default);
         let mut named: Vec<_> = given.clone().filter(|setting| words.contains(&setting.key)).collect();
         if named.is_empty() {
             named.extend(given.filter(|setting| setting.value.as_ref().is_some_and(is_quoted)));
         }
-        let named: Vec<_> = named.iter().map(|Setting { key, source, .. }| format!("{key} ({source})")).collect();
+        let named: Vec<_> = named.iter().map(|ReportedSetting { key, source, .. }| format!("{key} ({source})")).collect();
         if named.is_empty() { error } else { error.context(format!("{} can't be used", named.join(" and "))) }
     }
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for SettingSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Default => f.write_str("default"),

@@ -4,55 +4,55 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use blockraft_catalog::settings_records::PIN_EXPIRY_PAUSED;
-use blockraft_http::Hosts;
+use blockraft_http::VirtualHosts;
 use blockraft_input::value;
-use blockraft_node::swarm::Sharing;
-use blockraft_node::{ColdPolicy, CollectionPolicy};
+use blockraft_node::swarm::SharingPolicy;
+use blockraft_node::{ColdPolicy, GcPolicy};
 use toml::Table;
 
-use crate::settings::beside::{Beside, cold, collection};
-use crate::settings::forms::Given;
-use crate::settings::keys::{Keys, Mistake};
+use crate::settings::beside::{ServiceSettings, cold, collection};
+use crate::settings::forms::RawValue;
+use crate::settings::keys::{SettingKeys, InvalidSetting};
 use crate::settings::sources::screen;
 use crate::settings::stored_amount;
 use crate::settings::swarm::sharing;
 use crate::typed;
 
 /// The cluster's values by key, each in the form of a variable. The denylist is there as its text.
-pub(crate) type Values = BTreeMap<String, String>;
+pub(crate) type ClusterValues = BTreeMap<String, String>;
 
 /// What the settings come to at one member, apart from the denylist.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Shared {
-    pub(crate) hosts: Hosts,
+pub(crate) struct EffectiveSettings {
+    pub(crate) hosts: VirtualHosts,
     /// `None` without a swarm.
-    pub(crate) sharing: Option<Sharing>,
-    pub(crate) collection: CollectionPolicy,
+    pub(crate) sharing: Option<SharingPolicy>,
+    pub(crate) collection: GcPolicy,
     pub(crate) cold: ColdPolicy,
 }
 
-impl Shared {
-    pub(crate) fn of(beside: &Beside) -> Self {
+impl EffectiveSettings {
+    pub(crate) fn of(beside: &ServiceSettings) -> Self {
         let sharing = beside.swarm.as_ref().map(|swarm| swarm.config(PathBuf::new()).share);
         Self { hosts: beside.http_hosts.clone(), sharing, collection: beside.collection, cold: beside.cold }
     }
 
     /// These settings with the cluster's values in their place, and the problems of values by key.
-    pub(crate) fn under(&self, values: &Values) -> (Self, BTreeMap<String, String>) {
+    pub(crate) fn under(&self, values: &ClusterValues) -> (Self, BTreeMap<String, String>) {
         let mut shared = self.clone();
         let taken =
             values.iter().filter(|(key, _)| !key.starts_with(DENYLIST)).map(|(key, text)| shared.take(key, text));
-        let problems = taken.filter_map(Result::err).map(|Mistake { key, problem }| (key, problem)).collect();
+        let problems = taken.filter_map(Result::err).map(|InvalidSetting { key, problem }| (key, problem)).collect();
         (shared, problems)
     }
 
     /// A text for each value that isn't the default. Equal values have equal texts.
-    pub(crate) fn unusual(&self) -> Values {
+    pub(crate) fn unusual(&self) -> ClusterValues {
         self.texts().difference(&Self::default().texts()).cloned().collect()
     }
 
     fn texts(&self) -> BTreeSet<(String, String)> {
-        let mut keys = Keys::default();
+        let mut keys = SettingKeys::default();
         collection(&mut keys, self.collection);
         cold(&mut keys, self.cold);
         keys.http_sites = Some(self.hosts.sites().map(|(host, name)| (host.to_owned(), name.to_owned())).collect());
@@ -61,19 +61,19 @@ impl Shared {
         table.into_iter().map(|(key, value)| (key, value.to_string())).chain([share]).collect()
     }
 
-    fn take(&mut self, key: &str, text: &str) -> Result<(), Mistake> {
+    fn take(&mut self, key: &str, text: &str) -> Result<(), InvalidSetting> {
         if key == PIN_EXPIRY_PAUSED {
             // The expiry tasks read this value from the catalog.
-            return text.parse::<bool>().map(drop).map_err(|_| Mistake::new(key, "must be true or false"));
+            return text.parse::<bool>().map(drop).map_err(|_| InvalidSetting::new(key, "must be true or false"));
         }
-        check_given(key, &Given::Text(text.to_owned()))?;
-        let given = Given::Text(stored_amount::plain(key, text));
-        let mut keys = Keys::read(vec![(key, &given)])?;
+        check_given(key, &RawValue::Text(text.to_owned()))?;
+        let given = RawValue::Text(stored_amount::plain(key, text));
+        let mut keys = SettingKeys::read(vec![(key, &given)])?;
         (self.collection, self.cold) = (collection(&mut keys, self.collection), cold(&mut keys, self.cold));
         match (keys.swarm_share.map(sharing), &mut self.sharing) {
             (Some(wanted), Some(sharing)) => *sharing = wanted,
-            (None | Some(Sharing::Off), _) => {}
-            (Some(_), None) => return Err(Mistake::new(key, "needs a swarm: give this member swarm_listen")),
+            (None | Some(SharingPolicy::Off), _) => {}
+            (Some(_), None) => return Err(InvalidSetting::new(key, "needs a swarm: give this member swarm_listen")),
         }
         let mut taken = Ok(());
         if let Some(sites) = keys.http_sites {
@@ -82,7 +82,7 @@ impl Shared {
                 taken = taken.and(self.hosts.add_site(&host, &name));
             }
         }
-        taken.map_err(|error| Mistake::new(key, format!("is invalid: {error}")))
+        taken.map_err(|error| InvalidSetting::new(key, format!("is invalid: {error}")))
     }
 }
 
@@ -91,7 +91,7 @@ pub(crate) fn check_key(key: &str) -> Result<(), String> {
     if is_denylist(key) {
         return Ok(());
     }
-    check_given(key, &Given::Text(String::new())).map_err(sentence)
+    check_given(key, &RawValue::Text(String::new())).map_err(sentence)
 }
 
 /// Whether a key is [`DENYLIST`], or that of a named denylist: `http_denylist.NAME`.
@@ -110,13 +110,13 @@ pub(crate) fn checked<'a>(key: &str, text: &'a str) -> Result<&'a str, String> {
     if is_denylist(key) {
         return typed::denylist(text).map(|_| text).map_err(|error| error.to_string());
     }
-    let (mut member, text) = (Shared { sharing: Some(Sharing::Off), ..Shared::default() }, value::clean(text));
+    let (mut member, text) = (EffectiveSettings { sharing: Some(SharingPolicy::Off), ..EffectiveSettings::default() }, value::clean(text));
     member.take(key, text).map(|()| text).map_err(sentence)
 }
 
-fn check_given(key: &str, given: &Given) -> Result<(), Mistake> {
+fn check_given(key: &str, given: &RawValue) -> Result<(), InvalidSetting> {
     if list_name(key).is_some() {
-        return Err(Mistake::new(key, "has an invalid list name: use up to 64 characters from a-z, 0-9, - and _"));
+        return Err(InvalidSetting::new(key, "has an invalid list name: use up to 64 characters from a-z, 0-9, - and _"));
     }
     if key != PIN_EXPIRY_PAUSED {
         screen(key, given)?;
@@ -125,10 +125,10 @@ fn check_given(key: &str, given: &Given) -> Result<(), Mistake> {
         return Ok(());
     }
     let all = KEYS.join(", ");
-    Err(Mistake::new(key, format!("belongs to each member: write it into blockraft.toml. A cluster holds {all}")))
+    Err(InvalidSetting::new(key, format!("belongs to each member: write it into blockraft.toml. A cluster holds {all}")))
 }
 
-fn sentence(Mistake { key, problem }: Mistake) -> String {
+fn sentence(InvalidSetting { key, problem }: InvalidSetting) -> String {
     format!("{} {problem}", key.escape_debug())
 }
 

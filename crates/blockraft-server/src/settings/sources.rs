@@ -12,19 +12,19 @@ use serde::de::Error as _;
 use toml::{Spanned, Table, Value};
 use tracing::warn;
 
-use crate::settings::beside::Beside;
-use crate::settings::forms::Given;
-use crate::settings::keys::{Keys, Mistake};
+use crate::settings::beside::ServiceSettings;
+use crate::settings::forms::RawValue;
+use crate::settings::keys::{SettingKeys, InvalidSetting};
 use crate::settings::node::{Settings, SettingsError};
 use crate::settings::raft;
-use crate::settings::report::{Report, Setting, Source, without_credentials};
+use crate::settings::report::{Report, ReportedSetting, SettingSource, without_credentials};
 use crate::settings::swarm::SwarmSettings;
 use crate::typed::{is_quotable, refuse_secret};
 
 /// The values that take precedence over the settings file, and the defaults of a program.
 #[derive(Clone, Default)]
-pub(crate) struct Overrides {
-    values: BTreeMap<String, (Source, OsString)>,
+pub(crate) struct SettingOverrides {
+    values: BTreeMap<String, (SettingSource, OsString)>,
     warnings: Vec<String>,
     requires_private_network: bool,
     pub(crate) raft: Option<RaftConfig>,
@@ -32,13 +32,13 @@ pub(crate) struct Overrides {
 
 /// The settings from all sources.
 #[derive(Debug)]
-pub(crate) struct Loaded {
+pub(crate) struct LoadedSettings {
     pub(crate) settings: Settings,
-    pub(crate) beside: Beside,
+    pub(crate) beside: ServiceSettings,
     pub(crate) report: Report,
 }
 
-type Entries = BTreeMap<String, (Source, Given)>;
+type RawSettings = BTreeMap<String, (SettingSource, RawValue)>;
 
 impl Settings {
     /// Reads the file at `path`.
@@ -46,13 +46,13 @@ impl Settings {
     /// # Errors
     /// The file is missing or can't be parsed. The error names the line and the setting.
     pub fn read(path: &Path) -> Result<Self, SettingsError> {
-        Ok(Overrides::default().over(Some(path))?.settings)
+        Ok(SettingOverrides::default().over(Some(path))?.settings)
     }
 }
 
-impl Overrides {
+impl SettingOverrides {
     pub(crate) fn set(&mut self, setting: &str, text: String) {
-        self.values.insert(setting.to_owned(), (Source::Flag, text.into()));
+        self.values.insert(setting.to_owned(), (SettingSource::Flag, text.into()));
     }
 
     /// Takes the variables of settings that have no value yet. An empty variable counts as unset.
@@ -66,8 +66,8 @@ impl Overrides {
             let Some(key) = variable.strip_prefix(PREFIX).map(str::to_ascii_lowercase) else { continue };
             // Kubernetes sets variables for every service, such as BLOCKRAFT_PORT and BLOCKRAFT_SERVICE_HOST.
             let is_service_link = variable.contains("_PORT") || variable.contains("_SERVICE_HOST");
-            if Keys::names().contains(&key.as_str()) || key == PIN_EXPIRY_PAUSED {
-                self.values.entry(key).or_insert((Source::Variable(variable), text));
+            if SettingKeys::names().contains(&key.as_str()) || key == PIN_EXPIRY_PAUSED {
+                self.values.entry(key).or_insert((SettingSource::Variable(variable), text));
             } else if !is_service_link && !OF_THE_PROGRAM.contains(&key.as_str()) {
                 // The variable of --encryption-key isn't named after the option.
                 let meant =
@@ -80,7 +80,7 @@ impl Overrides {
     }
 
     /// The settings of `file`, with these values in place of the file's own.
-    pub(crate) fn over(&self, file: Option<&Path>) -> Result<Loaded, SettingsError> {
+    pub(crate) fn over(&self, file: Option<&Path>) -> Result<LoadedSettings, SettingsError> {
         self.over_defaults(file, |_, _| false)
     }
 
@@ -88,37 +88,37 @@ impl Overrides {
     pub(crate) fn over_defaults(
         &self,
         file: Option<&Path>,
-        has_default_addresses: impl FnOnce(&Settings, &Beside) -> bool,
-    ) -> Result<Loaded, SettingsError> {
+        has_default_addresses: impl FnOnce(&Settings, &ServiceSettings) -> bool,
+    ) -> Result<LoadedSettings, SettingsError> {
         let mut entries = file.map(read).transpose()?.unwrap_or_default();
         for (key, (source, text)) in &self.values {
             let typed = text.to_str().ok_or_else(|| refusal(source, format!("{key} must be UTF-8")))?;
             let text = value::clean(typed);
-            let given = Given::Text(text.to_owned());
+            let given = RawValue::Text(text.to_owned());
             // `""` is a value where it has a meaning, as for a list. White space empties only the lists of the swarm.
             let may_be_empty = !typed.trim().is_empty() || key.starts_with("swarm_");
-            if !text.is_empty() || *source == Source::Flag || may_be_empty && Keys::read(vec![(key, &given)]).is_ok() {
+            if !text.is_empty() || *source == SettingSource::Flag || may_be_empty && SettingKeys::read(vec![(key, &given)]).is_ok() {
                 entries.insert(key.clone(), (source.clone(), given));
             }
         }
-        let source = |key: &str| entries.get(key).map_or(Source::Default, |(source, _)| source.clone());
-        let refuse = |Mistake { key, problem }| {
+        let source = |key: &str| entries.get(key).map_or(SettingSource::Default, |(source, _)| source.clone());
+        let refuse = |InvalidSetting { key, problem }| {
             // TOML takes a list of one URL on a line of its own for a section, whose name may then hold a password.
             let shown = if !key.contains(':') || is_quotable(&key) { key.as_str() } else { "the key" };
             refusal(&source(&key), format!("{} {problem}", shown.escape_debug()))
         };
         entries.iter().try_for_each(|(key, (_, given))| screen(key, given)).map_err(refuse)?;
         let mut keys =
-            Keys::read(entries.iter().map(|(key, (_, given))| (key.as_str(), given)).collect()).map_err(refuse)?;
+            SettingKeys::read(entries.iter().map(|(key, (_, given))| (key.as_str(), given)).collect()).map_err(refuse)?;
         let given: Vec<&str> = entries.keys().map(String::as_str).collect();
         let beside =
-            Beside::of(&mut keys, &given, file.and_then(Path::parent).unwrap_or(Path::new(""))).map_err(refuse)?;
+            ServiceSettings::of(&mut keys, &given, file.and_then(Path::parent).unwrap_or(Path::new(""))).map_err(refuse)?;
         if self.requires_private_network && beside.swarm.as_ref().is_some_and(SwarmSettings::is_public) {
             let problem = "a private network is required: set swarm_key_file to its swarm.key, or unset the variable";
-            return Err(refusal(&Source::Variable(FORCE_PRIVATE_NETWORK.to_owned()), problem.to_owned()));
+            return Err(refusal(&SettingSource::Variable(FORCE_PRIVATE_NETWORK.to_owned()), problem.to_owned()));
         }
         if let Some(config) = &self.raft {
-            config.driver_config().map_err(|error| refusal(&Source::Default, format!("RaftConfig: {error}")))?;
+            config.driver_config().map_err(|error| refusal(&SettingSource::Default, format!("RaftConfig: {error}")))?;
             raft::fill(&mut keys, config);
         }
         let settings = Settings::of(&mut keys);
@@ -127,77 +127,77 @@ impl Overrides {
         }
 
         let mut values = Table::try_from(keys).expect("the forms admit only values that TOML can hold");
-        let setting = |&key| Setting { key, value: values.remove(key).map(without_credentials), source: source(key) };
-        let all = Keys::names().iter().map(setting).collect();
+        let setting = |&key| ReportedSetting { key, value: values.remove(key).map(without_credentials), source: source(key) };
+        let all = SettingKeys::names().iter().map(setting).collect();
         let report = Report { file: file.map(Path::to_owned), settings: all, warnings: self.warnings.clone() };
-        Ok(Loaded { settings, beside, report })
+        Ok(LoadedSettings { settings, beside, report })
     }
 }
 
 /// A warning for each `BLOCKRAFT_…` variable that nothing reads, for commands that don't load a node's settings.
 #[must_use]
 pub fn unknown_variables() -> Vec<String> {
-    let mut overrides = Overrides::default();
+    let mut overrides = SettingOverrides::default();
     overrides.add_variables(std::env::vars_os());
     overrides.warnings
 }
 
-fn read(path: &Path) -> Result<Entries, SettingsError> {
+fn read(path: &Path) -> Result<RawSettings, SettingsError> {
     let text = File::open(path).and_then(|file| text::read(file, FILE_BYTES_MAX));
     let text = text.map_err(|source| SettingsError::Io { path: path.to_owned(), source })?;
     let ends: Vec<usize> = text.match_indices('\n').map(|(offset, _)| offset).collect();
     let lines_before = |offset| ends.partition_point(|end| *end < offset);
-    let at = |offset| Source::File { path: path.to_owned(), line: lines_before(offset) + 1 };
+    let at = |offset| SettingSource::File { path: path.to_owned(), line: lines_before(offset) + 1 };
     let table: BTreeMap<Spanned<String>, Value> = toml::from_str(&text).map_err(|error| {
         // The parser's own report quotes the line, which may be a secret.
         let offset = error.span().map_or(0, |span| span.start);
         let key = text.lines().nth(lines_before(offset)).and_then(|line| line.split(['=', ':']).next()).map(str::trim);
-        let subject = key.filter(|key| Keys::names().contains(key)).unwrap_or("the line");
+        let subject = key.filter(|key| SettingKeys::names().contains(key)).unwrap_or("the line");
         let form = "write each key once, as key = 1 or key = \"text\"";
         refusal(&at(offset), format!("{subject} is not valid TOML: {}; {form}", error.message()))
     })?;
     Ok(table
         .into_iter()
-        .map(|(key, value)| (key.get_ref().clone(), (at(key.span().start), Given::Toml(value))))
+        .map(|(key, value)| (key.get_ref().clone(), (at(key.span().start), RawValue::Toml(value))))
         .collect())
 }
 
 /// Refuses what is wrong with a value of any form.
-pub(super) fn screen(key: &str, given: &Given) -> Result<(), Mistake> {
+pub(super) fn screen(key: &str, given: &RawValue) -> Result<(), InvalidSetting> {
     if key == PIN_EXPIRY_PAUSED {
-        return Err(Mistake::new(key, "applies only to the whole cluster: use `blockraft config set`"));
+        return Err(InvalidSetting::new(key, "applies only to the whole cluster: use `blockraft config set`"));
     }
-    if !Keys::names().contains(&key) {
-        if matches!(given, Given::Toml(Value::Table(_))) && nearest(key, &[]) != Some("http_sites") {
-            return Err(Mistake::new(
+    if !SettingKeys::names().contains(&key) {
+        if matches!(given, RawValue::Toml(Value::Table(_))) && nearest(key, &[]) != Some("http_sites") {
+            return Err(InvalidSetting::new(
                 key,
                 "is no setting, and keys have no sections: write http_api = \"off\" and so on",
             ));
         }
-        return Err(Mistake::new(
+        return Err(InvalidSetting::new(
             key,
             format!("is no setting; {}", advice(nearest(key, &[PIN_EXPIRY_PAUSED]).map(str::to_owned))),
         ));
     }
-    refuse_secret(&format!("{given:?}")).map_err(|problem| Mistake::new(key, format!("is invalid: {problem}")))?;
+    refuse_secret(&format!("{given:?}")).map_err(|problem| InvalidSetting::new(key, format!("is invalid: {problem}")))?;
     let is_setting =
-        |name: &&String| Keys::names().contains(&name.as_str()) || (name.contains('_') && !name.contains('.'));
-    if let Given::Toml(Value::Table(table)) = given
+        |name: &&String| SettingKeys::names().contains(&name.as_str()) || (name.contains('_') && !name.contains('.'));
+    if let RawValue::Toml(Value::Table(table)) = given
         && let Some(inner) = table.keys().find(is_setting)
     {
-        return Err(Mistake::new(key, format!("contains {inner:?}: move the setting above the line [{key}]")));
+        return Err(InvalidSetting::new(key, format!("contains {inner:?}: move the setting above the line [{key}]")));
     }
     Ok(())
 }
 
-fn refusal(source: &Source, message: String) -> SettingsError {
+fn refusal(source: &SettingSource, message: String) -> SettingsError {
     match source {
-        Source::File { path, line } => SettingsError::Malformed {
+        SettingSource::File { path, line } => SettingsError::Malformed {
             path: path.clone(),
             source: toml::de::Error::custom(format!("line {line}: {message}")),
         },
-        Source::Variable(name) => SettingsError::Override { message: format!("{name}: {message}") },
-        Source::Flag | Source::Default => SettingsError::Override { message },
+        SettingSource::Variable(name) => SettingsError::Override { message: format!("{name}: {message}") },
+        SettingSource::Flag | SettingSource::Default => SettingsError::Override { message },
     }
 }
 
@@ -205,7 +205,7 @@ fn refusal(source: &Source, message: String) -> SettingsError {
 fn nearest(typed: &str, others: &[&'static str]) -> Option<&'static str> {
     let typed = typed.to_lowercase().replace('-', "_");
     let typed = typed.trim_start_matches("blockraft_");
-    let scores = Keys::names().iter().chain(others).map(|key| (strsim::jaro(typed, key), *key));
+    let scores = SettingKeys::names().iter().chain(others).map(|key| (strsim::jaro(typed, key), *key));
     scores.filter(|(score, _)| SIMILARITY_MIN < *score).max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, key)| key)
 }
 

@@ -80,11 +80,11 @@ const SECOND: u128 = 1_000_000_000;
 
 #[cfg(test)]
 mod tests {
-    use crate::settings::shared::{Shared, checked};
+    use crate::settings::shared::{EffectiveSettings, checked};
 
     /// The resulting settings, as text.
     fn read(key: &str, text: &str) -> Vec<String> {
-        let (shared, problems) = Shared::default().under(&[(key.to_owned(), text.to_owned())].into());
+        let (shared, problems) = EffectiveSettings::default().under(&[(key.to_owned(), text.to_owned())].into());
         assert!(problems.is_empty(), "{text}: {problems:?}");
         shared.unusual().into_values().collect()
     }

@@ -2,27 +2,27 @@
 
 use std::path::{Path, PathBuf};
 
-use blockraft_node::swarm::{Sharing, SwarmConfig};
+use blockraft_node::swarm::{SharingPolicy, SwarmConfig};
 
-use crate::settings::keys::{Keys, Mistake, Share, or_default, seconds_or};
+use crate::settings::keys::{SettingKeys, InvalidSetting, ShareSetting, or_default, seconds_or};
 
 /// Settings that ask for a swarm. The opener of the swarm checks the addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct SwarmSettings(Box<Keys>);
+pub(crate) struct SwarmSettings(Box<SettingKeys>);
 
 impl SwarmSettings {
     /// The swarm that `keys` ask for, if any. Refuses a setting that has no effect without another.
-    pub(super) fn of(keys: &mut Keys, folder: &Path) -> Result<Option<Self>, Mistake> {
+    pub(super) fn of(keys: &mut SettingKeys, folder: &Path) -> Result<Option<Self>, InvalidSetting> {
         if keys.swarm_key_file.as_deref().is_some_and(is_key) {
-            return Err(Mistake::new("swarm_key_file", "looks like a key: save the key in a file, and give its path"));
+            return Err(InvalidSetting::new("swarm_key_file", "looks like a key: save the key in a file, and give its path"));
         }
         keys.swarm_key_file = keys.swarm_key_file.take().map(|path| folder.join(path));
         let given = keys.clone();
         let swarm = config(keys, PathBuf::new());
         let has_addresses =
             [&swarm.listen, &swarm.peers, &swarm.bootstrap, &swarm.routers].iter().any(|list| !list.is_empty());
-        let is_on = swarm.fetch || swarm.share != Sharing::Off || swarm.dnslink || has_addresses;
-        Mistake::unused(&[
+        let is_on = swarm.fetch || swarm.share != SharingPolicy::Off || swarm.dnslink || has_addresses;
+        InvalidSetting::unused(&[
             ("swarm_fetch_timeout_seconds", given.swarm_fetch_timeout_seconds.is_some() && !swarm.fetch, FETCH),
             ("swarm_gateways", !swarm.gateways.is_empty() && !swarm.fetch, FETCH),
             ("swarm_ask_connected", swarm.ask_connected && !swarm.fetch, FETCH),
@@ -58,7 +58,7 @@ fn is_key(path: &Path) -> bool {
     path.to_string_lossy().contains("/swarm/psk/") || (name.len() == 64 && name.iter().all(u8::is_ascii_hexdigit))
 }
 
-fn config(keys: &mut Keys, folder: PathBuf) -> SwarmConfig {
+fn config(keys: &mut SettingKeys, folder: PathBuf) -> SwarmConfig {
     let mut config = SwarmConfig::new(folder);
     config.fetch = or_default(&mut keys.swarm_fetch);
     config.fetch_timeout = seconds_or(&mut keys.swarm_fetch_timeout_seconds, config.fetch_timeout);
@@ -80,12 +80,12 @@ fn config(keys: &mut Keys, folder: PathBuf) -> SwarmConfig {
     config
 }
 
-pub(super) const fn sharing(share: Share) -> Sharing {
+pub(super) const fn sharing(share: ShareSetting) -> SharingPolicy {
     match share {
-        Share::Off => Sharing::Off,
-        Share::Marked => Sharing::Marked,
-        Share::Pinned => Sharing::Pinned,
-        Share::All => Sharing::All,
+        ShareSetting::Off => SharingPolicy::Off,
+        ShareSetting::Marked => SharingPolicy::Marked,
+        ShareSetting::Pinned => SharingPolicy::Pinned,
+        ShareSetting::All => SharingPolicy::All,
     }
 }
 

@@ -11,19 +11,19 @@ use std::error::Error;
 use std::fs;
 use std::path::Path;
 
-use blockraft_node::{CollectionMode, CollectionPolicy, Identity, NodeConfig};
+use blockraft_node::{GcMode, GcPolicy, Identity, NodeConfig};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 
-use super::keys::Keys;
-use super::sources::{Loaded, Overrides};
-use super::{Beside, Settings, SettingsError};
+use super::keys::SettingKeys;
+use super::sources::{LoadedSettings, SettingOverrides};
+use super::{ServiceSettings, Settings, SettingsError};
 
 /// The settings from a file, and from variables that are named without their prefix.
-pub(super) fn load(file: impl AsRef<[u8]>, variables: &[(&str, &str)]) -> Result<Loaded, String> {
-    load_under(Overrides::default(), file.as_ref(), variables)
+pub(super) fn load(file: impl AsRef<[u8]>, variables: &[(&str, &str)]) -> Result<LoadedSettings, String> {
+    load_under(SettingOverrides::default(), file.as_ref(), variables)
 }
 
-fn load_under(mut overrides: Overrides, file: &[u8], variables: &[(&str, &str)]) -> Result<Loaded, String> {
+fn load_under(mut overrides: SettingOverrides, file: &[u8], variables: &[(&str, &str)]) -> Result<LoadedSettings, String> {
     let path = tempfile::NamedTempFile::with_suffix(".toml").expect("a temporary file");
     fs::write(&path, file).expect("written");
     let variable = |(name, text): &(&str, &str)| (format!("BLOCKRAFT_{}", name.to_uppercase()).into(), text.into());
@@ -31,8 +31,8 @@ fn load_under(mut overrides: Overrides, file: &[u8], variables: &[(&str, &str)])
     overrides.over(Some(path.path())).map_err(|error| format!("{:#}", anyhow::Error::new(error)))
 }
 
-fn read_all(file: &Path) -> Result<(Settings, Beside), SettingsError> {
-    Overrides::default().over(Some(file)).map(|loaded| (loaded.settings, loaded.beside))
+fn read_all(file: &Path) -> Result<(Settings, ServiceSettings), SettingsError> {
+    SettingOverrides::default().over(Some(file)).map(|loaded| (loaded.settings, loaded.beside))
 }
 
 fn read(text: &str) -> Result<Settings, SettingsError> {
@@ -78,7 +78,7 @@ fn the_folder_to_renew_from_is_relative_to_the_file() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let file = dir.path().join("blockraft.toml");
     fs::write(&file, "renew_from = \"../cluster\"\nheartbeat_ms = 70\n").expect("written");
-    let (settings, Beside { renew_from: folder, .. }) = read_all(&file).expect("sound");
+    let (settings, ServiceSettings { renew_from: folder, .. }) = read_all(&file).expect("sound");
     assert_eq!((settings.heartbeat_ms, folder), (Some(70), Some(dir.path().join("../cluster"))));
     assert!(matches!(read("renew_from = 3"), Err(SettingsError::Malformed { .. })));
     assert!(matches!(read("renew_from = \".\"\nunknown = 3"), Err(SettingsError::Malformed { .. })));
@@ -89,7 +89,7 @@ fn the_manual_has_a_row_for_each_setting() {
     let manual = fs::read_to_string("../../docs/reference/settings.md").expect("a page of the manual");
     let rows = manual.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
     let documented: BTreeSet<&str> = rows.collect();
-    assert_eq!(documented, Keys::names().iter().copied().collect());
+    assert_eq!(documented, SettingKeys::names().iter().copied().collect());
     for setting in load("", &[]).expect("sound").report.settings {
         let is_derived = setting.key.ends_with("_kept") || setting.key == "transfer_memory_bytes";
         if let Some(number) = setting.value.filter(|value| value.is_integer() && !is_derived) {
@@ -185,11 +185,11 @@ fn blocks_are_collected_only_if_the_file_says_so() {
         fs::write(&file, text).expect("written");
         read_all(&file).map(|(_, beside)| beside.collection)
     };
-    assert_eq!(collection("").expect("sound"), CollectionPolicy::default());
-    assert_eq!(CollectionPolicy::default().mode, CollectionMode::Off);
+    assert_eq!(collection("").expect("sound"), GcPolicy::default());
+    assert_eq!(GcPolicy::default().mode, GcMode::Off);
     let text = "collect = \"continuous\"\ncollect_after_seconds = 60\ncollect_blocks_per_second = 7";
-    let (mode, grace) = (CollectionMode::Continuous, Duration::from_secs(60));
-    assert_eq!(collection(text).expect("sound"), CollectionPolicy { mode, grace, blocks_per_second: 7 });
+    let (mode, grace) = (GcMode::Continuous, Duration::from_secs(60));
+    assert_eq!(collection(text).expect("sound"), GcPolicy { mode, grace, blocks_per_second: 7 });
     for wrong in ["collect = \"sometimes\"", "collect_after_seconds = -1", "collect_blocks_per_second = 0"] {
         assert!(matches!(collection(wrong), Err(SettingsError::Malformed { .. })), "{wrong}");
     }

@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_catalog::Target;
+use blockraft_catalog::ReferenceTarget;
 use blockraft_client::{Client, ClientConfig, ReferenceChange};
-use blockraft_node::{Consistency, Node, Row};
+use blockraft_node::{Consistency, Node, BlockRecord};
 use blockraft_objects::MemoryObjects;
 use blockraft_types::ClusterId;
 use futures::future::join_all;
 use tokio::time::{Instant, interval};
 
 use crate::Server;
-use crate::backup::repository::{Cause, FORMATION_REFERENCE, Repository, Source, SourcePage};
+use crate::backup::repository::{ErrorSource, FORMATION_REFERENCE, Repository, BackupSource, SourcePage};
 use crate::backup::{ClusterSource, RestoreOptions, restore};
 use crate::init::{self, InitOptions};
 use crate::location::lasting_address;
@@ -31,12 +31,12 @@ struct Disturbed {
 }
 
 #[async_trait]
-impl Source for Disturbed {
+impl BackupSource for Disturbed {
     fn cluster(&self) -> ClusterId {
         self.source.cluster()
     }
 
-    async fn page(&mut self, number: u64) -> Result<SourcePage, Cause> {
+    async fn page(&mut self, number: u64) -> Result<SourcePage, ErrorSource> {
         self.dumps += usize::from(number == 0);
         if (self.dumps, number) == (1, 1) {
             let node = self.servers[1].node();
@@ -53,7 +53,7 @@ impl Source for Disturbed {
         self.source.page(number).await
     }
 
-    async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, Cause> {
+    async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, ErrorSource> {
         self.source.blocks(wanted).await
     }
 }
@@ -67,7 +67,7 @@ async fn serve(dir: impl AsRef<Path>) -> Server {
     builder.set("election_min_ms", 600).set("election_max_ms", 1200).start().await.expect("started")
 }
 
-async fn rows(node: &Node) -> Vec<(Multihash, Row)> {
+async fn rows(node: &Node) -> Vec<(Multihash, BlockRecord)> {
     node.list(None, 1_000, Consistency::Linearizable).await.expect("listed").value.entries
 }
 
@@ -105,7 +105,7 @@ async fn back_up_and_restore(stops_node: bool) {
     until(|| 10 <= servers[0].node().status().exchange.reclaimed).await;
 
     // Without the reference, the cluster is like one that release 0.2.0 has backed up.
-    let drawn = Some(Target::of_record(&backup.formation.unwrap()).unwrap().0);
+    let drawn = Some(ReferenceTarget::of_record(&backup.formation.unwrap()).unwrap().0);
     client
         .change_reference(ReferenceChange { name: FORMATION_REFERENCE.into(), expected: drawn, target: None })
         .await

@@ -9,7 +9,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::audit::AUDIT_ALARM;
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::{AuditScope, BucketOpener, BucketOperation, ColdPolicy, Consistency};
 use blockraft_objects::{MemoryObjects, ObjectError, ObjectStore};
 use futures::StreamExt;
@@ -145,7 +145,7 @@ async fn a_purge_waits_until_a_suspect_catalog_has_passed_a_comparison() {
     attach(&server, bucket.path()).await;
     put(&server, blocks(0..1)).await;
     checkpoint(&server).await;
-    let (name, target) = (Label::new(AUDIT_ALARM).unwrap(), Target::of_record(&()).ok());
+    let (name, target) = (Label::new(AUDIT_ALARM).unwrap(), ReferenceTarget::of_record(&()).ok());
     node.change_reference(ReferenceChange { name, expected: None, target }).await.unwrap();
     node.delete_once(*blocks(0..1)[0].multihash()).await.unwrap();
     node.bucket(BucketOperation::Purge).await.unwrap();

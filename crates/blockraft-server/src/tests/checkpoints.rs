@@ -9,7 +9,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, HashCode};
 use blockraft_blocks_segment::{Options, SegmentStore};
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::{BucketOpener, BucketOperation, BucketPhase, Consistency};
 use blockraft_objects::{FaultyObjects, MemoryObjects, ObjectError, ObjectStore};
 use blockraft_objects_s3::S3Settings;
@@ -18,8 +18,8 @@ use tempfile::TempDir;
 
 use super::buckets::{assert_has, attach, blocks, builder, checkpoint, hurry, put};
 use super::stored_cluster::{files, stop, until};
-use crate::backup::repository::{Depth, OnLack, Repository};
-use crate::backup::{RestoreOptions, Restored, Takeover, restore, s3_opener};
+use crate::backup::repository::{VerifyDepth, OnMissingBlocks, Repository};
+use crate::backup::{RestoreOptions, RestoreOutcome, BucketTakeover, restore, s3_opener};
 use crate::blocks::BlockStore;
 use crate::location::lasting_address;
 use crate::tests::settle::{WATCHDOG, settle};
@@ -41,7 +41,7 @@ impl Original {
         fs::create_dir(home.path().join("bucket")).unwrap();
         fs::write(home.path().join("file"), content()).unwrap();
         let root = server.add(home.path().join("file")).await.unwrap();
-        let change = ReferenceChange { name: www(), expected: None, target: Some(Target(root.clone())) };
+        let change = ReferenceChange { name: www(), expected: None, target: Some(ReferenceTarget(root.clone())) };
         server.node().change_reference(change).await.unwrap();
         put(&server, blocks(0..40)).await;
         put(&server, more).await;
@@ -76,7 +76,7 @@ impl Original {
         RestoreOptions { bucket: Some(self.path("bucket").display().to_string()), ..RestoreOptions::default() }
     }
 
-    async fn restore(&self, name: &str, options: RestoreOptions) -> Result<Restored, ServerError> {
+    async fn restore(&self, name: &str, options: RestoreOptions) -> Result<RestoreOutcome, ServerError> {
         let (repository, is_repeated) = (self.repository(), self.path(name).exists());
         let options = RestoreOptions { address: (!is_repeated).then(|| lasting_address().into()), ..options };
         restore(&repository, &repository.find(None).await.unwrap(), &self.path(name), &options).await
@@ -180,7 +180,7 @@ async fn a_restored_cluster_changes_no_object_of_its_living_original() {
     assert_has(&server, blocks(40..60)).await;
 
     assert!(objects(&original.folder) == before);
-    let verified = original.repository().verify(Depth::Blocks).await.unwrap();
+    let verified = original.repository().verify(VerifyDepth::Blocks).await.unwrap();
     assert!(verified.damaged.is_empty() && matches!(verified.backups[..], [(_, Ok(()))]));
     original.assert_is_in(&living).await;
     stop([server, living]).await;
@@ -191,7 +191,7 @@ async fn a_takeover_copies_no_block_shuts_the_original_out_and_moves_only_to_a_c
     let (original, living) = Original::start(Vec::new()).await;
     let name = original.folder.file_name().unwrap().to_str().unwrap();
     let taking = |seconds| RestoreOptions {
-        takeover: Some(Takeover { wait: Duration::from_secs(seconds), ..Takeover::new(name) }),
+        takeover: Some(BucketTakeover { wait: Duration::from_secs(seconds), ..BucketTakeover::new(name) }),
         ..original.with_bucket()
     };
     let refused = original.restore("first", taking(60)).await.unwrap_err();
@@ -244,7 +244,7 @@ async fn a_takeover_is_undone_only_if_the_new_cluster_is_stopped_and_has_not_ado
     let (original, server) = Original::start(Vec::new()).await;
     stop([server]).await;
     let name = original.folder.file_name().unwrap().to_str().unwrap();
-    let takeover = |seconds| Takeover { wait: Duration::from_secs(seconds), ..Takeover::new(name) };
+    let takeover = |seconds| BucketTakeover { wait: Duration::from_secs(seconds), ..BucketTakeover::new(name) };
     let (opener, bucket) = (s3_opener(S3Settings::new()), original.with_bucket().bucket.unwrap());
     let undo = async |seconds: u64, accepts_loss: bool| {
         let undone = takeover(seconds).undo(&*opener, &bucket, accepts_loss).await;
@@ -334,7 +334,7 @@ async fn a_wrong_bucket_forms_no_node_and_a_lost_block_stays_queued() {
         }
     }
     original.restore("new", original.with_bucket()).await.unwrap_err();
-    let options = RestoreOptions { on_lack: OnLack::GoOn, ..original.with_bucket() };
+    let options = RestoreOptions { on_lack: OnMissingBlocks::GoOn, ..original.with_bucket() };
     assert_eq!(original.restore("new", options).await.unwrap().lack.blocks, 1);
     let server = builder(&original.path("new")).start().await.unwrap();
     assert_eq!(server.node().bucket(BucketOperation::Status).await.unwrap().backlog_blocks, 1);
@@ -351,7 +351,7 @@ async fn a_cluster_that_was_restored_without_many_blocks_saves_its_later_writes(
     let small = (0..1_100_u32).map(|number| Block::hash(HashCode::Sha2_256, number.to_string()));
     let original = Original::destroyed(small.collect()).await;
     fs::remove_dir_all(original.folder.join("packs")).unwrap();
-    let lossy = RestoreOptions { on_lack: OnLack::GoOn, ..original.with_bucket() };
+    let lossy = RestoreOptions { on_lack: OnMissingBlocks::GoOn, ..original.with_bucket() };
     let lost = original.restore("new", lossy.clone()).await.unwrap().lack.blocks;
     let server = builder(&original.path("new")).start().await.unwrap();
     let status = server.node().bucket(BucketOperation::Status).await.unwrap();

@@ -6,8 +6,8 @@ use std::path::Path;
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::settings_records::{PARTS, SETTINGS, SHORT_VALUE_BYTES_MAX};
 use blockraft_client::{Client, ClientConfig, ReferenceChange};
-use blockraft_node::swarm::Sharing;
-use blockraft_node::{CollectionMode, Consistency};
+use blockraft_node::swarm::SharingPolicy;
+use blockraft_node::{GcMode, Consistency};
 use futures::FutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 use crate::cluster_settings::{
     ClusterSettingError, DENYLIST, KEYS, VALUE_BYTES_MAX, deny, differences, get, set, unset,
 };
-use crate::settings::shared::{Shared, checked};
+use crate::settings::shared::{EffectiveSettings, checked};
 use crate::tests::settle::{WATCHDOG, settle};
 use crate::tests::stored_cluster::{PATIENCE, StoredCluster, stop, until};
 use crate::{Server, ServerBuilder};
@@ -58,7 +58,7 @@ async fn until_status_says(client: &Client, words: &str) {
 
 #[test]
 fn each_key_changes_its_own_value_and_no_other() {
-    let own = Shared { sharing: Some(Sharing::Off), ..Shared::default() };
+    let own = EffectiveSettings { sharing: Some(SharingPolicy::Off), ..EffectiveSettings::default() };
     let mut shared = own.clone();
     let texts = ["a.example=www", "ALL", "continuous"].into_iter().chain(std::iter::repeat("77"));
     for (place, (key, text)) in KEYS[1..].iter().filter(|key| **key != "pin_expiry_paused").zip(texts).enumerate() {
@@ -70,7 +70,7 @@ fn each_key_changes_its_own_value_and_no_other() {
 
 #[test]
 fn a_site_that_a_member_cannot_serve_costs_no_other() {
-    let mut own = Shared::default();
+    let mut own = EffectiveSettings::default();
     own.hosts.add_domain("a.example").unwrap();
     own.hosts.add_site("own.example", "own").unwrap();
     let (shared, problems) =
@@ -155,9 +155,9 @@ async fn a_value_overrides_the_own_one_until_it_is_unset_and_rivals_leave_a_whol
     let client = admin(&server).await;
     let mode = async || server.node().until_settings_hold().await.map(|()| server.node().collection_policy().mode);
     set(&client, "collect", "off").await.unwrap();
-    assert_eq!(mode().await.unwrap(), CollectionMode::Off);
+    assert_eq!(mode().await.unwrap(), GcMode::Off);
     unset(&client, "collect").await.unwrap();
-    assert_eq!(mode().await.unwrap(), CollectionMode::Continuous);
+    assert_eq!(mode().await.unwrap(), GcMode::Continuous);
 
     let lists = ["a", "b"].map(|letter| format!("# {}", letter.repeat(500)));
     let outcomes: [_; 2] = tokio::join!(set(&client, DENYLIST, &lists[0]), set(&client, DENYLIST, &lists[1])).into();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use blockraft_blocks::internal::Hooks;
+use blockraft_blocks::internal::StoreHooks;
 use blockraft_blocks::{BlockStore, Multihash, ReadError};
 use blockraft_catalog::Table;
 use blockraft_log::{
@@ -74,7 +74,7 @@ impl View for Counting<Box<dyn View + '_>> {
     }
 }
 
-impl<T: BlockStore> Hooks for Counting<Arc<T>> {
+impl<T: BlockStore> StoreHooks for Counting<Arc<T>> {
     async fn inner(&self) -> &dyn BlockStore {
         &*self.0
     }

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_client::{Client, ClientConfig, NodeId, StopVerdict};
-use blockraft_node::token::Scope;
+use blockraft_node::token::TokenScope;
 use blockraft_types::Role;
 use futures::TryStreamExt;
 
-use crate::http_tokens::{self, Grant, HttpTokenError};
+use crate::http_tokens::{self, TokenGrant, HttpTokenError};
 use crate::{ErrorKind, RaftConfig, RaftStats, Server, ServerBuilder};
 
 fn lone(dir: &Path) -> ServerBuilder {
@@ -74,7 +74,7 @@ async fn a_server_takes_a_raft_config_and_reports_stats() {
 async fn a_dead_task_stops_the_server_with_its_name() {
     let folder = tempfile::tempdir().expect("a temporary directory");
     let server = lone(&folder.path().join("data")).start().await.expect("created");
-    let mut tasks = crate::tasks::Tasks::of(server.node());
+    let mut tasks = crate::tasks::BackgroundTasks::of(server.node());
     tasks.spawn("doomed", async { panic!("planted") });
     server.stopped().await;
     let error = server.shutdown().await.expect_err("failed").into_anyhow();
@@ -87,7 +87,7 @@ async fn a_program_manages_tokens_and_asks_before_a_stop() {
     let server = lone(&folder.path().join("data")).start().await.expect("created");
     let config = ClientConfig::load(server.client_dir().expect("made")).expect("readable");
     let client = Client::connect(config).await.expect("connected");
-    let (name, grant) = ("ci".parse().expect("a name"), Grant { quota: Some(9), ..Grant::new(Scope::Write) });
+    let (name, grant) = ("ci".parse().expect("a name"), TokenGrant { quota: Some(9), ..TokenGrant::new(TokenScope::Write) });
     http_tokens::add(&client, &name, grant).await.expect("made");
     assert!(matches!(http_tokens::add(&client, &name, grant).await, Err(HttpTokenError::Exists(_))));
     let listed: Vec<_> = http_tokens::list(&client).try_collect().await.expect("listed");

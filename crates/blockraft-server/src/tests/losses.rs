@@ -18,7 +18,7 @@ use super::settle::WATCHDOG;
 use super::stored_cluster::{files, stop, until};
 use crate::Server;
 use crate::backup::ClusterSource;
-use crate::backup::repository::{BackupError, Created, Depth, OnLack, Repository};
+use crate::backup::repository::{BackupError, CreatedBackup, VerifyDepth, OnMissingBlocks, Repository};
 use crate::init::{self, InitOptions};
 use crate::location::lasting_address;
 use crate::recover::{further_checkpoint, survey};
@@ -42,12 +42,12 @@ fn damage(folder: &Path, byte: u8) {
     }
 }
 
-async fn back_up(dir: &Path, seconds: u64) -> Result<Created, BackupError> {
+async fn back_up(dir: &Path, seconds: u64) -> Result<CreatedBackup, BackupError> {
     let mut config = ClientConfig::load(&dir.join("client")).unwrap();
     config.options.request_time_max = Duration::from_secs(seconds);
     let cluster = config.cluster;
     let mut source = ClusterSource::new(Client::connect_within(config, WATCHDOG).await.unwrap(), cluster);
-    Repository::new(Arc::new(MemoryObjects::new())).create_with(&mut source, OnLack::GoOn).await
+    Repository::new(Arc::new(MemoryObjects::new())).create_with(&mut source, OnMissingBlocks::GoOn).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -108,7 +108,7 @@ async fn checkpoints_go_on_without_a_lost_block_and_the_last_whole_one_stays() {
 
     let repository = Repository::new(folder.open(&S3Settings::new()).unwrap());
     assert_eq!(repository.find(None).await.unwrap().lost_blocks, 1);
-    let whole = repository.whole_checkpoint(Depth::Blocks).await.unwrap().unwrap();
+    let whole = repository.whole_checkpoint(VerifyDepth::Blocks).await.unwrap().unwrap();
     assert_eq!(whole.blocks, 0);
     let dir = home.path().join("node-1");
     assert_eq!(further_checkpoint(&dir, Position::ZERO).await.unwrap(), Some((whole, folder.to_string())));

@@ -12,10 +12,10 @@ use serde::de::IgnoredAny;
 
 use crate::bucket::key_file::KeyFile;
 use crate::data_dir::NodeFile;
-use crate::formation::decision::{Decider, Step};
-use crate::formation::inquiry::Answer;
+use crate::formation::decision::{BootstrapDecider, BootstrapStep};
+use crate::formation::inquiry::InquiryResponse;
 use crate::renewal_token::RenewalToken;
-use crate::token::Token;
+use crate::token::JoinToken;
 use crate::{ClusterPlan, ClusterSecret, address, lost_keys, whereabouts};
 
 /// Like `check_parser`, with each input in a private file of this name. `parse` gets the file's directory.
@@ -76,9 +76,9 @@ fn mutated_inquiry_responses_format_a_member_only_under_its_own_incarnation() {
     ];
     let own = Incarnation::from_bytes([0x11; 16]);
     check_parser(&samples, |bytes| {
-        let Ok(response) = toml::from_slice::<Answer>(bytes) else { return false };
+        let Ok(response) = toml::from_slice::<InquiryResponse>(bytes) else { return false };
         let round = [("b".to_owned(), Ok(response))].into();
-        if let Step::Format(identity, addresses) = Decider::new(&plan, own).decide(&round) {
+        if let BootstrapStep::Format(identity, addresses) = BootstrapDecider::new(&plan, own).decide(&round) {
             assert_eq!((identity.incarnation, &addresses[&identity.node]), (own, &plan.address));
         }
         true
@@ -109,8 +109,8 @@ fn mutated_join_and_renewal_tokens_survive_printing_or_are_refused_without_their
             let again = |text: String| (toml::from_str::<RenewalToken>(&text).unwrap().to_text(), text);
             RenewalToken::read(&path).map(|token| again(token.to_text())).map_err(anyhow::Error::new)
         } else {
-            let again = |text: String| (toml::from_str::<Token>(&text).unwrap().to_text(), text);
-            Token::read(&path).map(|token| again(token.to_text())).map_err(anyhow::Error::new)
+            let again = |text: String| (toml::from_str::<JoinToken>(&text).unwrap().to_text(), text);
+            JoinToken::read(&path).map(|token| again(token.to_text())).map_err(anyhow::Error::new)
         };
         read.inspect(|(again, text)| assert_eq!(again, text))
             .inspect_err(|error| assert!(!format!("{error:#}").contains("hidden"), "{error:#}"))

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use blockraft_transport_quic::ClientConnection;
 
-use crate::certificates::AuthorityFolder;
+use crate::certificates::CaDirectory;
 use crate::data_dir::NodeFile;
 use crate::location::lasting_address;
 use crate::tests::settle::WATCHDOG;
@@ -117,7 +117,7 @@ async fn a_restart_with_a_later_secret_ends_the_trust_in_the_old_authority_and_t
     for name in ["ca.key", "ca.pem", "cluster.toml"] {
         fs::copy(volume.path().join(name), elsewhere.path().join(name)).expect("copied");
     }
-    let mut authority = AuthorityFolder::open(elsewhere.path()).expect("opened");
+    let mut authority = CaDirectory::open(elsewhere.path()).expect("opened");
     authority.renew_authority().and_then(|_| authority.drop_predecessor()).expect("replaced");
     let new = ClusterSecret::of(authority);
     assert_eq!([accepts(&new, &old).await, accepts(&old, &old).await, accepts(&old, &new).await], [false, false, true]);

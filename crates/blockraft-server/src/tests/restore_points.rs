@@ -13,8 +13,8 @@ use tokio::time::timeout;
 use super::buckets::{assert_has, attach, blocks, builder, checkpoint, hurry, put};
 use super::stored_cluster::{StoredCluster, files, stop, until};
 use crate::Server;
-use crate::backup::repository::{Backup, BackupError, Depth, Repository};
-use crate::backup::{RestoreOptions, Takeover, restore};
+use crate::backup::repository::{BackupManifest, BackupError, VerifyDepth, Repository};
+use crate::backup::{RestoreOptions, BucketTakeover, restore};
 use crate::location::lasting_address;
 use crate::tests::settle::WATCHDOG;
 
@@ -61,7 +61,7 @@ async fn members_that_stop_together_or_one_by_one_leave_all_writes_in_increments
     stop(servers).await;
     let last = repository.find(None).await.unwrap();
     assert_eq!((last.blocks, last.base()), (23, first.base()));
-    let verified = repository.verify(Depth::Blocks).await.unwrap().backups;
+    let verified = repository.verify(VerifyDepth::Blocks).await.unwrap().backups;
     assert!(verified.iter().any(|(id, result)| *id == last.id && result.is_ok()), "{verified:?}");
 }
 
@@ -141,7 +141,7 @@ async fn no_restore_point_builds_on_a_missing_layer() {
 
 /// The number of different dumps below the checkpoints that have all their chunks.
 fn intact_dumps(folder: &Path) -> usize {
-    let read = |path: PathBuf| Backup::decode(path.file_name()?.to_str()?, &fs::read(&path).ok()?).ok();
+    let read = |path: PathBuf| BackupManifest::decode(path.file_name()?.to_str()?, &fs::read(&path).ok()?).ok();
     let all = fs::read_dir(folder.join("manifests")).unwrap().filter_map(|entry| read(entry.ok()?.path()));
     let intact = all.filter(|state| state.needed_chunks().all(|(key, ..)| folder.join(key).exists()));
     intact.map(|state| state.base()).collect::<BTreeSet<_>>().len()
@@ -186,11 +186,11 @@ async fn the_heir_of_an_earlier_point_heals_its_packs_before_it_removes_their_sp
     fs::copy(&pack, &spare).unwrap();
     damage(&pack);
 
-    let takeover = Takeover::new(folder.file_name().unwrap().to_str().unwrap());
+    let takeover = BucketTakeover::new(folder.file_name().unwrap().to_str().unwrap());
     let options = RestoreOptions {
         address: Some(lasting_address().into()),
         bucket: Some(home.path().join("bucket").display().to_string()),
-        takeover: Some(Takeover { wait: Duration::ZERO, ..takeover }),
+        takeover: Some(BucketTakeover { wait: Duration::ZERO, ..takeover }),
         ..RestoreOptions::default()
     };
     restore(&repository, &repository.find_at(time).await.unwrap(), &home.path().join("heir"), &options).await.unwrap();

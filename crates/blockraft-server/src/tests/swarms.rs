@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
 use blockraft_node::Node;
 use blockraft_node::swarm::{
-    BlockSource, Publishing, Resolved, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey, SwarmOpener,
+    BlockSource, Publishing, ResolvedIpnsName, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey, SwarmOpener,
     SwarmPeer, SwarmStatus,
 };
 
@@ -108,7 +108,7 @@ impl Swarm for Fake {
         off()
     }
 
-    async fn resolve(&self, _: &str, _: bool) -> Result<Resolved, SwarmError> {
+    async fn resolve(&self, _: &str, _: bool) -> Result<ResolvedIpnsName, SwarmError> {
         off()
     }
 }
@@ -166,7 +166,7 @@ async fn a_start_with_a_swarm_fails_cleanly() {
 #[tokio::test]
 async fn a_swarm_follows_the_settings_of_the_cluster() {
     use blockraft_client::{Client, ClientConfig};
-    use blockraft_node::swarm::Sharing;
+    use blockraft_node::swarm::SharingPolicy;
 
     use crate::cluster_settings::{DENYLIST, set};
 
@@ -176,14 +176,14 @@ async fn a_swarm_follows_the_settings_of_the_cluster() {
     let (client, node) = (Client::connect(config).await.expect("connected"), server.node());
     let name = Multihash::of(HashCode::Sha2_256, b"denied");
     let state = async || (node.sharing(), node.swarm().expect("attached").shares(name).await);
-    assert_eq!(state().await, (Sharing::All, true));
+    assert_eq!(state().await, (SharingPolicy::All, true));
     set(&client, "swarm_share", "marked").await.expect("set");
     set(&client, DENYLIST, &format!("/ipfs/{}", Cid::v1(Codec::RAW, name))).await.expect("set");
     node.until_settings_hold().await.expect("in force");
-    assert_eq!(state().await, (Sharing::Marked, false));
+    assert_eq!(state().await, (SharingPolicy::Marked, false));
     set(&client, "swarm_share", "pinned").await.expect("set");
     node.until_settings_hold().await.expect("in force");
-    assert_eq!(node.sharing(), Sharing::Pinned);
+    assert_eq!(node.sharing(), SharingPolicy::Pinned);
     server.shutdown().await.expect("stopped");
 }
 

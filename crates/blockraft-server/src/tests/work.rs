@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_blocks::internal::Hooked;
+use blockraft_blocks::internal::HookedStore;
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
 use blockraft_catalog::MemoryTable;
 use blockraft_http::{HttpConfig, Server};
@@ -29,7 +29,7 @@ use super::counting::{Counters, KINDS, Work};
 use super::settle::{WATCHDOG, settle};
 use super::stored_cluster::until;
 use crate::backup::repository::Repository;
-use crate::backup::{RestoreOptions, Takeover, restore_through};
+use crate::backup::{RestoreOptions, BucketTakeover, restore_through};
 use crate::bucket::opener::DefaultOpener;
 
 /// Per block: lookups, their bytes, table writes, block reads and log entries.
@@ -160,7 +160,7 @@ async fn take_over(original: Running, counters: &Counters) {
     let repository = Repository::new(opener.open(&prefix).await.unwrap());
     let checkpoint = repository.find(None).await.unwrap();
     let folder = Path::new(&prefix).file_name().unwrap().display().to_string();
-    let takeover = Some(Takeover { folder, wait: Duration::ZERO });
+    let takeover = Some(BucketTakeover { folder, wait: Duration::ZERO });
     let options = RestoreOptions { bucket: Some(address), takeover, ..RestoreOptions::default() };
     let (new, wrapper) = (home.path().join("new"), counters.clone());
     counters.take();
@@ -187,12 +187,12 @@ impl Stores {
         let mut config = NodeConfig::new(identity, Membership::of_voters([(node, incarnation)]));
         (config.limits.inline_bytes_max, config.limits.request_timeout) = (inline_bytes_max, TIMEOUT);
         // Garbage collection frees the space at once, at both sizes.
-        config.exchange.insert(blockraft_node_core::payloads::Config::for_ticks_of(10)).deleted_blocks_max = 0;
+        config.exchange.insert(blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(10)).deleted_blocks_max = 0;
         self.blocks.reopen();
         let parts = Parts {
             log: Box::new(self.counters.wrap(self.log.open())),
             transport: Arc::new(Network::new().endpoint(Peer { node, incarnation, boot })),
-            blocks: Arc::new(Hooked(self.counters.wrap(Arc::clone(&self.blocks)))),
+            blocks: Arc::new(HookedStore(self.counters.wrap(Arc::clone(&self.blocks)))),
             table: Arc::new(self.counters.wrap(Arc::clone(&self.table))),
         };
         let node = blockraft_node::start(config, parts).await.unwrap();

@@ -4,20 +4,20 @@ use blockraft_transport_quic::Authority;
 use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_types::NodeId;
 
-use super::{JoinError, Token};
-use crate::birth::Birth;
+use super::{JoinError, JoinToken};
+use crate::birth::BootstrapRecord;
 use crate::data_dir::{DataDir, DataDirError};
 use crate::init::{self, InitOptions};
 
 /// A new cluster of one, and a token for node 2.
-fn invited(dir: &std::path::Path, lifetime: Duration) -> Token {
+fn invited(dir: &std::path::Path, lifetime: Duration) -> JoinToken {
     let dir = dir.join("cluster");
     let address = "127.0.0.1:4001".parse().unwrap();
     init::run(InitOptions { dir: dir.clone(), addresses: vec![address] }).unwrap();
-    let birth = Birth::read(&dir).unwrap();
+    let birth = BootstrapRecord::read(&dir).unwrap();
     let read = |name| std::fs::read_to_string(dir.join(name)).unwrap();
     let authority = Authority::from_pem(birth.cluster, &read("ca.pem"), &read("ca.key")).unwrap();
-    Token::issue(&authority, &birth, NodeId(2), "127.0.0.1:4002".parse().unwrap(), lifetime).unwrap()
+    JoinToken::issue(&authority, &birth, NodeId(2), "127.0.0.1:4002".parse().unwrap(), lifetime).unwrap()
 }
 
 #[test]
@@ -26,7 +26,7 @@ fn a_token_formats_one_directory_under_the_identity_that_was_made_for_it() {
     let token = invited(folder.path(), Duration::from_secs(60));
     let path = folder.path().join("token");
     write_secret(&path, token.to_text().as_bytes()).unwrap();
-    let read = Token::read(&path).unwrap();
+    let read = JoinToken::read(&path).unwrap();
     let data = folder.path().join("node-2");
     read.join(&data).unwrap();
     let opened = DataDir::open(&data).unwrap();

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use blockraft_client::ClientConfig;
 use blockraft_types::{Membership, NodeId};
 
-use super::{Whereabouts, read, strike_out, tell};
+use super::{MemberAddresses, read, strike_out, tell};
 use crate::address::parse;
-use crate::certificates::AuthorityFolder;
+use crate::certificates::CaDirectory;
 use crate::data_dir::{DataDir, DataDirError, NodeFile};
 use crate::init::form;
 
-fn whereabouts<const N: usize>(addresses: [(u64, &str); N]) -> Whereabouts {
+fn whereabouts<const N: usize>(addresses: [(u64, &str); N]) -> MemberAddresses {
     addresses.into_iter().map(|(node, address)| (NodeId(node), parse(address).unwrap())).collect()
 }
 
@@ -53,7 +53,7 @@ fn members_that_moved_are_told_of_without_forgetting_the_others() {
 #[test]
 fn what_the_cluster_knows_is_struck_out_and_the_last_line_takes_the_file_along() {
     let (_parent, dir) = formed(["db-1:1", "db-2:1", "db-3:1"]);
-    let known = |addresses: Whereabouts| Membership {
+    let known = |addresses: MemberAddresses| Membership {
         addresses: addresses.into_iter().map(|(node, address)| (node, address.to_string())).collect(),
         ..Membership::default()
     };
@@ -90,7 +90,7 @@ fn a_client_that_is_issued_where_no_other_client_is_gets_the_host_names() {
     let (parent, _dir) = formed(["db-1:1", "db-2:1", "[::1]:1"]);
     let (cluster, issued) = (parent.path().join("cluster"), parent.path().join("backup"));
     std::fs::remove_dir_all(cluster.join("client")).unwrap();
-    AuthorityFolder::open(&cluster).unwrap().issue_client(&"backup".parse().unwrap(), &issued).unwrap();
+    CaDirectory::open(&cluster).unwrap().issue_client(&"backup".parse().unwrap(), &issued).unwrap();
     let members = ClientConfig::load(&issued).unwrap().members;
     let addresses: Vec<_> = members.iter().map(|member| member.address.as_str()).collect();
     assert_eq!(addresses, ["db-1:1", "db-2:1", "[::1]:1"]);

@@ -12,56 +12,56 @@ use tokio::task::coop::consume_budget;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::debug;
 
-use crate::bitswap::lanes::{Lanes, Room};
+use crate::bitswap::lanes::{SendLanes, SendPermit};
 use crate::bitswap::ledger::Want;
-use crate::bitswap::message::{Message, Payload, Presence};
-use crate::bitswap::outlet::Outlet;
-use crate::bitswap::peer::Peer;
-use crate::counters::Counters;
-use crate::share::Share;
+use crate::bitswap::message::{BitswapMessage, BlockPayload, BlockPresence};
+use crate::bitswap::outlet::OutboundStream;
+use crate::bitswap::peer::BitswapPeer;
+use crate::counters::SwarmCounters;
+use crate::share::SharePolicy;
 
 #[derive(Debug)]
-pub(crate) struct Answers {
-    share: Share,
-    counters: Arc<Counters>,
-    lanes: Lanes,
+pub(crate) struct WantResponder {
+    share: SharePolicy,
+    counters: Arc<SwarmCounters>,
+    lanes: SendLanes,
 }
 
 /// A want that was looked up.
-struct Found {
+struct ResolvedWant {
     cid: Bytes,
     /// `None` for a block that looks absent.
-    shared: Option<Shared>,
+    shared: Option<SharedBlock>,
 }
 
-struct Shared {
+struct SharedBlock {
     cid: Cid,
     name: Multihash,
     length: usize,
 }
 
 /// A message whose blocks are yet to be read.
-struct Planned {
-    presences: Vec<Presence>,
-    blocks: Vec<(Bytes, Want, Shared)>,
+struct PlannedMessage {
+    presences: Vec<BlockPresence>,
+    blocks: Vec<(Bytes, Want, SharedBlock)>,
     bytes: usize,
 }
 
-struct Outgoing {
+struct OutgoingMessage {
     frame: Vec<u8>,
     blocks: u64,
     block_bytes: u64,
-    room: Room,
+    room: SendPermit,
 }
 
-impl Answers {
-    pub(crate) fn new(share: Share, counters: Arc<Counters>) -> Self {
-        let lanes = Lanes::new(share.node.memory_budget().clone());
+impl WantResponder {
+    pub(crate) fn new(share: SharePolicy, counters: Arc<SwarmCounters>) -> Self {
+        let lanes = SendLanes::new(share.node.memory_budget().clone());
         Self { share, counters, lanes }
     }
 
     /// Reads the blocks of the next messages side by side while a message is sent.
-    pub(crate) async fn serve(&self, peer: &Arc<Peer>) {
+    pub(crate) async fn serve(&self, peer: &Arc<BitswapPeer>) {
         let (ready, mut outgoing) = mpsc::channel(MESSAGES_AHEAD);
         let reading = async {
             let mut next = None;
@@ -73,7 +73,7 @@ impl Answers {
             }
         };
         let sending = async {
-            let mut outlet = Outlet::to(peer);
+            let mut outlet = OutboundStream::to(peer);
             while let Some(Ok(message)) = outlet.idle(async { Some(outgoing.recv().await?.await) }).await {
                 if let Err(error) = self.lanes.carry(peer, message.room, outlet.send(&message.frame)).await {
                     debug!(peer = %peer.id, %error, "answer_not_sent");
@@ -96,7 +96,7 @@ impl Answers {
     }
 
     /// Waits for wants, and takes as many as fit. `next` keeps the want that didn't fit.
-    async fn plan(&self, peer: &Peer, next: &mut Option<Found>) -> Planned {
+    async fn plan(&self, peer: &BitswapPeer, next: &mut Option<ResolvedWant>) -> PlannedMessage {
         loop {
             let (mut presences, mut blocks, mut bytes) = (Vec::new(), Vec::new(), 0);
             while presences.len() + blocks.len() < ANSWERS_MAX
@@ -113,23 +113,23 @@ impl Answers {
                         peer.ledger.note_sent(found.cid.clone());
                         blocks.push((found.cid, want, shared));
                     }
-                    (Some(_), Some(_)) => presences.push(Presence { cid: found.cid, is_absent: false }),
+                    (Some(_), Some(_)) => presences.push(BlockPresence { cid: found.cid, is_absent: false }),
                     (Some(want), None) => {
                         presences
-                            .extend(want.wants_absence.then(|| Presence { cid: found.cid.clone(), is_absent: true }));
+                            .extend(want.wants_absence.then(|| BlockPresence { cid: found.cid.clone(), is_absent: true }));
                         peer.ledger.defer(found.cid, want);
                     }
                     (None, _) => {}
                 }
             }
             if !(presences.is_empty() && blocks.is_empty()) {
-                return Planned { presences, blocks, bytes };
+                return PlannedMessage { presences, blocks, bytes };
             }
             peer.ledger.news().await;
         }
     }
 
-    async fn next_want(&self, peer: &Peer, known: Option<Found>) -> Option<Found> {
+    async fn next_want(&self, peer: &BitswapPeer, known: Option<ResolvedWant>) -> Option<ResolvedWant> {
         if known.is_some() {
             return known;
         }
@@ -137,11 +137,11 @@ impl Answers {
             consume_budget().await;
             let cid = peer.ledger.take()?;
             let Some((name, parsed)) = Cid::from_bytes(&cid).ok().and_then(|cid| Some((*cid.multihash()?, cid))) else {
-                return Some(Found { cid, shared: None });
+                return Some(ResolvedWant { cid, shared: None });
             };
             match self.share.length(name).await {
                 Ok(length) => {
-                    return Some(Found { cid, shared: length.map(|length| Shared { cid: parsed, name, length }) });
+                    return Some(ResolvedWant { cid, shared: length.map(|length| SharedBlock { cid: parsed, name, length }) });
                 }
                 Err(error) => {
                     if let Some(want) = peer.ledger.finish(&cid) {
@@ -153,23 +153,23 @@ impl Answers {
     }
 }
 
-impl Planned {
+impl PlannedMessage {
     /// The store checks checksums, and the peer hashes the bytes.
-    async fn read(self, node: Node, peer: Arc<Peer>, room: Room) -> Outgoing {
+    async fn read(self, node: Node, peer: Arc<BitswapPeer>, room: SendPermit) -> OutgoingMessage {
         let batch = node.batch(self.blocks.iter().map(|(.., block)| block.name).collect(), Consistency::Local).await;
         let read = async |place| batch.as_ref().map_err(Clone::clone)?.read_vouched(place).await;
         let read = join_all((0..self.blocks.len()).map(read)).await;
         let payloads = self.blocks.into_iter().zip(read).filter_map(|((cid, want, block), read)| {
-            Payload::of(&block.cid, read.map_err(|error| unread(&peer, cid, want, &error)).ok()??.bytes().clone())
+            BlockPayload::of(&block.cid, read.map_err(|error| unread(&peer, cid, want, &error)).ok()??.bytes().clone())
         });
-        let message = Message { wantlist: None, blocks: payloads.collect(), presences: self.presences };
+        let message = BitswapMessage { wantlist: None, blocks: payloads.collect(), presences: self.presences };
         let block_bytes = message.blocks.iter().map(|block| block.data.len() as u64).sum();
-        Outgoing { frame: message.frame(), blocks: message.blocks.len() as u64, block_bytes, room }
+        OutgoingMessage { frame: message.frame(), blocks: message.blocks.len() as u64, block_bytes, room }
     }
 }
 
 /// A block that can't be read gets no answer for now, since DONT_HAVE would be false.
-fn unread(peer: &Peer, cid: Bytes, want: Want, error: &ReadError) {
+fn unread(peer: &BitswapPeer, cid: Bytes, want: Want, error: &ReadError) {
     debug!(error = error as &dyn core::error::Error, "wanted_block_unread");
     peer.ledger.defer(cid, want);
 }

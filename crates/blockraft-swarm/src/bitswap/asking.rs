@@ -5,37 +5,37 @@ use core::time::Duration;
 
 use blockraft_blocks::Cid;
 
-use crate::bitswap::message::{Message, Wantlist};
-use crate::bitswap::outlet::Outlet;
-use crate::bitswap::peer::Peer;
-use crate::bitswap::wants::{Received, Reply, Wanted};
+use crate::bitswap::message::{BitswapMessage, Wantlist};
+use crate::bitswap::outlet::OutboundStream;
+use crate::bitswap::peer::BitswapPeer;
+use crate::bitswap::wants::{ReceivedBlock, WantReply, WantType};
 
 /// Why a source sent no block.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Miss {
+pub(crate) enum FetchFailure {
     Absent,
     /// The source is of no use for now.
     Failed(String),
 }
 
-/// Asks for a block. With [`Wanted::Presence`], the block is asked for only after a HAVE.
-pub(crate) async fn ask(peer: &Peer, cid: &Cid, first: Wanted) -> Result<Received, Miss> {
-    for wanted in [first, Wanted::Block] {
+/// Asks for a block. With [`WantType::Presence`], the block is asked for only after a HAVE.
+pub(crate) async fn ask(peer: &BitswapPeer, cid: &Cid, first: WantType) -> Result<ReceivedBlock, FetchFailure> {
+    for wanted in [first, WantType::Block] {
         match want(peer, cid, wanted).await? {
-            Reply::Block(received) => return Ok(received),
-            Reply::DontHave => break,
-            Reply::Have => {}
+            WantReply::Block(received) => return Ok(received),
+            WantReply::DontHave => break,
+            WantReply::Have => {}
         }
     }
-    Err(Miss::Absent)
+    Err(FetchFailure::Absent)
 }
 
-async fn want(peer: &Peer, cid: &Cid, wanted: Wanted) -> Result<Reply, Miss> {
-    let failed = |reason: &str| Miss::Failed(reason.to_owned());
+async fn want(peer: &BitswapPeer, cid: &Cid, wanted: WantType) -> Result<WantReply, FetchFailure> {
+    let failed = |reason: &str| FetchFailure::Failed(reason.to_owned());
     let asking = async {
         let (places, patience) = match wanted {
-            Wanted::Presence => (&peer.presences, PRESENCE_PATIENCE),
-            Wanted::Block => (&peer.blocks, BLOCK_PATIENCE),
+            WantType::Presence => (&peer.presences, PRESENCE_PATIENCE),
+            WantType::Block => (&peer.blocks, BLOCK_PATIENCE),
         };
         let _place = places.acquire().await;
         peer.note_use();
@@ -51,13 +51,13 @@ async fn want(peer: &Peer, cid: &Cid, wanted: Wanted) -> Result<Reply, Miss> {
 }
 
 /// Sends wants and cancels, on a separate stream, which unread blocks can't hold up.
-pub(crate) async fn send_wants(peer: &Peer) {
-    let mut outlet = Outlet::to(peer);
+pub(crate) async fn send_wants(peer: &BitswapPeer) {
+    let mut outlet = OutboundStream::to(peer);
     loop {
         outlet.idle(peer.wants.changed.notified()).await;
         for entries in peer.wants.changes().chunks(ENTRIES_MAX) {
             let wantlist = Some(Wantlist { entries: entries.to_vec(), is_full: false });
-            if outlet.send(&Message { wantlist, ..Message::default() }.frame()).await.is_err() {
+            if outlet.send(&BitswapMessage { wantlist, ..BitswapMessage::default() }.frame()).await.is_err() {
                 peer.wants.fail();
                 break;
             }
@@ -65,7 +65,7 @@ pub(crate) async fn send_wants(peer: &Peer) {
     }
 }
 
-impl fmt::Display for Miss {
+impl fmt::Display for FetchFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Absent => f.write_str("doesn't have the block"),

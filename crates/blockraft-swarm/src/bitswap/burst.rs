@@ -11,14 +11,14 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 #[derive(Debug, Default)]
-pub(crate) struct Burst {
+pub(crate) struct UnconfirmedBlocks {
     /// CIDs, and when their blocks were sent. The oldest comes first.
     unconfirmed: VecDeque<(Bytes, Instant)>,
     /// Whether the peer is known to cancel the wants of blocks that it has received. Other peers never wait.
     confirms: bool,
 }
 
-impl Burst {
+impl UnconfirmedBlocks {
     pub(crate) fn note_sent(&mut self, cid: Bytes) {
         let now = Instant::now();
         self.confirms &= self.hold().is_none_or(|end| now < end);

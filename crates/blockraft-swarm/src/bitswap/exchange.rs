@@ -9,42 +9,42 @@ use libp2p::{Multiaddr, PeerId, Stream};
 use tokio::sync::{mpsc, watch};
 
 use crate::address::without_id;
-use crate::bitswap::answers::Answers;
+use crate::bitswap::answers::WantResponder;
 use crate::bitswap::asking::send_wants;
-use crate::bitswap::inbox::Inbox;
-use crate::bitswap::peer::{Peer, StreamRequest};
-use crate::counters::Counters;
-use crate::share::Share;
-use crate::tasks::Tasks;
+use crate::bitswap::inbox::BitswapInbox;
+use crate::bitswap::peer::{BitswapPeer, StreamRequest};
+use crate::counters::SwarmCounters;
+use crate::share::SharePolicy;
+use crate::tasks::SwarmTasks;
 
 #[derive(Debug)]
-pub(crate) struct Exchange {
-    peers: watch::Sender<HashMap<PeerId, Arc<Peer>>>,
-    answers: Answers,
-    pub(crate) inbox: Inbox,
-    tasks: Tasks,
+pub(crate) struct BitswapExchange {
+    peers: watch::Sender<HashMap<PeerId, Arc<BitswapPeer>>>,
+    answers: WantResponder,
+    pub(crate) inbox: BitswapInbox,
+    tasks: SwarmTasks,
 }
 
 /// A connection's entry among the peers, until the value is dropped.
 #[derive(Debug)]
-pub(crate) struct Link {
-    exchange: Arc<Exchange>,
+pub(crate) struct PeerRegistration {
+    exchange: Arc<BitswapExchange>,
     id: ConnectionId,
-    pub(crate) peer: Arc<Peer>,
+    pub(crate) peer: Arc<BitswapPeer>,
     pub(crate) requests: mpsc::Receiver<StreamRequest>,
 }
 
-impl Exchange {
-    pub(crate) fn new(share: Share, counters: &Arc<Counters>, tasks: Tasks) -> Arc<Self> {
-        let (answers, inbox) = (Answers::new(share, Arc::clone(counters)), Inbox::new(Arc::clone(counters)));
+impl BitswapExchange {
+    pub(crate) fn new(share: SharePolicy, counters: &Arc<SwarmCounters>, tasks: SwarmTasks) -> Arc<Self> {
+        let (answers, inbox) = (WantResponder::new(share, Arc::clone(counters)), BitswapInbox::new(Arc::clone(counters)));
         Arc::new(Self { peers: watch::Sender::default(), answers, inbox, tasks })
     }
 
-    pub(crate) fn peer(&self, id: PeerId) -> Option<Arc<Peer>> {
+    pub(crate) fn peer(&self, id: PeerId) -> Option<Arc<BitswapPeer>> {
         self.peers.borrow().get(&id).cloned()
     }
 
-    pub(crate) fn peers(&self) -> Vec<Arc<Peer>> {
+    pub(crate) fn peers(&self) -> Vec<Arc<BitswapPeer>> {
         self.peers.borrow().values().cloned().collect()
     }
 
@@ -59,10 +59,10 @@ impl Exchange {
         peer: PeerId,
         address: &Multiaddr,
         is_inbound: bool,
-    ) -> Link {
+    ) -> PeerRegistration {
         // One request each for wants and answers.
         let (sender, requests) = mpsc::channel(2);
-        let mut linked = Arc::new(Peer::new(peer, without_id(address), is_inbound));
+        let mut linked = Arc::new(BitswapPeer::new(peer, without_id(address), is_inbound));
         let is_new = self.peers.send_if_modified(|peers| {
             let is_new = !peers.contains_key(&peer);
             linked = Arc::clone(peers.entry(peer).or_insert_with(|| Arc::clone(&linked)));
@@ -77,11 +77,11 @@ impl Exchange {
         } else {
             linked.wants.repeat();
         }
-        Link { exchange: Arc::clone(self), id, peer: linked, requests }
+        PeerRegistration { exchange: Arc::clone(self), id, peer: linked, requests }
     }
 }
 
-impl Link {
+impl PeerRegistration {
     /// Reads a stream of the peer, or resets a stream too many. Answers to this node's wants may come on any number.
     pub(crate) fn accept(&self, mut stream: Stream) {
         // Kubo keeps a stream of wants open to every peer.
@@ -97,7 +97,7 @@ impl Link {
     }
 }
 
-impl Drop for Link {
+impl Drop for PeerRegistration {
     fn drop(&mut self) {
         // Nobody waits for a peer to leave.
         self.exchange.peers.send_if_modified(|peers| {

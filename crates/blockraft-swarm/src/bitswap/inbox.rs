@@ -12,32 +12,32 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 use tracing::debug;
 
-use crate::bitswap::intake::{Intake, permits};
-use crate::bitswap::message::{MESSAGE_BYTES_MAX, Message, Payload};
-use crate::bitswap::peer::Peer;
-use crate::bitswap::wants::Received;
-use crate::counters::Counters;
+use crate::bitswap::intake::{ReceiveBudget, permits};
+use crate::bitswap::message::{MESSAGE_BYTES_MAX, BitswapMessage, BlockPayload};
+use crate::bitswap::peer::BitswapPeer;
+use crate::bitswap::wants::ReceivedBlock;
+use crate::counters::SwarmCounters;
 
 #[derive(Debug)]
-pub(crate) struct Inbox {
-    counters: Arc<Counters>,
+pub(crate) struct BitswapInbox {
+    counters: Arc<SwarmCounters>,
     /// The bytes of blocks, from reception to storage.
     pub(crate) blocks_room: Arc<Semaphore>,
-    pub(crate) intake: Arc<Intake>,
+    pub(crate) intake: Arc<ReceiveBudget>,
     /// The bytes of long messages from peers of which this node wants nothing.
     strangers_room: Arc<Semaphore>,
 }
 
-impl Inbox {
-    pub(crate) fn new(counters: Arc<Counters>) -> Self {
+impl BitswapInbox {
+    pub(crate) fn new(counters: Arc<SwarmCounters>) -> Self {
         let room = |bytes| Arc::new(Semaphore::new(bytes));
         let blocks_room = room(BLOCKS_ROOM_BYTES);
-        let intake = Arc::new(Intake::new(Arc::clone(&blocks_room)));
+        let intake = Arc::new(ReceiveBudget::new(Arc::clone(&blocks_room)));
         Self { counters, blocks_room, intake, strangers_room: room(STRANGERS_ROOM_BYTES) }
     }
 
     /// Takes the messages of a stream, until the end or the first fault.
-    pub(crate) async fn read(&self, peer: &Peer, mut stream: impl AsyncRead + Unpin) {
+    pub(crate) async fn read(&self, peer: &BitswapPeer, mut stream: impl AsyncRead + Unpin) {
         loop {
             match self.next(peer, &mut stream).await {
                 Ok(()) => {}
@@ -54,7 +54,7 @@ impl Inbox {
         }
     }
 
-    async fn next(&self, peer: &Peer, stream: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
+    async fn next(&self, peer: &BitswapPeer, stream: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
         let length = timeout(IDLE_TIME_MAX, read_length(stream)).await??;
         let (is_long, is_stranger) = (SHORT_BYTES_MAX < length, peer.wants.is_empty());
         let reading = if is_long { &peer.reading_long } else { &peer.reading_short };
@@ -75,7 +75,7 @@ impl Inbox {
             body.and_then(|body| (body.0.len() == length).then_some(body).ok_or(io::ErrorKind::UnexpectedEof.into()));
         let (bytes, mut room) =
             whole.inspect_err(|error| debug!(peer = %peer.id, length, %error, "lost_bitswap_message"))?;
-        let message = Message::read(bytes.into()).ok_or_else(|| invalid("the message is malformed"))?;
+        let message = BitswapMessage::read(bytes.into()).ok_or_else(|| invalid("the message is malformed"))?;
         if room.is_none() && !message.blocks.is_empty() && !peer.wants.is_empty() {
             // The wait doesn't count as the peer's silence.
             let _arrival = peer.pulse.arrival();
@@ -85,16 +85,16 @@ impl Inbox {
         Ok(())
     }
 
-    fn take(&self, peer: &Peer, message: Message, room: Option<Arc<OwnedSemaphorePermit>>) {
+    fn take(&self, peer: &BitswapPeer, message: BitswapMessage, room: Option<Arc<OwnedSemaphorePermit>>) {
         if let Some(wantlist) = message.wantlist {
             peer.ledger.update(wantlist);
         }
-        let is_wanted = |payload: Payload| {
+        let is_wanted = |payload: BlockPayload| {
             let Some(code) = payload.hash_code().filter(|_| !peer.wants.is_empty()) else { return false };
             // The node keeps small blocks for a while, and a slice would keep the whole message.
             let data =
                 if payload.data.len() < COPIED_BELOW { Bytes::copy_from_slice(&payload.data) } else { payload.data };
-            peer.wants.deliver(Received { block: Block::hash(code, data), room: room.clone() })
+            peer.wants.deliver(ReceivedBlock { block: Block::hash(code, data), room: room.clone() })
         };
         let count = message.blocks.len();
         let dropped = message.blocks.into_iter().map(is_wanted).filter(|is_wanted| !is_wanted).count();
@@ -129,7 +129,7 @@ async fn read_length(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<usize>
     Err(invalid("the message is too long"))
 }
 
-async fn read_body(peer: &Peer, stream: &mut (impl AsyncRead + Unpin), length: usize) -> io::Result<Vec<u8>> {
+async fn read_body(peer: &BitswapPeer, stream: &mut (impl AsyncRead + Unpin), length: usize) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; length];
     let filled = timeout(MESSAGE_TIME_MAX, peer.pulse.fill(stream, &mut bytes, |_| {})).await??;
     bytes.truncate(filled);

@@ -12,28 +12,28 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-use crate::bitswap::pulse::Pulse;
+use crate::bitswap::pulse::SenderLiveness;
 use crate::bitswap::room::crowded;
 
 #[derive(Debug)]
-pub(crate) struct Intake {
+pub(crate) struct ReceiveBudget {
     blocks_room: Arc<Semaphore>,
     parts_room: Semaphore,
-    meter: Mutex<Meter>,
+    meter: Mutex<ThroughputMeter>,
 }
 
 /// The bytes from all senders, by periods.
 #[derive(Debug)]
-struct Meter {
+struct ThroughputMeter {
     begun: Instant,
     current: usize,
     last: usize,
     peak: usize,
 }
 
-impl Intake {
+impl ReceiveBudget {
     pub(crate) fn new(blocks_room: Arc<Semaphore>) -> Self {
-        let meter = Mutex::new(Meter { begun: Instant::now(), current: 0, last: 0, peak: 0 });
+        let meter = Mutex::new(ThroughputMeter { begun: Instant::now(), current: 0, last: 0, peak: 0 });
         Self { blocks_room, parts_room: Semaphore::new(PARTS_ROOM_BYTES), meter }
     }
 
@@ -44,7 +44,7 @@ impl Intake {
         &self,
         stream: &mut (impl AsyncRead + Unpin),
         length_max: usize,
-        pulse: &Pulse,
+        pulse: &SenderLiveness,
     ) -> io::Result<(Vec<u8>, OwnedSemaphorePermit)> {
         let (_arrival, mut bytes, mut filled) = (pulse.arrival(), Vec::new(), 0);
         let (mut parts, mut whole) = (Vec::new(), None);
@@ -91,7 +91,7 @@ impl Intake {
     }
 }
 
-impl Meter {
+impl ThroughputMeter {
     fn add(&mut self, bytes: usize) {
         let elapsed = self.begun.elapsed();
         if PERIOD <= elapsed {

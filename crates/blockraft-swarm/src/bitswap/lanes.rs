@@ -8,16 +8,16 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_node::internal::{MemoryBudget, Parked, Reservation};
+use blockraft_node::internal::{MemoryBudget, ReclaimableValue, MemoryReservation};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 
 use crate::bitswap::message::MESSAGE_BYTES_MAX;
-use crate::bitswap::peer::Peer;
+use crate::bitswap::peer::BitswapPeer;
 use crate::bitswap::room::crowded;
 
 #[derive(Debug)]
-pub(crate) struct Lanes {
+pub(crate) struct SendLanes {
     budget: MemoryBudget,
     lane_bytes: usize,
     quick: Arc<Semaphore>,
@@ -25,13 +25,13 @@ pub(crate) struct Lanes {
 }
 
 /// A message's share of the peer's room, and of one lane.
-pub(crate) struct Room {
+pub(crate) struct SendPermit {
     _own: Option<OwnedSemaphorePermit>,
     lane: Option<OwnedSemaphorePermit>,
-    _reservation: Parked<Reservation>,
+    _reservation: ReclaimableValue<MemoryReservation>,
 }
 
-impl Lanes {
+impl SendLanes {
     pub(crate) fn new(budget: MemoryBudget) -> Self {
         // Blocks of the usual sizes leave the odd byte free, so a full lane is only crowded when somebody waits.
         let lane_bytes = (budget.total() / 8).clamp(2 * MESSAGE_BYTES_MAX, LANE_BYTES_MAX) | 1;
@@ -40,7 +40,7 @@ impl Lanes {
     }
 
     /// Waits for room for the blocks of one message.
-    pub(crate) async fn room(&self, peer: &Peer, bytes: u32) -> Room {
+    pub(crate) async fn room(&self, peer: &BitswapPeer, bytes: u32) -> SendPermit {
         let is_slow = || peer.reads_slowly.load(Ordering::Relaxed);
         if is_slow() || self.quick.available_permits() < self.lane_bytes / 2 || self.budget.spare() < bytes as usize {
             // A message that is read ahead can't change lanes, so such messages must never fill one.
@@ -49,14 +49,14 @@ impl Lanes {
         let _own = Arc::clone(&peer.sending).acquire_many_owned(bytes).await.ok();
         let lane = if is_slow() { &self.slow } else { &self.quick };
         let lane = Arc::clone(lane).acquire_many_owned(bytes).await.ok();
-        Room { _own, lane, _reservation: self.budget.reserve(bytes as usize).await.park() }
+        SendPermit { _own, lane, _reservation: self.budget.reserve(bytes as usize).await.park() }
     }
 
     /// Runs `send`, unless that takes long while others wait for the room.
     pub(crate) async fn carry(
         &self,
-        peer: &Peer,
-        mut room: Room,
+        peer: &BitswapPeer,
+        mut room: SendPermit,
         send: impl Future<Output = io::Result<()>>,
     ) -> io::Result<()> {
         let Some(held) = room.lane.as_mut().filter(|held| 0 < held.num_permits()) else { return send.await };

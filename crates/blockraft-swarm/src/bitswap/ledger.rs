@@ -13,27 +13,27 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use crate::bitswap::burst::Burst;
+use crate::bitswap::burst::UnconfirmedBlocks;
 use crate::bitswap::message::Wantlist;
 
 /// Wants by the bytes of their CIDs. A want stays until its answer, so that a cancel is honoured to the last moment.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
-    state: Mutex<State>,
+    state: Mutex<LedgerState>,
     changed: Notify,
 }
 
 #[derive(Debug, Default)]
-struct State {
-    wants: HashMap<Bytes, (Place, Want)>,
+struct LedgerState {
+    wants: HashMap<Bytes, (QueuePosition, Want)>,
     /// The wants that weren't taken yet.
-    queue: BTreeMap<Place, Bytes>,
+    queue: BTreeMap<QueuePosition, Bytes>,
     next: u64,
-    burst: Burst,
+    burst: UnconfirmedBlocks,
 }
 
 /// When a want is due, and a number for the order.
-type Place = (Instant, u64);
+type QueuePosition = (Instant, u64);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Want {
@@ -49,7 +49,7 @@ impl Ledger {
         entries.sort_by_key(|entry| (!entry.cancels, Reverse(entry.priority)));
         let (mut state, now) = (self.state.lock(), Instant::now());
         if is_full {
-            *state = State::default();
+            *state = LedgerState::default();
         }
         for entry in entries.into_iter().filter(|entry| entry.cid.len() <= CID_BYTES_MAX) {
             if entry.cancels || state.wants.get(&entry.cid).is_some_and(|(_, want)| 0 < want.misses) {
@@ -109,8 +109,8 @@ impl Ledger {
     }
 }
 
-impl State {
-    /// When the first want may be taken. A [hold](Burst::hold) ends as soon as a second want is due.
+impl LedgerState {
+    /// When the first want may be taken. A [hold](UnconfirmedBlocks::hold) ends as soon as a second want is due.
     fn due(&self) -> Option<Instant> {
         let mut times = self.queue.keys().map(|(due, _)| *due);
         let (first, second) = (times.next()?, times.next());

@@ -7,26 +7,26 @@ use prost::Message as _;
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, encode_varint, skip_field};
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Message {
+pub(crate) struct BitswapMessage {
     #[prost(message, optional, tag = "1")]
     pub(crate) wantlist: Option<Wantlist>,
     #[prost(message, repeated, tag = "3")]
-    pub(crate) blocks: Vec<Payload>,
+    pub(crate) blocks: Vec<BlockPayload>,
     #[prost(message, repeated, tag = "4")]
-    pub(crate) presences: Vec<Presence>,
+    pub(crate) presences: Vec<BlockPresence>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Wantlist {
     #[prost(message, repeated, tag = "1")]
-    pub(crate) entries: Vec<Entry>,
+    pub(crate) entries: Vec<WantlistEntry>,
     /// Whether the entries replace all earlier wants.
     #[prost(bool, tag = "2")]
     pub(crate) is_full: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Entry {
+pub(crate) struct WantlistEntry {
     #[prost(bytes = "bytes", tag = "1")]
     pub(crate) cid: Bytes,
     #[prost(int32, tag = "2")]
@@ -41,7 +41,7 @@ pub(crate) struct Entry {
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Payload {
+pub(crate) struct BlockPayload {
     /// Version, codec, hash function and digest length of the CID.
     #[prost(bytes = "bytes", tag = "1")]
     pub(crate) prefix: Bytes,
@@ -50,7 +50,7 @@ pub(crate) struct Payload {
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Presence {
+pub(crate) struct BlockPresence {
     #[prost(bytes = "bytes", tag = "1")]
     pub(crate) cid: Bytes,
     /// The specification's enum has the values 0 for HAVE, and 1 for DONT_HAVE.
@@ -58,7 +58,7 @@ pub(crate) struct Presence {
     pub(crate) is_absent: bool,
 }
 
-impl Message {
+impl BitswapMessage {
     /// The message behind its length.
     pub(crate) fn frame(&self) -> Vec<u8> {
         self.encode_length_delimited_to_vec()
@@ -69,26 +69,26 @@ impl Message {
     pub(crate) fn read(bytes: Bytes) -> Option<Self> {
         let mut message = Self::default();
         fields(bytes, |tag, field| match (tag, field) {
-            (1, Field::Bytes(list)) => {
+            (1, ProtobufField::Bytes(list)) => {
                 let wantlist = message.wantlist.get_or_insert_default();
                 fields(list, |tag, field| match (tag, field) {
-                    (1, Field::Bytes(entry)) => push(&mut wantlist.entries, entry),
-                    (2, Field::Number(number)) => {
+                    (1, ProtobufField::Bytes(entry)) => push(&mut wantlist.entries, entry),
+                    (2, ProtobufField::Number(number)) => {
                         wantlist.is_full = number != 0;
                         Some(())
                     }
                     _ => Some(()),
                 })
             }
-            (3, Field::Bytes(payload)) => push(&mut message.blocks, payload),
-            (4, Field::Bytes(presence)) => push(&mut message.presences, presence),
+            (3, ProtobufField::Bytes(payload)) => push(&mut message.blocks, payload),
+            (4, ProtobufField::Bytes(presence)) => push(&mut message.presences, presence),
             _ => Some(()),
         })?;
         Some(message)
     }
 }
 
-impl Payload {
+impl BlockPayload {
     /// A block under the CID that was asked for; `None` for an identity CID.
     pub(crate) fn of(cid: &Cid, data: Bytes) -> Option<Self> {
         let (name, mut prefix) = (cid.multihash()?, Vec::new());
@@ -107,18 +107,18 @@ impl Payload {
     }
 }
 
-enum Field {
+enum ProtobufField {
     Number(u64),
     Bytes(Bytes),
 }
 
-fn fields(mut bytes: Bytes, mut take: impl FnMut(u32, Field) -> Option<()>) -> Option<()> {
+fn fields(mut bytes: Bytes, mut take: impl FnMut(u32, ProtobufField) -> Option<()>) -> Option<()> {
     while bytes.has_remaining() {
         match decode_key(&mut bytes).ok()? {
-            (tag, WireType::Varint) => take(tag, Field::Number(decode_varint(&mut bytes).ok()?))?,
+            (tag, WireType::Varint) => take(tag, ProtobufField::Number(decode_varint(&mut bytes).ok()?))?,
             (tag, WireType::LengthDelimited) => {
                 let length = usize::try_from(decode_varint(&mut bytes).ok()?).ok()?;
-                take(tag, Field::Bytes((length <= bytes.len()).then(|| bytes.split_to(length))?))?;
+                take(tag, ProtobufField::Bytes((length <= bytes.len()).then(|| bytes.split_to(length))?))?;
             }
             (tag, other) => skip_field(other, tag, &mut bytes, DecodeContext::default()).ok()?,
         }

@@ -7,15 +7,15 @@ use futures::AsyncWriteExt;
 use libp2p::Stream;
 use tokio::time::timeout;
 
-use crate::bitswap::peer::Peer;
+use crate::bitswap::peer::BitswapPeer;
 
-pub(crate) struct Outlet<'a> {
-    peer: &'a Peer,
+pub(crate) struct OutboundStream<'a> {
+    peer: &'a BitswapPeer,
     stream: Option<Stream>,
 }
 
-impl<'a> Outlet<'a> {
-    pub(crate) const fn to(peer: &'a Peer) -> Self {
+impl<'a> OutboundStream<'a> {
+    pub(crate) const fn to(peer: &'a BitswapPeer) -> Self {
         Self { peer, stream: None }
     }
 

@@ -14,11 +14,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::bitswap::ledger::Ledger;
 use crate::bitswap::message::MESSAGE_BYTES_MAX;
-use crate::bitswap::pulse::Pulse;
-use crate::bitswap::wants::Wants;
+use crate::bitswap::pulse::SenderLiveness;
+use crate::bitswap::wants::OutgoingWants;
 
 #[derive(Debug)]
-pub(crate) struct Peer {
+pub(crate) struct BitswapPeer {
     pub(crate) id: PeerId,
     /// The remote end of the first connection.
     pub(crate) address: Multiaddr,
@@ -38,9 +38,9 @@ pub(crate) struct Peer {
     pub(crate) connections: Mutex<Vec<(ConnectionId, mpsc::Sender<StreamRequest>)>>,
     /// Cancelled with the end of the last connection.
     pub(crate) gone: CancellationToken,
-    pub(crate) wants: Wants,
+    pub(crate) wants: OutgoingWants,
     pub(crate) ledger: Ledger,
-    pub(crate) pulse: Pulse,
+    pub(crate) pulse: SenderLiveness,
     /// Places for this node's questions about presence, which fetches that find nothing may fill.
     pub(crate) presences: Semaphore,
     /// Places for this node's wants of blocks.
@@ -56,7 +56,7 @@ pub(crate) struct Peer {
 /// Dropped if no stream can be opened.
 pub(crate) type StreamRequest = oneshot::Sender<Stream>;
 
-impl Peer {
+impl BitswapPeer {
     pub(crate) fn new(id: PeerId, address: Multiaddr, is_inbound: bool) -> Self {
         Self {
             id,
@@ -70,9 +70,9 @@ impl Peer {
             used: Mutex::default(),
             connections: Mutex::default(),
             gone: CancellationToken::new(),
-            wants: Wants::default(),
+            wants: OutgoingWants::default(),
             ledger: Ledger::default(),
-            pulse: Pulse::default(),
+            pulse: SenderLiveness::default(),
             presences: Semaphore::new(PRESENCES_MAX),
             blocks: Semaphore::new(BLOCKS_MAX),
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),

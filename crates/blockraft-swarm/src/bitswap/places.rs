@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use libp2p::PeerId;
 
-use crate::bitswap::peer::Peer;
+use crate::bitswap::peer::BitswapPeer;
 
 /// The idle peers that make way for newcomers, the longest idle first.
-pub(crate) fn surplus(peers: &[Arc<Peer>]) -> Vec<PeerId> {
+pub(crate) fn surplus(peers: &[Arc<BitswapPeer>]) -> Vec<PeerId> {
     let incoming = peers.iter().filter(|peer| peer.is_inbound);
     let taken: usize = incoming.clone().map(|peer| peer.connections.lock().len()).sum();
     let mut idle: Vec<_> = incoming.map(|peer| (peer.idle_time(), peer.id)).collect();

@@ -15,17 +15,17 @@ use libp2p::swarm::{
 };
 use libp2p::{Multiaddr, PeerId, StreamProtocol};
 
-use crate::bitswap::exchange::{Exchange, Link};
+use crate::bitswap::exchange::{BitswapExchange, PeerRegistration};
 use crate::bitswap::peer::StreamRequest;
 
-pub(crate) struct Bitswap(pub(crate) Arc<Exchange>);
+pub(crate) struct Bitswap(pub(crate) Arc<BitswapExchange>);
 
-pub(crate) struct Handler(Link);
+pub(crate) struct BitswapHandler(PeerRegistration);
 
 type Upgrade = ReadyUpgrade<StreamProtocol>;
 
 impl NetworkBehaviour for Bitswap {
-    type ConnectionHandler = Handler;
+    type ConnectionHandler = BitswapHandler;
     type ToSwarm = Infallible;
 
     fn handle_established_inbound_connection(
@@ -34,8 +34,8 @@ impl NetworkBehaviour for Bitswap {
         peer: PeerId,
         _local: &Multiaddr,
         remote: &Multiaddr,
-    ) -> Result<Handler, ConnectionDenied> {
-        Ok(Handler(self.0.link(id, peer, remote, true)))
+    ) -> Result<BitswapHandler, ConnectionDenied> {
+        Ok(BitswapHandler(self.0.link(id, peer, remote, true)))
     }
 
     fn handle_established_outbound_connection(
@@ -45,8 +45,8 @@ impl NetworkBehaviour for Bitswap {
         remote: &Multiaddr,
         _role: Endpoint,
         _port: PortUse,
-    ) -> Result<Handler, ConnectionDenied> {
-        Ok(Handler(self.0.link(id, peer, remote, false)))
+    ) -> Result<BitswapHandler, ConnectionDenied> {
+        Ok(BitswapHandler(self.0.link(id, peer, remote, false)))
     }
 
     fn on_swarm_event(&mut self, _event: FromSwarm<'_>) {}
@@ -60,7 +60,7 @@ impl NetworkBehaviour for Bitswap {
     }
 }
 
-impl ConnectionHandler for Handler {
+impl ConnectionHandler for BitswapHandler {
     type FromBehaviour = Infallible;
     type ToBehaviour = Infallible;
     type InboundProtocol = Upgrade;

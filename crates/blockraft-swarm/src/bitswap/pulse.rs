@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
 #[derive(Debug)]
-pub(crate) struct Pulse {
+pub(crate) struct SenderLiveness {
     /// When bytes last came.
     heard: Mutex<Instant>,
     /// When a wanted block last came.
@@ -22,18 +22,18 @@ pub(crate) struct Pulse {
 }
 
 /// Counts a message as arriving, until the value is dropped.
-pub(crate) struct Arrival<'a>(&'a Pulse);
+pub(crate) struct ArrivalGuard<'a>(&'a SenderLiveness);
 
-impl Default for Pulse {
+impl Default for SenderLiveness {
     fn default() -> Self {
         Self { heard: Mutex::new(Instant::now()), delivered: Mutex::new(Instant::now()), arriving: AtomicUsize::new(0) }
     }
 }
 
-impl Pulse {
-    pub(crate) fn arrival(&self) -> Arrival<'_> {
+impl SenderLiveness {
+    pub(crate) fn arrival(&self) -> ArrivalGuard<'_> {
         self.arriving.fetch_add(1, Ordering::Relaxed);
-        Arrival(self)
+        ArrivalGuard(self)
     }
 
     /// Whether messages are coming, behind which a ping may wait.
@@ -78,7 +78,7 @@ impl Pulse {
     }
 }
 
-impl Drop for Arrival<'_> {
+impl Drop for ArrivalGuard<'_> {
     fn drop(&mut self) {
         self.0.arriving.fetch_sub(1, Ordering::Relaxed);
     }

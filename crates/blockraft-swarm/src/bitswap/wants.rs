@@ -10,18 +10,18 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot};
 use tokio::time::sleep;
 
-use crate::bitswap::message::Entry;
+use crate::bitswap::message::WantlistEntry;
 
 #[derive(Debug, Default)]
-pub(crate) struct Wants {
-    state: Mutex<State>,
+pub(crate) struct OutgoingWants {
+    state: Mutex<WantsState>,
     /// Notified when there are [changes](Self::changes).
     pub(crate) changed: Notify,
 }
 
 #[derive(Debug, Default)]
-struct State {
-    waiters: HashMap<Multihash, Vec<Waiter>>,
+struct WantsState {
+    waiters: HashMap<Multihash, Vec<WantWaiter>>,
     /// The blocks whose want or cancel is yet to be sent, in order. The waiters at that moment decide between the two.
     unsent: Vec<Cid>,
     /// Whether the peer may have lost the wants that were sent.
@@ -34,53 +34,53 @@ struct State {
 }
 
 #[derive(Debug)]
-struct Waiter {
+struct WantWaiter {
     id: u64,
     cid: Cid,
-    wanted: Wanted,
-    reply: oneshot::Sender<Reply>,
+    wanted: WantType,
+    reply: oneshot::Sender<WantReply>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Wanted {
+pub(crate) enum WantType {
     Presence,
     Block,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Reply {
+pub(crate) enum WantReply {
     /// Also the answer to a question for presence, if the block is small.
-    Block(Received),
+    Block(ReceivedBlock),
     Have,
     DontHave,
 }
 
 /// A hashed block, with its share of the memory for received bytes.
 #[derive(Clone, Debug)]
-pub(crate) struct Received {
+pub(crate) struct ReceivedBlock {
     pub(crate) block: Block,
     pub(crate) room: Option<Arc<OwnedSemaphorePermit>>,
 }
 
 /// A want. Dropping the value before the reply cancels the want.
-pub(crate) struct Ticket<'a> {
-    wants: &'a Wants,
+pub(crate) struct WantTicket<'a> {
+    wants: &'a OutgoingWants,
     cid: Cid,
     id: u64,
 }
 
-impl Wants {
+impl OutgoingWants {
     /// The receiver fails if the want can't be sent.
-    pub(crate) fn add(&self, cid: &Cid, wanted: Wanted) -> (Ticket<'_>, oneshot::Receiver<Reply>) {
+    pub(crate) fn add(&self, cid: &Cid, wanted: WantType) -> (WantTicket<'_>, oneshot::Receiver<WantReply>) {
         let ((reply, replied), mut state) = (oneshot::channel(), self.state.lock());
         state.next_id += 1;
         let id = state.next_id;
         if let Some(name) = cid.multihash() {
-            state.waiters.entry(*name).or_default().push(Waiter { id, cid: cid.clone(), wanted, reply });
+            state.waiters.entry(*name).or_default().push(WantWaiter { id, cid: cid.clone(), wanted, reply });
             state.unsent.push(cid.clone());
         }
         self.changed.notify_one();
-        (Ticket { wants: self, cid: cid.clone(), id }, replied)
+        (WantTicket { wants: self, cid: cid.clone(), id }, replied)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -88,13 +88,13 @@ impl Wants {
     }
 
     /// Hands a block to its waiters; false if there are none.
-    pub(crate) fn deliver(&self, received: Received) -> bool {
+    pub(crate) fn deliver(&self, received: ReceivedBlock) -> bool {
         let mut state = self.state.lock();
         let waiters = state.waiters.remove(received.block.multihash());
         state.delivered_id = waiters.iter().flatten().map(|waiter| waiter.id).fold(state.delivered_id, u64::max);
         drop(state);
         let is_wanted = waiters.is_some();
-        waiters.into_iter().flatten().for_each(|waiter| drop(waiter.reply.send(Reply::Block(received.clone()))));
+        waiters.into_iter().flatten().for_each(|waiter| drop(waiter.reply.send(WantReply::Block(received.clone()))));
         is_wanted
     }
 
@@ -103,8 +103,8 @@ impl Wants {
         let mut state = self.state.lock();
         let Some((name, waiters)) = cid.multihash().and_then(|name| state.waiters.remove_entry(name)) else { return };
         let (told, rest): (Vec<_>, Vec<_>) =
-            waiters.into_iter().partition(|waiter| is_absent || waiter.wanted == Wanted::Presence);
-        let reply = if is_absent { Reply::DontHave } else { Reply::Have };
+            waiters.into_iter().partition(|waiter| is_absent || waiter.wanted == WantType::Presence);
+        let reply = if is_absent { WantReply::DontHave } else { WantReply::Have };
         told.into_iter().for_each(|waiter| drop(waiter.reply.send(reply.clone())));
         if !rest.is_empty() {
             state.waiters.insert(name, rest);
@@ -128,7 +128,7 @@ impl Wants {
     }
 
     /// The entries to send. Priorities fall, since Kubo serves the highest first.
-    pub(crate) fn changes(&self) -> Vec<Entry> {
+    pub(crate) fn changes(&self) -> Vec<WantlistEntry> {
         let mut state = self.state.lock();
         let mut unsent = core::mem::take(&mut state.unsent);
         if core::mem::take(&mut state.is_lost) {
@@ -140,15 +140,15 @@ impl Wants {
         let entry = |(number, cid): (u32, Cid)| {
             let priority = i32::MAX - (first.wrapping_add(number) % (1 << 30)).cast_signed();
             let waiters = cid.multihash().and_then(|name| state.waiters.get(name));
-            let wants_presence = waiters.is_some_and(|all| all.iter().all(|waiter| waiter.wanted == Wanted::Presence));
+            let wants_presence = waiters.is_some_and(|all| all.iter().all(|waiter| waiter.wanted == WantType::Presence));
             let (cancels, wants_absence) = (waiters.is_none(), waiters.is_some());
-            Entry { cid: cid.to_bytes().into(), priority, cancels, wants_presence, wants_absence }
+            WantlistEntry { cid: cid.to_bytes().into(), priority, cancels, wants_presence, wants_absence }
         };
         (0..).zip(unsent).map(entry).collect()
     }
 }
 
-impl Ticket<'_> {
+impl WantTicket<'_> {
     /// Sends the want again when the peer has answered much later ones. Kubo forgets a want whose answer it couldn't send,
     /// and a peer that serves other fetches is never silent.
     pub(crate) async fn remind(&self) -> Infallible {
@@ -164,7 +164,7 @@ impl Ticket<'_> {
     }
 }
 
-impl Drop for Ticket<'_> {
+impl Drop for WantTicket<'_> {
     fn drop(&mut self) {
         let mut state = self.wants.state.lock();
         let Some(name) = self.cid.multihash() else { return };

@@ -8,22 +8,22 @@ use std::collections::HashMap;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::dht::lookup::Closest;
-use crate::dht::space::{Contact, Point, REPLICAS, by_distance, point_of};
+use crate::dht::lookup::ClosestPeers;
+use crate::dht::space::{DhtContact, KeyspacePoint, REPLICAS, by_distance, point_of};
 
 /// The key space is cut into cells with far fewer peers than a look-up finds.
-pub(crate) struct Atlas {
+pub(crate) struct KeyspaceMap {
     /// The first points of cells, sorted.
-    unexplored: Vec<Point>,
+    unexplored: Vec<KeyspacePoint>,
     /// The keys of `peers`, sorted.
-    points: Vec<Point>,
-    peers: HashMap<Point, (Contact, Standing)>,
+    points: Vec<KeyspacePoint>,
+    peers: HashMap<KeyspacePoint, (DhtContact, PeerStatus)>,
     begun: Instant,
 }
 
 /// A peer's standing only moves down this list, so a sweep ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Standing {
+pub(crate) enum PeerStatus {
     /// Late or failed in a look-up.
     Unheard,
     /// The only standing that counts as a replica.
@@ -34,29 +34,29 @@ pub(crate) enum Standing {
 
 /// A cell that needs a look-up.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Gap(Point);
+pub(crate) struct KeyspaceGap(KeyspacePoint);
 
-impl Default for Atlas {
+impl Default for KeyspaceMap {
     fn default() -> Self {
         let unexplored = (0..=u64::MAX >> CELL_BITS).map(|cell| cell << CELL_BITS).collect();
         Self { unexplored, points: Vec::new(), peers: HashMap::new(), begun: Instant::now() }
     }
 }
 
-impl Atlas {
+impl KeyspaceMap {
     /// Whether another sweep may start from this atlas. In a small DHT, every new server matters, and one lookup finds it.
     pub(crate) fn is_reusable(&self, table_peers: usize) -> bool {
         self.begun.elapsed() < REUSE_TIME_MAX && 2 * REPLICAS < table_peers
     }
 
-    pub(crate) fn take(&mut self, Closest { target, live, late, radius, .. }: Closest) {
+    pub(crate) fn take(&mut self, ClosestPeers { target, live, late, radius, .. }: ClosestPeers) {
         let cell_width = (1 << CELL_BITS) - 1;
         self.unexplored.retain(|cell| radius.max(cell_width) < ((cell ^ target) | cell_width));
-        live.into_iter().for_each(|contact| self.note(contact, Standing::Live));
-        late.into_iter().for_each(|contact| self.note(contact, Standing::Unheard));
+        live.into_iter().for_each(|contact| self.note(contact, PeerStatus::Live));
+        late.into_iter().for_each(|contact| self.note(contact, PeerStatus::Unheard));
     }
 
-    pub(crate) fn note(&mut self, contact: Contact, standing: Standing) {
+    pub(crate) fn note(&mut self, contact: DhtContact, standing: PeerStatus) {
         if let Err(place) = self.points.binary_search(&contact.point) {
             self.points.insert(place, contact.point);
         }
@@ -67,37 +67,37 @@ impl Atlas {
     }
 
     /// The closest live peers of a key and the others among them, unless a gap may hide a closer peer.
-    pub(crate) fn holders(&self, key: Point) -> Result<Vec<&(Contact, Standing)>, Gap> {
+    pub(crate) fn holders(&self, key: KeyspacePoint) -> Result<Vec<&(DhtContact, PeerStatus)>, KeyspaceGap> {
         let (mut holders, mut live, mut radius) = (Vec::new(), 0, u64::MAX);
         for holder @ (contact, standing) in self.around(key) {
             holders.push(holder);
-            live += usize::from(*standing == Standing::Live);
+            live += usize::from(*standing == PeerStatus::Live);
             if live == REPLICAS {
                 radius = contact.point ^ key;
                 break;
             }
         }
         match by_distance(&self.unexplored, key).next() {
-            Some(cell) if (cell ^ key) >> CELL_BITS <= radius >> CELL_BITS => Err(Gap(cell)),
+            Some(cell) if (cell ^ key) >> CELL_BITS <= radius >> CELL_BITS => Err(KeyspaceGap(cell)),
             _ => Ok(holders),
         }
     }
 
     /// Where the look-up of a gap can begin.
-    pub(crate) fn hints(&self, gap: Gap) -> Vec<Contact> {
+    pub(crate) fn hints(&self, gap: KeyspaceGap) -> Vec<DhtContact> {
         self.around(gap.0).take(REPLICAS).map(|(contact, _)| contact.clone()).collect()
     }
 
-    fn around(&self, target: Point) -> impl Iterator<Item = &(Contact, Standing)> {
+    fn around(&self, target: KeyspacePoint) -> impl Iterator<Item = &(DhtContact, PeerStatus)> {
         by_distance(&self.points, target).filter_map(|point| self.peers.get(&point))
     }
 }
 
-impl Gap {
+impl KeyspaceGap {
     /// A key in the cell, found by trial, since peers hash the key of a request. Some demand the form of a peer id.
     pub(crate) fn key(self) -> Vec<u8> {
         let (mut key, (last, by_cell)) = ([&[0x12, 32][..], &[0; 32]].concat(), &mut *TRIALS.lock());
-        let cell_of = |point: Point| (point >> CELL_BITS) as usize;
+        let cell_of = |point: KeyspacePoint| (point >> CELL_BITS) as usize;
         while by_cell[cell_of(self.0)] == 0 {
             *last += 1;
             key[2..6].copy_from_slice(&last.to_le_bytes());
@@ -116,7 +116,7 @@ static TRIALS: Mutex<(u32, [u32; CELLS])> = Mutex::new((0, [0; CELLS]));
 
 const REUSE_TIME_MAX: Duration = Duration::from_secs(600);
 
-const CELLS: usize = 1 << (Point::BITS - CELL_BITS);
+const CELLS: usize = 1 << (KeyspacePoint::BITS - CELL_BITS);
 
 /// The bits in which the points of a cell differ. That makes 8,192 cells.
 const CELL_BITS: u32 = 51;

@@ -13,22 +13,22 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use libp2p::PeerId;
 use tokio::time::Instant;
 
-use crate::dht::space::{Contact, Point, REPLICAS};
-use crate::dht::table::Table;
+use crate::dht::space::{DhtContact, KeyspacePoint, REPLICAS};
+use crate::dht::table::RoutingTable;
 
 /// A peer with a mark in the table is asked like any other, so a wrong mark ends with its next answer.
-pub(crate) struct Lookup {
-    target: Point,
+pub(crate) struct DhtLookup {
+    target: KeyspacePoint,
     /// By their distance from the target.
-    candidates: BTreeMap<u64, Candidate>,
+    candidates: BTreeMap<u64, LookupCandidate>,
     /// How long the answers took, sorted.
     times: Vec<Duration>,
     requests: usize,
     end: Instant,
 }
 
-struct Candidate {
-    contact: Contact,
+struct LookupCandidate {
+    contact: DhtContact,
     /// The only peer that has named this one.
     witness: Option<PeerId>,
     /// When the last request began; `None` while an address is untried.
@@ -40,35 +40,35 @@ struct Candidate {
     has_answered: bool,
 }
 
-pub(crate) enum Next {
-    Ask(Contact),
+pub(crate) enum LookupAction {
+    Ask(DhtContact),
     /// Until a result comes, or until this moment.
     Wait(Instant),
     End,
 }
 
 /// The peers around a target.
-pub(crate) struct Closest {
-    pub(crate) target: Point,
+pub(crate) struct ClosestPeers {
+    pub(crate) target: KeyspacePoint,
     /// The closest peers that have answered.
-    pub(crate) live: Vec<Contact>,
+    pub(crate) live: Vec<DhtContact>,
     /// Peers among those that may yet answer, and then those that failed.
-    pub(crate) late: Vec<Contact>,
+    pub(crate) late: Vec<DhtContact>,
     /// Every peer up to this distance was named.
     pub(crate) radius: u64,
     /// Most of the closest peers haven't answered, so an outage may have cut the lookup short.
     pub(crate) is_doubtful: bool,
 }
 
-impl Lookup {
-    pub(crate) fn new(target: Point, table: &Table, hints: Vec<Contact>) -> Self {
+impl DhtLookup {
+    pub(crate) fn new(target: KeyspacePoint, table: &RoutingTable, hints: Vec<DhtContact>) -> Self {
         let end = Instant::now() + TIME_MAX;
         let mut lookup = Self { target, candidates: BTreeMap::new(), times: Vec::new(), requests: 0, end };
         table.contacts().chain(hints).for_each(|contact| lookup.add(contact, None));
         lookup
     }
 
-    pub(crate) fn next(&mut self, table: &Table) -> Next {
+    pub(crate) fn next(&mut self, table: &RoutingTable) -> LookupAction {
         self.candidates.retain(|_, peer| peer.contact.id != table.id);
         let (now, patience) = (Instant::now(), self.patience(table));
         let (mut places, mut young, mut unasked, mut wake) = (0, 0, None, None::<Instant>);
@@ -97,12 +97,12 @@ impl Lookup {
         }
         match unasked.filter(|_| young < SIDE_BY_SIDE_MAX) {
             Some(peer) => peer.ask(&mut self.requests),
-            None => wake.map_or(Next::End, Next::Wait),
+            None => wake.map_or(LookupAction::End, LookupAction::Wait),
         }
     }
 
     /// Takes the peers that an answer names, or a failure.
-    pub(crate) fn take(&mut self, from: Point, closer: Option<&[Contact]>) {
+    pub(crate) fn take(&mut self, from: KeyspacePoint, closer: Option<&[DhtContact]>) {
         let Some(peer) = self.candidates.get_mut(&(from ^ self.target)) else { return };
         peer.open -= 1;
         let Some(closer) = closer.filter(|_| !peer.has_answered) else { return };
@@ -114,14 +114,14 @@ impl Lookup {
     }
 
     /// Marks the peers that were in the way. Without any answer the fault is probably this node's, and all marks end.
-    pub(crate) fn finish(self, table: &mut Table) -> Option<Closest> {
+    pub(crate) fn finish(self, table: &mut RoutingTable) -> Option<ClosestPeers> {
         let Some(patience) = self.patience(table) else {
             (table.late, table.misleading) = Default::default();
             return None;
         };
         let misleading = self.misleading();
         misleading.iter().for_each(|peer| table.misleading.insert(*peer));
-        let is_real = |peer: &Candidate| peer.has_answered || peer.witness.is_none_or(|id| !misleading.contains(&id));
+        let is_real = |peer: &LookupCandidate| peer.has_answered || peer.witness.is_none_or(|id| !misleading.contains(&id));
         let real = || self.candidates.iter().filter(|(_, peer)| is_real(peer));
         // Dead peers count, since they take places in the answers.
         let radius = real().nth(REPLICAS - 1).map_or(u64::MAX, |(distance, _)| *distance);
@@ -144,13 +144,13 @@ impl Lookup {
         late.truncate(REPLICAS);
         let answered = self.candidates.values().take(REPLICAS).filter(|peer| peer.has_answered).count();
         let is_doubtful = 2 * answered < self.candidates.len().min(REPLICAS);
-        Some(Closest { target: self.target, live, late, radius, is_doubtful })
+        Some(ClosestPeers { target: self.target, live, late, radius, is_doubtful })
     }
 
     /// A peer is asked again at new addresses, so that an old or false address hides nobody.
-    fn add(&mut self, Contact { id, point, mut addresses }: Contact, witness: Option<PeerId>) {
-        let contact = Contact { id, point, addresses: Vec::new() };
-        let new = Candidate { contact, witness, asked: None, open: 0, corrections: 0, has_answered: false };
+    fn add(&mut self, DhtContact { id, point, mut addresses }: DhtContact, witness: Option<PeerId>) {
+        let contact = DhtContact { id, point, addresses: Vec::new() };
+        let new = LookupCandidate { contact, witness, asked: None, open: 0, corrections: 0, has_answered: false };
         let peer = self.candidates.entry(point ^ self.target).or_insert(new);
         peer.witness = peer.witness.filter(|only| Some(*only) == witness);
         addresses.retain(|address| !peer.contact.addresses.contains(address));
@@ -162,7 +162,7 @@ impl Lookup {
     }
 
     /// How long a peer is awaited; `None` before the first answer. A quick minority doesn't set the pace.
-    fn patience(&self, table: &Table) -> Option<Duration> {
+    fn patience(&self, table: &RoutingTable) -> Option<Duration> {
         let median = *self.times.get(self.times.len() / 2)?;
         let open = self.candidates.values().filter(|peer| 0 < peer.open && !peer.has_answered);
         let is_minority = self.times.len() < open.filter(|peer| peer.is_awaited(table)).count();
@@ -179,15 +179,15 @@ impl Lookup {
     }
 }
 
-impl Candidate {
-    fn is_awaited(&self, table: &Table) -> bool {
+impl LookupCandidate {
+    fn is_awaited(&self, table: &RoutingTable) -> bool {
         !table.late.contains(self.contact.id) && self.witness.is_none_or(|id| !table.misleading.contains(id))
     }
 
-    fn ask(&mut self, requests: &mut usize) -> Next {
+    fn ask(&mut self, requests: &mut usize) -> LookupAction {
         *requests += 1;
         (self.asked, self.open) = (Some(Instant::now()), self.open + 1);
-        Next::Ask(self.contact.clone())
+        LookupAction::Ask(self.contact.clone())
     }
 }
 

@@ -5,27 +5,27 @@ use libp2p::{Multiaddr, PeerId};
 use prost::Message as _;
 
 use crate::address::{is_supported, without_id};
-use crate::dht::space::{Contact, REPLICAS};
+use crate::dht::space::{DhtContact, REPLICAS};
 use crate::filter::DialFilter;
 use crate::providers::Provider;
 use crate::web_address::http_url;
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Message {
+pub(crate) struct DhtMessage {
     #[prost(int32, tag = "1")]
     pub(crate) kind: i32,
     #[prost(bytes = "vec", tag = "2")]
     pub(crate) key: Vec<u8>,
     #[prost(message, optional, tag = "3")]
-    pub(crate) record: Option<Record>,
+    pub(crate) record: Option<DhtRecord>,
     #[prost(message, repeated, tag = "8")]
-    pub(crate) closer: Vec<Named>,
+    pub(crate) closer: Vec<PeerEntry>,
     #[prost(message, repeated, tag = "9")]
-    pub(crate) providers: Vec<Named>,
+    pub(crate) providers: Vec<PeerEntry>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Record {
+pub(crate) struct DhtRecord {
     #[prost(bytes = "vec", tag = "1")]
     pub(crate) key: Vec<u8>,
     #[prost(bytes = "vec", tag = "2")]
@@ -34,7 +34,7 @@ pub(crate) struct Record {
 
 /// A peer in a message.
 #[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Named {
+pub(crate) struct PeerEntry {
     #[prost(bytes = "vec", tag = "1")]
     id: Vec<u8>,
     #[prost(bytes = "vec", repeated, tag = "2")]
@@ -43,14 +43,14 @@ pub(crate) struct Named {
 
 /// The bounded part of a peer's message that this node uses.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct DhtResponse {
     pub(crate) kind: i32,
     pub(crate) value: Option<Vec<u8>>,
-    pub(crate) closer: Vec<Contact>,
+    pub(crate) closer: Vec<DhtContact>,
     pub(crate) providers: Vec<Provider>,
 }
 
-impl Message {
+impl DhtMessage {
     pub(crate) fn new(kind: i32, key: &[u8]) -> Self {
         Self { kind, key: key.to_vec(), ..Self::default() }
     }
@@ -60,13 +60,13 @@ impl Message {
     }
 }
 
-impl Named {
+impl PeerEntry {
     pub(crate) fn new(id: PeerId, addresses: &[Multiaddr]) -> Self {
         Self { id: id.to_bytes(), addresses: addresses.iter().map(Multiaddr::to_vec).collect() }
     }
 
-    fn contact(&self) -> Option<Contact> {
-        Some(Contact::new(PeerId::from_bytes(&self.id).ok()?, self.supported()))
+    fn contact(&self) -> Option<DhtContact> {
+        Some(DhtContact::new(PeerId::from_bytes(&self.id).ok()?, self.supported()))
     }
 
     fn providers(&self) -> Vec<Provider> {
@@ -84,7 +84,7 @@ impl Named {
     }
 }
 
-impl Answer {
+impl DhtResponse {
     /// Reads a message, or the head of a long one: Kubo sends all providers of a key, after the other fields.
     pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Option<Self> {
         let (mut prefix, mut byte) = (Vec::new(), [0x80]);
@@ -93,12 +93,12 @@ impl Answer {
             prefix.extend(byte);
         }
         let length = prost::decode_length_delimiter(prefix.as_slice()).ok()?;
-        let (head, mut bytes, mut message) = (length.min(HEAD_BYTES), Vec::new(), Message::default());
+        let (head, mut bytes, mut message) = (length.min(HEAD_BYTES), Vec::new(), DhtMessage::default());
         stream.take(head as u64).read_to_end(&mut bytes).await.ok().filter(|read| *read == head)?;
         if message.merge(bytes.as_slice()).is_err() && head == length {
             return None;
         }
-        let mut all: Vec<_> = message.providers.iter().flat_map(Named::providers).collect();
+        let mut all: Vec<_> = message.providers.iter().flat_map(PeerEntry::providers).collect();
         // Public addresses come first, and then private ones.
         all.sort_by_cached_key(|provider| {
             let has_no_address = matches!(provider, Provider::Peer(_, addresses) if addresses.is_empty());
@@ -106,7 +106,7 @@ impl Answer {
         });
         let providers = all.iter().take(REPLICAS + 1).cloned().collect();
         // Kubo names a sought peer beside the closest ones.
-        let closer = message.closer.iter().filter_map(Named::contact).take(REPLICAS + 1).collect();
+        let closer = message.closer.iter().filter_map(PeerEntry::contact).take(REPLICAS + 1).collect();
         Some(Self { kind: message.kind, value: message.record.map(|record| record.value), closer, providers })
     }
 }

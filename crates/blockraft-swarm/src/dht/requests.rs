@@ -9,33 +9,33 @@ use libp2p::Stream;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::address::without_id;
-use crate::dht::lookup::{Closest, Lookup, Next, PATIENCE_MIN};
-use crate::dht::message::{Answer, Message};
-use crate::dht::space::{Contact, point_of};
-use crate::dht::streams::Opened;
-use crate::host::{Host, Purpose};
+use crate::dht::lookup::{ClosestPeers, DhtLookup, LookupAction, PATIENCE_MIN};
+use crate::dht::message::{DhtResponse, DhtMessage};
+use crate::dht::space::{DhtContact, point_of};
+use crate::dht::streams::OpenedStream;
+use crate::host::{SwarmHost, DialPurpose};
 
-impl Host {
+impl SwarmHost {
     /// Sends a request to ever closer peers, and shows each answer to `see`. `None` if nobody has answered.
     pub(crate) async fn look_up(
         &self,
-        request: Message,
-        hints: Vec<Contact>,
-        mut see: impl FnMut(Answer),
-    ) -> Option<Closest> {
-        let mut lookup = Lookup::new(point_of(&request.key), &self.table.lock(), hints);
+        request: DhtMessage,
+        hints: Vec<DhtContact>,
+        mut see: impl FnMut(DhtResponse),
+    ) -> Option<ClosestPeers> {
+        let mut lookup = DhtLookup::new(point_of(&request.key), &self.table.lock(), hints);
         let mut open = FuturesUnordered::new();
         loop {
             let next = lookup.next(&self.table.lock());
             let result = match next {
-                Next::Ask(contact) => {
+                LookupAction::Ask(contact) => {
                     let from = contact.point;
                     open.push(self.clone().request(contact, request.clone()).map(move |answer| (from, answer)));
                     continue;
                 }
-                Next::Wait(until) => timeout_at(until, open.next()).await.ok().flatten(),
+                LookupAction::Wait(until) => timeout_at(until, open.next()).await.ok().flatten(),
                 // If this node was held up, overdue answers are here already.
-                Next::End => match open.next().now_or_never().flatten() {
+                LookupAction::End => match open.next().now_or_never().flatten() {
                     None => break,
                     result => result,
                 },
@@ -49,7 +49,7 @@ impl Host {
         lookup.finish(&mut self.table.lock())
     }
 
-    pub(crate) async fn request(self, mut contact: Contact, request: Message) -> Option<Answer> {
+    pub(crate) async fn request(self, mut contact: DhtContact, request: DhtMessage) -> Option<DhtResponse> {
         let begun = Instant::now();
         let asking = async { exchange(&mut self.open(&contact).await?.0, &request.framed(), request.kind).await };
         let answer = timeout(REQUEST_TIME_MAX, asking).await.ok().flatten();
@@ -72,9 +72,9 @@ impl Host {
         answer
     }
 
-    pub(crate) async fn open(&self, contact: &Contact) -> Option<Opened> {
+    pub(crate) async fn open(&self, contact: &DhtContact) -> Option<OpenedStream> {
         let streams = self.streams.as_ref()?;
-        self.dial_for(Purpose::Dht, contact.id, contact.addresses.clone()).await.ok()?;
+        self.dial_for(DialPurpose::Dht, contact.id, contact.addresses.clone()).await.ok()?;
         streams.open(contact.id).await
     }
 
@@ -107,11 +107,11 @@ impl Host {
 }
 
 /// Writes framed messages, and reads up to the answer of this kind.
-pub(crate) async fn exchange(stream: &mut Stream, messages: &[u8], kind: i32) -> Option<Answer> {
+pub(crate) async fn exchange(stream: &mut Stream, messages: &[u8], kind: i32) -> Option<DhtResponse> {
     stream.write_all(messages).await.ok()?;
     stream.flush().await.ok()?;
     loop {
-        let answer = Answer::read(stream).await?;
+        let answer = DhtResponse::read(stream).await?;
         if answer.kind == kind {
             return Some(answer);
         }

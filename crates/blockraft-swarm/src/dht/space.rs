@@ -4,28 +4,28 @@ use blockraft_blocks::{HashCode, Multihash};
 use libp2p::{Multiaddr, PeerId};
 
 /// The first 64 bits of a key's SHA-256.
-pub(crate) type Point = u64;
+pub(crate) type KeyspacePoint = u64;
 
-pub(crate) fn point_of(key: &[u8]) -> Point {
+pub(crate) fn point_of(key: &[u8]) -> KeyspacePoint {
     Multihash::of(HashCode::Sha2_256, key).digest().first_chunk().copied().map_or(0, u64::from_be_bytes)
 }
 
 /// A peer of the DHT.
 #[derive(Clone, Debug)]
-pub(crate) struct Contact {
+pub(crate) struct DhtContact {
     pub(crate) id: PeerId,
-    pub(crate) point: Point,
+    pub(crate) point: KeyspacePoint,
     pub(crate) addresses: Vec<Multiaddr>,
 }
 
-impl Contact {
+impl DhtContact {
     pub(crate) fn new(id: PeerId, addresses: Vec<Multiaddr>) -> Self {
         Self { id, point: point_of(&id.to_bytes()), addresses }
     }
 }
 
 /// Sorted points in the order of their distance from `target`.
-pub(crate) fn by_distance(sorted: &[Point], target: Point) -> impl Iterator<Item = Point> {
+pub(crate) fn by_distance(sorted: &[KeyspacePoint], target: KeyspacePoint) -> impl Iterator<Item = KeyspacePoint> {
     let mut farther = vec![sorted];
     core::iter::from_fn(move || {
         let mut near = farther.pop()?;

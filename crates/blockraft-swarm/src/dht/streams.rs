@@ -20,62 +20,62 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Streams {
+pub(crate) struct DhtStreams {
     protocol: StreamProtocol,
-    connections: Arc<Mutex<HashMap<PeerId, Vec<Connection>>>>,
+    connections: Arc<Mutex<HashMap<PeerId, Vec<DhtConnection>>>>,
     /// Places for connections that stay open without a stream.
     kept: Arc<Semaphore>,
 }
 
 #[derive(Clone, Debug)]
-struct Connection {
-    requests: mpsc::Sender<Request>,
+struct DhtConnection {
+    requests: mpsc::Sender<OpenStreamRequest>,
     places: Arc<Semaphore>,
 }
 
-pub(crate) struct Handler {
-    streams: Streams,
+pub(crate) struct DhtHandler {
+    streams: DhtStreams,
     peer: PeerId,
-    requests: mpsc::Receiver<Request>,
+    requests: mpsc::Receiver<OpenStreamRequest>,
     /// A place among the kept connections, and when the last stream was opened.
     kept: Option<(OwnedSemaphorePermit, Instant)>,
 }
 
 /// A stream, and its place in the connection.
-pub(crate) type Opened = (Stream, OwnedSemaphorePermit);
+pub(crate) type OpenedStream = (Stream, OwnedSemaphorePermit);
 
-type Request = (oneshot::Sender<Opened>, OwnedSemaphorePermit);
+type OpenStreamRequest = (oneshot::Sender<OpenedStream>, OwnedSemaphorePermit);
 
 type Upgrade = ReadyUpgrade<StreamProtocol>;
 
-impl Streams {
+impl DhtStreams {
     pub(crate) fn new(protocol: StreamProtocol) -> Self {
         Self { protocol, connections: Arc::default(), kept: Arc::new(Semaphore::new(KEPT_MAX)) }
     }
 
     /// Opens a stream on the newest connection to a peer.
-    pub(crate) async fn open(&self, peer: PeerId) -> Option<Opened> {
-        let Connection { requests, places } = self.connections.lock().get(&peer)?.last()?.clone();
+    pub(crate) async fn open(&self, peer: PeerId) -> Option<OpenedStream> {
+        let DhtConnection { requests, places } = self.connections.lock().get(&peer)?.last()?.clone();
         let (request, opened) = oneshot::channel();
         requests.send((request, places.acquire_owned().await.ok()?)).await.ok()?;
         opened.await.ok()
     }
 
     pub(crate) fn has_stream(&self, peer: PeerId) -> bool {
-        let is_used = |connection: &Connection| connection.places.available_permits() < STREAMS_MAX;
+        let is_used = |connection: &DhtConnection| connection.places.available_permits() < STREAMS_MAX;
         self.connections.lock().get(&peer).is_some_and(|connections| connections.iter().any(is_used))
     }
 
-    fn handler(&self, peer: PeerId) -> Handler {
+    fn handler(&self, peer: PeerId) -> DhtHandler {
         let (sender, requests) = mpsc::channel(STREAMS_MAX);
-        let connection = Connection { requests: sender, places: Arc::new(Semaphore::new(STREAMS_MAX)) };
+        let connection = DhtConnection { requests: sender, places: Arc::new(Semaphore::new(STREAMS_MAX)) };
         self.connections.lock().entry(peer).or_default().push(connection);
-        Handler { streams: self.clone(), peer, requests, kept: None }
+        DhtHandler { streams: self.clone(), peer, requests, kept: None }
     }
 }
 
-impl NetworkBehaviour for Streams {
-    type ConnectionHandler = Handler;
+impl NetworkBehaviour for DhtStreams {
+    type ConnectionHandler = DhtHandler;
     type ToSwarm = Infallible;
 
     fn handle_established_inbound_connection(
@@ -84,7 +84,7 @@ impl NetworkBehaviour for Streams {
         peer: PeerId,
         _local: &Multiaddr,
         _remote: &Multiaddr,
-    ) -> Result<Handler, ConnectionDenied> {
+    ) -> Result<DhtHandler, ConnectionDenied> {
         Ok(self.handler(peer))
     }
 
@@ -95,7 +95,7 @@ impl NetworkBehaviour for Streams {
         _remote: &Multiaddr,
         _role: Endpoint,
         _port: PortUse,
-    ) -> Result<Handler, ConnectionDenied> {
+    ) -> Result<DhtHandler, ConnectionDenied> {
         Ok(self.handler(peer))
     }
 
@@ -110,13 +110,13 @@ impl NetworkBehaviour for Streams {
     }
 }
 
-impl ConnectionHandler for Handler {
+impl ConnectionHandler for DhtHandler {
     type FromBehaviour = Infallible;
     type ToBehaviour = Infallible;
     type InboundProtocol = DeniedUpgrade;
     type OutboundProtocol = Upgrade;
     type InboundOpenInfo = ();
-    type OutboundOpenInfo = Request;
+    type OutboundOpenInfo = OpenStreamRequest;
 
     fn listen_protocol(&self) -> SubstreamProtocol<DeniedUpgrade, ()> {
         SubstreamProtocol::new(DeniedUpgrade, ())
@@ -127,7 +127,7 @@ impl ConnectionHandler for Handler {
     }
 
     /// Pings cause a call every few seconds.
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<ConnectionHandlerEvent<Upgrade, Request, Infallible>> {
+    fn poll(&mut self, context: &mut Context<'_>) -> Poll<ConnectionHandlerEvent<Upgrade, OpenStreamRequest, Infallible>> {
         self.kept.take_if(|(_, used)| KEPT_AFTER_USE <= used.elapsed());
         let Poll::Ready(Some(request)) = self.requests.poll_recv(context) else { return Poll::Pending };
         let protocol = SubstreamProtocol::new(ReadyUpgrade::new(self.streams.protocol.clone()), request);
@@ -138,7 +138,7 @@ impl ConnectionHandler for Handler {
         match event {}
     }
 
-    fn on_connection_event(&mut self, event: ConnectionEvent<'_, DeniedUpgrade, Upgrade, (), Request>) {
+    fn on_connection_event(&mut self, event: ConnectionEvent<'_, DeniedUpgrade, Upgrade, (), OpenStreamRequest>) {
         if let ConnectionEvent::FullyNegotiatedOutbound(outbound) = event {
             let (request, place) = outbound.info;
             drop(request.send((outbound.protocol, place)));
@@ -148,7 +148,7 @@ impl ConnectionHandler for Handler {
     }
 }
 
-impl Drop for Handler {
+impl Drop for DhtHandler {
     fn drop(&mut self) {
         self.requests.close();
         let mut connections = self.streams.connections.lock();

@@ -18,38 +18,38 @@ use libp2p::Multiaddr;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
-use crate::dht::atlas::{Atlas, Standing};
-use crate::dht::message::{ADD_PROVIDER, FIND_NODE, Message, Named};
+use crate::dht::atlas::{KeyspaceMap, PeerStatus};
+use crate::dht::message::{ADD_PROVIDER, FIND_NODE, DhtMessage, PeerEntry};
 use crate::dht::requests::exchange;
-use crate::dht::space::{Contact, Point, point_of};
-use crate::host::Host;
+use crate::dht::space::{DhtContact, KeyspacePoint, point_of};
+use crate::host::SwarmHost;
 
-pub(crate) struct Sweep {
-    host: Host,
-    provider: Named,
+pub(crate) struct ProvideSweep {
+    host: SwarmHost,
+    provider: PeerEntry,
     /// Other sweeps change it at any time.
-    atlas: Arc<Mutex<Atlas>>,
+    atlas: Arc<Mutex<KeyspaceMap>>,
 }
 
-type Key = (Point, Multihash);
+type SweepKey = (KeyspacePoint, Multihash);
 
 /// The keys for one peer.
-struct Parcel {
-    to: Contact,
-    standing: Standing,
+struct ProvideBatch {
+    to: DhtContact,
+    standing: PeerStatus,
     /// Framed messages, which all holders of a key share.
     records: Vec<Bytes>,
 }
 
-impl Sweep {
-    pub(crate) fn new(host: Host, addresses: &[Multiaddr], atlas: Arc<Mutex<Atlas>>) -> Self {
-        Self { provider: Named::new(host.id, addresses), host, atlas }
+impl ProvideSweep {
+    pub(crate) fn new(host: SwarmHost, addresses: &[Multiaddr], atlas: Arc<Mutex<KeyspaceMap>>) -> Self {
+        Self { provider: PeerEntry::new(host.id, addresses), host, atlas }
     }
 
     /// Names this node as the provider of each key to its closest live peers. Tells `count` of announced keys on the way,
     /// and returns the others.
-    pub(crate) async fn run(&self, names: Vec<Multihash>, count: impl Fn(Vec<Point>)) -> HashSet<Multihash> {
-        let mut keys: Vec<Key> = names.iter().map(|name| (point_of(name.as_bytes()), *name)).collect();
+    pub(crate) async fn run(&self, names: Vec<Multihash>, count: impl Fn(Vec<KeyspacePoint>)) -> HashSet<Multihash> {
+        let mut keys: Vec<SweepKey> = names.iter().map(|name| (point_of(name.as_bytes()), *name)).collect();
         keys.sort_unstable();
         // The first region of a small DHT serves all lanes.
         let Some((first, _)) = keys.first() else { return HashSet::new() };
@@ -61,11 +61,11 @@ impl Sweep {
     }
 
     /// Returns the keys that are left when no peer answers any more.
-    async fn lane<'a>(&self, mut keys: &'a [Key], count: &impl Fn(Vec<Point>)) -> &'a [Key] {
+    async fn lane<'a>(&self, mut keys: &'a [SweepKey], count: &impl Fn(Vec<KeyspacePoint>)) -> &'a [SweepKey] {
         while let Some((first, _)) = keys.first()
             && self.explore(*first).await.is_some()
         {
-            let is_known = |(point, _): &&Key| self.atlas.lock().holders(*point).is_ok();
+            let is_known = |(point, _): &&SweepKey| self.atlas.lock().holders(*point).is_ok();
             let (region, rest) = keys.split_at(keys.iter().take(REGION_KEYS_MAX).take_while(is_known).count().max(1));
             if self.announce(region).await.is_none() {
                 break;
@@ -77,10 +77,10 @@ impl Sweep {
     }
 
     /// Closes the gaps around a key.
-    async fn explore(&self, key: Point) -> Option<()> {
+    async fn explore(&self, key: KeyspacePoint) -> Option<()> {
         loop {
             let Some(gap) = self.atlas.lock().holders(key).err() else { return Some(()) };
-            let (request, hints) = (Message::new(FIND_NODE, &gap.key()), || self.atlas.lock().hints(gap));
+            let (request, hints) = (DhtMessage::new(FIND_NODE, &gap.key()), || self.atlas.lock().hints(gap));
             let mut closest = self.host.look_up(request.clone(), hints(), drop).await?;
             for _ in 0..REPEATED_LOOKUPS_MAX {
                 if closest.is_doubtful {
@@ -92,14 +92,14 @@ impl Sweep {
     }
 
     /// A peer that fails or lags is replaced by the next closest, as long as the DHT has one.
-    async fn announce(&self, keys: &[Key]) -> Option<()> {
+    async fn announce(&self, keys: &[SweepKey]) -> Option<()> {
         let (mut sent, mut is_taken, mut has_repeated, mut has_blamed) = (HashSet::new(), false, false, false);
-        let failed = Arc::<Mutex<Vec<Parcel>>>::default();
+        let failed = Arc::<Mutex<Vec<ProvideBatch>>>::default();
         loop {
             let (awaited, others, mut lagging) = (FuturesUnordered::new(), FuturesUnordered::new(), HashMap::new());
             for (point, parcel) in self.parcels(keys, &mut sent).await? {
                 let mut deliveries = &others;
-                if parcel.standing == Standing::Live {
+                if parcel.standing == PeerStatus::Live {
                     lagging.insert(point, parcel.to.clone());
                     deliveries = &awaited;
                 }
@@ -122,7 +122,7 @@ impl Sweep {
             }
             // If most fail, the cause is probably this node's link. Peers are blamed only if they fail again once it works.
             if asked < 2 * lagging.len() {
-                self.host.look_up(Message::new(FIND_NODE, &self.host.id.to_bytes()), Vec::new(), drop).await?;
+                self.host.look_up(DhtMessage::new(FIND_NODE, &self.host.id.to_bytes()), Vec::new(), drop).await?;
                 if !replace(&mut has_repeated, true) {
                     sent.clear();
                     failed.lock().clear();
@@ -130,21 +130,21 @@ impl Sweep {
                 }
             }
             has_blamed = true;
-            lagging.into_values().for_each(|contact| self.atlas.lock().note(contact, Standing::Lagging));
+            lagging.into_values().for_each(|contact| self.atlas.lock().note(contact, PeerStatus::Lagging));
         }
     }
 
     /// What the holders of the keys lack, by holder. `sent` has pairs of a holder and a key's index.
-    async fn parcels(&self, keys: &[Key], sent: &mut HashSet<(Point, usize)>) -> Option<HashMap<Point, Parcel>> {
+    async fn parcels(&self, keys: &[SweepKey], sent: &mut HashSet<(KeyspacePoint, usize)>) -> Option<HashMap<KeyspacePoint, ProvideBatch>> {
         let mut parcels = HashMap::new();
-        let mut message = Message { kind: ADD_PROVIDER, providers: vec![self.provider.clone()], ..Message::default() };
+        let mut message = DhtMessage { kind: ADD_PROVIDER, providers: vec![self.provider.clone()], ..DhtMessage::default() };
         for (index, (point, name)) in keys.iter().enumerate() {
             name.as_bytes().clone_into(&mut message.key);
             let record = Bytes::from(message.framed());
             loop {
                 if let Ok(holders) = self.atlas.lock().holders(*point) {
                     for (to, standing) in holders.into_iter().filter(|(to, _)| sent.insert((to.point, index))) {
-                        let empty = || Parcel { to: to.clone(), standing: *standing, records: Vec::new() };
+                        let empty = || ProvideBatch { to: to.clone(), standing: *standing, records: Vec::new() };
                         parcels.entry(to.point).or_insert_with(empty).records.push(record.clone());
                     }
                     break;
@@ -156,8 +156,8 @@ impl Sweep {
     }
 }
 
-impl Parcel {
-    async fn deliver(self, host: Host, failed: Arc<Mutex<Vec<Self>>>) -> Option<Point> {
+impl ProvideBatch {
+    async fn deliver(self, host: SwarmHost, failed: Arc<Mutex<Vec<Self>>>) -> Option<KeyspacePoint> {
         let receipt = self.send(&host).await;
         if receipt.is_none() {
             failed.lock().push(self);
@@ -166,13 +166,13 @@ impl Parcel {
     }
 
     /// Records get no answer. But a peer reads a stream in order, so the answer to a request behind them is their receipt.
-    async fn send(&self, host: &Host) -> Option<Point> {
+    async fn send(&self, host: &SwarmHost) -> Option<KeyspacePoint> {
         let (mut stream, _place) = timeout(SILENCE_MAX, host.open(&self.to)).await.ok()??;
         let (mut records, mut burst) = (self.records.iter(), FIRST_BURST);
         while !records.as_slice().is_empty() {
             let (begun, mut messages) = (Instant::now(), Vec::new());
             records.by_ref().take(burst).for_each(|record| messages.extend_from_slice(record));
-            messages.extend(Message::new(FIND_NODE, &host.id.to_bytes()).framed());
+            messages.extend(DhtMessage::new(FIND_NODE, &host.id.to_bytes()).framed());
             timeout(SILENCE_MAX, exchange(&mut stream, &messages, FIND_NODE)).await.ok()??;
             burst = if begun.elapsed() < BURST_TIME { 4 * burst } else { burst / 2 }.clamp(FIRST_BURST, BURST_MAX);
         }

@@ -7,34 +7,34 @@ use libp2p::PeerId;
 use tokio::time::Instant;
 
 use crate::address::PeerAddress;
-use crate::dht::space::{Contact, Point, REPLICAS, point_of};
+use crate::dht::space::{DhtContact, KeyspacePoint, REPLICAS, point_of};
 
 /// A peer leaves only to make room for one that has answered. So a failure of this node's link costs no peer.
 #[derive(Debug)]
-pub(crate) struct Table {
+pub(crate) struct RoutingTable {
     pub(crate) id: PeerId,
-    point: Point,
+    point: KeyspacePoint,
     /// Configured and remembered peers.
     seeds: VecDeque<PeerAddress>,
     /// By the number of leading bits that they share with this node.
-    buckets: [Vec<Entry>; BUCKETS],
+    buckets: [Vec<RoutingEntry>; BUCKETS],
     /// Peers that kept a look-up waiting while others answered.
-    pub(crate) late: Marks,
+    pub(crate) late: ExpiringPeerSet,
     /// Peers that named many peers which don't answer and which nobody else knows.
-    pub(crate) misleading: Marks,
+    pub(crate) misleading: ExpiringPeerSet,
 }
 
 #[derive(Debug)]
-struct Entry {
-    contact: Contact,
+struct RoutingEntry {
+    contact: DhtContact,
     has_failed: bool,
 }
 
 /// A set of peers, each for [`MARK_TIME`].
 #[derive(Debug, Default)]
-pub(crate) struct Marks(HashMap<PeerId, Instant>);
+pub(crate) struct ExpiringPeerSet(HashMap<PeerId, Instant>);
 
-impl Table {
+impl RoutingTable {
     pub(crate) fn new(id: PeerId) -> Self {
         let (seeds, buckets, late, misleading) = Default::default();
         Self { id, point: point_of(&id.to_bytes()), seeds, buckets, late, misleading }
@@ -47,13 +47,13 @@ impl Table {
     }
 
     /// A peer may come several times, with different addresses.
-    pub(crate) fn contacts(&self) -> impl Iterator<Item = Contact> {
-        let seeds = self.seeds.iter().map(|seed| Contact::new(seed.peer, seed.address.iter().cloned().collect()));
+    pub(crate) fn contacts(&self) -> impl Iterator<Item = DhtContact> {
+        let seeds = self.seeds.iter().map(|seed| DhtContact::new(seed.peer, seed.address.iter().cloned().collect()));
         self.buckets.iter().flatten().map(|entry| entry.contact.clone()).chain(seeds)
     }
 
     /// The peers that answered their last request.
-    pub(crate) fn answering(&self) -> impl Iterator<Item = &Contact> {
+    pub(crate) fn answering(&self) -> impl Iterator<Item = &DhtContact> {
         self.buckets.iter().flatten().filter(|entry| !entry.has_failed).map(|entry| &entry.contact)
     }
 
@@ -64,10 +64,10 @@ impl Table {
             .collect()
     }
 
-    pub(crate) fn note_answer(&mut self, contact: Contact) {
+    pub(crate) fn note_answer(&mut self, contact: DhtContact) {
         let bucket = self.bucket(contact.point);
         bucket.retain(|entry| entry.contact.id != contact.id);
-        let new = Entry { contact, has_failed: false };
+        let new = RoutingEntry { contact, has_failed: false };
         if bucket.len() < REPLICAS {
             bucket.push(new);
         } else if let Some(failed) = bucket.iter_mut().find(|entry| entry.has_failed) {
@@ -75,18 +75,18 @@ impl Table {
         }
     }
 
-    pub(crate) fn note_failure(&mut self, contact: &Contact) {
+    pub(crate) fn note_failure(&mut self, contact: &DhtContact) {
         if let Some(entry) = self.bucket(contact.point).iter_mut().find(|entry| entry.contact.id == contact.id) {
             entry.has_failed = true;
         }
     }
 
-    fn bucket(&mut self, point: Point) -> &mut Vec<Entry> {
+    fn bucket(&mut self, point: KeyspacePoint) -> &mut Vec<RoutingEntry> {
         &mut self.buckets[((point ^ self.point).leading_zeros() as usize).min(BUCKETS - 1)]
     }
 }
 
-impl Marks {
+impl ExpiringPeerSet {
     pub(crate) fn contains(&self, peer: PeerId) -> bool {
         self.0.get(&peer).is_some_and(|since| since.elapsed() < MARK_TIME)
     }

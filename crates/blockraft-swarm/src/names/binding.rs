@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::time::UNIX_EPOCH;
 
-use blockraft_catalog::{Label, Reference, ReferenceChange, Reserved, Target};
+use blockraft_catalog::{Label, Reference, ReferenceChange, Reserved, ReferenceTarget};
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Failed};
 use blockraft_node::{ClusterTime, Consistency, Node, ReferenceError};
@@ -12,11 +12,11 @@ use libp2p::PeerId;
 use libp2p::identity::Keypair;
 use serde::{Deserialize, Serialize};
 
-use crate::names::record::{Record, Signed, validity};
+use crate::names::record::{IpnsRecord, SignedRecord, validity};
 
 /// A restore raises the offset, so `backup/names.rs` in `blockraft-server` depends on these fields and their order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Binding {
+pub(crate) struct NameBinding {
     /// At most [`REFERENCE_BYTES_MAX`].
     pub(crate) reference: String,
     /// Added to a log index to give the sequence of a record. The offset grows while the name is published.
@@ -29,20 +29,20 @@ pub(crate) struct Binding {
 
 /// A binding, and the log index of the last change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Bound {
-    pub(crate) binding: Binding,
+pub(crate) struct IndexedBinding {
+    pub(crate) binding: NameBinding,
     index: u64,
 }
 
 /// What a name says now.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Current {
+pub(crate) struct CurrentNameValue {
     pub(crate) value: String,
     /// Grows with every change of the binding or its reference, and is the same at all members.
     pub(crate) sequence: u64,
 }
 
-impl Bound {
+impl IndexedBinding {
     pub(crate) async fn read(node: &Node, name: PeerId, consistency: Consistency) -> Result<Option<Self>, SwarmError> {
         let found = node.reference(label(name), consistency).await.map_err(|error| Failed.from_error(&error))?;
         Ok(found.value.as_ref().and_then(Self::of))
@@ -53,10 +53,10 @@ impl Bound {
     }
 
     /// Reads the reference, in a replica that is at least as new as the binding.
-    pub(crate) async fn current(&self, node: &Node) -> Result<Current, SwarmError> {
+    pub(crate) async fn current(&self, node: &Node) -> Result<CurrentNameValue, SwarmError> {
         let Reference { target, set, .. } = self.binding.read_reference(node, Consistency::Local).await?;
         let sequence = self.index.max(set.index.0).saturating_add(self.binding.offset);
-        Ok(Current { value: format!("/ipfs/{}", target.0), sequence })
+        Ok(CurrentNameValue { value: format!("/ipfs/{}", target.0), sequence })
     }
 
     fn of(reference: &Reference) -> Option<Self> {
@@ -64,7 +64,7 @@ impl Bound {
     }
 }
 
-impl Binding {
+impl NameBinding {
     /// Sets or removes the binding of a name; false if the binding isn't as expected.
     pub(crate) async fn change(
         node: &Node,
@@ -73,7 +73,7 @@ impl Binding {
         new: Option<&Self>,
     ) -> Result<bool, SwarmError> {
         let record = |binding: Option<&Self>| {
-            binding.map(Target::of_record).transpose().map_err(|error| Failed.from_error(&error))
+            binding.map(ReferenceTarget::of_record).transpose().map_err(|error| Failed.from_error(&error))
         };
         let change = ReferenceChange { name: label(name), expected: record(expected)?, target: record(new)? };
         match node.change_reference(change).await {
@@ -91,13 +91,13 @@ impl Binding {
     }
 
     /// A record whose lifetime begins at `time`.
-    pub(crate) fn sign(&self, current: Current, time: ClusterTime, key: &Keypair) -> Result<Signed, SwarmError> {
+    pub(crate) fn sign(&self, current: CurrentNameValue, time: ClusterTime, key: &Keypair) -> Result<SignedRecord, SwarmError> {
         let end = UNIX_EPOCH.checked_add(Duration::from_millis(time.expiry_after(self.lifetime())));
         let end = end.filter(|end| validity(*end).is_some());
         let end = end.ok_or_else(|| Failed.because("the record would expire after the year 9999: check the clocks"))?;
-        let record = Record { sequence: current.sequence, end, value: current.value, ttl: self.ttl() };
+        let record = IpnsRecord { sequence: current.sequence, end, value: current.value, ttl: self.ttl() };
         let bytes = record.sign(key).ok_or_else(|| Failed.because("the key can't sign"))?;
-        Ok(Signed { record, bytes })
+        Ok(SignedRecord { record, bytes })
     }
 
     pub(crate) fn lifetime(&self) -> Duration {
@@ -144,18 +144,18 @@ const PAGE: usize = 1_000;
 
 #[cfg(test)]
 mod tests {
-    use super::{Binding, ClusterTime, Current, Duration, Keypair, Target};
+    use super::{NameBinding, ClusterTime, CurrentNameValue, Duration, Keypair, ReferenceTarget};
 
     #[test]
     fn a_binding_has_the_layout_that_a_restore_expects() {
-        let target = Target::of_record(&("www", 7_u64, (60_u32, 5_u32, true))).unwrap();
-        let Binding { reference, offset, .. } = target.record().unwrap();
+        let target = ReferenceTarget::of_record(&("www", 7_u64, (60_u32, 5_u32, true))).unwrap();
+        let NameBinding { reference, offset, .. } = target.record().unwrap();
         assert_eq!((reference.as_str(), offset), ("www", 7));
     }
 
     #[test]
     fn the_lifetime_of_a_record_counts_from_the_time_of_the_cluster() {
-        let binding = Binding {
+        let binding = NameBinding {
             reference: "site".to_owned(),
             offset: 0,
             lifetime_seconds: 60,
@@ -164,7 +164,7 @@ mod tests {
         };
         let end = |seconds: u64| {
             let (current, key) =
-                (Current { value: "/ipfs/bafkqaaa".to_owned(), sequence: 1 }, Keypair::generate_ed25519());
+                (CurrentNameValue { value: "/ipfs/bafkqaaa".to_owned(), sequence: 1 }, Keypair::generate_ed25519());
             let signed = binding.sign(current, ClusterTime::of_clock(Duration::from_secs(seconds)), &key);
             signed.ok().map(|signed| signed.record.end.duration_since(std::time::UNIX_EPOCH).unwrap().as_secs())
         };

@@ -5,14 +5,14 @@
 //! claimed in between. Whoever reads a claim first copies it into the key's record, so a member that crashes after its
 //! claim blocks nobody.
 
-use blockraft_catalog::{Label, ReferenceChange, Reserved, Target};
+use blockraft_catalog::{Label, ReferenceChange, Reserved, ReferenceTarget};
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::Failed;
 use blockraft_node::{Consistency, Node, ReferenceError};
 use libp2p::PeerId;
 use serde::{Deserialize, Serialize};
 
-use crate::names::key_record::{KeyRecord, Stored};
+use crate::names::key_record::{KeyRecord, StoredKeyRecord};
 use crate::names::keys::name_taken;
 
 /// The order of the fields is part of the format.
@@ -69,8 +69,8 @@ impl KeyClaim {
     }
 
     /// Does nothing unless `last` still is the last claim.
-    pub(crate) async fn replace(&self, node: &Node, last: Option<Target>) -> Result<(), SwarmError> {
-        let target = Some(Target::of_record(self).map_err(|error| Failed.from_error(&error))?);
+    pub(crate) async fn replace(&self, node: &Node, last: Option<ReferenceTarget>) -> Result<(), SwarmError> {
+        let target = Some(ReferenceTarget::of_record(self).map_err(|error| Failed.from_error(&error))?);
         match node.change_reference(ReferenceChange { name: label(), expected: last, target }).await {
             Ok(_) | Err(ReferenceError::Differs { .. }) => Ok(()),
             Err(error) => Err(Failed.from_error(&error)),
@@ -78,7 +78,7 @@ impl KeyClaim {
     }
 
     /// Returns the last claim, which has expired by then.
-    async fn apply_last(node: &Node) -> Result<Option<Target>, SwarmError> {
+    async fn apply_last(node: &Node) -> Result<Option<ReferenceTarget>, SwarmError> {
         let last = read(node, Consistency::Linearizable).await?;
         if let Some((id, before, after)) = Self::pending(node, last.as_ref()).await? {
             KeyRecord::change(node, id, before.as_ref(), Some(&after)).await?;
@@ -89,17 +89,17 @@ impl KeyClaim {
     /// The key of a claim that hasn't expired, with its present and its claimed record.
     async fn pending(
         node: &Node,
-        claim: Option<&Target>,
+        claim: Option<&ReferenceTarget>,
     ) -> Result<Option<(PeerId, Option<KeyRecord>, KeyRecord)>, SwarmError> {
         let Some(Self { id, name, index }) = claim.and_then(|target| target.record().ok()) else { return Ok(None) };
         let Ok(id) = PeerId::from_bytes(&id) else { return Ok(None) };
-        let stored = Stored::read(node, id, Consistency::Local).await?;
+        let stored = StoredKeyRecord::read(node, id, Consistency::Local).await?;
         let is_pending = stored.as_ref().map_or(0, |stored| stored.index) == index;
         Ok(is_pending.then(|| (id, stored.map(|stored| stored.record), KeyRecord::live(&name))))
     }
 }
 
-async fn read(node: &Node, consistency: Consistency) -> Result<Option<Target>, SwarmError> {
+async fn read(node: &Node, consistency: Consistency) -> Result<Option<ReferenceTarget>, SwarmError> {
     let found = node.reference(label(), consistency).await.map_err(|error| Failed.from_error(&error))?;
     Ok(found.value.map(|reference| reference.target))
 }
@@ -114,7 +114,7 @@ const ATTEMPTS_MAX: usize = 32;
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::Cid;
-    use blockraft_catalog::Target;
+    use blockraft_catalog::ReferenceTarget;
     use blockraft_test_inputs::check_parser;
 
     use super::KeyClaim;
@@ -124,13 +124,13 @@ mod tests {
     #[test]
     fn a_claim_has_golden_bytes_and_the_longest_fits() {
         let claim = KeyClaim { id: vec![8], name: "site".to_owned(), index: 7 };
-        assert_eq!(Target::of_record(&claim).unwrap().0.to_bytes(), GOLDEN);
-        Target::of_record(&KeyClaim { id: vec![0; 44], name: "n".repeat(64), index: u64::MAX }).unwrap();
+        assert_eq!(ReferenceTarget::of_record(&claim).unwrap().0.to_bytes(), GOLDEN);
+        ReferenceTarget::of_record(&KeyClaim { id: vec![0; 44], name: "n".repeat(64), index: u64::MAX }).unwrap();
     }
 
     #[test]
     fn mutated_claims_are_read_or_rejected() {
-        let is_read = |bytes: &[u8]| Cid::from_bytes(bytes).is_ok_and(|cid| Target(cid).record::<KeyClaim>().is_ok());
+        let is_read = |bytes: &[u8]| Cid::from_bytes(bytes).is_ok_and(|cid| ReferenceTarget(cid).record::<KeyClaim>().is_ok());
         check_parser(&[GOLDEN.to_vec()], is_read);
     }
 }

@@ -27,7 +27,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<(Keypair, Vec<u8>), SwarmError> {
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct Envelope {
+struct KeyEnvelope {
     #[prost(int32, required, tag = "1")]
     kind: i32,
     #[prost(bytes = "vec", required, tag = "2")]
@@ -35,7 +35,7 @@ struct Envelope {
 }
 
 fn of_protobuf(bytes: &[u8]) -> Option<Vec<u8>> {
-    let mut key = Envelope::decode(bytes).ok()?;
+    let mut key = KeyEnvelope::decode(bytes).ok()?;
     // An older form has the public half twice.
     if key.kind == KIND_ED25519 && key.data.get(32..64) == key.data.get(64..) {
         key.data.truncate(64);
@@ -66,7 +66,7 @@ fn of_pem(bytes: &[u8]) -> Option<Vec<u8>> {
         }
         _ => return None,
     };
-    Some(Envelope { kind, data }.encode_to_vec())
+    Some(KeyEnvelope { kind, data }.encode_to_vec())
 }
 
 /// The content of the first DER value with this tag.

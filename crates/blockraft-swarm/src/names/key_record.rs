@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::{Label, Reference, ReferenceChange, Reserved, Target};
+use blockraft_catalog::{Label, Reference, ReferenceChange, Reserved, ReferenceTarget};
 use blockraft_node::swarm::SwarmError;
 use blockraft_node::swarm::SwarmErrorKind::Failed;
 use blockraft_node::{Consistency, Node, ReferenceError};
@@ -21,7 +21,7 @@ pub(crate) struct KeyRecord {
 
 /// A record as the catalog has it.
 #[derive(Clone, Debug)]
-pub(crate) struct Stored {
+pub(crate) struct StoredKeyRecord {
     pub(crate) record: KeyRecord,
     /// The record that this one replaced.
     pub(crate) previous: Option<KeyRecord>,
@@ -39,11 +39,11 @@ impl KeyRecord {
     }
 
     pub(crate) async fn read(node: &Node, id: PeerId, consistency: Consistency) -> Result<Option<Self>, SwarmError> {
-        Ok(Stored::read(node, id, consistency).await?.map(|stored| stored.record))
+        Ok(StoredKeyRecord::read(node, id, consistency).await?.map(|stored| stored.record))
     }
 
-    pub(crate) async fn all(node: &Node, consistency: Consistency) -> Result<BTreeMap<PeerId, Stored>, SwarmError> {
-        references_by_id(node, Reserved::IpnsKey.prefix(), consistency, Stored::of).await
+    pub(crate) async fn all(node: &Node, consistency: Consistency) -> Result<BTreeMap<PeerId, StoredKeyRecord>, SwarmError> {
+        references_by_id(node, Reserved::IpnsKey.prefix(), consistency, StoredKeyRecord::of).await
     }
 
     /// Makes this the key's record. Afterwards, this node's catalog has it.
@@ -66,7 +66,7 @@ impl KeyRecord {
         new: Option<&Self>,
     ) -> Result<(), SwarmError> {
         let target = |record: Option<&Self>| {
-            record.map(Target::of_record).transpose().map_err(|error| Failed.from_error(&error))
+            record.map(ReferenceTarget::of_record).transpose().map_err(|error| Failed.from_error(&error))
         };
         let change = ReferenceChange { name: label(id), expected: target(expected)?, target: target(new)? };
         match node.change_reference(change).await {
@@ -76,7 +76,7 @@ impl KeyRecord {
     }
 }
 
-impl Stored {
+impl StoredKeyRecord {
     pub(crate) async fn read(node: &Node, id: PeerId, consistency: Consistency) -> Result<Option<Self>, SwarmError> {
         let found = node.reference(label(id), consistency).await.map_err(|error| Failed.from_error(&error))?;
         Ok(found.value.as_ref().and_then(Self::of))
@@ -97,7 +97,7 @@ const ATTEMPTS_MAX: usize = 8;
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::Cid;
-    use blockraft_catalog::Target;
+    use blockraft_catalog::ReferenceTarget;
     use blockraft_test_inputs::check_parser;
 
     use super::KeyRecord;
@@ -106,12 +106,12 @@ mod tests {
 
     #[test]
     fn a_key_record_has_golden_bytes() {
-        assert_eq!(Target::of_record(&KeyRecord::deleted("site")).unwrap().0.to_bytes(), GOLDEN);
+        assert_eq!(ReferenceTarget::of_record(&KeyRecord::deleted("site")).unwrap().0.to_bytes(), GOLDEN);
     }
 
     #[test]
     fn mutated_key_records_are_read_or_rejected() {
-        let is_read = |bytes: &[u8]| Cid::from_bytes(bytes).is_ok_and(|cid| Target(cid).record::<KeyRecord>().is_ok());
+        let is_read = |bytes: &[u8]| Cid::from_bytes(bytes).is_ok_and(|cid| ReferenceTarget(cid).record::<KeyRecord>().is_ok());
         check_parser(&[GOLDEN.to_vec()], is_read);
     }
 }

@@ -2,18 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_node::internal::{KeyReport, LackingKey};
+use blockraft_node::internal::{KeyReport, MissingKey};
 use libp2p::PeerId;
 
 use crate::address::ipns_name;
-use crate::names::key_record::{KeyRecord, Stored};
+use crate::names::key_record::{KeyRecord, StoredKeyRecord};
 use crate::names::keys::OWN;
 
 #[derive(Debug)]
 pub(crate) struct KeyView {
     /// The readable key files by name, `self` included.
     pub(crate) files: BTreeMap<String, PeerId>,
-    pub(crate) records: BTreeMap<PeerId, Stored>,
+    pub(crate) records: BTreeMap<PeerId, StoredKeyRecord>,
     pub(crate) published: BTreeSet<PeerId>,
 }
 
@@ -82,7 +82,7 @@ impl KeyView {
 
     pub(crate) fn report(&self) -> KeyReport {
         let lacking = self.lacking().into_iter().take(KeyReport::LACKING_MAX);
-        KeyReport::Lacks(lacking.map(|id| LackingKey::new(ipns_name(id), self.published.contains(&id))).collect())
+        KeyReport::Lacks(lacking.map(|id| MissingKey::new(ipns_name(id), self.published.contains(&id))).collect())
     }
 
     /// A name that several live records have.
@@ -93,7 +93,7 @@ impl KeyView {
     }
 
     /// The tombstones, newest first.
-    pub(crate) fn tombstones(&self) -> Vec<(PeerId, &Stored)> {
+    pub(crate) fn tombstones(&self) -> Vec<(PeerId, &StoredKeyRecord)> {
         let mut all =
             Vec::from_iter(self.records.iter().filter(|(_, it)| it.record.is_deleted).map(|(id, it)| (*id, it)));
         all.sort_by_key(|(_, stored)| core::cmp::Reverse(stored.index));

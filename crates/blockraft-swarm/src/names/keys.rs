@@ -22,7 +22,7 @@ use tokio::task::spawn_blocking;
 use crate::names::key_format::decode;
 
 #[derive(Debug)]
-pub(crate) struct Keys {
+pub(crate) struct KeyStore {
     folder: PathBuf,
     /// Held during a change. Caches the public keys by name, so that storing a key doesn't read all the others.
     turn: Mutex<BTreeMap<String, PublicKey>>,
@@ -35,7 +35,7 @@ pub(crate) struct Keys {
 /// The inode, length and change time of a file.
 type FileStamp = (u64, u64, i64, i64);
 
-impl Keys {
+impl KeyStore {
     /// Opens the folder, and returns the key of the node's peer id, which the first start makes.
     pub(crate) fn open(swarm_folder: &Path) -> Result<(Self, Keypair), SwarmError> {
         let keys = Self {

@@ -18,24 +18,24 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tracing::info;
 
 use crate::address::ipns_name;
-use crate::counters::Counters;
-use crate::names::binding::{Binding, Bound, Current, REFERENCE_BYTES_MAX};
-use crate::names::keys::{Keys, OWN};
-use crate::names::record::{Record, Signed};
-use crate::names::replication::Replication;
-use crate::names::routing::Routing;
+use crate::counters::SwarmCounters;
+use crate::names::binding::{NameBinding, IndexedBinding, CurrentNameValue, REFERENCE_BYTES_MAX};
+use crate::names::keys::{KeyStore, OWN};
+use crate::names::record::{IpnsRecord, SignedRecord};
+use crate::names::replication::KeyReplication;
+use crate::names::routing::RecordRouting;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Publisher {
+pub(crate) struct NamePublisher {
     pub(crate) node: Node,
-    pub(crate) routings: Arc<[Routing]>,
-    pub(crate) keys: Arc<Keys>,
-    pub(crate) replication: Arc<Replication>,
-    pub(crate) counters: Arc<Counters>,
+    pub(crate) routings: Arc<[RecordRouting]>,
+    pub(crate) keys: Arc<KeyStore>,
+    pub(crate) replication: Arc<KeyReplication>,
+    pub(crate) counters: Arc<SwarmCounters>,
 }
 
 /// The last attempt for a name.
-struct Attempt {
+struct PublishAttempt {
     /// `None` for a missing reference.
     sequence: Option<u64>,
     /// When to publish the same again; `None` while the attempt runs.
@@ -44,8 +44,8 @@ struct Attempt {
     failures: u32,
 }
 
-impl Attempt {
-    fn end(&mut self, routing: &Routing, renewal: Duration, outcome: Result<(), ()>) {
+impl PublishAttempt {
+    fn end(&mut self, routing: &RecordRouting, renewal: Duration, outcome: Result<(), ()>) {
         let (pause, failures) = match outcome {
             Ok(()) => (renewal, 0),
             Err(()) => (renewal.min(routing.failure_pause(self.failures)), self.failures.saturating_add(1)),
@@ -54,7 +54,7 @@ impl Attempt {
     }
 }
 
-impl Publisher {
+impl NamePublisher {
     pub(crate) async fn key(&self, name: &str) -> Result<Keypair, SwarmError> {
         let name = name.to_owned();
         self.keys.with(move |keys| keys.get(&name)).await
@@ -62,14 +62,14 @@ impl Publisher {
 
     /// Describes a key that was just stored or renamed.
     pub(crate) async fn stored(&self, name: &str, id: PeerId) -> Result<SwarmKey, SwarmError> {
-        let bound = Bound::read(&self.node, id, Consistency::Local).await?;
+        let bound = IndexedBinding::read(&self.node, id, Consistency::Local).await?;
         Ok(describe(Some(name), id, bound.map(|bound| bound.binding.reference)))
     }
 
     /// The keys here, and without a name those that this node lacks.
     pub(crate) async fn list(&self) -> Result<Vec<SwarmKey>, SwarmError> {
         let view = self.replication.current_view().await?;
-        let bound = Bound::all(&self.node, Consistency::Local).await?;
+        let bound = IndexedBinding::all(&self.node, Consistency::Local).await?;
         // Listing a file that is about to be deleted would let a client copy the key back.
         let deleted = view.deleted();
         let held = view.files.iter().filter(|(name, _)| deleted.iter().all(|(file, _)| file != *name));
@@ -96,7 +96,7 @@ impl Publisher {
         let [lifetime_seconds, ttl_seconds] = [options.lifetime, options.ttl].map(|time| time.as_secs() as u32); // ten years at most
         let (key, mut binding) = (
             self.key(name).await?,
-            Binding {
+            NameBinding {
                 reference: reference.to_owned(),
                 offset: 0,
                 lifetime_seconds,
@@ -110,7 +110,7 @@ impl Publisher {
         let clock = self.node.cluster_time().now().saturating_add(1).saturating_mul(1_000);
         let least = options.sequence.unwrap_or(clock).saturating_sub(index);
         self.rebind(id, |before| {
-            Some(Binding { offset: before.map_or(least, |before| before.offset.max(least)), ..binding.clone() })
+            Some(NameBinding { offset: before.map_or(least, |before| before.offset.max(least)), ..binding.clone() })
         })
         .await?;
         self.replication.published(id).await;
@@ -146,12 +146,12 @@ impl Publisher {
     async fn rebind(
         &self,
         id: PeerId,
-        new: impl Fn(Option<&Binding>) -> Option<Binding>,
-    ) -> Result<Option<Binding>, SwarmError> {
+        new: impl Fn(Option<&NameBinding>) -> Option<NameBinding>,
+    ) -> Result<Option<NameBinding>, SwarmError> {
         for _ in 0..ATTEMPTS_MAX {
-            let before = Bound::read(&self.node, id, Consistency::Linearizable).await?.map(|bound| bound.binding);
+            let before = IndexedBinding::read(&self.node, id, Consistency::Linearizable).await?.map(|bound| bound.binding);
             let after = new(before.as_ref());
-            if after == before || Binding::change(&self.node, id, before.as_ref(), after.as_ref()).await? {
+            if after == before || NameBinding::change(&self.node, id, before.as_ref(), after.as_ref()).await? {
                 return Ok(before);
             }
         }
@@ -159,23 +159,23 @@ impl Publisher {
     }
 
     /// Puts the name's record, above any record that is there.
-    async fn sign_and_put(&self, key: &Keypair, routing: &Routing) -> Result<(), SwarmError> {
+    async fn sign_and_put(&self, key: &Keypair, routing: &RecordRouting) -> Result<(), SwarmError> {
         let id = key.public().to_peer_id();
         for _ in 0..ATTEMPTS_MAX {
             let Some((binding, current)) = self.current(id).await? else { return Ok(()) };
-            let Signed { record: Record { sequence, value, end, .. }, bytes } =
+            let SignedRecord { record: IpnsRecord { sequence, value, end, .. }, bytes } =
                 binding.sign(current, self.node.cluster_time(), key)?;
             let put = routing.put(id, bytes).await;
-            let found: Vec<Record> = routing.get(id).await.into_iter().flatten().map(|found| found.record).collect();
+            let found: Vec<IpnsRecord> = routing.get(id).await.into_iter().flatten().map(|found| found.record).collect();
             let Some((binding, now)) = self.current(id).await? else { return Ok(()) };
             // The sequence may have grown meanwhile, and a record in between may be an earlier publisher's.
-            let is_signed = |found: &Record| (found.sequence, &found.value) == (sequence, &value);
+            let is_signed = |found: &IpnsRecord| (found.sequence, &found.value) == (sequence, &value);
             let is_there = match routing {
-                Routing::Dht(_) => found.iter().any(|found| is_signed(found) || now.sequence <= found.sequence),
+                RecordRouting::Dht(_) => found.iter().any(|found| is_signed(found) || now.sequence <= found.sequence),
                 // A router may answer from a cache, and an earlier record of this sequence proves no renewal.
-                Routing::Router(_) => put.is_ok() || found.iter().any(|found| is_signed(found) && end <= found.end),
+                RecordRouting::Router(_) => put.is_ok() || found.iter().any(|found| is_signed(found) && end <= found.end),
             };
-            let outranks = |found: &&Record| {
+            let outranks = |found: &&IpnsRecord| {
                 now.sequence < found.sequence || (now.sequence == found.sequence && now.value != found.value)
             };
             if let Some(highest) = found.iter().filter(outranks).map(|found| found.sequence).max() {
@@ -184,7 +184,7 @@ impl Publisher {
                 let offset = offset.filter(|_| highest < u64::MAX / 2);
                 let offset =
                     offset.ok_or_else(|| Failed.because("a record of this name has too high a sequence number"))?;
-                if Binding::change(&self.node, id, Some(&binding), Some(&Binding { offset, ..binding.clone() })).await?
+                if NameBinding::change(&self.node, id, Some(&binding), Some(&NameBinding { offset, ..binding.clone() })).await?
                 {
                     info!(name = ipns_name(id), above = highest, "raised_ipns_sequence");
                 }
@@ -198,8 +198,8 @@ impl Publisher {
         Err(Unreachable.because("another publisher of this key keeps coming first: stop it"))
     }
 
-    async fn current(&self, id: PeerId) -> Result<Option<(Binding, Current)>, SwarmError> {
-        let Some(bound) = Bound::read(&self.node, id, Consistency::Linearizable).await? else { return Ok(None) };
+    async fn current(&self, id: PeerId) -> Result<Option<(NameBinding, CurrentNameValue)>, SwarmError> {
+        let Some(bound) = IndexedBinding::read(&self.node, id, Consistency::Linearizable).await? else { return Ok(None) };
         let current = bound.current(&self.node).await?;
         Ok(Some((bound.binding, current)))
     }
@@ -211,9 +211,9 @@ impl Publisher {
         join_all(loops).await;
     }
 
-    async fn follow(&self, number: usize, routing: &Routing) {
+    async fn follow(&self, number: usize, routing: &RecordRouting) {
         let subject = |id| format!("{} {number}", ipns_name(id));
-        let (mut attempts, mut running) = (HashMap::<PeerId, Attempt>::new(), JoinSet::new());
+        let (mut attempts, mut running) = (HashMap::<PeerId, PublishAttempt>::new(), JoinSet::new());
         let (mut keys, mut keys_read, mut keyless) = (BTreeMap::new(), None::<(Instant, usize)>, BTreeSet::new());
         let mut looks = interval(LOOK_PERIOD);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -225,7 +225,7 @@ impl Publisher {
                 }
                 _ = looks.tick() => {}
             }
-            let Ok(all) = Bound::all(&self.node, Consistency::Local).await else { continue };
+            let Ok(all) = IndexedBinding::all(&self.node, Consistency::Local).await else { continue };
             for (id, _) in attempts.extract_if(|id, attempt| !all.contains_key(id) && attempt.due.is_some()) {
                 self.counters.note(&subject(id), None);
             }
@@ -233,7 +233,7 @@ impl Publisher {
             if all.keys().any(|id| !keys.contains_key(id))
                 && keys_read.is_none_or(|(then, names)| names != all.len() || KEYS_PERIOD <= then.elapsed())
             {
-                let read = self.keys.with(Keys::all).await.unwrap_or_default().into_values();
+                let read = self.keys.with(KeyStore::all).await.unwrap_or_default().into_values();
                 keys = read.map(|key| (key.public().to_peer_id(), key)).collect();
                 keys_read = Some((Instant::now(), all.len()));
                 let lacking = all.iter().filter(|(id, bound)| !bound.binding.is_of_member && !keys.contains_key(*id));
@@ -249,11 +249,11 @@ impl Publisher {
                 let Some(key) = keys.get(&id).filter(|_| running.len() < SIDE_BY_SIDE_MAX) else { continue };
                 let sequence = bound.current(&self.node).await.ok().map(|current| current.sequence);
                 let is_due =
-                    |last: &Attempt| last.due.is_some_and(|due| last.sequence != sequence || due <= Instant::now());
+                    |last: &PublishAttempt| last.due.is_some_and(|due| last.sequence != sequence || due <= Instant::now());
                 if attempts.get(&id).is_none_or(is_due) {
                     let failures =
                         attempts.get(&id).filter(|last| last.sequence == sequence).map_or(0, |last| last.failures);
-                    attempts.insert(id, Attempt { sequence, due: None, failures });
+                    attempts.insert(id, PublishAttempt { sequence, due: None, failures });
                     running.spawn(self.clone().renew(key.clone(), bound.binding, routing.clone(), subject(id)));
                 }
             }
@@ -265,7 +265,7 @@ impl Publisher {
         if ids.is_empty() {
             return;
         }
-        let fault = self.keys.with(Keys::check).await.err().map(|error| format!("; {error}")).unwrap_or_default();
+        let fault = self.keys.with(KeyStore::check).await.err().map(|error| format!("; {error}")).unwrap_or_default();
         for name in ids.iter().map(|id| ipns_name(*id)) {
             self.counters.note(&name, Some(format!("publishing {name}: {NO_KEY}{fault}")));
         }
@@ -275,8 +275,8 @@ impl Publisher {
     async fn renew(
         self,
         key: Keypair,
-        binding: Binding,
-        routing: Routing,
+        binding: NameBinding,
+        routing: RecordRouting,
         subject: String,
     ) -> (PeerId, Duration, Result<(), ()>) {
         let (id, failure) = (key.public().to_peer_id(), self.sign_and_put(&key, &routing).await.err());

@@ -12,7 +12,7 @@ use prost::Message;
 
 /// The content of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Record {
+pub(crate) struct IpnsRecord {
     pub(crate) sequence: u64,
     pub(crate) end: SystemTime,
     pub(crate) value: String,
@@ -21,14 +21,14 @@ pub(crate) struct Record {
 
 /// A valid record with its bytes.
 #[derive(Clone, Debug)]
-pub(crate) struct Signed {
-    pub(crate) record: Record,
+pub(crate) struct SignedRecord {
+    pub(crate) record: IpnsRecord,
     pub(crate) bytes: Vec<u8>,
 }
 
 /// The fields 1 to 6 belong to version 1, which old resolvers need. They have to agree with `data` where present.
 #[derive(Clone, PartialEq, Message)]
-struct Envelope {
+struct RecordEnvelope {
     #[prost(bytes = "vec", optional, tag = "1")]
     value: Option<Vec<u8>>,
     /// Never trusted.
@@ -50,7 +50,7 @@ struct Envelope {
     data: Vec<u8>,
 }
 
-impl Record {
+impl IpnsRecord {
     pub(crate) fn sign(&self, key: &Keypair) -> Option<Vec<u8>> {
         let value = self.value.clone().into_bytes();
         let validity = validity(self.end)?.into_bytes();
@@ -66,7 +66,7 @@ impl Record {
         let (data, public) = (dag_cbor::encode(&Value::Map(map)).ok()?, key.public());
         let public_key = key_inside(public.to_peer_id()).is_none().then(|| public.encode_protobuf());
         let signature = key.sign(&[SIGNED_PREFIX, &data].concat()).ok()?;
-        let envelope = Envelope {
+        let envelope = RecordEnvelope {
             old_signature: Some(key.sign(&[&value[..], &validity, b"EOL"].concat()).ok()?),
             value: Some(value),
             validity_type: Some(0),
@@ -82,7 +82,7 @@ impl Record {
 
     /// The content of a record that the key of `name` has signed, and that hasn't ended.
     pub(crate) fn validate(name: PeerId, bytes: &[u8], now: SystemTime) -> Option<Self> {
-        let envelope = Envelope::decode(Some(bytes).filter(|bytes| bytes.len() <= BYTES_MAX)?).ok()?;
+        let envelope = RecordEnvelope::decode(Some(bytes).filter(|bytes| bytes.len() <= BYTES_MAX)?).ok()?;
         let key = match &envelope.public_key {
             Some(key) => PublicKey::try_decode_protobuf(key).ok().filter(|key| key.to_peer_id() == name)?,
             None => key_inside(name)?,
@@ -115,9 +115,9 @@ impl Record {
     }
 }
 
-impl Signed {
+impl SignedRecord {
     pub(crate) fn validate(name: PeerId, bytes: &[u8]) -> Option<Self> {
-        Record::validate(name, bytes, SystemTime::now()).map(|record| Self { record, bytes: bytes.to_vec() })
+        IpnsRecord::validate(name, bytes, SystemTime::now()).map(|record| Self { record, bytes: bytes.to_vec() })
     }
 
     /// The higher sequence wins, and then the later end.

@@ -53,26 +53,26 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tracing::{info, warn};
 
 use crate::address::{ipns_name, parse_id};
-use crate::counters::Counters;
-use crate::names::binding::Bound;
+use crate::counters::SwarmCounters;
+use crate::names::binding::IndexedBinding;
 use crate::names::key_claim::KeyClaim;
 use crate::names::key_format::decode;
 use crate::names::key_record::KeyRecord;
 use crate::names::key_view::{KeyView, interim_name, second_name};
-use crate::names::keys::{Keys, OWN, generate_key, name_taken, not_own};
+use crate::names::keys::{KeyStore, OWN, generate_key, name_taken, not_own};
 
 #[derive(Debug)]
-pub(crate) struct Replication {
+pub(crate) struct KeyReplication {
     node: Node,
-    keys: Arc<Keys>,
-    counters: Arc<Counters>,
+    keys: Arc<KeyStore>,
+    counters: Arc<SwarmCounters>,
     /// Held from reading a record until the files agree with it, and from changing a file until its record does.
     lock: Mutex<()>,
 }
 
 /// The changes that clients ask for.
-impl Replication {
-    pub(crate) fn new(node: Node, keys: Arc<Keys>, counters: Arc<Counters>) -> Self {
+impl KeyReplication {
+    pub(crate) fn new(node: Node, keys: Arc<KeyStore>, counters: Arc<SwarmCounters>) -> Self {
         Self { node, keys, counters, lock: Mutex::new(()) }
     }
 
@@ -231,7 +231,7 @@ impl Replication {
         // Otherwise an older view could overwrite a newer one.
         let _lock = self.lock.lock().await;
         // A directory that can't be read holds no intact copy.
-        let files = self.keys.with(Keys::ids).await.unwrap_or_default();
+        let files = self.keys.with(KeyStore::ids).await.unwrap_or_default();
         if let Ok(view) = self.view_without_files(Consistency::Local).await.map(|view| KeyView { files, ..view }) {
             self.report_view(&view).await;
         }
@@ -241,7 +241,7 @@ impl Replication {
     async fn report_view(&self, view: &KeyView) {
         let mut damaged = None;
         if !view.lacking().is_empty() {
-            damaged = view.damaged(&self.keys.with(Keys::file_names).await.unwrap_or_default());
+            damaged = view.damaged(&self.keys.with(KeyStore::file_names).await.unwrap_or_default());
         }
         self.node.report_keys(view.report(), KeyProblems { conflict: view.conflict(), damaged });
     }
@@ -289,7 +289,7 @@ impl Replication {
 }
 
 /// The background task.
-impl Replication {
+impl KeyReplication {
     /// Keeps the files up to date, and responds to the other members.
     pub(crate) async fn run(self: Arc<Self>, requests: mpsc::Receiver<(KeyCaller, KeyRequest)>) {
         let requests = stream::unfold(requests, |mut requests| async { Some((requests.recv().await?, requests)) });
@@ -318,7 +318,7 @@ impl Replication {
             KeyRequest::Sync(id) => {
                 // A failure may concern another key, and the background task reports it.
                 let _ = self.sync(Consistency::Linearizable).await;
-                let files = self.keys.with(Keys::ids).await.unwrap_or_default();
+                let files = self.keys.with(KeyStore::ids).await.unwrap_or_default();
                 KeyResponse::Has(files.values().any(|held| held.to_bytes() == id))
             }
             _ => KeyResponse::Unsupported,
@@ -328,7 +328,7 @@ impl Replication {
 
     /// The first few of these keys that are here and have a live record. So an unpublished `self` is never sent.
     async fn export(&self, ids: &[Vec<u8>]) -> Result<Vec<PrivateKey>, SwarmError> {
-        let (mut files, mut found) = (self.keys.with(Keys::ids).await?, Vec::new());
+        let (mut files, mut found) = (self.keys.with(KeyStore::ids).await?, Vec::new());
         files.retain(|_, id| ids.contains(&id.to_bytes()));
         for (name, id) in files {
             if KeyRecord::read(&self.node, id, Consistency::Local).await?.is_some_and(|record| !record.is_deleted) {
@@ -361,7 +361,7 @@ impl Replication {
         KeyClaim::finish(&self.node, Consistency::Linearizable).await?;
         view = self.view(Consistency::Linearizable).await?;
         let (deleted, misnamed) = (view.deleted(), view.misnamed());
-        let update = move |keys: &Keys| {
+        let update = move |keys: &KeyStore| {
             for (name, id) in deleted {
                 keys.remove(&name)?;
                 info!(key = name, name = ipns_name(id), "deleted_ipns_key");
@@ -437,10 +437,10 @@ impl Replication {
         let record = KeyRecord::read(&self.node, id, Consistency::Local).await?;
         let Some(KeyRecord { name, is_deleted: false }) = record else { return Ok(()) };
         // The file with this name may belong to a key that was just renamed or deleted.
-        if self.keys.with(Keys::ids).await?.contains_key(&name) {
+        if self.keys.with(KeyStore::ids).await?.contains_key(&name) {
             self.update_files(Consistency::Local).await?;
         }
-        let store = move |keys: &Keys| {
+        let store = move |keys: &KeyStore| {
             let files = keys.ids()?;
             if files.values().all(|held| *held != id) {
                 let name = if files.contains_key(&name) { second_name(&name, id) } else { name };
@@ -458,13 +458,13 @@ impl Replication {
 
     async fn view(&self, consistency: Consistency) -> Result<KeyView, SwarmError> {
         let view = self.view_without_files(consistency).await?;
-        Ok(KeyView { files: self.keys.with(Keys::ids).await?, ..view })
+        Ok(KeyView { files: self.keys.with(KeyStore::ids).await?, ..view })
     }
 
     async fn view_without_files(&self, consistency: Consistency) -> Result<KeyView, SwarmError> {
         let records = KeyRecord::all(&self.node, consistency).await?;
         // At least as new as the records.
-        let published = Bound::all(&self.node, Consistency::Local).await?.into_keys().collect();
+        let published = IndexedBinding::all(&self.node, Consistency::Local).await?.into_keys().collect();
         Ok(KeyView { files: BTreeMap::new(), records, published })
     }
 }

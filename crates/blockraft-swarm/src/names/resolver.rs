@@ -15,7 +15,7 @@ use blockraft_blocks::Cid;
 use blockraft_blocks::cid::ParseCidError;
 use blockraft_blocks::multihash::ParseMultihashError;
 use blockraft_node::swarm::SwarmErrorKind::{Absent, Invalid, Off, Unreachable};
-use blockraft_node::swarm::{Resolved, SwarmError};
+use blockraft_node::swarm::{ResolvedIpnsName, SwarmError};
 use blockraft_node::{Consistency, Node};
 use libp2p::PeerId;
 use parking_lot::Mutex;
@@ -23,68 +23,68 @@ use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::{Instant, timeout};
 
 use crate::address::{ipns_name, parse_id};
-use crate::dns::Dns;
-use crate::names::binding::Bound;
-use crate::names::publisher::Publisher;
-use crate::names::record::Signed;
-use crate::names::routing::{Routing, best_of};
-use crate::names::signer::Signer;
+use crate::dns::DnsResolver;
+use crate::names::binding::IndexedBinding;
+use crate::names::publisher::NamePublisher;
+use crate::names::record::SignedRecord;
+use crate::names::routing::{RecordRouting, best_of};
+use crate::names::signer::RecordSigner;
 
 #[derive(Debug)]
-pub(crate) struct Resolver {
+pub(crate) struct NameResolver {
     node: Node,
-    routings: Arc<[Routing]>,
-    signer: Signer,
+    routings: Arc<[RecordRouting]>,
+    signer: RecordSigner,
     /// `None` without DNSLink.
-    dns: Option<Dns>,
+    dns: Option<DnsResolver>,
     /// The records of foreign names, each with the end of the TTL.
-    cache: Mutex<HashMap<PeerId, (Signed, Instant)>>,
+    cache: Mutex<HashMap<PeerId, (SignedRecord, Instant)>>,
     /// The running lookups, whose result all readers of the name share.
-    running: Mutex<HashMap<(PeerId, Asked), Weak<SharedLookup>>>,
+    running: Mutex<HashMap<(PeerId, LookupScope), Weak<SharedLookup>>>,
     key_lookups: Semaphore,
     /// Places that a silent router or DHT can't take.
     domain_lookups: Semaphore,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Asked {
+enum LookupScope {
     Dht,
     All,
 }
 
-type SharedLookup = OnceCell<Found>;
+type SharedLookup = OnceCell<ResolvedRecord>;
 
 /// The best record on the network, and how long the record may be cached.
-type Found = Result<(Duration, Signed), SwarmError>;
+type ResolvedRecord = Result<(Duration, SignedRecord), SwarmError>;
 
-impl Resolver {
-    pub(crate) fn new(publisher: &Publisher, dns: Option<Dns>) -> Self {
-        let Publisher { node, routings, keys, .. } = publisher.clone();
+impl NameResolver {
+    pub(crate) fn new(publisher: &NamePublisher, dns: Option<DnsResolver>) -> Self {
+        let NamePublisher { node, routings, keys, .. } = publisher.clone();
         let [key_lookups, domain_lookups] = [LOOKUPS_MAX; 2].map(Semaphore::new);
         let (cache, running) = Default::default();
-        Self { node, routings, signer: Signer::new(keys), dns, cache, running, key_lookups, domain_lookups }
+        Self { node, routings, signer: RecordSigner::new(keys), dns, cache, running, key_lookups, domain_lookups }
     }
 
     /// The value and the signed record of a name. No router is asked, since a router may be the one that asks.
-    pub(crate) async fn record(&self, name: &str) -> Result<(Resolved, Vec<u8>), SwarmError> {
+    pub(crate) async fn record(&self, name: &str) -> Result<(ResolvedIpnsName, Vec<u8>), SwarmError> {
         let id = parse_id(name).ok_or_else(|| Invalid.because(format!("{name:?} is no IPNS name such as k51…")))?;
         // A signed record stays true, so readers get one without a quorum too.
         let consistency =
             if self.node.current_leader().is_some() { Consistency::default() } else { Consistency::Local };
         let mut own = None;
-        if let Some(bound) = Bound::read(&self.node, id, consistency).await? {
+        if let Some(bound) = IndexedBinding::read(&self.node, id, consistency).await? {
             let current = bound.current(&self.node).await?;
             own = self.signer.sign(id, bound.binding, current, self.node.cluster_time()).await?;
         }
         let (ttl, signed) = match own {
             Some(signed) => (signed.record.ttl_left(), signed),
-            None => self.look_up(id, true, Asked::Dht).await?,
+            None => self.look_up(id, true, LookupScope::Dht).await?,
         };
-        Ok((Resolved::new(signed.record.value, ttl), signed.bytes))
+        Ok((ResolvedIpnsName::new(signed.record.value, ttl), signed.bytes))
     }
 
-    pub(crate) async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<Resolved, SwarmError> {
-        let mut resolved = Resolved::new(format!("/ipns/{name}"), Duration::MAX);
+    pub(crate) async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<ResolvedIpnsName, SwarmError> {
+        let mut resolved = ResolvedIpnsName::new(format!("/ipns/{name}"), Duration::MAX);
         for _ in 0..DEPTH_MAX {
             let Some(below) = resolved.path.strip_prefix("/ipns/") else { break };
             let (name, rest) = below.split_at(below.find('/').unwrap_or(below.len()));
@@ -92,7 +92,7 @@ impl Resolver {
                 Some(id) => self.of_key(id, may_be_cached).await?,
                 None => self.of_domain(name, may_be_cached).await?,
             };
-            resolved = Resolved::new(format!("{}{rest}", step.path.trim_end_matches('/')), resolved.ttl.min(step.ttl));
+            resolved = ResolvedIpnsName::new(format!("{}{rest}", step.path.trim_end_matches('/')), resolved.ttl.min(step.ttl));
         }
         if resolved.path.starts_with("/ipfs/") && is_path(&resolved.path) {
             return Ok(resolved);
@@ -100,21 +100,21 @@ impl Resolver {
         Err(Absent.because(format!("{name} leads to no path under /ipfs/ within {DEPTH_MAX} names")))
     }
 
-    async fn of_key(&self, id: PeerId, may_be_cached: bool) -> Result<Resolved, SwarmError> {
+    async fn of_key(&self, id: PeerId, may_be_cached: bool) -> Result<ResolvedIpnsName, SwarmError> {
         let consistency = if may_be_cached { Consistency::default() } else { Consistency::Linearizable };
-        if let Some(bound) = Bound::read(&self.node, id, consistency).await? {
-            return Ok(Resolved::new(bound.current(&self.node).await?.value, bound.binding.ttl()));
+        if let Some(bound) = IndexedBinding::read(&self.node, id, consistency).await? {
+            return Ok(ResolvedIpnsName::new(bound.current(&self.node).await?.value, bound.binding.ttl()));
         }
         if self.routings.is_empty() {
             return Err(
                 Off.because("the names of others resolve only with swarm_bootstrap or swarm_routers in blockraft.toml")
             );
         }
-        let (ttl, signed) = self.look_up(id, may_be_cached, Asked::All).await?;
-        Ok(Resolved::new(signed.record.value, ttl))
+        let (ttl, signed) = self.look_up(id, may_be_cached, LookupScope::All).await?;
+        Ok(ResolvedIpnsName::new(signed.record.value, ttl))
     }
 
-    async fn look_up(&self, id: PeerId, may_be_cached: bool, asked: Asked) -> Found {
+    async fn look_up(&self, id: PeerId, may_be_cached: bool, asked: LookupScope) -> ResolvedRecord {
         // A running lookup may have begun before the change that this reader expects.
         if !may_be_cached {
             return self.ask(id, may_be_cached, asked).await;
@@ -127,12 +127,12 @@ impl Resolver {
         lookup.get_or_init(|| self.ask(id, may_be_cached, asked)).await.clone()
     }
 
-    fn cached(&self, id: PeerId) -> Option<(Duration, Signed)> {
+    fn cached(&self, id: PeerId) -> Option<(Duration, SignedRecord)> {
         let (signed, end) = self.cache.lock().get(&id)?.clone();
         Some((end.checked_duration_since(Instant::now())?, signed))
     }
 
-    fn join(&self, key: (PeerId, Asked)) -> Arc<SharedLookup> {
+    fn join(&self, key: (PeerId, LookupScope)) -> Arc<SharedLookup> {
         let mut running = self.running.lock();
         running.get(&key).and_then(Weak::upgrade).filter(|lookup| !lookup.initialized()).unwrap_or_else(|| {
             let lookup = Arc::default();
@@ -142,15 +142,15 @@ impl Resolver {
         })
     }
 
-    async fn ask(&self, id: PeerId, may_be_cached: bool, asked: Asked) -> Found {
-        let is_asked = |routing: &Routing| asked == Asked::All || routing.is_dht();
+    async fn ask(&self, id: PeerId, may_be_cached: bool, asked: LookupScope) -> ResolvedRecord {
+        let is_asked = |routing: &RecordRouting| asked == LookupScope::All || routing.is_dht();
         let lookups = self.routings.iter().filter(|routing| is_asked(routing)).map(|routing| routing.get(id)).collect();
         let absent = || Absent.because(format!("could not resolve name: found no valid record of {}", ipns_name(id)));
         let found = in_turn(&self.key_lookups, best_of(lookups)).await??.ok_or_else(absent)?;
         // The quickest source may have an older record than the node has seen.
         let seen = self.cache.lock().get(&id).filter(|_| may_be_cached).map(|(seen, _)| seen.clone());
         let seen = seen.filter(|seen| found.record.sequence < seen.record.sequence);
-        let signed = seen.and_then(|seen| Signed::validate(id, &seen.bytes)).unwrap_or(found);
+        let signed = seen.and_then(|seen| SignedRecord::validate(id, &seen.bytes)).unwrap_or(found);
         let ttl = signed.record.ttl_left().min(CACHE_TIME_MAX);
         let (mut cache, now) = (self.cache.lock(), Instant::now());
         if CACHED_MAX <= cache.len() {
@@ -162,7 +162,7 @@ impl Resolver {
         Ok((ttl, signed))
     }
 
-    async fn of_domain(&self, domain: &str, may_be_cached: bool) -> Result<Resolved, SwarmError> {
+    async fn of_domain(&self, domain: &str, may_be_cached: bool) -> Result<ResolvedIpnsName, SwarmError> {
         if !is_domain(domain) {
             return Err(Invalid.because(format!("{domain:?} is neither an IPNS name such as k51… nor a domain")));
         }
@@ -181,7 +181,7 @@ impl Resolver {
             }
         })?;
         let link = chosen_link(&links).ok_or_else(absent)?;
-        Ok(Resolved::new(link, end.saturating_duration_since(std::time::Instant::now())))
+        Ok(ResolvedIpnsName::new(link, end.saturating_duration_since(std::time::Instant::now())))
     }
 }
 

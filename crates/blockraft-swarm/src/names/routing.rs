@@ -16,18 +16,18 @@ use futures::stream::{FuturesUnordered, StreamExt};
 use libp2p::PeerId;
 use tokio::time::sleep;
 
-use crate::host::Host;
-use crate::names::record::{Signed, dht_key};
-use crate::routers::Router;
+use crate::host::SwarmHost;
+use crate::names::record::{SignedRecord, dht_key};
+use crate::routers::DelegatedRouter;
 
 #[derive(Clone, Debug)]
-pub(crate) enum Routing {
-    Dht(Box<Host>),
-    Router(Arc<Router>),
+pub(crate) enum RecordRouting {
+    Dht(Box<SwarmHost>),
+    Router(Arc<DelegatedRouter>),
 }
 
-impl Routing {
-    pub(crate) fn all(dht: Option<&Host>, routers: &[Arc<Router>]) -> Arc<[Self]> {
+impl RecordRouting {
+    pub(crate) fn all(dht: Option<&SwarmHost>, routers: &[Arc<DelegatedRouter>]) -> Arc<[Self]> {
         let dht = dht.map(|host| Self::Dht(Box::new(host.clone())));
         dht.into_iter().chain(routers.iter().cloned().map(Self::Router)).collect()
     }
@@ -42,15 +42,15 @@ impl Routing {
     }
 
     /// The valid records of a name.
-    pub(crate) async fn get(&self, id: PeerId) -> Result<Vec<Signed>, SwarmError> {
+    pub(crate) async fn get(&self, id: PeerId) -> Result<Vec<SignedRecord>, SwarmError> {
         match self {
             Self::Dht(host) => {
-                let found = host.get(dht_key(id), |bytes| Signed::validate(id, bytes)).await;
+                let found = host.get(dht_key(id), |bytes| SignedRecord::validate(id, bytes)).await;
                 found.map_err(|_| Unreachable.because("no peer of the DHT answers: check swarm_bootstrap"))
             }
             Self::Router(router) => {
                 let found = router.get_record(id).await.map_err(|reason| unreachable(router, &reason))?;
-                Ok(found.and_then(|bytes| Signed::validate(id, &bytes)).into_iter().collect())
+                Ok(found.and_then(|bytes| SignedRecord::validate(id, &bytes)).into_iter().collect())
             }
         }
     }
@@ -74,15 +74,15 @@ impl Routing {
 
 /// The best record of look-ups that run side by side. Without a record, any failure is the result.
 pub(crate) async fn best_of(
-    mut lookups: FuturesUnordered<impl Future<Output = Result<Vec<Signed>, SwarmError>>>,
-) -> Result<Option<Signed>, SwarmError> {
+    mut lookups: FuturesUnordered<impl Future<Output = Result<Vec<SignedRecord>, SwarmError>>>,
+) -> Result<Option<SignedRecord>, SwarmError> {
     let mut failure = None;
     while let Some(found) = lookups.next().await {
         match found {
             Ok(found) if found.is_empty() => {}
             Ok(found) => {
                 let later: Vec<_> = lookups.take_until(sleep(GRACE)).collect().await;
-                return Ok(Signed::best(later.into_iter().flatten().flatten().chain(found)));
+                return Ok(SignedRecord::best(later.into_iter().flatten().flatten().chain(found)));
             }
             Err(error) => failure = Some(error),
         }
@@ -90,7 +90,7 @@ pub(crate) async fn best_of(
     failure.map_or(Ok(None), Err)
 }
 
-fn unreachable(router: &Router, reason: &str) -> SwarmError {
+fn unreachable(router: &DelegatedRouter, reason: &str) -> SwarmError {
     Unreachable.because(format!("{}: {reason}; check swarm_routers", router.name()))
 }
 

@@ -13,25 +13,25 @@ use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-use crate::names::binding::{Binding, Current};
-use crate::names::keys::Keys;
-use crate::names::record::Signed;
+use crate::names::binding::{NameBinding, CurrentNameValue};
+use crate::names::keys::KeyStore;
+use crate::names::record::SignedRecord;
 
 /// Strangers may ask, so each key is read, and each value signed, once in [`REUSE_TIME`].
 #[derive(Debug)]
-pub(crate) struct Signer {
-    keys: Arc<Keys>,
-    recent: Arc<Mutex<Recent>>,
+pub(crate) struct RecordSigner {
+    keys: Arc<KeyStore>,
+    recent: Arc<Mutex<SignerCache>>,
 }
 
 #[derive(Debug, Default)]
-struct Recent {
+struct SignerCache {
     read: Option<Instant>,
-    keys: HashMap<PeerId, (Keypair, Option<Signed>)>,
+    keys: HashMap<PeerId, (Keypair, Option<SignedRecord>)>,
 }
 
-impl Signer {
-    pub(crate) fn new(keys: Arc<Keys>) -> Self {
+impl RecordSigner {
+    pub(crate) fn new(keys: Arc<KeyStore>) -> Self {
         Self { keys, recent: Arc::default() }
     }
 
@@ -39,10 +39,10 @@ impl Signer {
     pub(crate) async fn sign(
         &self,
         id: PeerId,
-        binding: Binding,
-        now: Current,
+        binding: NameBinding,
+        now: CurrentNameValue,
         time: ClusterTime,
-    ) -> Result<Option<Signed>, SwarmError> {
+    ) -> Result<Option<SignedRecord>, SwarmError> {
         let (keys, mut recent) = (Arc::clone(&self.keys), Arc::clone(&self.recent).lock_owned().await);
         let signing = spawn_blocking(move || {
             if keys.take_change() || recent.read.is_none_or(|read| REUSE_TIME <= read.elapsed()) {

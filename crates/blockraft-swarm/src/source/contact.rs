@@ -11,26 +11,26 @@ use libp2p::{Multiaddr, PeerId};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use crate::bitswap::asking::{CLOSED, Miss, ask};
-use crate::bitswap::wants::{Received, Wanted};
-use crate::candidates::Candidates;
-use crate::routers::Router;
-use crate::supplier::Supplier;
+use crate::bitswap::asking::{CLOSED, FetchFailure, ask};
+use crate::bitswap::wants::{ReceivedBlock, WantType};
+use crate::candidates::SupplierCandidates;
+use crate::routers::DelegatedRouter;
+use crate::supplier::BlockSupplier;
 
 #[derive(Debug)]
-pub(super) struct Contact {
-    candidates: Arc<Candidates>,
+pub(super) struct PeerSupplier {
+    candidates: Arc<SupplierCandidates>,
     id: PeerId,
     /// `None` for a peer that is asked only while it is connected.
     addresses: Mutex<Option<Vec<Multiaddr>>>,
     /// Held during a dial. The last failure, which all who have waited for that dial share.
-    dialling: tokio::sync::Mutex<Option<(Instant, Miss)>>,
+    dialling: tokio::sync::Mutex<Option<(Instant, FetchFailure)>>,
     /// Whether the last block came over a connection that the peer had dialled.
     has_dialled_in: Mutex<bool>,
 }
 
-impl Contact {
-    pub(super) fn new(candidates: Arc<Candidates>, id: PeerId) -> Self {
+impl PeerSupplier {
+    pub(super) fn new(candidates: Arc<SupplierCandidates>, id: PeerId) -> Self {
         let (addresses, dialling, has_dialled_in) = Default::default();
         Self { candidates, id, addresses, dialling, has_dialled_in }
     }
@@ -46,24 +46,24 @@ impl Contact {
         }
     }
 
-    async fn dial(&self) -> Result<(), Miss> {
+    async fn dial(&self) -> Result<(), FetchFailure> {
         let (begun, mut failure) = (Instant::now(), self.dialling.lock().await);
         if let Some((_, miss)) = failure.as_ref().filter(|(at, _)| begun <= *at) {
             return Err(miss.clone());
         }
-        let addresses = self.addresses.lock().clone().ok_or_else(|| Miss::Failed(CLOSED.to_owned()))?;
+        let addresses = self.addresses.lock().clone().ok_or_else(|| FetchFailure::Failed(CLOSED.to_owned()))?;
         let delay = if addresses.is_empty() { Duration::ZERO } else { ROUTERS_AFTER };
         let routers = self.candidates.finders.iter().filter_map(|finder| finder.router.as_deref());
         let by_routers = join_all(routers.map(|router| self.dial_by(router, delay)));
         let (Err(reason), _) = join(self.candidates.host.reach(self.id, addresses), by_routers).await else {
             return Ok(());
         };
-        let miss = Miss::Failed(if *self.has_dialled_in.lock() { LEFT.to_owned() } else { reason });
+        let miss = FetchFailure::Failed(if *self.has_dialled_in.lock() { LEFT.to_owned() } else { reason });
         *failure = Some((Instant::now(), miss.clone()));
         Err(miss)
     }
 
-    async fn dial_by(&self, router: &Router, delay: Duration) {
+    async fn dial_by(&self, router: &DelegatedRouter, delay: Duration) {
         sleep(delay).await;
         let addresses = router.addresses(self.id).await.unwrap_or_default();
         if !addresses.is_empty() {
@@ -74,7 +74,7 @@ impl Contact {
 }
 
 #[async_trait]
-impl Supplier for Contact {
+impl BlockSupplier for PeerSupplier {
     fn name(&self) -> String {
         self.id.to_string()
     }
@@ -83,7 +83,7 @@ impl Supplier for Contact {
         WANTS_MAX
     }
 
-    async fn reach(&self) -> Result<(), Miss> {
+    async fn reach(&self) -> Result<(), FetchFailure> {
         if self.candidates.host.exchange.peer(self.id).is_some() {
             return Ok(());
         }
@@ -94,8 +94,8 @@ impl Supplier for Contact {
         }
     }
 
-    async fn ask(&self, cid: &Cid, first: Wanted) -> Result<Received, Miss> {
-        let peer = self.candidates.host.exchange.peer(self.id).ok_or_else(|| Miss::Failed(CLOSED.to_owned()))?;
+    async fn ask(&self, cid: &Cid, first: WantType) -> Result<ReceivedBlock, FetchFailure> {
+        let peer = self.candidates.host.exchange.peer(self.id).ok_or_else(|| FetchFailure::Failed(CLOSED.to_owned()))?;
         let received = ask(&peer, cid, first).await?;
         self.learn((!peer.is_inbound).then(|| peer.address.clone()));
         *self.has_dialled_in.lock() = peer.is_inbound;

@@ -10,39 +10,39 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::bitswap::wants::Received;
-use crate::source::schedule::{Answer, NeedId, Question, Schedule, Standing};
-use crate::supplier::Supplier;
+use crate::bitswap::wants::ReceivedBlock;
+use crate::source::schedule::{SupplierResponse, NeedId, SupplierRequest, FetchSchedule, SupplierRetention};
+use crate::supplier::BlockSupplier;
 
 #[derive(Debug, Default)]
-pub(crate) struct Dispatch {
-    pub(super) schedule: Mutex<Schedule>,
+pub(crate) struct FetchDispatcher {
+    pub(super) schedule: Mutex<FetchSchedule>,
     changed: Notify,
     /// The blocks for which more suppliers are needed.
     pub(crate) unsupplied: watch::Sender<Vec<Cid>>,
 }
 
 /// Ends a need when its waiter leaves.
-struct Waiting<'a>(&'a Dispatch, NeedId);
+struct WaiterGuard<'a>(&'a FetchDispatcher, NeedId);
 
-impl Dispatch {
+impl FetchDispatcher {
     /// Waits until a supplier has sent the block.
-    pub(crate) async fn get(&self, cid: &Cid) -> Received {
+    pub(crate) async fn get(&self, cid: &Cid) -> ReceivedBlock {
         let (reply, received) = oneshot::channel();
-        let _waiting = Waiting(self, self.schedule.lock().add(cid.clone(), reply));
+        let _waiting = WaiterGuard(self, self.schedule.lock().add(cid.clone(), reply));
         self.changed.notify_one();
         received.await.expect("a need ends only with its block or its waiter")
     }
 
-    pub(crate) fn offer(&self, supplier: Arc<dyn Supplier>, standing: Standing) {
+    pub(crate) fn offer(&self, supplier: Arc<dyn BlockSupplier>, standing: SupplierRetention) {
         self.schedule.lock().offer(supplier, standing);
         self.changed.notify_one();
     }
 
     /// Offers a supplier that is asked at once, even if it has just failed.
-    pub(super) fn offer_anew(&self, supplier: Arc<dyn Supplier>) {
+    pub(super) fn offer_anew(&self, supplier: Arc<dyn BlockSupplier>) {
         let mut schedule = self.schedule.lock();
-        if let Some(lane) = schedule.offer(supplier, Standing::Kept) {
+        if let Some(lane) = schedule.offer(supplier, SupplierRetention::Kept) {
             schedule.revive(lane);
         }
         self.changed.notify_one();
@@ -71,7 +71,7 @@ impl Dispatch {
             };
             while let Some((question, answer)) = answered {
                 if let Some(end) = self.schedule.lock().settle(&question, answer) {
-                    let Question { supplier, lane, .. } = question;
+                    let SupplierRequest { supplier, lane, .. } = question;
                     paused.push(timeout_at(end, async move { supplier.returned().map(|()| lane).await }));
                 }
                 answered = open.next().now_or_never().flatten();
@@ -80,7 +80,7 @@ impl Dispatch {
     }
 }
 
-async fn ask(question: Question) -> (Question, Answer) {
+async fn ask(question: SupplierRequest) -> (SupplierRequest, SupplierResponse) {
     let asking = async {
         question.supplier.reach().await?;
         let begun = Instant::now();
@@ -90,7 +90,7 @@ async fn ask(question: Question) -> (Question, Answer) {
     (question, answer)
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
         self.0.schedule.lock().remove(self.1);
     }

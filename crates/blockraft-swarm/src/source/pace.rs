@@ -5,7 +5,7 @@ use core::time::Duration;
 use tokio::time::Instant;
 
 #[derive(Debug)]
-pub(super) struct Pace {
+pub(super) struct SupplierRate {
     /// The shortest time from an order to its block.
     latency: Duration,
     /// The time that each waiting order adds, as a moving mean.
@@ -17,7 +17,7 @@ pub(super) struct Pace {
     window_max: u32,
 }
 
-impl Pace {
+impl SupplierRate {
     pub(super) fn new(wants_max: usize) -> Self {
         let (window_max, due) = (u32::try_from(wants_max).unwrap_or(u32::MAX), Instant::now());
         Self { latency: LATENCY_MAX, gap: Duration::ZERO, due, orders: 0, window: FIRST_WINDOW, window_max }

@@ -13,16 +13,16 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::bitswap::asking::Miss;
-use crate::bitswap::wants::{Received, Wanted};
-use crate::source::pace::Pace;
-use crate::supplier::Supplier;
+use crate::bitswap::asking::FetchFailure;
+use crate::bitswap::wants::{ReceivedBlock, WantType};
+use crate::source::pace::SupplierRate;
+use crate::supplier::BlockSupplier;
 
 #[derive(Debug, Default)]
-pub(super) struct Schedule {
+pub(super) struct FetchSchedule {
     /// The oldest first.
-    needs: BTreeMap<NeedId, Need>,
-    lanes: BTreeMap<LaneId, Lane>,
+    needs: BTreeMap<NeedId, NeededBlock>,
+    lanes: BTreeMap<LaneId, SupplierLane>,
     last_id: u64,
 }
 
@@ -33,55 +33,55 @@ pub(super) struct NeedId(u64);
 pub(super) struct LaneId(u64);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum SupplierRetention {
     /// Named by a client or the operator, or has sent a block. Asked again after each failure.
     Kept,
     /// After a failure, asked only once it is offered again. Gives way to new suppliers.
     Passing,
 }
 
-/// An order, or with [`Wanted::Presence`] a probe.
+/// An order, or with [`WantType::Presence`] a probe.
 #[derive(Debug)]
-pub(super) struct Question {
+pub(super) struct SupplierRequest {
     need: NeedId,
     pub(super) lane: LaneId,
     pub(super) cid: Cid,
-    pub(super) supplier: Arc<dyn Supplier>,
-    pub(super) wanted: Wanted,
+    pub(super) supplier: Arc<dyn BlockSupplier>,
+    pub(super) wanted: WantType,
     /// Cancelled when the answer is of no use any more.
     pub(super) needless: CancellationToken,
 }
 
 /// A block with the time that it took, or a miss. `None` for a question that became needless.
-pub(super) type Answer = Option<Result<(Received, Duration), Miss>>;
+pub(super) type SupplierResponse = Option<Result<(ReceivedBlock, Duration), FetchFailure>>;
 
 /// A block that the fetch waits for.
 #[derive(Debug)]
-struct Need {
+struct NeededBlock {
     cid: Cid,
-    reply: oneshot::Sender<Received>,
+    reply: oneshot::Sender<ReceivedBlock>,
     ended: CancellationToken,
     begun: Instant,
     sought_since: Option<Instant>,
     /// The open questions, the oldest first.
-    open: Vec<(LaneId, Wanted, Instant)>,
+    open: Vec<(LaneId, WantType, Instant)>,
     misses: BTreeMap<LaneId, Backoff>,
 }
 
 /// A supplier within one fetch.
 #[derive(Debug)]
-struct Lane {
+struct SupplierLane {
     id: String,
-    supplier: Arc<dyn Supplier>,
-    standing: Standing,
-    state: State,
-    pace: Pace,
+    supplier: Arc<dyn BlockSupplier>,
+    standing: SupplierRetention,
+    state: SupplierState,
+    pace: SupplierRate,
     probes: usize,
     /// One at first, since all suppliers may send the same blocks. One after a failed order too.
     probes_max: usize,
     /// The end of a [rest](REST).
     rested: Instant,
-    last_miss: Option<Miss>,
+    last_miss: Option<FetchFailure>,
     after_failure: Backoff,
     /// For probes with blocks that aren't sought.
     scouting: Backoff,
@@ -90,7 +90,7 @@ struct Lane {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum SupplierState {
     Unproven,
     Delivering,
     Dormant,
@@ -102,42 +102,42 @@ pub(super) struct Backoff {
     pub(super) until: Instant,
 }
 
-impl Schedule {
-    pub(super) fn add(&mut self, cid: Cid, reply: oneshot::Sender<Received>) -> NeedId {
+impl FetchSchedule {
+    pub(super) fn add(&mut self, cid: Cid, reply: oneshot::Sender<ReceivedBlock>) -> NeedId {
         let (ended, sought_since, open, misses) = Default::default();
         self.last_id += 1;
         let id = NeedId(self.last_id);
-        self.needs.insert(id, Need { cid, reply, ended, begun: Instant::now(), sought_since, open, misses });
+        self.needs.insert(id, NeededBlock { cid, reply, ended, begun: Instant::now(), sought_since, open, misses });
         id
     }
 
     /// Ends a need with its orders, and returns the way to its waiter.
-    pub(super) fn remove(&mut self, id: NeedId) -> Option<oneshot::Sender<Received>> {
+    pub(super) fn remove(&mut self, id: NeedId) -> Option<oneshot::Sender<ReceivedBlock>> {
         let need = self.needs.remove(&id)?;
         need.ended.cancel();
         Some(need.reply)
     }
 
     /// Adds a supplier, or wakes a known one. `None` if there is no place.
-    pub(super) fn offer(&mut self, supplier: Arc<dyn Supplier>, standing: Standing) -> Option<LaneId> {
+    pub(super) fn offer(&mut self, supplier: Arc<dyn BlockSupplier>, standing: SupplierRetention) -> Option<LaneId> {
         let name = supplier.id();
         if let Some((id, lane)) = self.lanes.iter_mut().find(|(_, lane)| lane.id == name) {
-            if lane.state == State::Dormant {
-                lane.state = State::Unproven;
+            if lane.state == SupplierState::Dormant {
+                lane.state = SupplierState::Unproven;
             }
-            if standing == Standing::Kept {
+            if standing == SupplierRetention::Kept {
                 lane.standing = standing;
             }
             return Some(*id);
         }
-        if LANES_MAX <= self.lanes.len() && standing == Standing::Passing {
-            let idle = self.lanes.iter().filter(|(_, lane)| lane.standing == Standing::Passing && lane.probes == 0);
-            let useless = *idle.min_by_key(|(_, lane)| lane.state != State::Dormant)?.0;
+        if LANES_MAX <= self.lanes.len() && standing == SupplierRetention::Passing {
+            let idle = self.lanes.iter().filter(|(_, lane)| lane.standing == SupplierRetention::Passing && lane.probes == 0);
+            let useless = *idle.min_by_key(|(_, lane)| lane.state != SupplierState::Dormant)?.0;
             self.lanes.remove(&useless);
             self.forget_misses(useless);
         }
         self.last_id += 1;
-        self.lanes.insert(LaneId(self.last_id), Lane::new(supplier, standing));
+        self.lanes.insert(LaneId(self.last_id), SupplierLane::new(supplier, standing));
         Some(LaneId(self.last_id))
     }
 
@@ -156,7 +156,7 @@ impl Schedule {
     }
 
     /// The questions to ask now. Each must be [settled](Self::settle).
-    pub(super) fn questions(&mut self) -> Vec<Question> {
+    pub(super) fn questions(&mut self) -> Vec<SupplierRequest> {
         let now = Instant::now();
         let mut questions = self.orders(now);
         let is_seeking = self.needs.values().any(|need| need.sought_since.is_some());
@@ -168,14 +168,14 @@ impl Schedule {
             if places == 0 || !(is_seeking || scouts) {
                 continue;
             }
-            let is_due = |need: &Need| {
-                let is_unproven = lane.state == State::Unproven;
+            let is_due = |need: &NeededBlock| {
+                let is_unproven = lane.state == SupplierState::Unproven;
                 !need.is_open_at(*id) && need.misses.get(id).map_or(is_unproven, |miss| miss.until <= now)
             };
             let due = self.needs.iter_mut().filter(|(_, need)| is_due(need));
             let (mut chosen, mut others): (Vec<_>, Vec<_>) = due.partition(|(_, need)| need.sought_since.is_some());
             chosen.sort_by_key(|(_, need)| need.misses.get(id).map(|miss| miss.until));
-            if is_large && lane.standing == Standing::Passing && chosen.len() < places {
+            if is_large && lane.standing == SupplierRetention::Passing && chosen.len() < places {
                 lane.rested = now + REST;
             }
             chosen.truncate(places);
@@ -183,19 +183,19 @@ impl Schedule {
                 lane.scouting.extend(now, PAUSE_MAX);
                 chosen.push(newest);
             }
-            questions.extend(chosen.into_iter().map(|need| ask(need, (*id, &mut *lane), Wanted::Presence, now)));
+            questions.extend(chosen.into_iter().map(|need| ask(need, (*id, &mut *lane), WantType::Presence, now)));
         }
         questions
     }
 
-    fn orders(&mut self, now: Instant) -> Vec<Question> {
-        let delivering = self.lanes.iter_mut().filter(|(_, lane)| lane.state == State::Delivering);
+    fn orders(&mut self, now: Instant) -> Vec<SupplierRequest> {
+        let delivering = self.lanes.iter_mut().filter(|(_, lane)| lane.state == SupplierState::Delivering);
         let (mut lanes, mut orders): (Vec<_>, _) = (delivering.map(|(id, lane)| (*id, lane)).collect(), Vec::new());
         for (id, need) in self.needs.iter_mut().filter(|(_, need)| need.last_order().is_none()) {
             let is_sought = !lanes.iter().any(|(lane, _)| need.is_new_to(*lane));
             need.sought_since = is_sought.then(|| need.sought_since.unwrap_or(now));
             if let Some(lane) = fastest(&mut lanes, need, now) {
-                orders.push(ask((id, need), lane, Wanted::Block, now));
+                orders.push(ask((id, need), lane, WantType::Block, now));
             }
         }
         if lanes.len() < 2 {
@@ -208,22 +208,22 @@ impl Schedule {
             let Some(lane) = fastest(&mut lanes, need, now) else { continue };
             let fast = lane.1.pace.forecast(now);
             if 2 * fast + JITTER <= now - since && slow.is_none_or(|slow| fast < slow) {
-                orders.push(ask((id, need), lane, Wanted::Block, now));
+                orders.push(ask((id, need), lane, WantType::Block, now));
             }
         }
         orders
     }
 
     /// Takes an answer. Returns the end of a pause that begins for the supplier.
-    pub(super) fn settle(&mut self, question: &Question, answer: Answer) -> Option<Instant> {
+    pub(super) fn settle(&mut self, question: &SupplierRequest, answer: SupplierResponse) -> Option<Instant> {
         let (now, lane) = (Instant::now(), self.lanes.get_mut(&question.lane)?);
         let mut need = self.needs.get_mut(&question.need);
         if let Some(need) = &mut need {
             need.open.retain(|(lane, ..)| *lane != question.lane);
         }
         match question.wanted {
-            Wanted::Block => lane.pace.end(),
-            Wanted::Presence => lane.probes -= 1,
+            WantType::Block => lane.pace.end(),
+            WantType::Presence => lane.probes -= 1,
         }
         match answer {
             None => lane.pace.overtaken(now),
@@ -246,7 +246,7 @@ impl Schedule {
 
     /// Whether an order may soon be late enough for another supplier.
     pub(super) fn is_racing(&self) -> bool {
-        let delivering = self.lanes.values().filter(|lane| lane.state == State::Delivering);
+        let delivering = self.lanes.values().filter(|lane| lane.state == SupplierState::Delivering);
         1 < delivering.count() && self.lanes.values().any(|lane| lane.pace.is_busy())
     }
 
@@ -269,9 +269,9 @@ impl Schedule {
         let oldest = self.needs.values().next().filter(|need| SLOW_AFTER <= need.begun.elapsed());
         let need = self.needs.values().find(|need| need.sought_since.is_some()).or(oldest)?;
         let mut lanes: Vec<_> = self.lanes.iter().collect();
-        lanes.sort_by_key(|(_, lane)| lane.standing != Standing::Kept);
+        lanes.sort_by_key(|(_, lane)| lane.standing != SupplierRetention::Kept);
         let lines = lanes.into_iter().map(move |(id, lane)| {
-            let applies = need.misses.contains_key(id) || lane.state != State::Delivering;
+            let applies = need.misses.contains_key(id) || lane.state != SupplierState::Delivering;
             let miss = lane.last_miss.as_ref().filter(|_| applies).map(ToString::to_string);
             format!("{}: {}", lane.supplier.name(), miss.as_deref().unwrap_or(NO_ANSWER))
         });
@@ -279,28 +279,28 @@ impl Schedule {
     }
 }
 
-fn fastest<'a>(lanes: &'a mut [(LaneId, &mut Lane)], need: &Need, now: Instant) -> Option<(LaneId, &'a mut Lane)> {
+fn fastest<'a>(lanes: &'a mut [(LaneId, &mut SupplierLane)], need: &NeededBlock, now: Instant) -> Option<(LaneId, &'a mut SupplierLane)> {
     let free = lanes.iter_mut().filter(|(id, lane)| lane.pace.has_place() && need.is_new_to(*id));
     free.min_by_key(|(_, lane)| lane.pace.forecast(now)).map(|(id, lane)| (*id, &mut **lane))
 }
 
-fn ask((id, need): (&NeedId, &mut Need), (at, lane): (LaneId, &mut Lane), wanted: Wanted, now: Instant) -> Question {
+fn ask((id, need): (&NeedId, &mut NeededBlock), (at, lane): (LaneId, &mut SupplierLane), wanted: WantType, now: Instant) -> SupplierRequest {
     need.open.push((at, wanted, now));
     let needless = match wanted {
-        Wanted::Block => {
+        WantType::Block => {
             lane.pace.begin(now);
             need.ended.clone()
         }
         // A late answer still shows that the supplier has the content.
-        Wanted::Presence => {
+        WantType::Presence => {
             lane.probes += 1;
             CancellationToken::new()
         }
     };
-    Question { need: *id, lane: at, cid: need.cid.clone(), supplier: Arc::clone(&lane.supplier), wanted, needless }
+    SupplierRequest { need: *id, lane: at, cid: need.cid.clone(), supplier: Arc::clone(&lane.supplier), wanted, needless }
 }
 
-impl Need {
+impl NeededBlock {
     fn is_open_at(&self, id: LaneId) -> bool {
         self.open.iter().any(|(lane, ..)| *lane == id)
     }
@@ -310,15 +310,15 @@ impl Need {
     }
 
     fn last_order(&self) -> Option<(LaneId, Instant)> {
-        self.open.iter().rfind(|(_, wanted, _)| *wanted == Wanted::Block).map(|(lane, _, since)| (*lane, *since))
+        self.open.iter().rfind(|(_, wanted, _)| *wanted == WantType::Block).map(|(lane, _, since)| (*lane, *since))
     }
 }
 
-impl Lane {
-    fn new(supplier: Arc<dyn Supplier>, standing: Standing) -> Self {
+impl SupplierLane {
+    fn new(supplier: Arc<dyn BlockSupplier>, standing: SupplierRetention) -> Self {
         let (probes, last_miss, after_failure, scouting) = Default::default();
-        let (id, pace, next_repeat) = (supplier.id(), Pace::new(supplier.wants_max()), Instant::now());
-        let (state, probes_max, rested) = (State::Unproven, 1, Instant::now());
+        let (id, pace, next_repeat) = (supplier.id(), SupplierRate::new(supplier.wants_max()), Instant::now());
+        let (state, probes_max, rested) = (SupplierState::Unproven, 1, Instant::now());
         Self {
             id,
             supplier,
@@ -336,17 +336,17 @@ impl Lane {
     }
 
     fn places_for_probes(&self, now: Instant) -> usize {
-        if self.state == State::Dormant || now < self.after_failure.until.max(self.rested) {
+        if self.state == SupplierState::Dormant || now < self.after_failure.until.max(self.rested) {
             return 0;
         }
         self.probes_max.saturating_sub(self.probes)
     }
 
-    fn delivered(&mut self, wanted: Wanted, took: Duration, now: Instant) {
-        (self.state, self.standing, self.after_failure) = (State::Delivering, Standing::Kept, Backoff::default());
+    fn delivered(&mut self, wanted: WantType, took: Duration, now: Instant) {
+        (self.state, self.standing, self.after_failure) = (SupplierState::Delivering, SupplierRetention::Kept, Backoff::default());
         match wanted {
-            Wanted::Block => self.pace.delivered(took, now),
-            Wanted::Presence => self.pace.probed(took),
+            WantType::Block => self.pace.delivered(took, now),
+            WantType::Presence => self.pace.probed(took),
         }
     }
 
@@ -358,16 +358,16 @@ impl Lane {
         }
     }
 
-    fn missed(&mut self, wanted: Wanted, miss: Miss, now: Instant) -> Option<Instant> {
+    fn missed(&mut self, wanted: WantType, miss: FetchFailure, now: Instant) -> Option<Instant> {
         self.probes_max = PROBES_MAX;
-        if *self.last_miss.insert(miss) == Miss::Absent {
+        if *self.last_miss.insert(miss) == FetchFailure::Absent {
             return None;
         }
         // Some suppliers are silent about a block that they lack, so a failed probe ends no orders.
-        if self.standing == Standing::Passing {
-            self.state = State::Dormant;
-        } else if wanted == Wanted::Block {
-            (self.state, self.probes_max) = (State::Unproven, 1);
+        if self.standing == SupplierRetention::Passing {
+            self.state = SupplierState::Dormant;
+        } else if wanted == WantType::Block {
+            (self.state, self.probes_max) = (SupplierState::Unproven, 1);
             self.pace.failed();
         }
         (self.after_failure.until <= now).then(|| {

@@ -22,33 +22,33 @@ use reqwest::Url;
 use tokio::time::{Instant, sleep};
 
 use crate::address::PeerAddress;
-use crate::candidates::{Candidates, Finder};
-use crate::providers::{Provider, Selection};
-use crate::routers::Router;
-use crate::source::contact::Contact;
-use crate::source::dispatch::Dispatch;
-use crate::source::schedule::{Backoff, NO_ANSWER, Standing};
-use crate::supplier::Site;
+use crate::candidates::{SupplierCandidates, ProviderFinder};
+use crate::providers::{Provider, ProviderSelection};
+use crate::routers::DelegatedRouter;
+use crate::source::contact::PeerSupplier;
+use crate::source::dispatch::FetchDispatcher;
+use crate::source::schedule::{Backoff, NO_ANSWER, SupplierRetention};
+use crate::supplier::HttpSupplier;
 
 #[derive(Debug)]
-pub(super) struct Search {
-    candidates: Arc<Candidates>,
+pub(super) struct SupplierSearch {
+    candidates: Arc<SupplierCandidates>,
     root: Cid,
-    pub(super) dispatch: Dispatch,
-    contacts: Mutex<HashMap<PeerId, Weak<Contact>>>,
+    pub(super) dispatch: FetchDispatcher,
+    contacts: Mutex<HashMap<PeerId, Weak<PeerSupplier>>>,
     /// The last answer of each finder, by its name.
-    pub(super) findings: Mutex<BTreeMap<String, Finding>>,
+    pub(super) findings: Mutex<BTreeMap<String, FinderResult>>,
 }
 
 /// A finder's last response.
 #[derive(Clone, Debug)]
-pub(super) enum Finding {
+pub(super) enum FinderResult {
     Pending,
     Providers(usize),
     Failed(String),
 }
 
-impl fmt::Display for Finding {
+impl fmt::Display for FinderResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Pending => f.write_str(NO_ANSWER),
@@ -60,14 +60,14 @@ impl fmt::Display for Finding {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Turn {
+enum LookupPhase {
     First,
     Later,
 }
 
-impl Search {
-    pub(super) fn new(candidates: Arc<Candidates>, root: Cid) -> Self {
-        let findings = candidates.finders.iter().map(|finder| (finder.name(), Finding::Pending)).collect();
+impl SupplierSearch {
+    pub(super) fn new(candidates: Arc<SupplierCandidates>, root: Cid) -> Self {
+        let findings = candidates.finders.iter().map(|finder| (finder.name(), FinderResult::Pending)).collect();
         let (dispatch, contacts) = Default::default();
         Self { candidates, root, dispatch, contacts, findings: Mutex::new(findings) }
     }
@@ -87,14 +87,14 @@ impl Search {
         contacts.into_iter().for_each(|contact| self.dispatch.offer_anew(contact));
     }
 
-    pub(super) fn add_site(&self, url: Url, standing: Standing) {
-        self.dispatch.offer(Arc::new(Site { gateway: self.candidates.gateways.open(&url), url }), standing);
+    pub(super) fn add_site(&self, url: Url, standing: SupplierRetention) {
+        self.dispatch.offer(Arc::new(HttpSupplier { gateway: self.candidates.gateways.open(&url), url }), standing);
     }
 
-    fn contact(&self, id: PeerId) -> Arc<Contact> {
+    fn contact(&self, id: PeerId) -> Arc<PeerSupplier> {
         let mut contacts = self.contacts.lock();
         contacts.get(&id).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let contact = Arc::new(Contact::new(Arc::clone(&self.candidates), id));
+            let contact = Arc::new(PeerSupplier::new(Arc::clone(&self.candidates), id));
             contacts.retain(|_, known| 0 < known.strong_count());
             contacts.insert(id, Arc::downgrade(&contact));
             contact
@@ -103,7 +103,7 @@ impl Search {
 
     /// Offers the peers of `swarm connect`. Gateways and other connected peers follow when more suppliers are needed.
     async fn offer_known(&self) {
-        let Candidates { host, gateways, asks_connected, .. } = &*self.candidates;
+        let SupplierCandidates { host, gateways, asks_connected, .. } = &*self.candidates;
         let mut unsupplied = self.dispatch.unsupplied.subscribe();
         loop {
             let needs_more = !unsupplied.borrow().is_empty();
@@ -111,10 +111,10 @@ impl Search {
             peers.retain(|peer| peer.is_chosen.load(Ordering::Relaxed) || (needs_more && *asks_connected));
             peers.sort_by_cached_key(|peer| (!peer.is_chosen.load(Ordering::Relaxed), !peer.is_inbound));
             for peer in peers.into_iter().take(CONNECTED_MAX) {
-                self.dispatch.offer(self.contact(peer.id), Standing::Passing);
+                self.dispatch.offer(self.contact(peer.id), SupplierRetention::Passing);
             }
             for url in gateways.named().iter().filter(|_| needs_more) {
-                self.add_site(url.clone(), Standing::Kept);
+                self.add_site(url.clone(), SupplierRetention::Kept);
             }
             tokio::select! {
                 () = sleep(PERIOD) => {}
@@ -124,7 +124,7 @@ impl Search {
     }
 
     /// Looks the unsupplied blocks up in turns, and the root, since many peers announce only roots.
-    async fn find(&self, finder: &Finder) {
+    async fn find(&self, finder: &ProviderFinder) {
         let (mut unsupplied, mut lookups) = (self.dispatch.unsupplied.subscribe(), FuturesUnordered::new());
         let (mut pauses, mut running) = (HashMap::<Multihash, Backoff>::new(), HashSet::new());
         loop {
@@ -137,7 +137,7 @@ impl Search {
                 let pause = pauses.get(&name);
                 if pause.is_none_or(|pause| pause.until <= Instant::now()) && running.insert(name) {
                     let is_first = pause.is_none() && pauses.len() < LOOKUPS_MAX;
-                    let turn = if is_first { Turn::First } else { Turn::Later };
+                    let turn = if is_first { LookupPhase::First } else { LookupPhase::Later };
                     lookups.push(async move {
                         self.look_up(finder, turn, &cid).await;
                         name
@@ -156,17 +156,17 @@ impl Search {
     }
 
     /// Ends when the block is supplied. Further providers of the root are still of use.
-    async fn look_up(&self, finder: &Finder, turn: Turn, cid: &Cid) {
+    async fn look_up(&self, finder: &ProviderFinder, turn: LookupPhase, cid: &Cid) {
         let mut unsupplied = self.dispatch.unsupplied.subscribe();
         let lookup = async {
-            let places = if turn == Turn::First { &finder.first_lookups } else { &finder.later_lookups };
+            let places = if turn == LookupPhase::First { &finder.first_lookups } else { &finder.later_lookups };
             let place = Arc::clone(places).acquire_owned().await;
             let (found, responses) = match &finder.router {
                 Some(router) => (self.ask_router(router, cid).await, 1),
                 None => self.ask_dht(cid).await,
             };
             // Keeping the place limits the request rate of all stuck fetches together.
-            if turn == Turn::Later {
+            if turn == LookupPhase::Later {
                 self.candidates.host.tasks.spawn(async move {
                     sleep(REST_PER_RESPONSE * responses).await;
                     drop(place);
@@ -179,18 +179,18 @@ impl Search {
             _ = unsupplied.wait_for(|blocks| !blocks.contains(cid)), if *cid != self.root => return,
         };
         let mut findings = self.findings.lock();
-        let finding = findings.entry(finder.name()).or_insert(Finding::Pending);
+        let finding = findings.entry(finder.name()).or_insert(FinderResult::Pending);
         match found {
             // Each change of a report is a write of the cluster.
-            Ok(_) if matches!(*finding, Finding::Providers(1..)) && *cid != self.root => {}
-            Ok(count) => *finding = Finding::Providers(count),
-            Err(reason) => *finding = Finding::Failed(reason),
+            Ok(_) if matches!(*finding, FinderResult::Providers(1..)) && *cid != self.root => {}
+            Ok(count) => *finding = FinderResult::Providers(count),
+            Err(reason) => *finding = FinderResult::Failed(reason),
         }
     }
 
     /// Returns the number of providers.
-    async fn ask_router(&self, router: &Router, cid: &Cid) -> Result<usize, String> {
-        let (mut providers, mut selection) = (router.providers(cid), Selection::default());
+    async fn ask_router(&self, router: &DelegatedRouter, cid: &Cid) -> Result<usize, String> {
+        let (mut providers, mut selection) = (router.providers(cid), ProviderSelection::default());
         while !selection.is_full()
             && let Some(provider) = providers.next().await.transpose()?
         {
@@ -202,7 +202,7 @@ impl Search {
     /// Returns the number of providers, and of responses.
     async fn ask_dht(&self, cid: &Cid) -> (Result<usize, String>, u32) {
         let (host, Some(name)) = (&self.candidates.host, cid.multihash()) else { return (Ok(0), 0) };
-        let (mut answers, mut selection, mut responses) = (host.providers(*name), Selection::default(), 0);
+        let (mut answers, mut selection, mut responses) = (host.providers(*name), ProviderSelection::default(), 0);
         while !selection.is_full()
             && let Some(providers) = answers.next().await
         {
@@ -215,7 +215,7 @@ impl Search {
         (Ok(selection.count()), responses)
     }
 
-    fn add_provider(&self, provider: Provider, selection: &mut Selection) {
+    fn add_provider(&self, provider: Provider, selection: &mut ProviderSelection) {
         let is_own = matches!(provider, Provider::Peer(id, _) if id == self.candidates.host.id);
         if is_own || !selection.admit(&provider, &self.candidates.filter) {
             return;
@@ -224,9 +224,9 @@ impl Search {
             Provider::Peer(id, addresses) => {
                 let contact = self.contact(id);
                 contact.learn(addresses);
-                self.dispatch.offer(contact, Standing::Passing);
+                self.dispatch.offer(contact, SupplierRetention::Passing);
             }
-            Provider::Http(url) => self.add_site(url, Standing::Passing),
+            Provider::Http(url) => self.add_site(url, SupplierRetention::Passing),
         }
     }
 }

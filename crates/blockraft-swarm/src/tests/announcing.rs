@@ -5,27 +5,27 @@ use std::net::TcpListener;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Codec, HashCode, Multihash};
-use blockraft_catalog::{PinId, Vertex};
-use blockraft_node::swarm::{Sharing, SwarmConfig};
+use blockraft_catalog::{PinId, DagNodeId};
+use blockraft_node::swarm::{SharingPolicy, SwarmConfig};
 use blockraft_types::LogIndex;
 use futures::future::join_all;
 use libp2p::{Multiaddr, PeerId};
 use tokio::sync::Barrier;
 
 use crate::address::PeerAddress;
-use crate::announcer::Work;
-use crate::backlog::{Backlog, Key, Rank};
-use crate::bitswap::peer::Peer;
+use crate::announcer::PendingAnnouncements;
+use crate::backlog::{AnnounceBacklog, BacklogKey, AnnouncePriority};
+use crate::bitswap::peer::BitswapPeer;
 use crate::dht::space::point_of;
 use crate::host::dialled_surplus;
-use crate::incomplete::Incomplete;
+use crate::incomplete::IncompletePins;
 use crate::tests::dht_server::DhtServer;
 use crate::tests::member::{Member, unknown, until};
 
 fn announcing(dht: &DhtServer) -> impl Fn(&mut SwarmConfig) {
     |config| {
         dht.join(config);
-        (config.share, config.announce) = (Sharing::Marked, true);
+        (config.share, config.announce) = (SharingPolicy::Marked, true);
     }
 }
 
@@ -127,15 +127,15 @@ async fn servers_whose_connections_break_together_still_get_the_key() {
 
 #[test]
 fn the_newest_roots_overtake_a_running_batch_on_the_free_tracks() {
-    let vertex = |number| Vertex::of(&unknown(number)).unwrap();
-    let key = |number| Key {
+    let vertex = |number| DagNodeId::of(&unknown(number)).unwrap();
+    let key = |number| BacklogKey {
         vertex: vertex(number),
-        rank: Rank::NewRoot,
+        rank: AnnouncePriority::NewRoot,
         has_graph: false,
         new_pin: None,
         is_announced: false,
     };
-    let mut work = Work::default();
+    let mut work = PendingAnnouncements::default();
     work.tracks[0].checked.extend((0..20).map(key));
     work.overtake();
     assert_eq!(work.tracks[0].checked.len(), 20, "without a running batch, they form one");
@@ -224,7 +224,7 @@ async fn a_named_peer_leads_into_the_dht_if_no_bootstrap_peer_does() {
 async fn the_longest_idle_of_too_many_dialled_peers_leave() {
     let mut peers = Vec::new();
     for number in 0..643 {
-        peers.push(Arc::new(Peer::new(PeerId::random(), Multiaddr::empty(), number == 0)));
+        peers.push(Arc::new(BitswapPeer::new(PeerId::random(), Multiaddr::empty(), number == 0)));
         tokio::time::advance(Duration::from_secs(1)).await;
     }
     peers[1].note_use();
@@ -234,18 +234,18 @@ async fn the_longest_idle_of_too_many_dialled_peers_leave() {
 
 #[test]
 fn roots_come_first_and_other_blocks_leave_half_of_the_budget_to_files() {
-    let key = |number, rank| Key {
-        vertex: Vertex::of(&unknown(number)).unwrap(),
+    let key = |number, rank| BacklogKey {
+        vertex: DagNodeId::of(&unknown(number)).unwrap(),
         rank,
         has_graph: true,
         new_pin: None,
         is_announced: false,
     };
-    let mut backlog = Backlog::new(4);
+    let mut backlog = AnnounceBacklog::new(4);
     let ranks =
-        [Rank::Other, Rank::Other, Rank::Other, Rank::Entry, Rank::Entry, Rank::Entry, Rank::OldRoot, Rank::NewRoot];
+        [AnnouncePriority::Other, AnnouncePriority::Other, AnnouncePriority::Other, AnnouncePriority::Entry, AnnouncePriority::Entry, AnnouncePriority::Entry, AnnouncePriority::OldRoot, AnnouncePriority::NewRoot];
     (0..).zip(ranks).for_each(|(number, rank)| backlog.push(key(number, rank)));
-    backlog.push(key(3, Rank::Entry));
+    backlog.push(key(3, AnnouncePriority::Entry));
     assert_eq!(backlog.left_out, 2);
     let expected = [7, 6, 3, 4, 0, 1].map(|number| key(number, ranks[number as usize]));
     assert_eq!(core::iter::from_fn(|| backlog.pop(|_| true)).collect::<Vec<_>>(), expected);
@@ -254,7 +254,7 @@ fn roots_come_first_and_other_blocks_leave_half_of_the_budget_to_files() {
 #[test]
 fn the_newest_incomplete_pins_are_read_at_every_look_and_the_others_in_turns() {
     let pins: Vec<_> = (0..5_000).map(|index| PinId { opened: LogIndex(index), number: 0 }).collect();
-    let mut incomplete = Incomplete::default();
+    let mut incomplete = IncompletePins::default();
     for pin in &pins {
         incomplete.insert(*pin);
     }

@@ -2,16 +2,16 @@
 
 use std::fs;
 
-use blockraft_node::swarm::{Sharing, SwarmConfig};
+use blockraft_node::swarm::{SharingPolicy, SwarmConfig};
 use libp2p::PeerId;
 use multibase::Base;
 use tempfile::NamedTempFile;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
 
-use crate::neighbours::Remembered;
+use crate::neighbours::PeerCacheFile;
 use crate::network_key::NetworkKey;
-use crate::plan::Plan;
+use crate::plan::SwarmPlan;
 use crate::tests::member::Member;
 
 #[test]
@@ -75,14 +75,14 @@ fn a_key_ends_the_dials_to_remembered_peers_of_the_open_network() {
     config.bootstrap = vec![peer];
     for (key_file, count) in [(None, 1), (Some(file.path().into()), 0)] {
         config.key_file = key_file;
-        assert_eq!(Remembered::new(folder.path(), &Plan::of(&config).unwrap()).read().len(), count);
+        assert_eq!(PeerCacheFile::new(folder.path(), &SwarmPlan::of(&config).unwrap()).read().len(), count);
     }
 }
 
 /// A sharing member whose key repeats one digit.
 pub(super) async fn closed(digit: &str) -> Member {
     let file = key_file(digit);
-    Member::new(|config| (config.share, config.key_file) = (Sharing::All, Some(file.path().into()))).await
+    Member::new(|config| (config.share, config.key_file) = (SharingPolicy::All, Some(file.path().into()))).await
 }
 
 pub(super) fn key_file(digit: &str) -> NamedTempFile {

@@ -14,19 +14,19 @@ use libp2p::{PeerId, StreamProtocol, Swarm};
 use tokio::sync::{Barrier, mpsc, oneshot};
 
 use crate::address::PeerAddress;
-use crate::dns::Dns;
+use crate::dns::DnsResolver;
 use crate::filter::DialFilter;
-use crate::names::record::Record;
+use crate::names::record::IpnsRecord;
 use crate::transport::transport;
 
 pub(super) struct DhtServer {
     pub(super) address: String,
-    orders: mpsc::UnboundedSender<Order>,
+    orders: mpsc::UnboundedSender<ServerCommand>,
 }
 
 type Server = Swarm<kad::Behaviour<MemoryStore>>;
 
-type Order = Box<dyn FnOnce(&mut Server) + Send>;
+type ServerCommand = Box<dyn FnOnce(&mut Server) + Send>;
 
 impl DhtServer {
     pub(super) async fn start() -> Self {
@@ -55,11 +55,11 @@ impl DhtServer {
         config.set_record_filtering(kad::StoreInserts::FilterBoth).set_max_packet_size(message_bytes_max);
         let mut kademlia = kad::Behaviour::with_config(id, MemoryStore::new(id), config);
         kademlia.set_mode(Some(kad::Mode::Server));
-        let transport = transport(&key, DialFilter::default(), Dns::new(None).unwrap()).unwrap();
+        let transport = transport(&key, DialFilter::default(), DnsResolver::new(None).unwrap()).unwrap();
         let mut swarm = Swarm::new(transport, kademlia, id, libp2p::swarm::Config::with_tokio_executor());
         swarm.listen_on("/ip4/127.0.0.1/tcp/0".parse().unwrap()).unwrap();
         let SwarmEvent::NewListenAddr { address, .. } = swarm.select_next_some().await else { panic!("no address") };
-        let (orders, mut ordered) = mpsc::unbounded_channel::<Order>();
+        let (orders, mut ordered) = mpsc::unbounded_channel::<ServerCommand>();
         tokio::spawn(async move {
             loop {
                 tokio::select! {
@@ -117,7 +117,7 @@ fn store(store: &mut MemoryStore, request: kad::InboundRequest) {
         kad::InboundRequest::AddProvider { record: Some(record) } => store.add_provider(record).unwrap(),
         kad::InboundRequest::PutRecord { record: Some(new), .. } => {
             let name = PeerId::from_bytes(new.key.as_ref().strip_prefix(b"/ipns/").unwrap()).unwrap();
-            let rank = |bytes| Record::validate(name, bytes, SystemTime::now()).map(|read| (read.sequence, read.end));
+            let rank = |bytes| IpnsRecord::validate(name, bytes, SystemTime::now()).map(|read| (read.sequence, read.end));
             let old = store.get(&new.key).map(|old| old.value.clone()).unwrap_or_default();
             if rank(&old) < rank(&new.value) {
                 store.put(new).unwrap();

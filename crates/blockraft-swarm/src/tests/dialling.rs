@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use blockraft_node::swarm::{Sharing, SwarmConfig};
+use blockraft_node::swarm::{SharingPolicy, SwarmConfig};
 use futures::future::join_all;
 use futures::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, FutureExt, StreamExt};
 use libp2p::core::Endpoint;
@@ -18,15 +18,15 @@ use tokio::sync::oneshot::error::TryRecvError;
 
 use crate::address::{is_supported, socket_of};
 use crate::dial_failure::DialFailure;
-use crate::dns::Dns;
+use crate::dns::DnsResolver;
 use crate::filter::DialFilter;
 use crate::tests::closed::closed;
 use crate::tests::dht_server::DhtServer;
 use crate::tests::dns_server::dns_server;
 use crate::tests::member::{Member, until};
-use crate::transport::arrivals::{ARRIVALS_MAX, Arrivals};
+use crate::transport::arrivals::{ARRIVALS_MAX, PendingHandshakes};
 use crate::transport::filtered;
-use crate::transport::layers::{Connection, Layers};
+use crate::transport::layers::{MuxedConnection, ConnectionLayers};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_websocket_carries_blocks_both_ways_behind_the_filter_and_with_a_key() {
@@ -56,7 +56,7 @@ async fn a_secure_websocket_needs_a_trusted_certificate_for_its_name() {
         ("ip4/127.0.0.1", "wss", Some(DialFailure::Tls)),
         ("dns4/localhost", "tls/sni/other.example/ws", Some(DialFailure::Tls)),
     ] {
-        let layers = Layers::trusting(&Keypair::generate_ed25519(), None, roots.clone()).unwrap();
+        let layers = ConnectionLayers::trusting(&Keypair::generate_ed25519(), None, roots.clone()).unwrap();
         assert_eq!(dial(layers, format!("/{host}/tcp/{port}/{rest}")).await.err(), failure, "{host} {rest}");
     }
     assert_eq!(dial(plain(), format!("/dns4/localhost/tcp/{port}/wss")).await.err(), Some(DialFailure::Tls));
@@ -102,8 +102,8 @@ fn an_address_puts_only_a_host_into_a_request() {
 #[tokio::test(flavor = "multi_thread")]
 async fn peers_with_secp256k1_and_ecdsa_keys_connect_in_both_directions() {
     for key in [Keypair::generate_secp256k1(), Keypair::generate_ecdsa()] {
-        let (id, layers) = (key.public().to_peer_id(), || Layers::new(&key, None).unwrap());
-        let mut listener = filtered(layers(), DialFilter::default(), Dns::new(None).unwrap());
+        let (id, layers) = (key.public().to_peer_id(), || ConnectionLayers::new(&key, None).unwrap());
+        let mut listener = filtered(layers(), DialFilter::default(), DnsResolver::new(None).unwrap());
         listener.listen_on(ListenerId::next(), "/ip4/127.0.0.1/tcp/0".parse().unwrap()).unwrap();
         let address = listener.select_next_some().await.into_new_address().unwrap();
         let accepted = tokio::spawn(async move { listener.select_next_some().await.into_incoming().unwrap().0.await });
@@ -137,7 +137,7 @@ async fn a_list_without_an_id_leads_into_the_dht() {
     let server = list(joined.bootstrap).await;
     let member = Member::new(|config| {
         (config.dns_server, config.bootstrap, config.dht) = (server, vec![LIST.to_owned()], joined.dht);
-        (config.share, config.announce) = (Sharing::All, true);
+        (config.share, config.announce) = (SharingPolicy::All, true);
     })
     .await;
     let root = member.leaf("announced").await;
@@ -176,7 +176,7 @@ async fn silent_incoming_connections_keep_no_peer_out() {
 
 #[test]
 fn the_source_with_the_most_handshakes_loses_its_oldest() {
-    let mut arrivals = Arrivals::default();
+    let mut arrivals = PendingHandshakes::default();
     let mut places = vec![arrivals.admit("192.0.2.1".parse().ok())];
     drop(arrivals.admit("192.0.2.2".parse().ok()));
     places.extend((0..ARRIVALS_MAX).map(|number| arrivals.admit(format!("2001:db8::{number}").parse().ok())));
@@ -184,12 +184,12 @@ fn the_source_with_the_most_handshakes_loses_its_oldest() {
     assert_eq!(lost.collect::<Vec<_>>(), [1]);
 }
 
-fn plain() -> Layers {
-    Layers::new(&Keypair::generate_ed25519(), None).unwrap()
+fn plain() -> ConnectionLayers {
+    ConnectionLayers::new(&Keypair::generate_ed25519(), None).unwrap()
 }
 
-async fn dial(layers: Layers, address: String) -> Result<Connection, DialFailure> {
-    let mut transport = filtered(layers, DialFilter::new(&["127.0.0.1".into()]).unwrap(), Dns::new(None).unwrap());
+async fn dial(layers: ConnectionLayers, address: String) -> Result<MuxedConnection, DialFailure> {
+    let mut transport = filtered(layers, DialFilter::new(&["127.0.0.1".into()]).unwrap(), DnsResolver::new(None).unwrap());
     transport.dial(address.parse().unwrap(), OPTIONS).unwrap().await.map_err(|error| DialFailure::of_io(&error))
 }
 

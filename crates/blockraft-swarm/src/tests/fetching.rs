@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, Codec, HashCode, Multihash};
 use blockraft_catalog::ReferenceChange;
-use blockraft_node::swarm::{FetchError, FetchRequest, Sharing};
-use blockraft_node::token::{Scope, Token, TokenName};
+use blockraft_node::swarm::{FetchError, FetchRequest, SharingPolicy};
+use blockraft_node::token::{TokenScope, Token, TokenName};
 use blockraft_node::{Consistency, PinError, PinExtent, PinOptions, UnpinOptions};
 use futures::future::join_all;
 
@@ -72,7 +72,7 @@ async fn an_origin_that_may_not_be_dialled_is_asked_when_it_dials() {
 async fn only_marked_blocks_are_shared_and_denied_ones_look_absent() {
     let denied = *Block::hash(HashCode::Sha2_256, "denied").multihash();
     let origin = Member::new(|config| {
-        (config.share, config.is_denied) = (Sharing::Marked, Arc::new(move |name: &Multihash| *name == denied));
+        (config.share, config.is_denied) = (SharingPolicy::Marked, Arc::new(move |name: &Multihash| *name == denied));
     });
     let (origin, silent, member) = (origin.await, Member::new(|_| {}).await, Member::new(|_| {}).await);
     let [public, private, loose, denied] =
@@ -127,7 +127,7 @@ async fn the_denylist_and_a_quota_fail_a_fetch_by_name() {
 
 async fn token_with_quota(member: &Member, quota: u64) -> (TokenName, Token) {
     let name: TokenName = "ci".parse().unwrap();
-    let (token, _) = Token::issue(&name, [1; 32], Scope::Pin, Some(quota), None);
+    let (token, _) = Token::issue(&name, [1; 32], TokenScope::Pin, Some(quota), None);
     let issue = ReferenceChange { name: name.token_label(), expected: None, target: Some(token.to_target()) };
     member.node.change_reference(issue).await.unwrap();
     (name, token)

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_node::swarm::Sharing;
+use blockraft_node::swarm::SharingPolicy;
 use futures::FutureExt;
 use futures::future::join_all;
 use libp2p::PeerId;
@@ -11,10 +11,10 @@ use serde_json::json;
 use tokio::task::unconstrained;
 use tokio::time::timeout;
 
-use crate::bitswap::inbox::Inbox;
-use crate::bitswap::wants::Wanted;
-use crate::gateways::Gateways;
-use crate::tasks::Tasks;
+use crate::bitswap::inbox::BitswapInbox;
+use crate::bitswap::wants::WantType;
+use crate::gateways::GatewayPool;
+use crate::tasks::SwarmTasks;
 use crate::tests::dht_server::DhtServer;
 use crate::tests::member::{Member, unknown, until};
 use crate::tests::read_ahead::{Named, car, flat, leaf};
@@ -86,10 +86,10 @@ async fn a_gateway_that_begins_many_long_answers_delays_no_other_fetch() {
 
 #[tokio::test]
 async fn silent_servers_that_many_fetches_name_leave_a_place_for_each_of_256_servers() {
-    let all = Gateways::new(&web(None).await, &[], 1, &Inbox::new(Arc::default()), &Tasks::new());
+    let all = GatewayPool::new(&web(None).await, &[], 1, &BitswapInbox::new(Arc::default()), &SwarmTasks::new());
     let open = |server| all.open(&format!("http://s{server}.example/").parse().unwrap());
     let fetches: Vec<_> = (0..300).map(|server| [server; 40].map(open)).collect();
-    for wanted in [Wanted::Presence, Wanted::Block] {
+    for wanted in [WantType::Presence, WantType::Block] {
         let admitted: Vec<Vec<_>> = fetches
             .iter()
             .map(|of_server| of_server.iter().filter_map(|it| unconstrained(it.admit(wanted)).now_or_never()).collect())
@@ -116,7 +116,7 @@ async fn a_gateway_address_travels_through_the_dht() {
     let site = gateway(&blocks).await;
     let origin = Member::new(|config| {
         dht.join(config);
-        (config.share, config.announce, config.addresses) = (Sharing::All, true, vec![site.address()]);
+        (config.share, config.announce, config.addresses) = (SharingPolicy::All, true, vec![site.address()]);
     });
     let origin = origin.await;
     assert!(!origin.address().contains("/http"), "peers still get the listening address");

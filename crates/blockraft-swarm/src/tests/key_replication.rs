@@ -6,7 +6,7 @@ use std::io::Write;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::sync::Arc;
 
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::Consistency;
 use blockraft_node::internal::{KeyRequest, KeyResponse};
 use blockraft_node::swarm::{Publishing, SwarmErrorKind};
@@ -62,7 +62,7 @@ pub(super) async fn summary(member: &Member) -> String {
 }
 
 async fn publish(member: &Member, key: &str) -> String {
-    let change = ReferenceChange { name: Label::new("www").unwrap(), expected: None, target: Some(Target(unknown(1))) };
+    let change = ReferenceChange { name: Label::new("www").unwrap(), expected: None, target: Some(ReferenceTarget(unknown(1))) };
     member.node.change_reference(change).await.unwrap();
     let mut options = Publishing::default();
     options.allows_offline = true;

@@ -8,32 +8,32 @@ use libp2p::{Multiaddr, PeerId};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::address::PeerAddress;
-use crate::dht::atlas::{Atlas, Standing};
-use crate::dht::lookup::{Closest, Lookup, Next};
-use crate::dht::message::{Answer, GET_PROVIDERS, Message, Named};
-use crate::dht::space::{Contact, Point, by_distance, point_of};
-use crate::dht::table::Table;
+use crate::dht::atlas::{KeyspaceMap, PeerStatus};
+use crate::dht::lookup::{ClosestPeers, DhtLookup, LookupAction};
+use crate::dht::message::{DhtResponse, GET_PROVIDERS, DhtMessage, PeerEntry};
+use crate::dht::space::{DhtContact, KeyspacePoint, by_distance, point_of};
+use crate::dht::table::RoutingTable;
 use crate::providers::Provider;
 use crate::tests::member::unknown;
 
 /// Servers that know each other. The first is the seed, and the last ones are silent.
 struct Dht {
-    servers: Vec<Contact>,
+    servers: Vec<DhtContact>,
     live: usize,
     /// What the second server answers, ahead of all others.
-    lie: Option<Vec<Contact>>,
-    table: Table,
+    lie: Option<Vec<DhtContact>>,
+    table: RoutingTable,
 }
 
 fn address(port: u16) -> Multiaddr {
     format!("/ip4/127.0.0.1/tcp/{port}").parse().unwrap()
 }
 
-fn contact(number: u32) -> Contact {
-    Contact::new(PeerId::from_bytes(unknown(number).multihash().unwrap().as_bytes()).unwrap(), vec![address(1)])
+fn contact(number: u32) -> DhtContact {
+    DhtContact::new(PeerId::from_bytes(unknown(number).multihash().unwrap().as_bytes()).unwrap(), vec![address(1)])
 }
 
-fn closest(peers: &[Contact], target: Point) -> Vec<Contact> {
+fn closest(peers: &[DhtContact], target: KeyspacePoint) -> Vec<DhtContact> {
     let mut peers: Vec<_> = peers.iter().collect();
     peers.sort_unstable_by_key(|peer| peer.point ^ target);
     peers.into_iter().take(20).cloned().collect()
@@ -41,17 +41,17 @@ fn closest(peers: &[Contact], target: Point) -> Vec<Contact> {
 
 impl Dht {
     fn new(size: u32, live: usize) -> Self {
-        let mut table = Table::new(contact(size).id);
+        let mut table = RoutingTable::new(contact(size).id);
         table.seed(&[PeerAddress { peer: contact(0).id, address: Some(address(1)) }]);
         Self { servers: (0..size).map(contact).collect(), live, lie: None, table }
     }
 
-    async fn look_up(&mut self, target: Point) -> Option<Closest> {
+    async fn look_up(&mut self, target: KeyspacePoint) -> Option<ClosestPeers> {
         let truth = closest(&self.servers, target);
-        let (mut lookup, mut open) = (Lookup::new(target, &self.table, Vec::new()), FuturesUnordered::new());
+        let (mut lookup, mut open) = (DhtLookup::new(target, &self.table, Vec::new()), FuturesUnordered::new());
         loop {
             match lookup.next(&self.table) {
-                Next::Ask(peer) => {
+                LookupAction::Ask(peer) => {
                     let number = self.servers[..self.live].iter().position(|server| server.point == peer.point);
                     let (milliseconds, answer) = match number.filter(|_| peer.addresses.contains(&address(1))) {
                         Some(1) if self.lie.is_some() => (1, self.lie.as_deref()),
@@ -60,13 +60,13 @@ impl Dht {
                     };
                     open.push(sleep(Duration::from_millis(milliseconds)).map(move |()| (peer.point, answer)));
                 }
-                Next::Wait(until) => {
+                LookupAction::Wait(until) => {
                     if let Ok(result) = timeout_at(until, open.next()).await {
                         let (from, answer) = result.expect("a look-up waits only for open requests");
                         lookup.take(from, answer);
                     }
                 }
-                Next::End => return lookup.finish(&mut self.table),
+                LookupAction::End => return lookup.finish(&mut self.table),
             }
         }
     }
@@ -92,7 +92,7 @@ async fn silent_peers_cost_one_look_up_a_second_and_a_failed_link_leaves_no_trac
 async fn invented_peers_delay_one_look_up_and_false_addresses_hide_nobody() {
     let mut dht = Dht::new(8, 8);
     dht.table.note_answer(contact(1));
-    dht.lie = Some((2..8).map(|number| Contact { addresses: vec![address(2)], ..contact(number) }).collect());
+    dht.lie = Some((2..8).map(|number| DhtContact { addresses: vec![address(2)], ..contact(number) }).collect());
     assert_eq!(dht.timed().await, (8, 0));
     dht.lie = Some((100..112).map(contact).collect());
     assert_eq!(dht.timed().await, (8, 3));
@@ -104,15 +104,15 @@ async fn invented_peers_delay_one_look_up_and_false_addresses_hide_nobody() {
 #[tokio::test(start_paused = true)]
 async fn a_few_look_ups_give_every_key_its_closest_live_peers() {
     for (size, live, lookups_max) in [(4, 3, 1), (20, 17, 4), (200, 160, 40)] {
-        let (mut dht, mut atlas, mut lookups) = (Dht::new(size, live), Atlas::default(), 0);
-        let mut keys: Vec<Point> = (0..500_u32).map(|number| point_of(&number.to_be_bytes())).collect();
+        let (mut dht, mut atlas, mut lookups) = (Dht::new(size, live), KeyspaceMap::default(), 0);
+        let mut keys: Vec<KeyspacePoint> = (0..500_u32).map(|number| point_of(&number.to_be_bytes())).collect();
         keys.sort_unstable();
         for key in keys {
             while let Some(gap) = atlas.holders(key).err() {
                 atlas.take(dht.look_up(point_of(&gap.key())).await.unwrap());
                 lookups += 1;
             }
-            let holders = atlas.holders(key).unwrap().into_iter().filter(|(_, standing)| *standing == Standing::Live);
+            let holders = atlas.holders(key).unwrap().into_iter().filter(|(_, standing)| *standing == PeerStatus::Live);
             let expected = closest(&dht.servers[..live], key);
             assert!(holders.map(|(holder, _)| holder.id).eq(expected.iter().map(|peer| peer.id)), "{key} of {size}");
         }
@@ -121,14 +121,14 @@ async fn a_few_look_ups_give_every_key_its_closest_live_peers() {
 }
 
 /// Servers, sorted by their points. Each knows 20 per bucket, and a third are silent.
-struct LargeDht(Vec<Contact>);
+struct LargeDht(Vec<DhtContact>);
 
 impl LargeDht {
-    fn is_live(point: Point) -> bool {
+    fn is_live(point: KeyspacePoint) -> bool {
         !point.is_multiple_of(3)
     }
 
-    fn answer(&self, server: Point, target: Point) -> Vec<Contact> {
+    fn answer(&self, server: KeyspacePoint, target: KeyspacePoint) -> Vec<DhtContact> {
         let mut known = Vec::new();
         for bit in 40..64 {
             let prefix = (server >> bit) ^ 1;
@@ -140,15 +140,15 @@ impl LargeDht {
         known.into_iter().take(20).cloned().collect()
     }
 
-    async fn look_up(&self, target: Point, table: &mut Table, hints: Vec<Contact>) -> Closest {
-        let (mut lookup, mut open) = (Lookup::new(target, table, hints), FuturesUnordered::new());
+    async fn look_up(&self, target: KeyspacePoint, table: &mut RoutingTable, hints: Vec<DhtContact>) -> ClosestPeers {
+        let (mut lookup, mut open) = (DhtLookup::new(target, table, hints), FuturesUnordered::new());
         loop {
             match lookup.next(table) {
-                Next::Ask(peer) => {
+                LookupAction::Ask(peer) => {
                     let milliseconds = if Self::is_live(peer.point) { 50 + peer.point % 1_201 } else { 10_000 };
                     open.push(sleep(Duration::from_millis(milliseconds)).map(move |()| peer));
                 }
-                Next::Wait(until) => match timeout_at(until, open.next()).await {
+                LookupAction::Wait(until) => match timeout_at(until, open.next()).await {
                     Ok(Some(peer)) if Self::is_live(peer.point) => {
                         lookup.take(peer.point, Some(&self.answer(peer.point, target)));
                         table.note_answer(peer);
@@ -156,7 +156,7 @@ impl LargeDht {
                     Ok(peer) => lookup.take(peer.unwrap().point, None),
                     Err(_) => {}
                 },
-                Next::End => return lookup.finish(table).unwrap(),
+                LookupAction::End => return lookup.finish(table).unwrap(),
             }
         }
     }
@@ -164,11 +164,11 @@ impl LargeDht {
 
 #[tokio::test(start_paused = true)]
 async fn among_10_000_servers_keys_reach_their_closest_live_ones_and_hardly_an_honest_one_is_blamed() {
-    let (mut dht, mut table) = (LargeDht((1..=10_000).map(contact).collect()), Table::new(contact(0).id));
+    let (mut dht, mut table) = (LargeDht((1..=10_000).map(contact).collect()), RoutingTable::new(contact(0).id));
     dht.0.sort_unstable_by_key(|server| server.point);
     let live: Vec<_> = dht.0.iter().map(|server| server.point).filter(|point| LargeDht::is_live(*point)).collect();
     table.note_answer(dht.0.iter().find(|server| server.point == live[0]).unwrap().clone());
-    let (mut atlas, mut found, mut lookups, begun) = (Atlas::default(), Vec::new(), 0, Instant::now());
+    let (mut atlas, mut found, mut lookups, begun) = (KeyspaceMap::default(), Vec::new(), 0, Instant::now());
     for key in (0..10_u32).map(|number| point_of(&number.to_be_bytes())) {
         while let Some(gap) = atlas.holders(key).err() {
             atlas.take(dht.look_up(point_of(&gap.key()), &mut table, atlas.hints(gap)).await);
@@ -184,27 +184,27 @@ async fn among_10_000_servers_keys_reach_their_closest_live_ones_and_hardly_an_h
 
 #[tokio::test]
 async fn the_head_of_a_long_answer_is_used_and_a_broken_answer_is_not() {
-    let named = Named::new(contact(1).id, &[address(1)]);
+    let named = PeerEntry::new(contact(1).id, &[address(1)]);
     let (closer, providers) = (vec![named.clone(); 20], vec![named; 10_000]);
-    let long = Message { closer, providers, ..Message::new(GET_PROVIDERS, b"key") }.framed();
+    let long = DhtMessage { closer, providers, ..DhtMessage::new(GET_PROVIDERS, b"key") }.framed();
     assert!(256 << 10 < long.len());
-    let answer = Answer::read(&mut long.as_slice()).await.unwrap();
+    let answer = DhtResponse::read(&mut long.as_slice()).await.unwrap();
     assert_eq!((answer.closer.len(), answer.providers.len()), (20, 21));
     assert_eq!(answer.providers[0], Provider::Peer(contact(1).id, vec![address(1)]));
     for mut broken in [&long[..1_000], &[0xff; 16], &[2, 0xff, 0xff], &[]] {
-        assert!(Answer::read(&mut broken).await.is_none());
+        assert!(DhtResponse::read(&mut broken).await.is_none());
     }
 }
 
 #[tokio::test]
 async fn providers_with_public_addresses_come_first_in_a_response() {
-    let named = |address: &str| Named::new(contact(1).id, &[address.parse().unwrap()]);
+    let named = |address: &str| PeerEntry::new(contact(1).id, &[address.parse().unwrap()]);
     let (tcp, https) = ("/dns/a.example/tcp/1", "/dns/a.example/tcp/443/tls/http");
     let useless = ["/dns/a.example/udp/1/quic-v1", "/ip4/192.168.0.1/tcp/1"].repeat(30);
     let providers = useless.into_iter().chain([tcp, https]).map(named).collect();
-    let bytes = Message { providers, ..Message::new(GET_PROVIDERS, b"key") }.framed();
+    let bytes = DhtMessage { providers, ..DhtMessage::new(GET_PROVIDERS, b"key") }.framed();
     let peer = Provider::Peer(contact(1).id, vec![tcp.parse().unwrap()]);
-    let answer = Answer::read(&mut bytes.as_slice()).await.unwrap();
+    let answer = DhtResponse::read(&mut bytes.as_slice()).await.unwrap();
     assert_eq!(answer.providers[..2], [peer, Provider::Http("https://a.example".parse().unwrap())]);
 }
 
@@ -217,7 +217,7 @@ async fn a_lookup_is_doubtful_if_most_of_the_closest_peers_are_unheard() {
 
 #[tokio::test(start_paused = true)]
 async fn only_a_recent_atlas_of_a_large_dht_is_reused() {
-    let atlas = Atlas::default();
+    let atlas = KeyspaceMap::default();
     assert!(atlas.is_reusable(41) && !atlas.is_reusable(40));
     tokio::time::advance(Duration::from_secs(600)).await;
     assert!(!atlas.is_reusable(41));

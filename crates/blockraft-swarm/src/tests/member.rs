@@ -8,7 +8,7 @@ use blockraft_catalog::{MemoryTable, PinId};
 use blockraft_files::dag::dag_cbor;
 use blockraft_files::dag::value::Value;
 use blockraft_log::MemoryDisk;
-use blockraft_node::swarm::{FetchError, FetchRequest, Sharing, Swarm, SwarmConfig, SwarmOpener};
+use blockraft_node::swarm::{FetchError, FetchRequest, SharingPolicy, Swarm, SwarmConfig, SwarmOpener};
 use blockraft_node::{Consistency, Identity, Node, NodeConfig, Parts, PinOptions};
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
@@ -32,7 +32,7 @@ impl Member {
     }
 
     pub(super) async fn sharing() -> Self {
-        Self::new(|config| config.share = Sharing::All).await
+        Self::new(|config| config.share = SharingPolicy::All).await
     }
 
     pub(super) async fn of(node: Node, change: impl FnOnce(&mut SwarmConfig)) -> Self {

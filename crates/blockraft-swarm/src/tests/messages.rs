@@ -14,29 +14,29 @@ use libp2p::{Multiaddr, PeerId};
 use prost::Message as _;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, Inbox};
+use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, BitswapInbox};
 use crate::bitswap::ledger::{Ledger, WANTS_MAX};
-use crate::bitswap::message::{BLOCK_BYTES_MAX, Entry, ITEMS_MAX, MESSAGE_BYTES_MAX, Message, Payload, Wantlist};
-use crate::bitswap::peer::Peer;
-use crate::bitswap::wants::{Reply, Wanted, Wants};
-use crate::counters::Counters;
+use crate::bitswap::message::{BLOCK_BYTES_MAX, WantlistEntry, ITEMS_MAX, MESSAGE_BYTES_MAX, BitswapMessage, BlockPayload, Wantlist};
+use crate::bitswap::peer::BitswapPeer;
+use crate::bitswap::wants::{WantReply, WantType, OutgoingWants};
+use crate::counters::SwarmCounters;
 use crate::tests::member::unknown;
 
-fn block_message(cid: &Cid, bytes: impl Into<Bytes>) -> Message {
-    Message { blocks: Payload::of(cid, bytes.into()).into_iter().collect(), ..Message::default() }
+fn block_message(cid: &Cid, bytes: impl Into<Bytes>) -> BitswapMessage {
+    BitswapMessage { blocks: BlockPayload::of(cid, bytes.into()).into_iter().collect(), ..BitswapMessage::default() }
 }
 
 #[tokio::test]
 async fn only_wanted_bytes_are_taken_and_their_room_returns() {
-    let (counters, peer) = (Arc::<Counters>::default(), Peer::new(PeerId::random(), Multiaddr::empty(), true));
-    let (inbox, block) = (Inbox::new(Arc::clone(&counters)), Block::hash(HashCode::Blake3, vec![1; 1 << 20]));
+    let (counters, peer) = (Arc::<SwarmCounters>::default(), BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
+    let (inbox, block) = (BitswapInbox::new(Arc::clone(&counters)), Block::hash(HashCode::Blake3, vec![1; 1 << 20]));
     let cid = block.cid(Codec::RAW);
-    let (_ticket, mut reply) = peer.wants.add(&cid, Wanted::Block);
+    let (_ticket, mut reply) = peer.wants.add(&cid, WantType::Block);
     inbox.read(&peer, Cursor::new(block_message(&cid, vec![2; 1 << 20]).frame())).await;
     assert!(reply.try_recv().is_err());
     assert_eq!((counters.status().dropped_blocks, inbox.blocks_room.available_permits()), (1, BLOCKS_ROOM_BYTES));
     inbox.read(&peer, Cursor::new(block_message(&cid, block.bytes().clone()).frame())).await;
-    let Ok(Reply::Block(received)) = reply.try_recv() else { panic!("no block") };
+    let Ok(WantReply::Block(received)) = reply.try_recv() else { panic!("no block") };
     assert!(received.block == block && inbox.blocks_room.available_permits() < BLOCKS_ROOM_BYTES - (1 << 20));
     drop(received);
     assert_eq!(inbox.blocks_room.available_permits(), BLOCKS_ROOM_BYTES);
@@ -44,8 +44,8 @@ async fn only_wanted_bytes_are_taken_and_their_room_returns() {
 
 #[tokio::test]
 async fn a_long_or_malformed_message_ends_its_stream() {
-    let (counters, peer) = (Arc::<Counters>::default(), Peer::new(PeerId::random(), Multiaddr::empty(), true));
-    let (inbox, cid) = (Inbox::new(Arc::clone(&counters)), Block::hash(HashCode::Sha2_512, "x").cid(Codec(u64::MAX)));
+    let (counters, peer) = (Arc::<SwarmCounters>::default(), BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
+    let (inbox, cid) = (BitswapInbox::new(Arc::clone(&counters)), Block::hash(HashCode::Sha2_512, "x").cid(Codec(u64::MAX)));
     inbox.read(&peer, Cursor::new(block_message(&cid, vec![0; BLOCK_BYTES_MAX]).frame())).await;
     assert_eq!(counters.status().bad_messages, 0, "the longest block fits");
     let faults = [block_message(&cid, vec![0; MESSAGE_BYTES_MAX]).frame(), vec![0xff; 12], vec![2, 0x1a, 0x7f]];
@@ -72,8 +72,8 @@ fn slow(message: Vec<u8>) -> impl AsyncRead + Unpin {
 
 #[tokio::test(start_paused = true)]
 async fn a_stranger_has_few_short_messages_in_memory_and_takes_no_room_of_others() {
-    let inbox = Inbox::new(Arc::default());
-    let [one, other] = [(); 2].map(|()| Peer::new(PeerId::random(), Multiaddr::empty(), true));
+    let inbox = BitswapInbox::new(Arc::default());
+    let [one, other] = [(); 2].map(|()| BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
     let is_kept =
         async |peer| timeout(Duration::from_secs(1), inbox.read(peer, slow(vec![0; 64 << 10]))).await.is_err();
     let kept = join_all([&one; 8].into_iter().chain([&other]).map(is_kept)).await;
@@ -82,9 +82,9 @@ async fn a_stranger_has_few_short_messages_in_memory_and_takes_no_room_of_others
 
 #[tokio::test(start_paused = true)]
 async fn few_short_blocks_of_a_peer_are_read_while_there_is_no_room_and_none_is_lost() {
-    let (inbox, peer) = (Inbox::new(Arc::default()), Peer::new(PeerId::random(), Multiaddr::empty(), true));
+    let (inbox, peer) = (BitswapInbox::new(Arc::default()), BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true));
     let blocks: Vec<_> = (0..8).map(|byte| Block::hash(HashCode::Blake3, vec![byte; 60 << 10])).collect();
-    let _tickets: Vec<_> = blocks.iter().map(|block| peer.wants.add(&block.cid(Codec::RAW), Wanted::Block)).collect();
+    let _tickets: Vec<_> = blocks.iter().map(|block| peer.wants.add(&block.cid(Codec::RAW), WantType::Block)).collect();
     let stream = |block: &Block| Cursor::new(block_message(&block.cid(Codec::RAW), block.bytes().clone()).frame());
     let all_room = inbox.blocks_room.acquire_many(BLOCKS_ROOM_BYTES as u32).await.unwrap();
     let freeing = async {
@@ -99,17 +99,17 @@ async fn few_short_blocks_of_a_peer_are_read_while_there_is_no_room_and_none_is_
 
 #[test]
 fn a_message_of_many_empty_items_stays_small() {
-    let wantlist = Some(Wantlist { entries: vec![Entry::default(); 100_000], is_full: true });
-    let message = Message { wantlist, blocks: vec![Payload::default(); 100_000], presences: Vec::new() };
-    let Message { wantlist, blocks, .. } = Message::read(message.encode_to_vec().into()).unwrap();
+    let wantlist = Some(Wantlist { entries: vec![WantlistEntry::default(); 100_000], is_full: true });
+    let message = BitswapMessage { wantlist, blocks: vec![BlockPayload::default(); 100_000], presences: Vec::new() };
+    let BitswapMessage { wantlist, blocks, .. } = BitswapMessage::read(message.encode_to_vec().into()).unwrap();
     assert_eq!(blocks.len(), ITEMS_MAX);
-    assert_eq!(wantlist, Some(Wantlist { entries: vec![Entry::default(); ITEMS_MAX], is_full: true }));
+    assert_eq!(wantlist, Some(Wantlist { entries: vec![WantlistEntry::default(); ITEMS_MAX], is_full: true }));
 }
 
 #[test]
 fn a_block_is_sent_under_the_prefix_that_was_asked_for() {
     let name = *Block::hash(HashCode::Sha2_256, "x").multihash();
-    let prefix = |cid: Cid| Payload::of(&cid, Bytes::new()).unwrap().prefix;
+    let prefix = |cid: Cid| BlockPayload::of(&cid, Bytes::new()).unwrap().prefix;
     assert_eq!(prefix(Cid::v0(name).unwrap()), [0, 0x70, 0x12, 32][..]);
     assert_eq!(prefix(Cid::v1(Codec::DAG_JSON, name)), [1, 0xa9, 2, 0x12, 32][..]);
 }
@@ -117,12 +117,12 @@ fn a_block_is_sent_under_the_prefix_that_was_asked_for() {
 #[test]
 fn a_ledger_is_bounded_and_honours_priorities_cancels_and_full_lists() {
     let entry =
-        |number: u32| Entry { cid: unknown(number).to_bytes().into(), priority: number as i32, ..Entry::default() };
+        |number: u32| WantlistEntry { cid: unknown(number).to_bytes().into(), priority: number as i32, ..WantlistEntry::default() };
     let (ledger, list) = (Ledger::default(), |entries, is_full| Wantlist { entries, is_full });
     ledger.update(list((0..3_000).map(entry).collect(), false));
     let first = ledger.take().unwrap();
     assert_eq!(first, entry(2_999).cid);
-    ledger.update(list([2_999, 2_998].map(|number| Entry { cancels: true, ..entry(number) }).into(), false));
+    ledger.update(list([2_999, 2_998].map(|number| WantlistEntry { cancels: true, ..entry(number) }).into(), false));
     assert_eq!(ledger.finish(&first), None, "a cancel counts until the answer");
     assert_eq!(core::iter::from_fn(|| ledger.take()).count(), WANTS_MAX - 2);
     ledger.update(list(vec![entry(1)], true));
@@ -133,7 +133,7 @@ fn a_ledger_is_bounded_and_honours_priorities_cancels_and_full_lists() {
 async fn the_last_answer_of_a_burst_waits_for_a_peer_that_confirms_blocks() {
     let (ledger, begun) = (Ledger::default(), Instant::now());
     let answers = |numbers: core::ops::Range<u32>, cancels| {
-        let entry = |number| Entry { cid: unknown(number).to_bytes().into(), cancels, ..Entry::default() };
+        let entry = |number| WantlistEntry { cid: unknown(number).to_bytes().into(), cancels, ..WantlistEntry::default() };
         ledger.update(Wantlist { entries: numbers.map(entry).collect(), is_full: false });
         let finished = core::iter::from_fn(|| ledger.take()).filter(|cid| ledger.finish(cid).is_some());
         finished.inspect(|cid| ledger.note_sent(cid.clone())).count()
@@ -156,34 +156,34 @@ async fn the_last_answer_of_a_burst_waits_for_a_peer_that_confirms_blocks() {
 
 #[test]
 fn a_want_is_cancelled_after_its_last_waiter_and_after_dont_have() {
-    let (wants, cid) = (Wants::default(), unknown(1));
+    let (wants, cid) = (OutgoingWants::default(), unknown(1));
     let sent = || wants.changes().iter().map(|entry| (entry.cancels, entry.wants_presence)).collect::<Vec<_>>();
-    let (block, presence) = (wants.add(&cid, Wanted::Block), wants.add(&cid, Wanted::Presence));
+    let (block, presence) = (wants.add(&cid, WantType::Block), wants.add(&cid, WantType::Presence));
     assert_eq!(sent(), [(false, false); 2]);
     drop(block);
     assert_eq!(sent(), []);
     drop(presence);
     assert_eq!(sent(), [(true, false)]);
-    let (_ticket, mut reply) = wants.add(&cid, Wanted::Presence);
+    let (_ticket, mut reply) = wants.add(&cid, WantType::Presence);
     assert_eq!(sent(), [(false, true)]);
     wants.tell(&cid, true);
-    assert!(matches!(reply.try_recv(), Ok(Reply::DontHave)));
+    assert!(matches!(reply.try_recv(), Ok(WantReply::DontHave)));
     assert_eq!(sent(), [(true, false)]);
 }
 
 #[test]
 fn a_later_want_has_a_lower_priority_than_all_earlier_ones() {
-    let wants = Wants::default();
-    let _early = [1, 2].map(|number| wants.add(&unknown(number), Wanted::Block));
+    let wants = OutgoingWants::default();
+    let _early = [1, 2].map(|number| wants.add(&unknown(number), WantType::Block));
     let early = wants.changes();
-    let _late = wants.add(&unknown(3), Wanted::Block);
+    let _late = wants.add(&unknown(3), WantType::Block);
     let priorities = early.iter().chain(&wants.changes()).map(|entry| entry.priority).collect::<Vec<_>>();
     assert_eq!(priorities, [i32::MAX, i32::MAX - 1, i32::MAX - 2]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_want_of_an_absent_block_is_looked_at_again_for_a_while_and_gives_way_to_new_wants() {
-    let entry = |number| Entry { cid: unknown(number).to_bytes().into(), wants_absence: true, ..Entry::default() };
+    let entry = |number| WantlistEntry { cid: unknown(number).to_bytes().into(), wants_absence: true, ..WantlistEntry::default() };
     let (ledger, begun, mut looks) = (Ledger::default(), Instant::now(), Vec::new());
     let miss = |looks: &mut Vec<_>| {
         while let Some(cid) = ledger.take() {

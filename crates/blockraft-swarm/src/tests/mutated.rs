@@ -13,17 +13,17 @@ use libp2p::PeerId;
 use libp2p::identity::Keypair;
 use prost::Message as _;
 
-use crate::address::{PeerAddress, Route, ipns_name, is_supported, parse_id};
+use crate::address::{PeerAddress, AddressParts, ipns_name, is_supported, parse_id};
 use crate::bitswap::ledger::Ledger;
-use crate::bitswap::message::{Entry, Message, Payload, Presence, Wantlist};
-use crate::dht::message::{self as dht, Answer, Named};
+use crate::bitswap::message::{WantlistEntry, BitswapMessage, BlockPayload, BlockPresence, Wantlist};
+use crate::dht::message::{self as dht, DhtResponse, PeerEntry};
 use crate::dht::space::REPLICAS;
 use crate::names::key_format::decode;
-use crate::names::record::Record;
+use crate::names::record::IpnsRecord;
 use crate::names::resolver::chosen_link;
 use crate::network_key::NetworkKey;
-use crate::plan::Plan;
-use crate::position::{Position, Stage};
+use crate::plan::SwarmPlan;
+use crate::position::{RoundPosition, RoundStage};
 use crate::providers::Provider;
 use crate::tests::records::OF_KUBO;
 use crate::web_address::http_url;
@@ -40,18 +40,18 @@ fn peer() -> PeerId {
 fn mutated_bitswap_messages_are_read_as_prost_reads_them() {
     let block = Block::hash(HashCode::Sha2_256, "hello");
     let (cid, name) = (block.cid(Codec::RAW), Bytes::from(block.cid(Codec::RAW).to_bytes()));
-    let want = Entry { cid: name.clone(), priority: -1, cancels: false, wants_presence: true, wants_absence: true };
-    let wantlist = Wantlist { entries: vec![want.clone(), Entry { cancels: true, ..want }], is_full: true };
-    let blocks = Vec::from_iter(Payload::of(&cid, block.bytes().clone()));
+    let want = WantlistEntry { cid: name.clone(), priority: -1, cancels: false, wants_presence: true, wants_absence: true };
+    let wantlist = Wantlist { entries: vec![want.clone(), WantlistEntry { cancels: true, ..want }], is_full: true };
+    let blocks = Vec::from_iter(BlockPayload::of(&cid, block.bytes().clone()));
     let samples = [
-        Message { wantlist: Some(wantlist), ..Message::default() }.encode_to_vec(),
-        Message { wantlist: None, blocks, presences: vec![Presence { cid: name, is_absent: true }] }.encode_to_vec(),
+        BitswapMessage { wantlist: Some(wantlist), ..BitswapMessage::default() }.encode_to_vec(),
+        BitswapMessage { wantlist: None, blocks, presences: vec![BlockPresence { cid: name, is_absent: true }] }.encode_to_vec(),
         // Unknown fields of every wire type.
         b"\x28\x05\x12\x01a\x31\0\0\0\0\0\0\0\0\x3d\0\0\0\0\x43\x08\x01\x44".to_vec(),
     ];
     check_parser(&samples, |bytes| {
-        let read = Message::read(Bytes::copy_from_slice(bytes));
-        if let Ok(expected) = Message::decode(bytes) {
+        let read = BitswapMessage::read(Bytes::copy_from_slice(bytes));
+        if let Ok(expected) = BitswapMessage::decode(bytes) {
             assert_eq!(read, Some(expected));
         }
         let Some(message) = read else { return false };
@@ -65,14 +65,14 @@ fn mutated_bitswap_messages_are_read_as_prost_reads_them() {
 
 #[test]
 fn mutated_dht_responses_name_few_peers_and_only_supported_addresses() {
-    let named = |texts: &[&str]| Named::new(peer(), &Vec::from_iter(texts.iter().map(|text| text.parse().unwrap())));
-    let mut closer = dht::Message::new(dht::GET_VALUE, b"key");
-    closer.record = Some(dht::Record { key: b"key".to_vec(), value: b"value".to_vec() });
+    let named = |texts: &[&str]| PeerEntry::new(peer(), &Vec::from_iter(texts.iter().map(|text| text.parse().unwrap())));
+    let mut closer = dht::DhtMessage::new(dht::GET_VALUE, b"key");
+    closer.record = Some(dht::DhtRecord { key: b"key".to_vec(), value: b"value".to_vec() });
     closer.closer = vec![named(&["/ip4/192.0.2.1/tcp/4001", "/ip6/2001:db8::1/udp/1/quic-v1", "/dnsaddr/a.test"])];
-    let mut providers = dht::Message::new(dht::GET_PROVIDERS, b"key");
+    let mut providers = dht::DhtMessage::new(dht::GET_PROVIDERS, b"key");
     providers.providers = vec![named(&["/dns/a.test/tcp/443/tls/sni/b.test/ws", "/dns4/a.test/https/http-path/a%2Fb"])];
     check_parser(&[closer.framed(), providers.framed()], |mut bytes| {
-        let Some(response) = Answer::read(&mut bytes).now_or_never().unwrap() else { return false };
+        let Some(response) = DhtResponse::read(&mut bytes).now_or_never().unwrap() else { return false };
         assert!(response.closer.len().max(response.providers.len()) <= REPLICAS + 1);
         assert!(response.closer.iter().flat_map(|contact| &contact.addresses).all(is_supported));
         assert!(response.providers.iter().all(|provider| match provider {
@@ -88,11 +88,11 @@ fn mutated_ipns_records_never_verify_with_other_content() {
     // With Ed25519 the name holds the key, and with RSA the record does.
     let samples = [OF_KUBO[0], OF_KUBO[1]].map(|(_, name, bytes)| {
         let name = parse_id(name.trim()).unwrap();
-        (name, bytes, Record::validate(name, bytes, SystemTime::UNIX_EPOCH).unwrap())
+        (name, bytes, IpnsRecord::validate(name, bytes, SystemTime::UNIX_EPOCH).unwrap())
     });
     check_parser(&samples.each_ref().map(|(_, bytes, _)| bytes), |bytes| {
         let (name, _, original) = &samples[usize::from(600 < bytes.len())];
-        let record = Record::validate(*name, bytes, SystemTime::UNIX_EPOCH);
+        let record = IpnsRecord::validate(*name, bytes, SystemTime::UNIX_EPOCH);
         record.inspect(|record| assert_eq!(record, original)).is_some()
     });
 }
@@ -107,7 +107,7 @@ fn mutated_ipns_data_with_a_valid_signature_is_refused_or_unexpired() {
         let mut bytes = Vec::new();
         prost::encoding::bytes::encode(8, &key.sign(&[b"ipns-signature:", data].concat()).unwrap(), &mut bytes);
         prost::encoding::bytes::encode(9, &data.to_vec(), &mut bytes);
-        let Some(record) = Record::validate(name, &bytes, now) else { return false };
+        let Some(record) = IpnsRecord::validate(name, &bytes, now) else { return false };
         assert!(now < record.end && record.ttl_left() <= record.ttl);
         true
     });
@@ -149,7 +149,7 @@ fn mutated_peer_addresses_survive_printing_and_put_only_a_host_into_requests() {
     check_parser(&samples, |bytes| {
         let Ok(parsed) = PeerAddress::parse(&String::from_utf8_lossy(bytes)) else { return false };
         assert_eq!(PeerAddress::parse(&parsed.to_string()).as_ref(), Ok(&parsed));
-        if let Some(socket) = parsed.address.as_ref().and_then(|address| Route::of(address)?.websocket) {
+        if let Some(socket) = parsed.address.as_ref().and_then(|address| AddressParts::of(address)?.websocket) {
             assert!(socket.authority.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_:[]".contains(&byte)));
         }
         true
@@ -197,7 +197,7 @@ fn mutated_swarm_settings_give_usable_addresses_or_name_the_setting() {
             list.extend(lines.next());
         }
         *dht = lines.next().unwrap_or_default();
-        let Ok(plan) = Plan::of(&config).inspect_err(|error| assert!(error.starts_with("swarm_"), "{error}")) else {
+        let Ok(plan) = SwarmPlan::of(&config).inspect_err(|error| assert!(error.starts_with("swarm_"), "{error}")) else {
             return false;
         };
         assert!(plan.listen.iter().chain(&plan.addresses).all(is_supported));
@@ -209,11 +209,11 @@ fn mutated_swarm_settings_give_usable_addresses_or_name_the_setting() {
 #[test]
 fn mutated_announcement_positions_only_grow_older() {
     let (file, now) = (tempfile::NamedTempFile::new().unwrap(), Duration::from_secs(100));
-    let stage = Stage::Root(*Block::hash(HashCode::Sha2_256, "a").multihash());
-    let sample = Position { terms: "t".to_owned(), clock: Duration::from_secs(7), stage, ..Position::default() };
+    let stage = RoundStage::Root(*Block::hash(HashCode::Sha2_256, "a").multihash());
+    let sample = RoundPosition { terms: "t".to_owned(), clock: Duration::from_secs(7), stage, ..RoundPosition::default() };
     check_parser(&[serde_json::to_vec(&sample).unwrap()], |bytes| {
         file.as_file().write_all_at(bytes, 0).and_then(|()| file.as_file().set_len(bytes.len() as u64)).unwrap();
-        let Some(mut position) = Position::read(file.path(), "t", now) else { return false };
+        let Some(mut position) = RoundPosition::read(file.path(), "t", now) else { return false };
         let age = position.age;
         position.grow_older(now, now);
         assert!(age <= position.age && position.terms == "t");

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::swarm::{Publishing, SwarmErrorKind};
 use blockraft_node::{Consistency, Node};
 use futures::future::{join, join_all};
@@ -20,8 +20,8 @@ use tokio::sync::Barrier;
 use tokio::time::sleep;
 
 use crate::address::{ipns_name, parse_id};
-use crate::names::binding::{Binding, Bound};
-use crate::names::record::{Record, Signed, dht_key};
+use crate::names::binding::{NameBinding, IndexedBinding};
+use crate::names::record::{IpnsRecord, SignedRecord, dht_key};
 use crate::names::resolver::chosen_link;
 use crate::names::routing::best_of;
 use crate::tests::dht_server::DhtServer;
@@ -33,14 +33,14 @@ async fn set(node: &Node, cid: Cid) -> String {
     let (name, path) = (Label::new("www").unwrap(), format!("/ipfs/{cid}"));
     let expected =
         node.reference(name.clone(), Consistency::Linearizable).await.unwrap().value.map(|known| known.target);
-    node.change_reference(ReferenceChange { name, expected, target: Some(Target(cid)) }).await.unwrap();
+    node.change_reference(ReferenceChange { name, expected, target: Some(ReferenceTarget(cid)) }).await.unwrap();
     path
 }
 
 /// Stores a record under the name of `key`, signed by `signer`.
 async fn plant(dht: &DhtServer, key: &Keypair, signer: &Keypair, sequence: u64, value: &str) {
     let (end, ttl) = (SystemTime::now() + Duration::from_secs(3_600), Duration::from_secs(3_600));
-    let signed = Record { sequence, end, value: value.to_owned(), ttl }.sign(signer).unwrap();
+    let signed = IpnsRecord { sequence, end, value: value.to_owned(), ttl }.sign(signer).unwrap();
     let record = kad::Record::new(dht_key(key.public().to_peer_id()), signed);
     dht.with(|store| store.put(record)).await.unwrap();
 }
@@ -90,9 +90,9 @@ async fn publishing_waits_for_the_better_record_also_if_another_member_raises_th
     let path = set(&member.node, unknown(1)).await;
     let raising = async {
         barrier.wait().await;
-        let low = Bound::read(&member.node, id, Consistency::Linearizable).await.unwrap().unwrap().binding;
-        let high = Binding { offset: ABOVE_CLOCK, ..low.clone() };
-        assert!(Binding::change(&member.node, id, Some(&low), Some(&high)).await.unwrap());
+        let low = IndexedBinding::read(&member.node, id, Consistency::Linearizable).await.unwrap().unwrap().binding;
+        let high = NameBinding { offset: ABOVE_CLOCK, ..low.clone() };
+        assert!(NameBinding::change(&member.node, id, Some(&low), Some(&high)).await.unwrap());
         barrier.wait().await;
     };
     join(member.swarm.publish("site", "www", Publishing::default()), raising).await.0.unwrap();
@@ -178,12 +178,12 @@ fn no_broken_link_hides_a_valid_one() {
 }
 
 /// Publishes `www` under the key `self` without a network, and returns the record for readers over HTTP.
-async fn offline(member: &Member, change: impl FnOnce(&mut Publishing)) -> Record {
+async fn offline(member: &Member, change: impl FnOnce(&mut Publishing)) -> IpnsRecord {
     let mut options = Publishing::default();
     options.allows_offline = true;
     change(&mut options);
     let name = member.swarm.publish("self", "www", options).await.unwrap().id;
-    Signed::validate(parse_id(&name).unwrap(), &member.swarm.record(&name).await.unwrap().1).unwrap().record
+    SignedRecord::validate(parse_id(&name).unwrap(), &member.swarm.record(&name).await.unwrap().1).unwrap().record
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -219,11 +219,11 @@ async fn a_member_takes_a_peer_id_of_any_type_and_keeps_its_former_key() {
 async fn a_name_travels_through_a_router_beside_a_silent_and_a_lying_one() {
     let (key, media) = (Keypair::generate_ed25519(), "application/vnd.ipfs.ipns-record");
     let (id, ttl) = (key.public().to_peer_id(), Duration::from_secs(3_600));
-    let old = |sequence| Record { sequence, end: SystemTime::now() + ttl, value: "/ipfs/bafkqaaa".into(), ttl };
-    let kept = Mutex::new(Signed::validate(id, &old(ABOVE_CLOCK).sign(&key).unwrap()).unwrap());
+    let old = |sequence| IpnsRecord { sequence, end: SystemTime::now() + ttl, value: "/ipfs/bafkqaaa".into(), ttl };
+    let kept = Mutex::new(SignedRecord::validate(id, &old(ABOVE_CLOCK).sign(&key).unwrap()).unwrap());
     let honest = WebServer::start(move |request| {
         let mut kept = kept.lock();
-        *kept = Signed::best(Signed::validate(id, &request.body).into_iter().chain([kept.clone()])).unwrap();
+        *kept = SignedRecord::best(SignedRecord::validate(id, &request.body).into_iter().chain([kept.clone()])).unwrap();
         Reply::ok(media, &kept.bytes)
     });
     let lying = WebServer::always(Reply::ok(media, old(u64::MAX).sign(&Keypair::generate_ed25519()).unwrap()));
@@ -244,7 +244,7 @@ async fn a_router_with_an_old_record_turns_no_name_back() {
     let (name, sequences) = (ipns_name(key.public().to_peer_id()), Mutex::new([2, 1, 3, 1].into_iter()));
     let router = WebServer::start(move |_| {
         let (sequence, end) = (sequences.lock().next().unwrap(), SystemTime::now() + Duration::from_secs(3_600));
-        let record = Record { sequence, end, value: format!("/ipfs/bafkqaaa/{sequence}"), ttl: Duration::ZERO };
+        let record = IpnsRecord { sequence, end, value: format!("/ipfs/bafkqaaa/{sequence}"), ttl: Duration::ZERO };
         Reply::ok("application/vnd.ipfs.ipns-record", record.sign(&key).unwrap())
     })
     .await;
@@ -258,7 +258,7 @@ async fn a_router_with_an_old_record_turns_no_name_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn readers_of_one_name_share_a_lookup() {
     let (key, ttl) = (Keypair::generate_ed25519(), Duration::from_secs(3_600));
-    let record = Record { sequence: 1, end: SystemTime::now() + ttl, value: "/ipfs/bafkqaaa".into(), ttl };
+    let record = IpnsRecord { sequence: 1, end: SystemTime::now() + ttl, value: "/ipfs/bafkqaaa".into(), ttl };
     let router = WebServer::always(Reply::ok("application/vnd.ipfs.ipns-record", record.sign(&key).unwrap())).await;
     let reader = Member::new(|config| config.routers = vec![router.url()]).await;
     let name = ipns_name(key.public().to_peer_id());
@@ -287,8 +287,8 @@ async fn a_look_up_waits_briefly_for_a_better_record_and_not_for_a_silent_router
     let after = async |milliseconds| {
         sleep(Duration::from_millis(milliseconds)).await;
         let (end, ttl) = (SystemTime::UNIX_EPOCH, Duration::ZERO);
-        Ok(vec![Signed {
-            record: Record { sequence: milliseconds, end, value: String::new(), ttl },
+        Ok(vec![SignedRecord {
+            record: IpnsRecord { sequence: milliseconds, end, value: String::new(), ttl },
             bytes: Vec::new(),
         }])
     };

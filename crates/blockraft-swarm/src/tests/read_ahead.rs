@@ -14,7 +14,7 @@ use futures::{StreamExt, stream};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::bitswap::wants::Received;
+use crate::bitswap::wants::ReceivedBlock;
 use crate::read_ahead::ReadAhead;
 
 pub(super) type Named = (Cid, Block);
@@ -45,7 +45,7 @@ pub(super) fn car(blocks: &[Named]) -> Vec<Bytes> {
 }
 
 /// A gateway that answers each request for a file with `parts`, and then stays silent.
-struct Scene {
+struct Fixture {
     ahead: Arc<ReadAhead>,
     parts: Vec<Bytes>,
     files: AtomicUsize,
@@ -53,7 +53,7 @@ struct Scene {
     bytes: Arc<AtomicUsize>,
 }
 
-impl Scene {
+impl Fixture {
     fn new(parts: Vec<Bytes>) -> Self {
         let (files, singles, bytes) = Default::default();
         Self { ahead: Arc::new(ReadAhead::new(Arc::new(Semaphore::new(1 << 20)))), parts, files, singles, bytes }
@@ -72,7 +72,7 @@ impl Scene {
         };
         let alone = async {
             self.singles.fetch_add(1, Ordering::Relaxed);
-            Ok::<_, ()>(Received { block: block.clone(), room: None })
+            Ok::<_, ()>(ReceivedBlock { block: block.clone(), room: None })
         };
         assert_eq!(self.ahead.get(cid, begin, alone).await.unwrap().block, *block);
     }
@@ -89,7 +89,7 @@ impl Scene {
 #[tokio::test(start_paused = true)]
 async fn one_file_brings_all_below_the_root_but_begins_only_for_a_child() {
     let blocks = tree([flat(100, 1), tree([flat(40, 64 << 10)])]);
-    let scene = Scene::new(car(&blocks));
+    let scene = Fixture::new(car(&blocks));
     assert_eq!(scene.requests(&blocks[..1]).await, (0, 1));
     assert_eq!(scene.requests(&blocks[1..]).await, (1, 1));
 }
@@ -100,7 +100,7 @@ async fn blocks_behind_silence_or_wrong_bytes_come_alone() {
     let mut wrong = blocks.clone();
     wrong[5].1 = leaf("wrong").1;
     for file in [&blocks[..5], &wrong] {
-        let (scene, begun) = (Scene::new(car(file)), Instant::now());
+        let (scene, begun) = (Fixture::new(car(file)), Instant::now());
         scene.get(&blocks[0]).await;
         join_all(blocks[1..].iter().map(|block| scene.get(block))).await;
         assert_eq!(scene.requests(&[]).await, (1, 7));
@@ -112,7 +112,7 @@ async fn blocks_behind_silence_or_wrong_bytes_come_alone() {
 async fn a_file_of_unwanted_foreign_or_repeated_blocks_is_not_read_to_its_end() {
     let blocks = flat(60, 64 << 10);
     for file in [blocks.clone(), vec![leaf(vec![99; 64 << 10]); 60], vec![blocks[1].clone(); 60]] {
-        let (scene, begun) = (Scene::new(car(&file)), Instant::now());
+        let (scene, begun) = (Fixture::new(car(&file)), Instant::now());
         assert_eq!(scene.requests(&[blocks[0].clone(), blocks[60].clone()]).await, (1, 2));
         assert!(scene.bytes.load(Ordering::Relaxed) < 40 << 16);
         assert!(begun.elapsed() < Duration::from_secs(1));
@@ -122,5 +122,5 @@ async fn a_file_of_unwanted_foreign_or_repeated_blocks_is_not_read_to_its_end() 
 #[tokio::test(start_paused = true)]
 async fn a_gateway_without_files_is_soon_asked_for_none() {
     let chain = (0..19).fold(vec![leaf("end")], |below, _| tree([below]));
-    assert_eq!(Scene::new(vec![Bytes::from_static(b"\x01?")]).requests(&chain).await, (4, 20));
+    assert_eq!(Fixture::new(vec![Bytes::from_static(b"\x01?")]).requests(&chain).await, (4, 20));
 }

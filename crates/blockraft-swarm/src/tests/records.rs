@@ -8,7 +8,7 @@ use libp2p::identity::{KeyType, Keypair};
 
 use crate::address::{PeerAddress, ipns_name, parse_id, parse_list};
 use crate::names::key_format::{decode, ipns_name_of};
-use crate::names::record::Record;
+use crate::names::record::IpnsRecord;
 
 pub(super) const OF_KUBO: [(&[u8], &str, &[u8]); 4] = [
     (include_bytes!("kubo/ed25519.key"), include_str!("kubo/ed25519.name"), include_bytes!("kubo/ed25519.record")),
@@ -28,12 +28,12 @@ fn keys_and_records_of_kubo_are_read_and_signed_alike() {
     for (key, name, bytes) in OF_KUBO {
         let (key, id) = (Keypair::from_protobuf_encoding(key).unwrap(), parse_id(name.trim()).unwrap());
         assert_eq!(ipns_name(key.public().to_peer_id()), name.trim());
-        let record = Record::validate(id, bytes, NOW).unwrap();
+        let record = IpnsRecord::validate(id, bytes, NOW).unwrap();
         assert_eq!((record.sequence, &*record.value, record.ttl), (7, "/ipfs/bafkqaaa", Duration::from_secs(90)));
         // Kubo's signatures are deterministic except with ECDSA.
         let signed = record.sign(&key).unwrap();
         assert!(key.key_type() == KeyType::Ecdsa || bytes == signed);
-        assert_eq!(Record::validate(id, &signed, NOW), Some(record));
+        assert_eq!(IpnsRecord::validate(id, &signed, NOW), Some(record));
     }
 }
 
@@ -63,17 +63,17 @@ fn a_key_has_the_same_name_in_every_format() {
 fn no_ended_foreign_or_changed_record_is_taken() {
     for (place, (_, name, bytes)) in OF_KUBO.into_iter().enumerate() {
         let id = parse_id(name.trim()).unwrap();
-        let record = Record::validate(id, bytes, NOW).unwrap();
-        assert_eq!(Record::validate(id, bytes, record.end), None);
-        assert_eq!(Record::validate(id, OF_KUBO[place ^ 1].2, NOW), None);
-        assert_eq!(Record::validate(id, &[bytes, &[0x78, 0].repeat(6_000)].concat(), NOW), None, "too long");
+        let record = IpnsRecord::validate(id, bytes, NOW).unwrap();
+        assert_eq!(IpnsRecord::validate(id, bytes, record.end), None);
+        assert_eq!(IpnsRecord::validate(id, OF_KUBO[place ^ 1].2, NOW), None);
+        assert_eq!(IpnsRecord::validate(id, &[bytes, &[0x78, 0].repeat(6_000)].concat(), NOW), None, "too long");
         // The value stands in a field of version 1, and in the signed data.
         let values = (0..bytes.len()).filter(|at| bytes[*at..].starts_with(b"bafkqaaa")).collect::<Vec<_>>();
         assert_eq!(values.len(), 2);
         for places in [&values[..1], &values[1..], &values[..]] {
             let mut changed = bytes.to_vec();
             places.iter().for_each(|at| changed[*at] ^= 1);
-            assert_eq!(Record::validate(id, &changed, NOW), None);
+            assert_eq!(IpnsRecord::validate(id, &changed, NOW), None);
         }
     }
 }

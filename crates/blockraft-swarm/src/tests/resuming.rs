@@ -5,13 +5,13 @@ use std::collections::HashSet;
 use std::fs;
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_node::swarm::Sharing;
+use blockraft_node::swarm::SharingPolicy;
 use tempfile::TempDir;
 
-use crate::position::{FILE, Position, Stage};
-use crate::receipts::Receipts;
-use crate::round::Round;
-use crate::share::Share;
+use crate::position::{FILE, RoundPosition, RoundStage};
+use crate::receipts::AnnounceReceipts;
+use crate::round::AnnounceRound;
+use crate::share::SharePolicy;
 use crate::tests::closed::key_file;
 use crate::tests::dht_server::DhtServer;
 use crate::tests::member::{Member, until};
@@ -21,7 +21,7 @@ async fn a_restart_announces_only_what_is_new_unless_the_addresses_or_the_sharin
     let dht = DhtServer::start().await;
     let mut origin = Member::new(|config| {
         dht.join(config);
-        (config.share, config.announce, config.addresses) = (Sharing::Marked, true, vec!["127.0.0.1:1".to_owned()]);
+        (config.share, config.announce, config.addresses) = (SharingPolicy::Marked, true, vec!["127.0.0.1:1".to_owned()]);
     })
     .await;
     let file = origin.config.folder.join(FILE);
@@ -29,8 +29,8 @@ async fn a_restart_announces_only_what_is_new_unless_the_addresses_or_the_sharin
     let mut announced = async |origin: &Member, pins: usize| {
         until(async || {
             let Ok(bytes) = fs::read(&file) else { return false };
-            let Position { stage, landmarks, waiting, terms, .. } = serde_json::from_slice(&bytes).unwrap();
-            let is_done = stage == Stage::Done && landmarks.len() == pins && waiting.is_empty();
+            let RoundPosition { stage, landmarks, waiting, terms, .. } = serde_json::from_slice(&bytes).unwrap();
+            let is_done = stage == RoundStage::Done && landmarks.len() == pins && waiting.is_empty();
             is_done && last.replace((terms.clone(), pins)) != Some((terms, pins))
         })
         .await;
@@ -50,7 +50,7 @@ async fn a_restart_announces_only_what_is_new_unless_the_addresses_or_the_sharin
     origin.config.addresses = vec!["127.0.0.1:2".to_owned()];
     origin.reopen().await;
     assert_eq!(announced(&origin, 3).await, 2);
-    origin.config.share = Sharing::All;
+    origin.config.share = SharingPolicy::All;
     origin.reopen().await;
     assert_eq!(announced(&origin, 3).await, 3);
 }
@@ -62,7 +62,7 @@ async fn another_key_in_the_same_file_begins_a_new_round() {
     (origin.config.announce, origin.config.addresses) = (true, vec!["127.0.0.1:1".to_owned()]);
     origin.config.key_file = Some(key.path().into());
     let file = origin.config.folder.join(FILE);
-    let salt = || Some(serde_json::from_slice::<Position>(&fs::read(&file).ok()?).ok()?.salt);
+    let salt = || Some(serde_json::from_slice::<RoundPosition>(&fs::read(&file).ok()?).ok()?.salt);
     for digit in ["1", "2"] {
         let earlier = salt();
         fs::copy(key_file(digit).path(), key.path()).unwrap();
@@ -78,12 +78,12 @@ async fn a_restart_amid_a_batch_sends_only_the_keys_without_a_receipt() {
     dht.join(&mut origin.config);
     (origin.config.announce, origin.config.addresses) = (true, vec!["127.0.0.1:1".to_owned()]);
     let [file, receipts] = [FILE, "receipts"].map(|name| origin.config.folder.join(name));
-    let saved = || serde_json::from_slice::<Position>(&fs::read(&file).ok()?).ok();
+    let saved = || serde_json::from_slice::<RoundPosition>(&fs::read(&file).ok()?).ok();
     for due in [3, 1] {
         origin.reopen().await;
-        until(async || saved().is_some_and(|position| position.stage == Stage::Done)).await;
+        until(async || saved().is_some_and(|position| position.stage == RoundStage::Done)).await;
         assert_eq!(origin.swarm.status().announced, due);
-        Position { stage: Stage::Begin, ..saved().unwrap() }.write(&file).unwrap();
+        RoundPosition { stage: RoundStage::Begin, ..saved().unwrap() }.write(&file).unwrap();
         fs::write(&receipts, &fs::read(&receipts).unwrap()[..20]).unwrap();
     }
 }
@@ -91,7 +91,7 @@ async fn a_restart_amid_a_batch_sends_only_the_keys_without_a_receipt() {
 #[test]
 fn receipts_are_bounded_outlast_a_torn_entry_and_hold_in_no_other_round() {
     let folder = TempDir::new().unwrap();
-    let [own, other] = [1 << 40, 1 << 50].map(|salt| Receipts::new(folder.path(), salt, 2));
+    let [own, other] = [1 << 40, 1 << 50].map(|salt| AnnounceReceipts::new(folder.path(), salt, 2));
     fs::write(folder.path().join("receipts"), "torn").unwrap();
     own.append(&[1, 2, 3, 4]).unwrap();
     assert_eq!(own.read(), HashSet::from([1, 2, 3, 4]));
@@ -100,9 +100,9 @@ fn receipts_are_bounded_outlast_a_torn_entry_and_hold_in_no_other_round() {
     assert!(other.read().is_disjoint(&own.read()));
 }
 
-async fn listed(member: &Member, saved: Option<Position>) -> Round {
-    let share = Share::new(member.node.clone(), member.config.clone());
-    let mut round = Round::begin(share, String::new(), saved).await.unwrap();
+async fn listed(member: &Member, saved: Option<RoundPosition>) -> AnnounceRound {
+    let share = SharePolicy::new(member.node.clone(), member.config.clone());
+    let mut round = AnnounceRound::begin(share, String::new(), saved).await.unwrap();
     round.list_old().await.unwrap();
     round.list_new().await.unwrap();
     round
@@ -119,7 +119,7 @@ async fn a_round_goes_on_with_its_unconfirmed_and_incomplete_pins_but_not_in_ano
     let root = member.list(&[late.cid(Codec::RAW)]).await;
     let name = "late".to_owned().try_into().unwrap();
     pins.order(pins.prepare_root(&root).await.unwrap(), name, Default::default()).await.unwrap();
-    let due = |round: Round| -> Vec<_> {
+    let due = |round: AnnounceRound| -> Vec<_> {
         round.backlog.keys().filter(|key| !key.is_announced).map(|key| key.vertex.multihash).collect()
     };
     let mut round = listed(&member, None).await;
@@ -128,7 +128,7 @@ async fn a_round_goes_on_with_its_unconfirmed_and_incomplete_pins_but_not_in_ano
     let halfway = round.position.clone();
     assert_eq!(due(listed(&member, Some(halfway.clone())).await), [under_way.vertex.multihash, due(round)[0]]);
 
-    let done = Position { stage: Stage::Done, ..halfway };
+    let done = RoundPosition { stage: RoundStage::Done, ..halfway };
     assert_eq!(due(listed(&member, Some(done.clone())).await), []);
     assert_eq!(due(listed(&other, Some(done.clone())).await).len(), 4);
     member.node.put(late).await.unwrap();
@@ -139,9 +139,9 @@ async fn a_round_goes_on_with_its_unconfirmed_and_incomplete_pins_but_not_in_ano
 fn no_wrong_clock_prolongs_a_round() {
     let (folder, hours) = (TempDir::new().unwrap(), |hours: u64| Duration::from_secs(hours * 3_600));
     let path = folder.path().join(FILE);
-    let saved = Position { clock: hours(100), age: hours(10), stage: Stage::Done, ..Position::default() };
+    let saved = RoundPosition { clock: hours(100), age: hours(10), stage: RoundStage::Done, ..RoundPosition::default() };
     saved.write(&path).unwrap();
-    let age_at = |clock| Position::read(&path, "", hours(clock)).map(|position| position.age);
+    let age_at = |clock| RoundPosition::read(&path, "", hours(clock)).map(|position| position.age);
     assert_eq!([99, 111, 112].map(age_at), [None, Some(hours(21)), None]);
     for (elapsed, clock, is_over) in [(11, 111, false), (12, 0, true), (0, 112, true)] {
         let mut position = saved.clone();

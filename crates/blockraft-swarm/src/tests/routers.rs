@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 
 use crate::address::ipns_name;
 use crate::filter::DialFilter;
-use crate::names::routing::Routing;
-use crate::providers::{Provider, Selection};
-use crate::routers::Router;
+use crate::names::routing::RecordRouting;
+use crate::providers::{Provider, ProviderSelection};
+use crate::routers::DelegatedRouter;
 use crate::tests::member::unknown;
 use crate::tests::web::web;
 use crate::tests::web_server::{Reply, WebServer};
@@ -23,9 +23,9 @@ const IPNS: &str = "application/vnd.ipfs.ipns-record";
 
 const TCP: &str = "/ip4/192.0.2.1/tcp/4001";
 
-async fn router(reply: Reply) -> (Arc<Router>, WebServer) {
+async fn router(reply: Reply) -> (Arc<DelegatedRouter>, WebServer) {
     let server = WebServer::always(reply).await;
-    (Router::all(&web(None).await, &[server.url().parse().unwrap()]).remove(0), server)
+    (DelegatedRouter::all(&web(None).await, &[server.url().parse().unwrap()]).remove(0), server)
 }
 
 async fn providers(reply: Reply) -> Result<Vec<Provider>, String> {
@@ -101,13 +101,13 @@ async fn ipns_records_travel_as_bytes() {
 
 #[tokio::test]
 async fn a_failing_router_gets_records_ever_more_rarely() {
-    let routing = Routing::Router(router(Reply::default()).await.0);
+    let routing = RecordRouting::Router(router(Reply::default()).await.0);
     assert_eq!([0, 1, 6, u32::MAX].map(|earlier| routing.failure_pause(earlier).as_secs()), [5, 10, 320, 320]);
 }
 
 #[test]
 fn a_lookup_uses_32_dialable_providers_and_16_others() {
-    let (mut selection, filter) = (Selection::default(), DialFilter::default());
+    let (mut selection, filter) = (ProviderSelection::default(), DialFilter::default());
     for (address, admitted) in [(TCP, 16), ("/dns/a.example/tcp/1", 32)] {
         assert!(!selection.is_full());
         let providers = (0..50).map(|_| Provider::Peer(PeerId::random(), vec![address.parse().unwrap()]));

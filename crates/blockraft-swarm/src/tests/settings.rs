@@ -3,12 +3,12 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use blockraft_node::swarm::{Sharing, SwarmConfig, SwarmErrorKind, SwarmOpener};
+use blockraft_node::swarm::{SharingPolicy, SwarmConfig, SwarmErrorKind, SwarmOpener};
 use libp2p::PeerId;
 
 use crate::address::{PeerAddress, ipns_name};
 use crate::opener::Libp2p;
-use crate::plan::Plan;
+use crate::plan::SwarmPlan;
 use crate::tests::member::{Member, cluster, until};
 
 #[test]
@@ -30,7 +30,7 @@ fn a_wrong_setting_is_named_with_its_remedy() {
         (|config| config.bootstrap = peer("/ip4/10.0.0.1/tcp/1"), "add its range to swarm_allow"),
         (|config| config.dht = "wan".into(), "swarm_dht is \"public\""),
         (|config| config.gateways = vec!["gateway.example".into()], "is no URL"),
-        (|config| config.share = Sharing::All, "swarm_share needs swarm_listen"),
+        (|config| config.share = SharingPolicy::All, "swarm_share needs swarm_listen"),
         (|config| config.announce = true, "swarm_announce needs"),
     ];
     Libp2p.check(&SwarmConfig::new("unused")).unwrap();
@@ -48,7 +48,7 @@ fn another_transport_is_skipped_beside_a_usable_address_and_a_typing_error_never
         let mut config = SwarmConfig::new("unused");
         config.peers = addresses.iter().map(|address| format!("{address}/p2p/{}", PeerId::random())).collect();
         (config.bootstrap, config.listen) = (config.peers.clone(), vec!["/ip4/0.0.0.0/tcp/1/".into()]);
-        Plan::of(&config).map(|plan| (plan.peers.len(), plan.bootstrap.len(), plan.skipped.len()))
+        SwarmPlan::of(&config).map(|plan| (plan.peers.len(), plan.bootstrap.len(), plan.skipped.len()))
     };
     let (tcp, quic) = ("/dns/a.example/tcp/1", "/dns/a.example/udp/1/quic-v1");
     assert_eq!(plan(&[quic, tcp, "/dns/a.example/tcp/1/wss"]), Ok((2, 2, 2)));

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use blockraft_blocks::Cid;
 use blockraft_catalog::FOLDERS_PIN;
 use blockraft_node::internal::MemoryBudget;
-use blockraft_node::swarm::Sharing;
+use blockraft_node::swarm::SharingPolicy;
 use blockraft_node::{Owner, OwnerUpdate, PinExtent, PinOptions};
 use futures::future::{join, join_all};
 use libp2p::swarm::ConnectionId;
@@ -15,16 +15,16 @@ use libp2p::{Multiaddr, PeerId};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, advance, sleep};
 
-use crate::bitswap::lanes::Lanes;
+use crate::bitswap::lanes::SendLanes;
 use crate::bitswap::ledger::Ledger;
-use crate::bitswap::message::{Entry, Wantlist};
-use crate::bitswap::peer::Peer;
+use crate::bitswap::message::{WantlistEntry, Wantlist};
+use crate::bitswap::peer::BitswapPeer;
 use crate::bitswap::places::surplus;
 use crate::tests::member::{Member, unknown};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pinned_blocks_are_shared_but_not_the_folders_or_the_pins_of_an_owner_without_the_right() {
-    let member = Member::new(|config| config.share = Sharing::Pinned).await;
+    let member = Member::new(|config| config.share = SharingPolicy::Pinned).await;
     let shares = async |cid: &Cid| member.swarm.shares(*cid.multihash().unwrap()).await;
     let [pinned, loose, filed, owned] =
         join_all(["pinned", "loose", "filed", "owned"].map(|text| member.leaf(text))).await.try_into().unwrap();
@@ -48,7 +48,7 @@ async fn pinned_blocks_are_shared_but_not_the_folders_or_the_pins_of_an_owner_wi
 
 #[tokio::test(start_paused = true)]
 async fn a_question_about_an_absent_block_is_looked_at_again() {
-    let entry = Entry { cid: unknown(0).to_bytes().into(), wants_presence: true, ..Entry::default() };
+    let entry = WantlistEntry { cid: unknown(0).to_bytes().into(), wants_presence: true, ..WantlistEntry::default() };
     let ledger = Ledger::default();
     ledger.update(Wantlist { entries: vec![entry], is_full: false });
     let cid = ledger.take().unwrap();
@@ -58,8 +58,8 @@ async fn a_question_about_an_absent_block_is_looked_at_again() {
     assert!(!ledger.finish(&ledger.take().unwrap()).unwrap().wants_block);
 }
 
-fn incoming() -> Arc<Peer> {
-    let peer = Peer::new(PeerId::random(), Multiaddr::empty(), true);
+fn incoming() -> Arc<BitswapPeer> {
+    let peer = BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true);
     peer.connections.lock().push((ConnectionId::new_unchecked(0), mpsc::channel(1).0));
     Arc::new(peer)
 }
@@ -74,7 +74,7 @@ async fn idle_peers_stay_until_places_run_short_and_then_the_longest_idle_goes()
     assert!(peers.iter().all(|peer| peer.is_kept()));
     peers[0].is_chosen.store(true, Ordering::Relaxed);
     peers[1].note_served();
-    let _reading = Lanes::new(MemoryBudget::default()).room(&peers[2], 1).await;
+    let _reading = SendLanes::new(MemoryBudget::default()).room(&peers[2], 1).await;
     for (count, dropped) in [(224, vec![]), (225, vec![peers[3].id]), (256, vec![peers[3].id, peers[4].id])] {
         peers.resize_with(count, incoming);
         assert_eq!(surplus(&peers), dropped);
@@ -84,7 +84,7 @@ async fn idle_peers_stay_until_places_run_short_and_then_the_longest_idle_goes()
 #[tokio::test(start_paused = true)]
 async fn slow_readers_delay_no_quick_one_and_are_dropped_only_when_their_own_room_is_full() {
     for (readers, are_all_served) in [(64, true), (100, false)] {
-        let lanes = Lanes::new(MemoryBudget::default());
+        let lanes = SendLanes::new(MemoryBudget::default());
         let read = async |seconds| {
             let peer = incoming();
             for _ in 0..2 {

@@ -12,11 +12,11 @@ use futures::{StreamExt, stream};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
-use crate::bitswap::asking::Miss;
-use crate::bitswap::wants::{Received, Wanted};
-use crate::source::dispatch::Dispatch;
-use crate::source::schedule::Standing;
-use crate::supplier::Supplier;
+use crate::bitswap::asking::FetchFailure;
+use crate::bitswap::wants::{ReceivedBlock, WantType};
+use crate::source::dispatch::FetchDispatcher;
+use crate::source::schedule::SupplierRetention;
+use crate::supplier::BlockSupplier;
 use crate::tests::member::unknown;
 
 /// Sends its blocks one after the other. Block 0 is a short root.
@@ -41,7 +41,7 @@ enum Conduct {
 static NUMBERS: LazyLock<HashMap<Cid, u32>> = LazyLock::new(|| (0..=400).map(|n| (unknown(n), n)).collect());
 
 #[async_trait]
-impl Supplier for Model {
+impl BlockSupplier for Model {
     fn name(&self) -> String {
         format!("{self:p}")
     }
@@ -50,20 +50,20 @@ impl Supplier for Model {
         128
     }
 
-    async fn ask(&self, cid: &Cid, first: Wanted) -> Result<Received, Miss> {
+    async fn ask(&self, cid: &Cid, first: WantType) -> Result<ReceivedBlock, FetchFailure> {
         self.asked.fetch_add(1, Ordering::Relaxed);
-        sleep(self.one_way * if first == Wanted::Presence { 3 } else { 1 }).await;
+        sleep(self.one_way * if first == WantType::Presence { 3 } else { 1 }).await;
         match (self.conduct)(NUMBERS[cid]) {
-            Conduct::Lacks => return Err(Miss::Absent),
+            Conduct::Lacks => return Err(FetchFailure::Absent),
             Conduct::Withholds => {
                 sleep(Duration::from_secs(30)).await;
-                return Err(Miss::Failed("is silent".to_owned()));
+                return Err(FetchFailure::Failed("is silent".to_owned()));
             }
             Conduct::Chokes => {
                 let (turn, asked) = (self.link.try_lock(), self.asked.load(Ordering::Relaxed));
                 sleep(self.per_block).await;
                 if turn.is_err() || asked < self.asked.load(Ordering::Relaxed) {
-                    return Err(Miss::Failed("gave up".to_owned()));
+                    return Err(FetchFailure::Failed("gave up".to_owned()));
                 }
             }
             Conduct::Sends if NUMBERS[cid] == 0 => {}
@@ -74,7 +74,7 @@ impl Supplier for Model {
             }
         }
         sleep(self.one_way).await;
-        Ok(Received { block: Block::hash(HashCode::Sha2_256, ""), room: None })
+        Ok(ReceivedBlock { block: Block::hash(HashCode::Sha2_256, ""), room: None })
     }
 }
 
@@ -89,9 +89,9 @@ fn fast() -> Arc<Model> {
 }
 
 /// The seconds that `work` takes.
-async fn timed(suppliers: &[Arc<Model>], work: impl AsyncFnOnce(&Dispatch)) -> f64 {
-    let (dispatch, begun) = (Dispatch::default(), Instant::now());
-    suppliers.iter().for_each(|supplier| dispatch.offer(supplier.clone(), Standing::Kept));
+async fn timed(suppliers: &[Arc<Model>], work: impl AsyncFnOnce(&FetchDispatcher)) -> f64 {
+    let (dispatch, begun) = (FetchDispatcher::default(), Instant::now());
+    suppliers.iter().for_each(|supplier| dispatch.offer(supplier.clone(), SupplierRetention::Kept));
     tokio::select! {
         biased;
         () = work(&dispatch) => {}
@@ -101,7 +101,7 @@ async fn timed(suppliers: &[Arc<Model>], work: impl AsyncFnOnce(&Dispatch)) -> f
     begun.elapsed().as_secs_f64()
 }
 
-async fn graph(dispatch: &Dispatch, blocks: u32, at_once: usize) {
+async fn graph(dispatch: &FetchDispatcher, blocks: u32, at_once: usize) {
     dispatch.get(&unknown(0)).await;
     let get = |number| async move { drop(dispatch.get(&unknown(number)).await) };
     stream::iter(1..=blocks).for_each_concurrent(at_once, get).await;

@@ -16,19 +16,19 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 use crate::bitswap::asking::ask;
-use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, Inbox};
-use crate::bitswap::message::{Message, Payload};
-use crate::bitswap::peer::Peer;
-use crate::bitswap::wants::{Wanted, Wants};
+use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, BitswapInbox};
+use crate::bitswap::message::{BitswapMessage, BlockPayload};
+use crate::bitswap::peer::BitswapPeer;
+use crate::bitswap::wants::{WantType, OutgoingWants};
 use crate::tests::member::unknown;
 
-fn peer() -> Peer {
-    Peer::new(PeerId::random(), Multiaddr::empty(), true)
+fn peer() -> BitswapPeer {
+    BitswapPeer::new(PeerId::random(), Multiaddr::empty(), true)
 }
 
 fn frame(block: &Block) -> Bytes {
-    let blocks = Payload::of(&block.cid(Codec::RAW), block.bytes().clone()).into_iter().collect();
-    Message { blocks, ..Message::default() }.frame().into()
+    let blocks = BlockPayload::of(&block.cid(Codec::RAW), block.bytes().clone()).into_iter().collect();
+    BitswapMessage { blocks, ..BitswapMessage::default() }.frame().into()
 }
 
 /// Sends `head` bytes at once, and then 64 KiB after each pause.
@@ -46,11 +46,11 @@ fn paced(frame: Bytes, head: usize, pause_seconds: u64) -> impl AsyncRead + Unpi
 
 #[tokio::test(start_paused = true)]
 async fn a_stream_may_wait_while_others_of_its_peer_bring_bytes() {
-    let inbox = Inbox::new(Arc::default());
+    let inbox = BitswapInbox::new(Arc::default());
     let [long, short] = [1 << 20, 100 << 10].map(|length| Block::hash(HashCode::Blake3, vec![1; length]));
-    let arrives = async |peer: &Peer, block: &Block, pause| {
+    let arrives = async |peer: &BitswapPeer, block: &Block, pause| {
         let (cid, stream) = (block.cid(Codec::RAW), paced(frame(block), 4, pause));
-        join(ask(peer, &cid, Wanted::Block), inbox.read(peer, stream)).await.0.is_ok()
+        join(ask(peer, &cid, WantType::Block), inbox.read(peer, stream)).await.0.is_ok()
     };
     let (busy, silent) = (peer(), peer());
     assert_eq!(join(arrives(&busy, &long, 20), arrives(&busy, &short, 100)).await, (true, true));
@@ -59,20 +59,20 @@ async fn a_stream_may_wait_while_others_of_its_peer_bring_bytes() {
 
 /// Thirty peers send nearly 4 MiB each. Returns how many seconds a quick peer waits, and how many peers are dropped.
 async fn crowd(head: usize) -> (u64, usize) {
-    let (inbox, quick, slow) = (Inbox::new(Arc::default()), peer(), [(); 30].map(|()| peer()));
+    let (inbox, quick, slow) = (BitswapInbox::new(Arc::default()), peer(), [(); 30].map(|()| peer()));
     let block = Block::hash(HashCode::Blake3, vec![1; 4_000 << 10]);
     let (cid, frame) = (block.cid(Codec::RAW), frame(&block));
-    let _tickets = slow.each_ref().map(|peer| peer.wants.add(&cid, Wanted::Block).0);
+    let _tickets = slow.each_ref().map(|peer| peer.wants.add(&cid, WantType::Block).0);
     let waiting = async {
         sleep(Duration::from_secs(1)).await;
         let begun = Instant::now();
-        join(ask(&quick, &cid, Wanted::Block), inbox.read(&quick, Cursor::new(&frame))).await.0.unwrap();
+        join(ask(&quick, &cid, WantType::Block), inbox.read(&quick, Cursor::new(&frame))).await.0.unwrap();
         begun.elapsed().as_secs()
     };
     let sending = slow.iter().map(|peer| inbox.read(peer, paced(frame.clone(), head, 2)));
     let waited = join(join_all(sending), waiting).await.1;
     assert_eq!(inbox.blocks_room.available_permits(), BLOCKS_ROOM_BYTES);
-    let is_dropped = |peer: &Peer| peer.is_stalled.load(Ordering::Relaxed);
+    let is_dropped = |peer: &BitswapPeer| peer.is_stalled.load(Ordering::Relaxed);
     assert!(slow.iter().all(|peer| is_dropped(peer) != peer.wants.is_empty()) && !is_dropped(&quick));
     (waited, slow.iter().filter(|peer| is_dropped(peer)).count())
 }
@@ -90,8 +90,8 @@ async fn senders_that_fill_the_room_and_then_trickle_are_dropped() {
 
 #[test]
 fn open_wants_are_sent_again_after_a_change_of_connections() {
-    let wants = Wants::default();
-    let _open = wants.add(&unknown(1), Wanted::Block);
+    let wants = OutgoingWants::default();
+    let _open = wants.add(&unknown(1), WantType::Block);
     assert_eq!((wants.changes().len(), wants.changes().len()), (1, 0));
     wants.repeat();
     assert!(matches!(&wants.changes()[..], [entry] if !entry.cancels && entry.cid == unknown(1).to_bytes()));
@@ -99,9 +99,9 @@ fn open_wants_are_sent_again_after_a_change_of_connections() {
 
 #[tokio::test(start_paused = true)]
 async fn a_want_is_sent_again_once_the_peer_has_passed_it_over() {
-    let (inbox, peer, forgotten) = (Inbox::new(Arc::default()), peer(), unknown(1));
+    let (inbox, peer, forgotten) = (BitswapInbox::new(Arc::default()), peer(), unknown(1));
     let blocks = [0, 1, 2, 3].map(|byte| Block::hash(HashCode::Blake3, vec![byte]));
-    let want = |block: &Block| peer.wants.add(&block.cid(Codec::RAW), Wanted::Block);
+    let want = |block: &Block| peer.wants.add(&block.cid(Codec::RAW), WantType::Block);
     let is_sent = || peer.wants.changes().iter().any(|entry| entry.cid == forgotten.to_bytes());
     let deliver = async |block| {
         inbox.read(&peer, Cursor::new(frame(block))).await;
@@ -120,7 +120,7 @@ async fn a_want_is_sent_again_once_the_peer_has_passed_it_over() {
     };
     tokio::select! {
         biased;
-        answer = ask(&peer, &forgotten, Wanted::Block) => panic!("{answer:?}"),
+        answer = ask(&peer, &forgotten, WantType::Block) => panic!("{answer:?}"),
         () = serving => {}
     }
 }

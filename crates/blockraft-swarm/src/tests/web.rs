@@ -5,21 +5,21 @@ use std::sync::Arc;
 
 use libp2p::PeerId;
 
-use crate::dns::Dns;
+use crate::dns::DnsResolver;
 use crate::filter::DialFilter;
 use crate::tests::dns_server::dns_server;
 use crate::tests::web_server::{Reply, WebServer};
 use crate::web::NamedBy::{self, Operator, Stranger};
-use crate::web::Web;
+use crate::web::WebClient;
 use crate::web_address::http_url;
 
 /// Without ranges, the network is closed.
-pub(super) async fn web(ranges: Option<&[String]>) -> Arc<Web> {
-    let dns = Dns::new(Some(dns_server("none.example.", Vec::new()).await)).unwrap();
-    Web::new(ranges.map(|ranges| DialFilter::new(ranges).unwrap()), dns)
+pub(super) async fn web(ranges: Option<&[String]>) -> Arc<WebClient> {
+    let dns = DnsResolver::new(Some(dns_server("none.example.", Vec::new()).await)).unwrap();
+    WebClient::new(ranges.map(|ranges| DialFilter::new(ranges).unwrap()), dns)
 }
 
-async fn get(web: &Web, url: &str, named_by: NamedBy) -> Result<u16, String> {
+async fn get(web: &WebClient, url: &str, named_by: NamedBy) -> Result<u16, String> {
     web.request(url, named_by, "*/*", None).await.map(|answer| answer.status().as_u16())
 }
 

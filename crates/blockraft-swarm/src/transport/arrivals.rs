@@ -7,9 +7,9 @@ use tokio::sync::oneshot;
 
 /// The oldest comes first. A newcomer is never refused, so silent connections keep nobody out.
 #[derive(Default)]
-pub(crate) struct Arrivals(Vec<(Option<IpAddr>, oneshot::Sender<()>)>);
+pub(crate) struct PendingHandshakes(Vec<(Option<IpAddr>, oneshot::Sender<()>)>);
 
-impl Arrivals {
+impl PendingHandshakes {
     /// A place, which is ready when it is lost. The source with the most places loses its oldest.
     pub(crate) fn admit(&mut self, ip: Option<IpAddr>) -> oneshot::Receiver<()> {
         self.0.retain(|(_, place)| !place.is_closed());

@@ -18,15 +18,15 @@ use crate::network_key::NetworkKey;
 use crate::transport::socket::{Socket, checked};
 use crate::transport::websocket;
 
-pub(crate) type Connection = (PeerId, StreamMuxerBox);
+pub(crate) type MuxedConnection = (PeerId, StreamMuxerBox);
 
-pub(crate) struct Layers {
+pub(crate) struct ConnectionLayers {
     tls: TlsConnector,
     network: Option<NetworkKey>,
     noise: noise::Config,
 }
 
-impl Layers {
+impl ConnectionLayers {
     pub(crate) fn new(key: &Keypair, network: Option<NetworkKey>) -> io::Result<Self> {
         Self::trusting(key, network, webpki_roots::TLS_SERVER_ROOTS.iter().cloned().collect())
     }
@@ -37,7 +37,7 @@ impl Layers {
     }
 
     /// A transport for IP addresses, without a filter or a time limit.
-    pub(super) fn stack(&self, server: Option<WebSocket>) -> Boxed<Connection> {
+    pub(super) fn stack(&self, server: Option<WebSocket>) -> Boxed<MuxedConnection> {
         let (tls, network) = (self.tls.clone(), self.network);
         let failure = if network.is_some() { DialFailure::OtherKey } else { DialFailure::Handshake };
         tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))

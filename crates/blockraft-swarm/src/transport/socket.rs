@@ -12,15 +12,15 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
 
 /// A socket whose read fails unless `accepts` takes the bytes.
 pub(super) fn checked(socket: impl Socket, accepts: impl FnMut(&[u8]) -> bool + Send + Unpin) -> impl Socket {
-    Checked { socket, accepts }
+    CheckedSocket { socket, accepts }
 }
 
-struct Checked<S, F> {
+struct CheckedSocket<S, F> {
     socket: S,
     accepts: F,
 }
 
-impl<S: Socket, F: FnMut(&[u8]) -> bool + Unpin> AsyncRead for Checked<S, F> {
+impl<S: Socket, F: FnMut(&[u8]) -> bool + Unpin> AsyncRead for CheckedSocket<S, F> {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &mut [u8]) -> Poll<io::Result<usize>> {
         let length = ready!(Pin::new(&mut self.socket).poll_read(context, bytes))?;
         let is_accepted = bytes.get(..length).is_some_and(&mut self.accepts);
@@ -28,7 +28,7 @@ impl<S: Socket, F: FnMut(&[u8]) -> bool + Unpin> AsyncRead for Checked<S, F> {
     }
 }
 
-impl<S: Socket, F: Unpin> AsyncWrite for Checked<S, F> {
+impl<S: Socket, F: Unpin> AsyncWrite for CheckedSocket<S, F> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.socket).poll_write(context, bytes)
     }

@@ -61,25 +61,25 @@ pub(super) async fn open(
             Err(error) => Err(io::Error::other(error)),
         }
     });
-    Ok(Box::new(Messages { incoming: incoming.boxed().into_async_read(), idle: Some(sender), sending: None }))
+    Ok(Box::new(WebSocketStream { incoming: incoming.boxed().into_async_read(), idle: Some(sender), sending: None }))
 }
 
 /// Each write is one message. After an error or the close, the sender is in neither field.
-struct Messages {
+struct WebSocketStream {
     incoming: IntoAsyncRead<BoxStream<'static, io::Result<Vec<u8>>>>,
-    idle: Option<Sender>,
-    sending: Option<BoxFuture<'static, Result<Option<Sender>, Error>>>,
+    idle: Option<WebSocketSender>,
+    sending: Option<BoxFuture<'static, Result<Option<WebSocketSender>, Error>>>,
 }
 
-type Sender = soketto::Sender<Box<dyn Socket>>;
+type WebSocketSender = soketto::Sender<Box<dyn Socket>>;
 
-impl AsyncRead for Messages {
+impl AsyncRead for WebSocketStream {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &mut [u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.incoming).poll_read(context, bytes)
     }
 }
 
-impl AsyncWrite for Messages {
+impl AsyncWrite for WebSocketStream {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         ready!(self.as_mut().poll_flush(context))?;
         let (mut sender, message) = (self.idle.take().ok_or(io::ErrorKind::BrokenPipe)?, bytes.to_vec());

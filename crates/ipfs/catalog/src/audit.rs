@@ -13,7 +13,7 @@ mod recount;
 mod scan;
 pub(crate) mod underflows;
 
-pub use graph_check::GraphCheck;
+pub use graph_check::DagCheck;
 pub use names::{AUDIT_ALARM, AUDIT_REFERENCES, AUDIT_ROUND};
-pub use recount::Recount;
+pub use recount::RecountReport;
 pub use scan::AuditError;

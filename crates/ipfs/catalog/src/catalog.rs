@@ -6,26 +6,26 @@ use blockraft_types::{ChainDigest, Entry, EntryKind, GroupId, LogIndex, Membersh
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 
-use crate::callers::imports::{ImportLimits, Imports, ImportsRun};
+use crate::callers::imports::{ImportLimits, OpenImports, ImportsRun};
 use crate::callers::sessions::{SessionLimits, Sessions, SessionsRun};
 use crate::cold::run::ColdRun;
-use crate::cold::tier::Tier;
+use crate::cold::tier::BucketTier;
 use crate::commands::graph_command::Request;
 use crate::copies::journal;
-use crate::copies::snapshot::{InstallError, Manifest, SnapshotImportError, SnapshotImporter};
+use crate::copies::snapshot::{InstallError, SnapshotManifest, SnapshotImportError, SnapshotImporter};
 use crate::graph::dag::DagRun;
 use crate::lists::update::update_index;
-use crate::outcomes::applied::{Applied, ApplyError};
+use crate::outcomes::applied::{AppliedEntry, ApplyError};
 use crate::pins::gradual::GradualRun;
 use crate::pins::pin::{PinLimits, StepLimits};
 use crate::pins::totals::TotalsRecord;
 use crate::reader::CatalogReader;
-use crate::run::{Ran, Run};
+use crate::run::{ApplyResult, ApplyContext};
 use crate::storage::flusher::CatalogFlusher;
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
-use crate::storage::row::{CatalogState, Slot};
-use crate::storage::shared::Shared;
+use crate::storage::row::{CatalogState, StorageSlot};
+use crate::storage::shared::SharedCatalog;
 use crate::storage::state_record::StateRecord;
 use blockraft_table::table::{Change, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
 
@@ -35,23 +35,23 @@ use blockraft_table::table::{Change, KeyRange, ReadError, Table, View, WriteBatc
 /// [`flushers`](Self::flusher) work concurrently, from any thread.
 #[derive(Debug)]
 pub struct Catalog<T: Table> {
-    shared: Arc<Shared<T>>,
-    keys: Keys,
+    shared: Arc<SharedCatalog<T>>,
+    keys: KeySpace,
     genesis: ChainDigest,
     state: CatalogState,
     /// The configuration of the last membership entry, with the index of the entry.
     membership: Option<(LogIndex, Membership)>,
     sessions: Sessions,
     session_limits: SessionLimits,
-    imports: Imports,
+    imports: OpenImports,
     import_limits: ImportLimits,
-    /// The entry with the first [`CollectOlder`](crate::GraphCommand::CollectOlder).
+    /// The entry with the first [`CollectOlder`](crate::DagCommand::CollectOlder).
     collects_since: Option<LogIndex>,
     step_limits: StepLimits,
-    tier: Option<Tier>,
+    tier: Option<BucketTier>,
     installed: Option<Position>,
     /// `Failed` for good after the first failed write: the content of the table is unknown from then on.
-    writes: Writes,
+    writes: WriteHealth,
 }
 
 /// Why a catalog could not be opened.
@@ -93,7 +93,7 @@ pub enum OpenError {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Writes {
+enum WriteHealth {
     Sound,
     Failed,
 }
@@ -109,7 +109,7 @@ impl<T: Table> Catalog<T> {
     /// # Errors
     /// The table holds the catalog of another log or of a newer release, is damaged, or can't be read or written.
     pub fn open(table: T, group: GroupId, genesis: ChainDigest) -> Result<Self, OpenError> {
-        let keys = Keys::of(group);
+        let keys = KeySpace::of(group);
         let StateRecord { state, slot, .. } = read_state(table.view().as_ref(), keys, genesis)?;
         let membership = read_record(table.view().as_ref(), &keys.membership())?;
         let installed = read_record(table.view().as_ref(), &keys.installed())?;
@@ -118,9 +118,9 @@ impl<T: Table> Catalog<T> {
             LoadError::Table(source) => OpenError::Table { source },
             LoadError::Record(source) => OpenError::State { source },
         })?;
-        let tier = read_record(table.view().as_ref(), &keys.first(Kind::Tier))?;
+        let tier = read_record(table.view().as_ref(), &keys.first(RecordKind::Tier))?;
         let catalog = Self {
-            shared: Arc::new(Shared::new(table, state, slot)),
+            shared: Arc::new(SharedCatalog::new(table, state, slot)),
             keys,
             genesis,
             state,
@@ -133,7 +133,7 @@ impl<T: Table> Catalog<T> {
             step_limits: StepLimits::FORMAT,
             tier,
             installed,
-            writes: Writes::Sound,
+            writes: WriteHealth::Sound,
         };
         catalog.shared.set_import(catalog.newest_import());
         catalog.shared.set_collects_since(collects_since);
@@ -151,7 +151,7 @@ impl<T: Table> Catalog<T> {
 
     /// The open imports at [`state`](Self::state).
     #[must_use]
-    pub const fn imports(&self) -> &Imports {
+    pub const fn imports(&self) -> &OpenImports {
         &self.imports
     }
 
@@ -186,7 +186,7 @@ impl<T: Table> Catalog<T> {
     /// # Errors
     /// See [`InstallError`]: every variant is a reason to stop.
     pub fn install(&mut self, position: Position, chain: ChainDigest) -> Result<(), InstallError> {
-        if self.writes == Writes::Failed || self.shared.flush_failed() {
+        if self.writes == WriteHealth::Failed || self.shared.flush_failed() {
             return Err(InstallError::Stopped);
         }
         let applied = self.state.position;
@@ -196,9 +196,9 @@ impl<T: Table> Catalog<T> {
         let absent = InstallError::Absent { index: position.index };
         let record =
             self.shared.table().view().get(&self.keys.next()).map_err(|source| InstallError::Read { source })?;
-        let manifest: Option<Manifest> = record.and_then(|record| decode(&record).ok());
-        let of_then = |manifest: &Manifest| (manifest.state.position, manifest.state.chain) == (position, chain);
-        let Manifest { state, membership } = manifest.filter(of_then).ok_or(absent)?;
+        let manifest: Option<SnapshotManifest> = record.and_then(|record| decode(&record).ok());
+        let of_then = |manifest: &SnapshotManifest| (manifest.state.position, manifest.state.chain) == (position, chain);
+        let SnapshotManifest { state, membership } = manifest.filter(of_then).ok_or(absent)?;
         let slot = self.shared.slot().other();
         let view = self.shared.table().view();
         let keys = self.keys.in_slot(slot);
@@ -206,7 +206,7 @@ impl<T: Table> Catalog<T> {
             LoadError::Table(source) => InstallError::Read { source },
             LoadError::Record(source) => InstallError::Clients { source },
         })?;
-        let tier = view.get(&keys.first(Kind::Tier)).map_err(|source| InstallError::Read { source })?;
+        let tier = view.get(&keys.first(RecordKind::Tier)).map_err(|source| InstallError::Read { source })?;
         drop(view);
         let tier = tier.map(|tier| decode(&tier)).transpose().map_err(|source| InstallError::Clients { source })?;
         let membership_key = self.keys.membership();
@@ -222,7 +222,7 @@ impl<T: Table> Catalog<T> {
         self.shared.expect_import(collects_since.and_then(|_| imports.newest()));
         self.shared.set_collects_since(collects_since);
         if let Err(source) = self.shared.table().write(WriteBatch { changes }) {
-            self.writes = Writes::Failed;
+            self.writes = WriteHealth::Failed;
             return Err(InstallError::Write { source });
         }
         if let Err(source) = self.shared.table().flush() {
@@ -314,8 +314,8 @@ impl<T: Table> Catalog<T> {
         &mut self,
         entries: &[Entry],
         mut decoded: impl FnMut(&Entry) -> Option<Vec<Request>>,
-    ) -> Result<Vec<Applied>, ApplyError> {
-        if self.writes == Writes::Failed || self.shared.flush_failed() {
+    ) -> Result<Vec<AppliedEntry>, ApplyError> {
+        if self.writes == WriteHealth::Failed || self.shared.flush_failed() {
             return Err(ApplyError::Stopped);
         }
         let mut applied = Vec::with_capacity(entries.len());
@@ -331,9 +331,9 @@ impl<T: Table> Catalog<T> {
         &mut self,
         mut entries: &[Entry],
         decoded: &mut impl FnMut(&Entry) -> Option<Vec<Request>>,
-        applied: &mut Vec<Applied>,
+        applied: &mut Vec<AppliedEntry>,
     ) -> Result<(), ApplyError> {
-        let mut run = Run {
+        let mut run = ApplyContext {
             keys: self.keys,
             state: self.state,
             dag: DagRun::on(self.shared.table().view(), self.keys, self.shared.pin_limits()),
@@ -354,7 +354,7 @@ impl<T: Table> Catalog<T> {
         update_index(&mut run.gradual, &run.dag).map_err(|source| ApplyError::Row { position, source })?;
         let begins_audit = run.begins_audit();
         self.shared.note(run.underflows());
-        let Ran { state, sessions, imports, collects_since, newest_import, changed_pins, tier, mut batch } =
+        let ApplyResult { state, sessions, imports, collects_since, newest_import, changed_pins, tier, mut batch } =
             run.finish(self.genesis, self.shared.slot());
         let states = [(self.state.position.index, self.tier.as_ref()), (state.position.index, tier.as_ref())];
         journal::write(self.keys, states, &mut batch.changes);
@@ -368,7 +368,7 @@ impl<T: Table> Catalog<T> {
         self.shared.expect_import(newest_import);
         self.shared.set_collects_since(collects_since);
         if let Err(source) = self.write(batch) {
-            self.writes = Writes::Failed;
+            self.writes = WriteHealth::Failed;
             return Err(ApplyError::Write { position: state.position, source });
         }
         self.shared.set_import(newest_import);
@@ -408,20 +408,20 @@ fn read_record<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Result<Optio
     record.map(|record| decode(&record)).transpose().map_err(|source| OpenError::State { source })
 }
 
-fn load(view: &dyn View, keys: Keys) -> Result<(Sessions, Imports, Option<LogIndex>), LoadError> {
+fn load(view: &dyn View, keys: KeySpace) -> Result<(Sessions, OpenImports, Option<LogIndex>), LoadError> {
     let collects_since = TotalsRecord::load(view, keys)?.and_then(|record| record.collects_since);
-    Ok((Sessions::load(view, keys)?, Imports::load(view, keys)?, collects_since))
+    Ok((Sessions::load(view, keys)?, OpenImports::load(view, keys)?, collects_since))
 }
 
-fn read_state(view: &dyn View, keys: Keys, genesis: ChainDigest) -> Result<StateRecord, OpenError> {
+fn read_state(view: &dyn View, keys: KeySpace, genesis: ChainDigest) -> Result<StateRecord, OpenError> {
     let Some(record) = view.get(&keys.state()).map_err(|source| OpenError::Table { source })? else {
-        let range = KeyRange { first: &keys.first(Kind::Rows), end: &keys.end(Kind::Rows) };
+        let range = KeyRange { first: &keys.first(RecordKind::Rows), end: &keys.end(RecordKind::Rows) };
         let rows = view.scan(range, 1).map_err(|source| OpenError::Table { source })?;
         if !rows.is_empty() {
             return Err(OpenError::StateMissing);
         }
         let state = CatalogState { position: Position::ZERO, chain: genesis, blocks: 0, bytes: 0 };
-        return Ok(StateRecord { genesis, state, slot: Slot::First });
+        return Ok(StateRecord { genesis, state, slot: StorageSlot::First });
     };
     let record = StateRecord::decode(&record).map_err(|source| OpenError::State { source })?;
     if record.genesis != genesis {

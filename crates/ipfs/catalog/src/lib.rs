@@ -31,7 +31,7 @@
 //!
 //! ```
 //! use blockraft_blocks::{Block, HashCode};
-//! use blockraft_catalog::{AnyOutcome, BatchLimits, Catalog, Command, MemoryTable, Outcome, PayloadChange, Settled, batch};
+//! use blockraft_catalog::{AnyOutcome, BatchLimits, Catalog, Command, MemoryTable, Outcome, PayloadChange, RecordedOutcome, batch};
 //! use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
 //!
 //! let genesis = ChainDigest::from_bytes([7; 16]);
@@ -45,7 +45,7 @@
 //! let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, digest);
 //! let applied = catalog.apply(&[Entry { head, body }], |_| None)?.remove(0);
 //!
-//! assert_eq!(applied.outcomes, [AnyOutcome::Basic(Settled { outcome: Outcome::Created, position })]);
+//! assert_eq!(applied.outcomes, [AnyOutcome::Basic(RecordedOutcome { outcome: Outcome::Created, position })]);
 //! assert!(matches!(applied.effects[..], [PayloadChange::Live { length: 5, .. }]));
 //! let row = catalog.reader().visible(block.multihash())?;
 //! assert_eq!((row.position, row.value.map(|row| row.created)), (position, Some(position)));
@@ -60,7 +60,7 @@
 //!    their effects again. Earlier effects are not repeated, so rebuild any state derived from them from the rows and
 //!    the log.
 //! 4. Compact the log only up to a position returned by a [`CatalogFlusher`].
-//! 5. If a member needs compacted entries, transfer a snapshot: read it from another member with an [`Export`], receive
+//! 5. If a member needs compacted entries, transfer a snapshot: read it from another member with an [`CatalogExport`], receive
 //!    it with a [`SnapshotImporter`], and [install](Catalog::install) it between two entries. If the catalog is ahead
 //!    of the log at startup, the member crashed after installing a snapshot and before resetting the log.
 //!
@@ -117,61 +117,61 @@ pub use blockraft_table::{MemoryTable, Table};
 
 pub use callers::clients::Clients;
 pub use callers::import_holder::ImportHolder;
-pub use callers::imports::{ImportLimits, Imports};
+pub use callers::imports::{ImportLimits, OpenImports};
 pub use callers::session::Session;
 pub use callers::sessions::{SessionLimits, Sessions};
 pub use catalog::{Catalog, OpenError};
-pub use commands::author::Author;
+pub use commands::author::CommandAuthor;
 pub use commands::batch::{BatchBuilder, BatchLimits};
 pub use commands::cluster_version::ClusterVersion;
 pub use commands::command::Command;
-pub use commands::graph_command::{AnyCommand, GraphCommand, Request};
+pub use commands::graph_command::{AnyCommand, DagCommand, Request};
 pub use commands::names::Names;
 pub use commands::pin_update::PinUpdate;
-pub use commands::request_command::{Authored, NewPin, PinModes, PinNames, PinSelection, RequestCommand};
+pub use commands::request_command::{AuthoredCommand, NewPin, PinModes, PinNames, PinSelection, RequestCommand};
 pub use copies::pin_records::{PinRecord, PinRecordPage};
 pub use copies::snapshot::{
-    Export, ExportPage, ExportRow, InstallError, Manifest, SnapshotImportError, SnapshotImporter,
+    CatalogExport, ExportPage, ExportRow, InstallError, SnapshotManifest, SnapshotImportError, SnapshotImporter,
 };
-pub use graph::bond::{Bond, CarriedBond};
-pub use graph::cover::Cover;
-pub use graph::links::{Links, LinksError};
-pub use graph::reach::{Lack, Missing};
-pub use graph::vertex::Vertex;
-pub use lifetimes::clocks::Clocks;
+pub use graph::bond::{BlockRefs, SnapshotBlockRefs};
+pub use graph::cover::CoveringPinPage;
+pub use graph::links::{DagLinks, LinksError};
+pub use graph::reach::{MissingPart, MissingDagNode};
+pub use graph::vertex::DagNodeId;
+pub use lifetimes::clocks::ClockReports;
 pub use lifetimes::command::LifetimeCommand;
-pub use lifetimes::retention::{Retention, VERSION_PINS, VERSIONS_MAX};
-pub use lists::query::{PinPlace, PinQuery};
+pub use lifetimes::retention::{ReferenceRetention, VERSION_PINS, VERSIONS_MAX};
+pub use lists::query::{PinListPosition, PinQuery};
 pub use outcomes::answers::{
     CollectOutcome, DeleteOutcome, EndImportOutcome, ExpireImportOutcome, ForeignOutcome, KeepImportOutcome,
-    LinkOutcome, NoopOutcome, OpenImportOutcome, OpenSessionOutcome, PinOutcome, PutOutcome, TurnRefusal, UnpinOutcome,
+    LinkOutcome, NoopOutcome, OpenImportOutcome, OpenSessionOutcome, PinOutcome, PutOutcome, SessionRejection, UnpinOutcome,
 };
-pub use outcomes::applied::{Applied, ApplyError, PayloadChange};
-pub use outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
-pub use outcomes::outcome::{Outcome, Settled};
+pub use outcomes::applied::{AppliedEntry, ApplyError, PayloadChange};
+pub use outcomes::graph_outcome::{AnyOutcome, DagOutcome};
+pub use outcomes::outcome::{Outcome, RecordedOutcome};
 pub use owners::change::{OwnerChange, OwnerUpdate, Uploads};
 pub use owners::owner::{InvalidOwner, Owner};
 pub use owners::record::{GRANTS_MAX, OwnerRecord, OwnerUsage};
-pub use owners::waste::Waste;
+pub use owners::waste::UnchargedBytes;
 pub use pins::gradual_pin::{GradualPin, PinPhase, PinSize};
 pub use pins::label::Label;
 pub use pins::notes::{Notes, ORDER_NOTE};
 pub use pins::pin::{PinLimits, PinMode, StepLimits};
 pub use pins::pin_changes::ChangedPins;
 pub use pins::pin_id::{PinCursor, PinId};
-pub use pins::pin_reader::{Hold, ListedPin, PinPage};
+pub use pins::pin_reader::{PinHold, ListedPin, PinPage};
 pub use pins::pin_root::PinRoot;
 pub use pins::root_reader::RootPage;
-pub use reader::{AsOf, CatalogReader, Completeness, RowPage};
-pub use references::folders::{FOLDERS_PIN, FOLDERS_REFERENCE, FoldersCommit};
+pub use reader::{AsOf, CatalogReader, DagCompleteness, RowPage};
+pub use references::folders::{FOLDERS_PIN, FOLDERS_REFERENCE, MfsCommit};
 pub use references::inline_record::{ForeignRecord, RecordTooLong};
-pub use references::reference::{Reference, ReferenceChange, Target};
+pub use references::reference::{Reference, ReferenceChange, ReferenceTarget};
 pub use references::reference_reader::ReferencePage;
 pub use references::reserved::{OnRestore, Reserved};
 pub use sharing::public::PublicBlocks;
 pub use storage::flusher::{CatalogFlushError, CatalogFlusher};
 pub use storage::moment::RowError;
-pub use storage::row::{CatalogState, Row};
+pub use storage::row::{CatalogState, BlockRecord};
 pub use storage::row_names::RowNames;
 
 #[cfg(test)]

@@ -7,22 +7,22 @@ use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_types::{LogIndex, Position};
 
-use crate::audit::underflows::Underflows;
-use crate::callers::imports::Imports;
-use crate::copies::snapshot::Export;
-use crate::graph::bond::Bond;
-use crate::graph::links::Links;
-use crate::graph::reach::{Extent, Missing, Reach};
-use crate::graph::vertex::Vertex;
+use crate::audit::underflows::UnderflowCount;
+use crate::callers::imports::OpenImports;
+use crate::copies::snapshot::CatalogExport;
+use crate::graph::bond::BlockRefs;
+use crate::graph::links::DagLinks;
+use crate::graph::reach::{WalkExtent, MissingDagNode, DagWalk};
+use crate::graph::vertex::DagNodeId;
 use crate::pins::pin_changes::ChangedPins;
-use crate::storage::keys::Keys;
+use crate::storage::keys::KeySpace;
 use crate::storage::moment::{
     RowError, bond_in, bonds_in, bonds_of, links_in, moment_of, row_in, rows_in, rows_of, sight_in,
 };
 use crate::storage::record::LoadError;
-use crate::storage::row::{CatalogState, Row};
+use crate::storage::row::{CatalogState, BlockRecord};
 use crate::storage::row_names::RowNames;
-use crate::storage::shared::Shared;
+use crate::storage::shared::SharedCatalog;
 use blockraft_table::table::{Table, View};
 
 /// Reads a catalog, from any thread.
@@ -31,8 +31,8 @@ use blockraft_table::table::{Table, View};
 /// an entry.
 #[derive(Debug)]
 pub struct CatalogReader<T: Table> {
-    shared: Arc<Shared<T>>,
-    group: Keys,
+    shared: Arc<SharedCatalog<T>>,
+    group: KeySpace,
 }
 
 /// An answer and the position at which it is true.
@@ -48,14 +48,14 @@ pub struct AsOf<V> {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RowPage {
     /// Visible blocks in the order of their multihashes.
-    pub rows: Vec<(Multihash, Row)>,
+    pub rows: Vec<(Multihash, BlockRecord)>,
     /// The `after` for the next page; `None` at the end of the listing.
     pub next: Option<Multihash>,
 }
 
 /// Whether a recursive pin would find all blocks and links.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Completeness {
+pub enum DagCompleteness {
     /// No block and no links are missing.
     Complete {
         /// The number of blocks that the pin would cover.
@@ -65,14 +65,14 @@ pub enum Completeness {
     Incomplete {
         /// The missing parts, as far as recorded links lead: nearest to the root first, and at most as many as
         /// requested. Blocks below a missing block appear only once its links are recorded.
-        missing: Vec<Missing>,
+        missing: Vec<MissingDagNode>,
     },
     /// The pin would cover more than the [limits](crate::PinLimits) allow.
     TooLarge,
 }
 
 impl<T: Table> CatalogReader<T> {
-    pub(crate) const fn new(shared: Arc<Shared<T>>, group: Keys) -> Self {
+    pub(crate) const fn new(shared: Arc<SharedCatalog<T>>, group: KeySpace) -> Self {
         Self { shared, group }
     }
 
@@ -96,7 +96,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// The table is damaged or can't be read; never because a block is absent.
-    pub fn visible(&self, multihash: &Multihash) -> Result<AsOf<Option<Row>>, RowError> {
+    pub fn visible(&self, multihash: &Multihash) -> Result<AsOf<Option<BlockRecord>>, RowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
         Ok(AsOf { position, value: row_in(view.as_ref(), keys, multihash)? })
@@ -115,7 +115,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn visible_many(&self, multihashes: &[Multihash]) -> Result<AsOf<Vec<Option<Row>>>, RowError> {
+    pub fn visible_many(&self, multihashes: &[Multihash]) -> Result<AsOf<Vec<Option<BlockRecord>>>, RowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
         Ok(AsOf { position, value: rows_of(view.as_ref(), keys, multihashes)? })
@@ -143,8 +143,8 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// [`RowError::NoState`] before the first entry; otherwise as [`visible`](Self::visible).
-    pub fn export(&self) -> Result<Export<'_>, RowError> {
-        Export::new(self.shared.table().view(), self.group)
+    pub fn export(&self) -> Result<CatalogExport<'_>, RowError> {
+        CatalogExport::new(self.shared.table().view(), self.group)
     }
 
     /// Lists visible blocks in the order of their multihashes, from the first block after `after`.
@@ -167,7 +167,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn bond(&self, multihash: &Multihash) -> Result<AsOf<Option<Bond>>, RowError> {
+    pub fn bond(&self, multihash: &Multihash) -> Result<AsOf<Option<BlockRefs>>, RowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
         Ok(AsOf { position, value: bond_in(view.as_ref(), keys, multihash)? })
@@ -177,7 +177,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn unlinked(&self, mut vertices: Vec<Vertex>) -> Result<Vec<Vertex>, RowError> {
+    pub fn unlinked(&self, mut vertices: Vec<DagNodeId>) -> Result<Vec<DagNodeId>, RowError> {
         if vertices.is_empty() {
             return Ok(vertices);
         }
@@ -194,7 +194,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn links(&self, vertex: &Vertex) -> Result<AsOf<Option<Links>>, RowError> {
+    pub fn links(&self, vertex: &DagNodeId) -> Result<AsOf<Option<DagLinks>>, RowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
         Ok(AsOf { position, value: links_in(view.as_ref(), keys, vertex)? })
@@ -209,7 +209,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn reach(&self, root: Vertex, limit: usize) -> Result<AsOf<Completeness>, RowError> {
+    pub fn reach(&self, root: DagNodeId, limit: usize) -> Result<AsOf<DagCompleteness>, RowError> {
         let AsOf { position, value: (completeness, _) } = self.reach_blocks(root, limit)?;
         Ok(AsOf { position, value: completeness })
     }
@@ -218,17 +218,17 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn reach_blocks(&self, root: Vertex, limit: usize) -> Result<AsOf<(Completeness, Vec<Multihash>)>, RowError> {
+    pub fn reach_blocks(&self, root: DagNodeId, limit: usize) -> Result<AsOf<(DagCompleteness, Vec<Multihash>)>, RowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let look = |vertex: &Vertex| sight_in(view.as_ref(), keys, vertex);
-        let Reach { found, mut missing, extent } = Reach::from(root, self.shared.pin_limits(), look)?;
+        let look = |vertex: &DagNodeId| sight_in(view.as_ref(), keys, vertex);
+        let DagWalk { found, mut missing, extent } = DagWalk::from(root, self.shared.pin_limits(), look)?;
         let value = match extent {
-            Extent::TooLarge => Completeness::TooLarge,
-            Extent::Whole if missing.is_empty() => Completeness::Complete { blocks: found.len() },
-            Extent::Whole => {
+            WalkExtent::TooLarge => DagCompleteness::TooLarge,
+            WalkExtent::Whole if missing.is_empty() => DagCompleteness::Complete { blocks: found.len() },
+            WalkExtent::Whole => {
                 missing.truncate(limit.clamp(1, LIST_LIMIT_MAX));
-                Completeness::Incomplete { missing }
+                DagCompleteness::Incomplete { missing }
             }
         };
         Ok(AsOf { position, value: (value, found.into_iter().collect()) })
@@ -238,10 +238,10 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn imports(&self) -> Result<AsOf<Imports>, RowError> {
+    pub fn imports(&self) -> Result<AsOf<OpenImports>, RowError> {
         let view = self.shared.table().view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let imports = Imports::load(view.as_ref(), keys).map_err(|error| match error {
+        let imports = OpenImports::load(view.as_ref(), keys).map_err(|error| match error {
             LoadError::Table(source) => RowError::Table { source },
             LoadError::Record(source) => RowError::State { source },
         })?;
@@ -274,7 +274,7 @@ impl<T: Table> CatalogReader<T> {
     /// Whether the row is older than an open import, so that the import may lose the block: see
     /// [`unprotected`](Self::unprotected). The call reads no table.
     #[must_use]
-    pub fn predates_import(&self, row: &Row) -> bool {
+    pub fn predates_import(&self, row: &BlockRecord) -> bool {
         row.created.index < self.shared.newest_import()
     }
 
@@ -285,13 +285,13 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// The blocks that an open import may lose after a node reported their presence, unless the node
-    /// [renews](crate::GraphCommand::Renew) the blocks before.
+    /// [renews](crate::DagCommand::Renew) the blocks before.
     ///
     /// `found` has visible blocks with their rows, as read before this call.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn unprotected(&self, found: impl IntoIterator<Item = (Multihash, Row)>) -> Result<Vec<Multihash>, RowError> {
+    pub fn unprotected(&self, found: impl IntoIterator<Item = (Multihash, BlockRecord)>) -> Result<Vec<Multihash>, RowError> {
         let old = found.into_iter().filter(|(_, row)| self.predates_import(row));
         self.unpinned(old.map(|(multihash, _)| multihash).collect())
     }
@@ -316,7 +316,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(unpinned)
     }
 
-    /// The entry with the first [`CollectOlder`](crate::GraphCommand::CollectOlder). From there on, a put of a present
+    /// The entry with the first [`CollectOlder`](crate::DagCommand::CollectOlder). From there on, a put of a present
     /// block and the loss of the last pin renew the row. The call reads no table.
     #[must_use]
     pub fn collects_since(&self) -> Option<LogIndex> {
@@ -343,7 +343,7 @@ impl<T: Table> CatalogReader<T> {
         self.shared.on_audit(hook);
     }
 
-    pub(crate) fn note(&self, underflows: Underflows) {
+    pub(crate) fn note(&self, underflows: UnderflowCount) {
         self.shared.note(underflows);
     }
 
@@ -352,13 +352,13 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// The position of the view, possibly ahead of [`state`](Self::state), and the keys of its rows.
-    pub(crate) fn moment(&self, view: &dyn View) -> Result<(Position, Keys), RowError> {
+    pub(crate) fn moment(&self, view: &dyn View) -> Result<(Position, KeySpace), RowError> {
         let (record, keys) = moment_of(view, self.group)?;
         Ok((record.map_or(Position::ZERO, |record| record.state.position), keys))
     }
 }
 
-fn page_in(view: &dyn View, keys: Keys, after: Option<Multihash>, limit: usize) -> Result<RowPage, RowError> {
+fn page_in(view: &dyn View, keys: KeySpace, after: Option<Multihash>, limit: usize) -> Result<RowPage, RowError> {
     let mut rows = rows_in(view, keys, after, limit + 1)?;
     let more = limit < rows.len();
     rows.truncate(limit);

@@ -1,66 +1,66 @@
 //! Applying entries: the state under construction.
 
 use blockraft_blocks::Multihash;
-use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Position, SessionId, Turn};
+use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Position, SessionId, RequestId};
 
 use crate::audit::names::{AUDIT_ALARM, AUDIT_ROUND};
-use crate::audit::underflows::Underflows;
+use crate::audit::underflows::UnderflowCount;
 use crate::callers::imports::{ChangedImports, ImportsRun};
-use crate::callers::session::Known;
+use crate::callers::session::SessionLookup;
 use crate::callers::sessions::{ChangedSessions, SessionsRun};
 use crate::cold::run::ColdRun;
-use crate::cold::stamp::Stamp;
-use crate::cold::tier::Tier;
+use crate::cold::stamp::CommandPosition;
+use crate::cold::tier::BucketTier;
 use crate::commands::batch;
 use crate::commands::command::Command;
-use crate::commands::graph_command::{AnyCommand, GraphCommand, Request};
+use crate::commands::graph_command::{AnyCommand, DagCommand, Request};
 use crate::commands::names::Names;
 use crate::commands::request_command::RequestCommand;
-use crate::graph::dag::{DagRun, Removal};
-use crate::outcomes::applied::{Applied, ApplyError, PayloadChange};
-use crate::outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
-use crate::outcomes::outcome::{Outcome, Settled};
+use crate::graph::dag::{DagRun, RemovalOutcome};
+use crate::outcomes::applied::{AppliedEntry, ApplyError, PayloadChange};
+use crate::outcomes::graph_outcome::{AnyOutcome, DagOutcome};
+use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::PinRules;
 use crate::request_run::RequestRun;
-use crate::storage::keys::Keys;
+use crate::storage::keys::KeySpace;
 use crate::storage::moment::RowError;
-use crate::storage::row::{CatalogState, Row, Slot};
+use crate::storage::row::{CatalogState, BlockRecord, StorageSlot};
 use crate::storage::state_record::StateRecord;
 use blockraft_table::table::{Change, WriteBatch};
 
 /// The state of a catalog while entries are applied.
-pub(crate) struct Run<'a> {
-    pub(crate) keys: Keys,
+pub(crate) struct ApplyContext<'a> {
+    pub(crate) keys: KeySpace,
     pub(crate) state: CatalogState,
     pub(crate) dag: DagRun<'a>,
     pub(crate) gradual: GradualRun,
     pub(crate) cold: ColdRun,
     pub(crate) sessions: SessionsRun<'a>,
     pub(crate) imports: ImportsRun<'a>,
-    /// The entry with the first [`CollectOlder`](GraphCommand::CollectOlder).
+    /// The entry with the first [`CollectOlder`](DagCommand::CollectOlder).
     pub(crate) collects_since: Option<LogIndex>,
 }
 
 /// The state of a catalog after the last entry, and the changes to write.
-pub(crate) struct Ran {
+pub(crate) struct ApplyResult {
     pub(crate) state: CatalogState,
     pub(crate) sessions: ChangedSessions,
     pub(crate) imports: ChangedImports,
     pub(crate) collects_since: Option<LogIndex>,
-    /// As [`Run::newest_import`] after the last entry.
+    /// As [`ApplyContext::newest_import`] after the last entry.
     pub(crate) newest_import: Option<LogIndex>,
     pub(crate) changed_pins: Vec<PinId>,
-    pub(crate) tier: Option<Tier>,
+    pub(crate) tier: Option<BucketTier>,
     pub(crate) batch: WriteBatch,
 }
 
-impl<'a> Run<'a> {
+impl<'a> ApplyContext<'a> {
     /// Applies an entry. The body is decoded here unless the caller passes `decoded`.
-    pub(crate) fn apply(&mut self, entry: &Entry, decoded: Option<Vec<Request>>) -> Result<Applied, ApplyError> {
+    pub(crate) fn apply(&mut self, entry: &Entry, decoded: Option<Vec<Request>>) -> Result<AppliedEntry, ApplyError> {
         let position = entry.head.position;
         let applied = self.state.position;
         if position.index != applied.index.next() || position.term < applied.term {
@@ -80,7 +80,7 @@ impl<'a> Run<'a> {
             (EntryKind::Blank | EntryKind::Membership(_), _) => Vec::new(),
         };
         if matches!(entry.head.kind, EntryKind::Membership(_)) {
-            self.cold.begin(Stamp::of(position.index, 0));
+            self.cold.begin(CommandPosition::of(position.index, 0));
             self.cold.members_changed();
             self.pins().forget_clocks().map_err(|source| ApplyError::Row { position, source })?;
             // A leader's first entry is blank. Only a forced recovery begins a term with a configuration.
@@ -103,8 +103,8 @@ impl<'a> Run<'a> {
         let mut effects = Vec::with_capacity(requests.len());
         for (number, Request { turn, command }) in (0..).zip(requests) {
             self.dag.begin(self.collects_since.map(|_| position));
-            self.cold.begin(Stamp::of(position.index, number));
-            if !matches!(command, AnyCommand::Graph(GraphCommand::Cold(_))) {
+            self.cold.begin(CommandPosition::of(position.index, number));
+            if !matches!(command, AnyCommand::Graph(DagCommand::Cold(_))) {
                 self.cold.outdate_checkpoints();
             }
             let outcome = match command {
@@ -112,7 +112,7 @@ impl<'a> Run<'a> {
                     effects.extend(effect);
                     AnyOutcome::Basic(settled)
                 }),
-                AnyCommand::Graph(GraphCommand::Request(command)) => {
+                AnyCommand::Graph(DagCommand::Request(command)) => {
                     self.settle_request(position, number, turn, command).map(AnyOutcome::Graph)
                 }
                 AnyCommand::Graph(command) => {
@@ -126,7 +126,7 @@ impl<'a> Run<'a> {
         }
         self.state.position = position;
         self.state.chain = entry.head.chain;
-        Ok(Applied { position, outcomes, effects })
+        Ok(AppliedEntry { position, outcomes, effects })
     }
 
     const fn pins(&mut self) -> PinRules<'_, 'a> {
@@ -138,21 +138,21 @@ impl<'a> Run<'a> {
         &mut self,
         position: Position,
         number: u32,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
         command: Command,
-    ) -> Result<(Settled, Option<PayloadChange>), RowError> {
+    ) -> Result<(RecordedOutcome, Option<PayloadChange>), RowError> {
         if let Some(turn) = &turn {
             match self.sessions.meet(turn, position.index) {
-                Known::Nothing => {}
-                Known::Settled(settled) => return Ok((settled, None)),
-                Known::Refused(outcome) => return Ok((Settled { outcome, position }, None)),
+                SessionLookup::Nothing => {}
+                SessionLookup::Settled(settled) => return Ok((settled, None)),
+                SessionLookup::Refused(outcome) => return Ok((RecordedOutcome { outcome, position }, None)),
             }
         }
         if let Command::Put { multihash, .. } = &command {
             self.gradual.note_put(&self.dag, multihash, turn.map(|turn| turn.session))?;
         }
         let (outcome, effect) = self.obey(position, number, command)?;
-        let settled = Settled { outcome, position };
+        let settled = RecordedOutcome { outcome, position };
         if let Some(turn) = &turn {
             self.sessions.settle(turn, settled);
         }
@@ -164,34 +164,34 @@ impl<'a> Run<'a> {
         &mut self,
         position: Position,
         number: u32,
-        (turn, command): (Option<Turn>, GraphCommand),
+        (turn, command): (Option<RequestId>, DagCommand),
         effects: &mut Vec<PayloadChange>,
-    ) -> Result<GraphOutcome, RowError> {
+    ) -> Result<DagOutcome, RowError> {
         self.gradual.begin(&self.dag)?;
         if let Some(turn) = &turn {
             match self.sessions.meet(turn, position.index) {
-                Known::Nothing => {}
-                Known::Settled(Settled { outcome: Outcome::Nothing, position }) => {
-                    return Ok(GraphOutcome::Repeated { position });
+                SessionLookup::Nothing => {}
+                SessionLookup::Settled(RecordedOutcome { outcome: Outcome::Nothing, position }) => {
+                    return Ok(DagOutcome::Repeated { position });
                 }
-                Known::Settled(Settled { outcome, .. }) | Known::Refused(outcome) => {
-                    return Ok(GraphOutcome::Refused { outcome });
+                SessionLookup::Settled(RecordedOutcome { outcome, .. }) | SessionLookup::Refused(outcome) => {
+                    return Ok(DagOutcome::Refused { outcome });
                 }
             }
         }
         let import = match &command {
-            GraphCommand::Publish { import, .. } => *import,
+            DagCommand::Publish { import, .. } => *import,
             _ => None,
         };
         let outcome = match import {
-            Some(import) if !self.imports.is_open(&import) => GraphOutcome::ImportExpired,
+            Some(import) if !self.imports.is_open(&import) => DagOutcome::ImportExpired,
             _ => self.obey_graph(position, number, command, effects)?,
         };
-        if let (GraphOutcome::Published, Some(import)) = (outcome, import) {
+        if let (DagOutcome::Published, Some(import)) = (outcome, import) {
             self.imports.end(import);
         }
         if let Some(turn) = &turn {
-            self.sessions.settle(turn, Settled { outcome: Outcome::Nothing, position });
+            self.sessions.settle(turn, RecordedOutcome { outcome: Outcome::Nothing, position });
         }
         Ok(outcome)
     }
@@ -200,9 +200,9 @@ impl<'a> Run<'a> {
         &mut self,
         position: Position,
         number: u32,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
         command: RequestCommand,
-    ) -> Result<GraphOutcome, RowError> {
+    ) -> Result<DagOutcome, RowError> {
         let Self { dag, gradual, imports, sessions, .. } = self;
         RequestRun { pins: PinRules { dag, gradual }, imports, position, number, turn }.settle(sessions, command)
     }
@@ -211,25 +211,25 @@ impl<'a> Run<'a> {
         &mut self,
         position: Position,
         number: u32,
-        command: GraphCommand,
+        command: DagCommand,
         effects: &mut Vec<PayloadChange>,
-    ) -> Result<GraphOutcome, RowError> {
+    ) -> Result<DagOutcome, RowError> {
         let Self { gradual, dag, .. } = self;
         match command {
-            GraphCommand::OpenPin { root, mode, name, notes } => {
+            DagCommand::OpenPin { root, mode, name, notes } => {
                 let pin = GradualPin::new(PinRoot::any(root), mode, name, notes, position);
                 gradual.open(dag, PinId { opened: position.index, number }, pin)
             }
-            GraphCommand::AdvancePin { pin } => PinRules { dag, gradual }.advance(&pin),
-            GraphCommand::Request(command) => self.settle_request(position, number, None, command),
-            GraphCommand::Cold(command) => self.cold.obey(dag, command),
-            GraphCommand::ReleasePin { pin } => gradual.release(dag, &pin),
-            GraphCommand::MoveReference(change) => gradual.move_reference(dag, position, change),
-            GraphCommand::Publish { import: _, pin, reference } => gradual.publish(dag, position, pin, reference),
-            GraphCommand::CollectOlder { names, before } => self.collect(position, &names, before, effects),
-            GraphCommand::Renew { names } => {
+            DagCommand::AdvancePin { pin } => PinRules { dag, gradual }.advance(&pin),
+            DagCommand::Request(command) => self.settle_request(position, number, None, command),
+            DagCommand::Cold(command) => self.cold.obey(dag, command),
+            DagCommand::ReleasePin { pin } => gradual.release(dag, &pin),
+            DagCommand::MoveReference(change) => gradual.move_reference(dag, position, change),
+            DagCommand::Publish { import: _, pin, reference } => gradual.publish(dag, position, pin, reference),
+            DagCommand::CollectOlder { names, before } => self.collect(position, &names, before, effects),
+            DagCommand::Renew { names } => {
                 names.as_slice().iter().try_for_each(|name| dag.renew(name))?;
-                Ok(GraphOutcome::Renewed)
+                Ok(DagOutcome::Renewed)
             }
         }
     }
@@ -241,15 +241,15 @@ impl<'a> Run<'a> {
         names: &Names,
         before: LogIndex,
         effects: &mut Vec<PayloadChange>,
-    ) -> Result<GraphOutcome, RowError> {
+    ) -> Result<DagOutcome, RowError> {
         let since = *self.collects_since.get_or_insert(position.index);
         if self.gradual.knows_upkeep() && self.gradual.store.has(self.dag.view(), &self.keys.reference(AUDIT_ALARM))? {
-            return Ok(GraphOutcome::CollectionHeld);
+            return Ok(DagOutcome::CollectionHeld);
         }
         let oldest_import = self.imports.oldest().unwrap_or(position.index);
         if oldest_import < since {
             // Nodes reported blocks to this import without renewing the rows.
-            return Ok(GraphOutcome::CollectionHeld);
+            return Ok(DagOutcome::CollectionHeld);
         }
         let before = before.min(oldest_import);
         let (mut blocks, mut bytes) = (0, 0);
@@ -264,7 +264,7 @@ impl<'a> Run<'a> {
             }
             effects.extend(effect);
         }
-        Ok(GraphOutcome::Collected { blocks, bytes })
+        Ok(DagOutcome::Collected { blocks, bytes })
     }
 
     /// The entry that opened the newest open import, once rows have to be renewed for imports.
@@ -310,10 +310,10 @@ impl<'a> Run<'a> {
     }
 
     fn remove(&mut self, multihash: Multihash, done: Outcome) -> Result<(Outcome, Option<PayloadChange>), RowError> {
-        let Row { length, .. } = match self.dag.remove(multihash)? {
-            Removal::Removed(row) => row,
-            Removal::Absent => return Ok((Outcome::Absent, None)),
-            Removal::Held => return Ok((Outcome::HeldByPin, None)),
+        let BlockRecord { length, .. } = match self.dag.remove(multihash)? {
+            RemovalOutcome::Removed(row) => row,
+            RemovalOutcome::Absent => return Ok((Outcome::Absent, None)),
+            RemovalOutcome::Held => return Ok((Outcome::HeldByPin, None)),
         };
         self.cold.unplace(self.dag.view(), multihash, length)?;
         self.dag.underflows.take(&mut self.state.blocks, 1);
@@ -327,11 +327,11 @@ impl<'a> Run<'a> {
         store.totals.is_some() && store.records.changed(&self.keys.reference(AUDIT_ROUND)).is_some()
     }
 
-    pub(crate) const fn underflows(&self) -> Underflows {
-        Underflows(self.dag.underflows.0 + self.gradual.store.underflows.0 + self.cold.underflows.0)
+    pub(crate) const fn underflows(&self) -> UnderflowCount {
+        UnderflowCount(self.dag.underflows.0 + self.gradual.store.underflows.0 + self.cold.underflows.0)
     }
 
-    pub(crate) fn finish(self, genesis: ChainDigest, slot: Slot) -> Ran {
+    pub(crate) fn finish(self, genesis: ChainDigest, slot: StorageSlot) -> ApplyResult {
         let newest_import = self.newest_import();
         let Self { keys, state, dag, mut gradual, cold, sessions, imports, collects_since } = self;
         let (sessions, imports) = (sessions.finish(), imports.finish());
@@ -344,6 +344,6 @@ impl<'a> Run<'a> {
         changes.extend(imports.changes(keys));
         changes.push(Change::Set { key: keys.state(), value: StateRecord { genesis, state, slot }.encode() });
         let batch = WriteBatch { changes };
-        Ran { state, sessions, imports, collects_since, newest_import, changed_pins, tier, batch }
+        ApplyResult { state, sessions, imports, collects_since, newest_import, changed_pins, tier, batch }
     }
 }

@@ -1,6 +1,6 @@
 //! Shared holds: the recursive pins hold each vertex once, however many of them cover the vertex.
 //!
-//! A [share](share::Share) names the *referrers* of its vertex: the held parents, and the pins with that root. A new pin
+//! A [share](share::SharedHold) names the *referrers* of its vertex: the held parents, and the pins with that root. A new pin
 //! stops at subgraphs that are held as a whole, and a release stops at vertices with another referrer. So both cost only
 //! the difference between two versions of a graph.
 //!

@@ -14,12 +14,12 @@ use crate::dag::entry::Entry;
 use crate::dag::file::{ChunkBatch, FileBuilder, LeafBatch};
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::{NamedBlock, Profile};
-use crate::dag::recipe::Recipe;
-use crate::hashing::{Event, Hashing, READ_AHEAD, Reading, Size};
-use crate::memory_budget::Reservation;
+use crate::dag::recipe::UnixFsOptions;
+use crate::hashing::{UploadEvent, HashQueue, READ_AHEAD, PieceRead, HashJobSize};
+use crate::memory_budget::MemoryReservation;
 use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
 use crate::upload_reader::UploadReader;
-use crate::writing::{BlockSink, Progress, write};
+use crate::writing::{BlockSink, WriteProgress, write};
 
 /// The root of an added file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub async fn add<A: BlockAccess + ?Sized>(
     access: &A,
     file: impl AsyncRead + Unpin,
     profile: Profile,
-    watch: &(dyn Fn(Progress) + Send + Sync),
+    watch: &(dyn Fn(WriteProgress) + Send + Sync),
 ) -> Result<AddedFile, AddError> {
     let produce = |sink: BlockSink| async move { add_file(&sink, file, profile).await };
     let (added, _) = write(access, watch, produce).await?;
@@ -81,7 +81,7 @@ pub async fn add_file(
 pub async fn add_file_with(
     sink: &BlockSink,
     file: impl AsyncRead + Unpin,
-    recipe: Recipe,
+    recipe: UnixFsOptions,
     metadata: Metadata,
 ) -> Result<AddedFile, io::Error> {
     add_file_naming(sink, file, recipe, metadata, |_| {}).await
@@ -91,24 +91,24 @@ pub async fn add_file_with(
 pub(crate) async fn add_file_naming(
     sink: &BlockSink,
     file: impl AsyncRead + Unpin,
-    recipe: Recipe,
+    recipe: UnixFsOptions,
     metadata: Metadata,
     mut note: impl FnMut(Multihash),
 ) -> Result<AddedFile, io::Error> {
     let mut builder = FileBuilder::with_recipe(recipe).with_metadata(metadata);
     let chunk_bytes = recipe.chunk_bytes_min();
     let mut file = UploadReader::new(file, sink, chunk_bytes);
-    let mut hashing = Hashing::within(&READ_AHEAD);
+    let mut hashing = HashQueue::within(&READ_AHEAD);
     let (mut rest, mut is_long) = (Bytes::new(), false);
     let ended = loop {
         let piece = {
             let file = &mut file;
             let reading = pin!(async move { if rest.is_empty() { file.next_piece().await } else { Ok(rest) } });
-            let mut reading = Reading::new(reading);
+            let mut reading = PieceRead::new(reading);
             loop {
                 match hashing.next_or(&mut reading).await {
-                    Event::Hashed(leaves) => reading.during(put(sink, append(&mut builder, leaves), &mut note)).await,
-                    Event::Read(piece) => break piece,
+                    UploadEvent::Hashed(leaves) => reading.during(put(sink, append(&mut builder, leaves), &mut note)).await,
+                    UploadEvent::Read(piece) => break piece,
                 }
             }
         };
@@ -125,7 +125,7 @@ pub(crate) async fn add_file_naming(
         let batches;
         (batches, builder) = offload_if(is_slow, move || (builder.cut(step), builder)).await;
         if !batches.is_empty() {
-            let size = Size { bytes: batches.iter().map(ChunkBatch::bytes).sum(), blocks: batches.len() * chunks };
+            let size = HashJobSize { bytes: batches.iter().map(ChunkBatch::bytes).sum(), blocks: batches.len() * chunks };
             let reservation = file.take(size.bytes);
             hashing.push(size, move || (batches.into_iter().map(ChunkBatch::hash).collect(), reservation));
         }
@@ -140,13 +140,13 @@ pub(crate) async fn add_file_naming(
 }
 
 /// Blocks, with the reservation that covers them until the sink does.
-type Charged = (Vec<NamedBlock>, Reservation);
+type ReservedBlocks = (Vec<NamedBlock>, MemoryReservation);
 
-fn append(builder: &mut FileBuilder, (leaves, reservation): (Vec<LeafBatch>, Reservation)) -> Charged {
+fn append(builder: &mut FileBuilder, (leaves, reservation): (Vec<LeafBatch>, MemoryReservation)) -> ReservedBlocks {
     (leaves.into_iter().flat_map(|batch| builder.append(batch)).collect(), reservation)
 }
 
-async fn put(sink: &BlockSink, (blocks, mut reservation): Charged, note: &mut impl FnMut(Multihash)) {
+async fn put(sink: &BlockSink, (blocks, mut reservation): ReservedBlocks, note: &mut impl FnMut(Multihash)) {
     for named in blocks {
         // Released only after the sink has charged the block, so that no waiter takes its place.
         let _reserved = reservation.split(named.block.bytes().len().min(reservation.bytes()));

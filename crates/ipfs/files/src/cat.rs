@@ -14,7 +14,7 @@ use crate::access::BlockAccess;
 use crate::dag::file::{FileReader, ReadFileError};
 use crate::dag::step::Step;
 use crate::fetch::{FetchError, fetch};
-use crate::memory_budget::{MemoryBudget, Reservation};
+use crate::memory_budget::{MemoryBudget, MemoryReservation};
 
 /// A file that can't be read to the end. The bytes before are right.
 #[derive(Clone, Debug, Error)]
@@ -37,19 +37,19 @@ pub fn cat<'a, A: BlockAccess + Clone + 'a>(
     root: Cid,
     range: Range<u64>,
 ) -> impl Stream<Item = Result<Bytes, CatError>> + Send + Unpin + 'a {
-    cat_at(Pace::Fast, access, root, range)
+    cat_at(ReadRate::Fast, access, root, range)
 }
 
 /// How quickly the caller takes the bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pace {
+pub(crate) enum ReadRate {
     Fast,
     /// Nothing is read ahead.
     Slow,
 }
 
 pub(crate) fn cat_at<'a, A: BlockAccess + Clone + 'a>(
-    pace: Pace,
+    pace: ReadRate,
     access: A,
     root: Cid,
     range: Range<u64>,
@@ -58,28 +58,28 @@ pub(crate) fn cat_at<'a, A: BlockAccess + Clone + 'a>(
     let (ready, announced) = (VecDeque::new(), Vec::new());
     let budget = access.memory_budget();
     let held = budget.charge(0);
-    let reading = Reading { access, pace, budget, held, reader, ready, fetching: None, announced, is_over: false };
+    let reading = CatState { access, pace, budget, held, reader, ready, fetching: None, announced, is_over: false };
     Box::pin(stream::unfold(reading, |mut reading| async move { Some((reading.next().await?, reading)) }).fuse())
 }
 
-struct Reading<'a, A> {
+struct CatState<'a, A> {
     access: A,
-    pace: Pace,
+    pace: ReadRate,
     budget: MemoryBudget,
     /// The charge for the memory of `reader`. Each piece in `ready` carries its own.
-    held: Reservation,
+    held: MemoryReservation,
     reader: FileReader,
     /// Bytes at hand, perhaps with an error behind.
     ready: VecDeque<Result<Bytes, CatError>>,
-    fetching: Option<Fetch<'a>>,
+    fetching: Option<FetchFuture<'a>>,
     /// Groups of announced blocks, each with its read-ahead.
     announced: Vec<(Vec<Multihash>, Box<dyn Send>)>,
     is_over: bool,
 }
 
-type Fetch<'a> = BoxFuture<'a, Result<(Vec<Block>, Reservation), FetchError>>;
+type FetchFuture<'a> = BoxFuture<'a, Result<(Vec<Block>, MemoryReservation), FetchError>>;
 
-impl<'a, A: BlockAccess + Clone + 'a> Reading<'a, A> {
+impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
     async fn next(&mut self) -> Option<Result<Bytes, CatError>> {
         loop {
             if let Some(bytes) = self.ready.pop_front() {
@@ -129,7 +129,7 @@ impl<'a, A: BlockAccess + Clone + 'a> Reading<'a, A> {
         match next {
             Ok(Some(cids)) => {
                 // Nothing competes with the first bytes.
-                if !self.ready.is_empty() && self.pace == Pace::Fast {
+                if !self.ready.is_empty() && self.pace == ReadRate::Fast {
                     self.announce(&cids);
                 }
                 self.begin_fetching(cids);
@@ -153,7 +153,7 @@ impl<'a, A: BlockAccess + Clone + 'a> Reading<'a, A> {
             }
             (count, bytes) = (count + 1, sum);
         }
-        if let Some(mut reservation) = self.budget.try_reserve(bytes).filter(|_| 0 < count && self.pace == Pace::Fast) {
+        if let Some(mut reservation) = self.budget.try_reserve(bytes).filter(|_| 0 < count && self.pace == ReadRate::Fast) {
             cids.truncate(count);
             let fetching = async move {
                 let (blocks, bytes) = fetch_sized(&access, &cids).await?;

@@ -6,25 +6,25 @@ use std::io;
 
 use blockraft_blocks::{Block, Cid, HashCode};
 
-use crate::memory_budget::{MemoryBudget, Reservation};
+use crate::memory_budget::{MemoryBudget, MemoryReservation};
 use crate::spill_file::SpillFile;
 
 /// A map from CIDs to numbers. It takes only spare memory from its budget, and never waits for it.
 #[derive(Debug)]
 pub struct CidMap {
-    first: BTreeMap<Key, u64>,
+    first: BTreeMap<CidKey, u64>,
     budget: MemoryBudget,
-    memory: Reservation,
+    memory: MemoryReservation,
     /// Only the last table takes keys. A full table stays as it is, and gets a larger successor.
-    tables: Vec<Table>,
+    tables: Vec<SpilledHashTable>,
 }
 
 /// The end of the SHA-256 hash of a CID. Zeros mark a free slot.
-type Key = [u8; KEY_BYTES];
+type CidKey = [u8; KEY_BYTES];
 
 /// A hash table of buckets with linear probing, at most half full. A slot is a key and its number.
 #[derive(Debug)]
-struct Table {
+struct SpilledHashTable {
     file: SpillFile,
     buckets: u64,
     keys: u64,
@@ -69,9 +69,9 @@ impl CidMap {
         if self.tables.is_empty() && self.grow() {
             return Ok(self.first.insert(key, number));
         }
-        if self.tables.iter().all(Table::is_full) {
+        if self.tables.iter().all(SpilledHashTable::is_full) {
             let first = (self.first.len() as u64).div_ceil(BUCKET_SLOTS);
-            self.tables.push(Table::new(GROWTH * self.tables.last().map_or(first, |table| table.buckets))?);
+            self.tables.push(SpilledHashTable::new(GROWTH * self.tables.last().map_or(first, |table| table.buckets))?);
         }
         for table in &mut self.tables {
             let (offset, before) = table.find(&key)?;
@@ -107,12 +107,12 @@ impl CidMap {
     }
 }
 
-fn key_of(cid: &Cid) -> Key {
+fn key_of(cid: &Cid) -> CidKey {
     let hashed = Block::hash(HashCode::Sha2_256, cid.to_bytes());
     *hashed.multihash().as_bytes().last_chunk().expect("a SHA-256 hash is longer than a key")
 }
 
-impl Table {
+impl SpilledHashTable {
     fn new(buckets: u64) -> io::Result<Self> {
         Ok(Self { file: SpillFile::new(buckets * BUCKET_BYTES as u64)?, buckets, keys: 0, places: RandomState::new() })
     }
@@ -122,7 +122,7 @@ impl Table {
     }
 
     /// The offset of the slot for `key`, and the number in it.
-    fn find(&mut self, key: &Key) -> io::Result<(u64, Option<u64>)> {
+    fn find(&mut self, key: &CidKey) -> io::Result<(u64, Option<u64>)> {
         let (mut bucket, mut slots) = (self.places.hash_one(key) % self.buckets, [0; BUCKET_BYTES]);
         loop {
             let start = bucket * BUCKET_BYTES as u64;

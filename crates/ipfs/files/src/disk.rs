@@ -5,11 +5,11 @@
 //! use std::path::Path;
 //!
 //! use blockraft_files::disk::{Existing, add_path, restore};
-//! use blockraft_files::{BlockAccess, Keeper, TreeOptions, keep};
+//! use blockraft_files::{BlockAccess, PinTarget, TreeOptions, keep};
 //!
 //! async fn copy<K>(access: &impl BlockAccess, pins: K, pin: &K::Options) -> Result<(), Box<dyn Error>>
 //! where
-//!     K: Keeper<Error: Error + 'static>,
+//!     K: PinTarget<Error: Error + 'static>,
 //! {
 //!     let add = async {
 //!         let folder = add_path(access, Path::new("photos"), TreeOptions::default(), &|_| {}).await?;
@@ -32,6 +32,6 @@ mod unfinished;
 
 pub use add::{AddPathError, add_path, insert_changed, insert_path};
 pub use cache::FileCache;
-pub use restore::{Download, Existing, RestoreError, Restored, restore, resume, resume_with};
+pub use restore::{DownloadTarget, Existing, RestoreError, RestoreSummary, restore, resume, resume_with};
 pub use scan::{ReadPathError, measure};
-pub use unfinished::Unfinished;
+pub use unfinished::UnfinishedPath;

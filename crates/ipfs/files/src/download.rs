@@ -10,39 +10,39 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use crate::access::BlockAccess;
-use crate::cat::{CatError, Pace, cat_at};
+use crate::cat::{CatError, ReadRate, cat_at};
 use crate::memory_budget::{MemoryBudget, SLOW_AFTER};
 
 /// As [`cat`](crate::cat()), but the budget can take the blocks back between two pieces. The caller must keep polling
 /// while the stream is pending, and [charges](MemoryBudget::charge_buffer) the buffers in which it queues pieces.
-pub fn download<A: BlockAccess + Clone + 'static>(access: A, root: Cid, range: Range<u64>) -> Pieces {
-    Download::new(access, root, range).into_stream()
+pub fn download<A: BlockAccess + Clone + 'static>(access: A, root: Cid, range: Range<u64>) -> PieceStream {
+    FileDownload::new(access, root, range).into_stream()
 }
 
 /// As [`download`], but begins with `opened`, an access that holds blocks, and gives that back too.
-pub fn download_opened<A, B>(opened: B, access: A, root: Cid, range: Range<u64>) -> Pieces
+pub fn download_opened<A, B>(opened: B, access: A, root: Cid, range: Range<u64>) -> PieceStream
 where
     A: BlockAccess + Clone + 'static,
     B: BlockAccess + Clone + 'static,
 {
-    let later = Some(cat_at(Pace::Fast, opened, root.clone(), range.clone()).boxed());
-    Download { later, ..Download::new(access, root, range) }.into_stream()
+    let later = Some(cat_at(ReadRate::Fast, opened, root.clone(), range.clone()).boxed());
+    FileDownload { later, ..FileDownload::new(access, root, range) }.into_stream()
 }
 
 /// As [`download`], for the `bytes` of the block `name`, which the caller has read.
-pub fn download_block<A: BlockAccess + Clone + 'static>(access: A, name: Multihash, bytes: Bytes) -> Pieces {
+pub fn download_block<A: BlockAccess + Clone + 'static>(access: A, name: Multihash, bytes: Bytes) -> PieceStream {
     if bytes.len() <= COPY_BYTES {
         return stream::iter([Ok(bytes)]).boxed();
     }
-    let mut download = Download::new(access, Cid::v1(Codec::RAW, name), 0..bytes.len() as u64);
+    let mut download = FileDownload::new(access, Cid::v1(Codec::RAW, name), 0..bytes.len() as u64);
     download.piece = download.budget.charge(bytes.len()).attach(bytes);
     download.later = Some(stream::empty().boxed());
     download.into_stream()
 }
 
-type Pieces = BoxStream<'static, Result<Bytes, CatError>>;
+type PieceStream = BoxStream<'static, Result<Bytes, CatError>>;
 
-struct Download<A> {
+struct FileDownload<A> {
     access: A,
     budget: MemoryBudget,
     root: Cid,
@@ -52,20 +52,20 @@ struct Download<A> {
     piece: Bytes,
     read_at: Instant,
     /// The bytes behind `piece`; `None` at first, and after a release.
-    later: Option<Pieces>,
-    pace: Pace,
+    later: Option<PieceStream>,
+    pace: ReadRate,
     /// The bytes of the blocks in a row that a slow client has taken quickly.
     quick_bytes: usize,
     turn: Option<OwnedSemaphorePermit>,
 }
 
-impl<A: BlockAccess + Clone + 'static> Download<A> {
+impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
     fn new(access: A, root: Cid, range: Range<u64>) -> Self {
         let (budget, piece, read_at) = (access.memory_budget(), Bytes::new(), Instant::now());
-        Self { access, budget, root, range, piece, read_at, later: None, pace: Pace::Fast, quick_bytes: 0, turn: None }
+        Self { access, budget, root, range, piece, read_at, later: None, pace: ReadRate::Fast, quick_bytes: 0, turn: None }
     }
 
-    fn into_stream(self) -> Pieces {
+    fn into_stream(self) -> PieceStream {
         let park = |download: Self| {
             let (budget, since) = (download.budget.clone(), download.read_at);
             budget.park(download, since, Self::release)
@@ -81,7 +81,7 @@ impl<A: BlockAccess + Clone + 'static> Download<A> {
 
     fn release(&mut self) {
         (self.piece, self.later, self.turn) = (Bytes::new(), None, None);
-        (self.pace, self.quick_bytes) = (Pace::Slow, 0);
+        (self.pace, self.quick_bytes) = (ReadRate::Slow, 0);
     }
 
     async fn next(&mut self) -> Option<Result<Bytes, CatError>> {
@@ -93,7 +93,7 @@ impl<A: BlockAccess + Clone + 'static> Download<A> {
         }
         // A slice would keep the whole block in memory until the client has taken it.
         let length = self.piece.len();
-        let lent = if self.pace == Pace::Fast && COPY_BYTES < length { self.budget.lend(length) } else { None };
+        let lent = if self.pace == ReadRate::Fast && COPY_BYTES < length { self.budget.lend(length) } else { None };
         let piece = if let Some(lent) = lent {
             lent.attach(std::mem::take(&mut self.piece))
         } else {
@@ -110,7 +110,7 @@ impl<A: BlockAccess + Clone + 'static> Download<A> {
     }
 
     async fn read(&mut self) -> Option<Result<Bytes, CatError>> {
-        if self.pace == Pace::Slow {
+        if self.pace == ReadRate::Slow {
             if self.range.is_empty() {
                 return None;
             } else if self.later.is_none() {
@@ -118,7 +118,7 @@ impl<A: BlockAccess + Clone + 'static> Download<A> {
             } else if SLOW_AFTER <= self.read_at.elapsed() {
                 self.quick_bytes = 0;
             } else if RECOVERY_BYTES <= self.quick_bytes {
-                (self.pace, self.later, self.turn) = (Pace::Fast, None, None);
+                (self.pace, self.later, self.turn) = (ReadRate::Fast, None, None);
             }
         }
         let later = self.later.get_or_insert_with(|| {

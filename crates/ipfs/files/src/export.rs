@@ -14,16 +14,16 @@ use crate::access::{AccessError, BlockAccess};
 use crate::cat::CatError;
 use crate::dag::car::CarEncoder;
 use crate::dag::links::LinksLimits;
-use crate::dag::walk::{Repeats, UnknownCodecs, Visit, Walk, WalkOptions};
+use crate::dag::walk::{DuplicatePolicy, UnknownCodecs, WalkVisit, DagWalk, WalkOptions};
 use crate::download::download_block;
 use crate::fetch::{AbsentBlock, FetchError};
 pub use crate::walk::BlockRecord;
-use crate::walk::{VisitError, Visits, parking};
-use crate::writing::Progress;
+use crate::walk::{VisitError, WalkDriver, parking};
+use crate::writing::WriteProgress;
 
 /// A finished file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Exported {
+pub struct ExportSummary {
     /// Blocks in the file.
     pub blocks: u64,
     /// Bytes of the file.
@@ -60,8 +60,8 @@ pub async fn export<A: BlockAccess + Clone>(
     access: A,
     roots: Vec<Cid>,
     file: impl AsyncWrite + Unpin,
-    watch: &(dyn Fn(Progress) + Send + Sync),
-) -> Result<Exported, ExportError> {
+    watch: &(dyn Fn(WriteProgress) + Send + Sync),
+) -> Result<ExportSummary, ExportError> {
     write_graph(access, roots, file, LinksLimits::WIDE, None, watch).await
 }
 
@@ -77,8 +77,8 @@ pub async fn export_large<A: BlockAccess + Clone>(
     roots: Vec<Cid>,
     file: impl AsyncWrite + Unpin,
     record: &mut dyn BlockRecord,
-    watch: &(dyn Fn(Progress) + Send + Sync),
-) -> Result<Exported, ExportError> {
+    watch: &(dyn Fn(WriteProgress) + Send + Sync),
+) -> Result<ExportSummary, ExportError> {
     write_graph(access, roots, file, LinksLimits::NONE, Some(record), watch).await
 }
 
@@ -89,7 +89,7 @@ pub fn export_pieces<A: BlockAccess + Clone + 'static>(
     roots: Vec<Cid>,
 ) -> BoxStream<'static, Result<Bytes, ExportError>> {
     let (mut encoder, header) = CarEncoder::begin(&roots);
-    let visits = parking(access.clone(), walk(roots, LinksLimits::NONE), Repeats::Skipped);
+    let visits = parking(access.clone(), walk(roots, LinksLimits::NONE), DuplicatePolicy::Skipped);
     let sections = visits.map(move |visit| {
         let (cid, block) = block_of(visit)?;
         let name = *block.multihash();
@@ -104,16 +104,16 @@ pub fn export_pieces<A: BlockAccess + Clone + 'static>(
     stream::iter([Ok(header)]).chain(sections.try_flatten()).boxed()
 }
 
-fn walk(roots: Vec<Cid>, links: LinksLimits) -> Walk {
+fn walk(roots: Vec<Cid>, links: LinksLimits) -> DagWalk {
     let options =
         WalkOptions { unknown_codecs: UnknownCodecs::Leaves, links, parallel: BLOCKS_AHEAD, ..WalkOptions::default() };
-    Walk::new(roots, options).by_cid()
+    DagWalk::new(roots, options).by_cid()
 }
 
-fn block_of(visit: Result<Visit, VisitError>) -> Result<(Cid, Block), ExportError> {
+fn block_of(visit: Result<WalkVisit, VisitError>) -> Result<(Cid, Block), ExportError> {
     match visit {
-        Ok(Visit::Block { cid, block, .. }) => Ok((cid, block)),
-        Ok(Visit::Missing { cid, .. }) => Err(ExportError::Absent(AbsentBlock { cid })),
+        Ok(WalkVisit::Block { cid, block, .. }) => Ok((cid, block)),
+        Ok(WalkVisit::Missing { cid, .. }) => Err(ExportError::Absent(AbsentBlock { cid })),
         Err(VisitError::Record(error)) => {
             Err(ExportError::Record(Arc::try_unwrap(error).unwrap_or_else(io::Error::other)))
         }
@@ -127,15 +127,15 @@ async fn write_graph<A: BlockAccess + Clone>(
     mut file: impl AsyncWrite + Unpin,
     links: LinksLimits,
     mut record: Option<&mut dyn BlockRecord>,
-    watch: &(dyn Fn(Progress) + Send + Sync),
-) -> Result<Exported, ExportError> {
+    watch: &(dyn Fn(WriteProgress) + Send + Sync),
+) -> Result<ExportSummary, ExportError> {
     let (mut encoder, header) = CarEncoder::begin(&roots);
     file.write_all(&header).await.map_err(ExportError::Write)?;
-    let mut visits = Visits::new(access, walk(roots, links));
+    let mut visits = WalkDriver::new(access, walk(roots, links));
     if record.is_some() {
         visits = visits.spilling();
     }
-    let mut done = Progress::default();
+    let mut done = WriteProgress::default();
     loop {
         let visit = match &mut record {
             Some(record) => visits.next_new(&mut **record).await,
@@ -151,7 +151,7 @@ async fn write_graph<A: BlockAccess + Clone>(
         watch(done);
     }
     file.flush().await.map_err(ExportError::Write)?;
-    Ok(Exported { blocks: done.blocks, bytes: encoder.offset() })
+    Ok(ExportSummary { blocks: done.blocks, bytes: encoder.offset() })
 }
 
 /// The most blocks in flight.

@@ -16,7 +16,7 @@ use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
 ///
 /// An upload reads ahead only while the budget covers all its jobs. It never waits for the budget: without a share, it
 /// reads and hashes in turns.
-pub(crate) struct Hashing<T> {
+pub(crate) struct HashQueue<T> {
     budget: &'static Semaphore,
     jobs: FuturesOrdered<BoxFuture<'static, T>>,
     /// One for each job, except perhaps the last.
@@ -26,25 +26,25 @@ pub(crate) struct Hashing<T> {
 
 /// What an upload has to handle next.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Event<T, P> {
+pub(crate) enum UploadEvent<T, P> {
     Hashed(T),
     Read(P),
 }
 
 /// The input of a job.
 #[derive(Clone, Copy)]
-pub(crate) struct Size {
+pub(crate) struct HashJobSize {
     pub(crate) bytes: usize,
     pub(crate) blocks: usize,
 }
 
-impl<T: Send + 'static> Hashing<T> {
+impl<T: Send + 'static> HashQueue<T> {
     pub(crate) fn within(budget: &'static Semaphore) -> Self {
         Self { budget, jobs: FuturesOrdered::new(), permits: VecDeque::new(), last_bytes: 0 }
     }
 
-    /// Adds a job. Call it at most once per [`Event::Read`].
-    pub(crate) fn push(&mut self, Size { bytes, blocks }: Size, job: impl FnOnce() -> T + Send + 'static) {
+    /// Adds a job. Call it at most once per [`UploadEvent::Read`].
+    pub(crate) fn push(&mut self, HashJobSize { bytes, blocks }: HashJobSize, job: impl FnOnce() -> T + Send + 'static) {
         self.last_bytes = u32::try_from(bytes.max(blocks.saturating_mul(BLOCK_BYTES_MIN))).unwrap_or(u32::MAX);
         self.jobs.push_back(offload_if(SHORT_BYTES_MAX < bytes || SHORT_BLOCKS_MAX < blocks, job).boxed());
     }
@@ -52,19 +52,19 @@ impl<T: Send + 'static> Hashing<T> {
     /// The result of the oldest job, or else of `reading`. A stalled sender delays no result.
     pub(crate) async fn next_or<F: Future<Output = P> + Unpin, P>(
         &mut self,
-        reading: &mut Reading<F, P>,
-    ) -> Event<T, P> {
+        reading: &mut PieceRead<F, P>,
+    ) -> UploadEvent<T, P> {
         poll_fn(|context| {
             if let Poll::Ready(Some(hashed)) = self.jobs.poll_next_unpin(context) {
                 drop(self.permits.pop_front());
-                return Poll::Ready(Event::Hashed(hashed));
+                return Poll::Ready(UploadEvent::Hashed(hashed));
             }
             if self.permits.len() < self.jobs.len() {
                 let Ok(permit) = self.budget.try_acquire_many(self.last_bytes) else { return Poll::Pending };
                 self.permits.push_back(permit);
             }
             reading.advance(context);
-            reading.piece.take().map_or(Poll::Pending, |piece| Poll::Ready(Event::Read(piece)))
+            reading.piece.take().map_or(Poll::Pending, |piece| Poll::Ready(UploadEvent::Read(piece)))
         })
         .await
     }
@@ -78,13 +78,13 @@ impl<T: Send + 'static> Hashing<T> {
 }
 
 /// The read of one piece.
-pub(crate) struct Reading<F, P> {
+pub(crate) struct PieceRead<F, P> {
     future: F,
     has_begun: bool,
     piece: Option<P>,
 }
 
-impl<F: Future<Output = P> + Unpin, P> Reading<F, P> {
+impl<F: Future<Output = P> + Unpin, P> PieceRead<F, P> {
     pub(crate) const fn new(future: F) -> Self {
         Self { future, has_begun: false, piece: None }
     }

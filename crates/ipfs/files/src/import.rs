@@ -9,14 +9,14 @@ use tokio::io::AsyncRead;
 
 use crate::access::{AccessError, BlockAccess};
 use crate::dag::car::{CarDecoder, CarError, CarItem, CarOptions, CarSection, VerifySectionError, verify_sections};
-use crate::hashing::{Event, Hashing, READ_AHEAD, Reading, Size};
+use crate::hashing::{UploadEvent, HashQueue, READ_AHEAD, PieceRead, HashJobSize};
 use crate::held_roots::HeldRoots;
 use crate::upload_reader::{PIECE_BYTES, UploadReader};
-use crate::writing::{BlockSink, Progress, Written, write};
+use crate::writing::{BlockSink, WriteProgress, Written, write};
 
 /// The result of an import.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Imported {
+pub struct ImportSummary {
     /// The roots named by the file. [`missing`](crate::missing()) tells whether the graphs are whole.
     pub roots: Vec<Cid>,
     /// The blocks.
@@ -56,14 +56,14 @@ pub async fn import<A: BlockAccess + ?Sized>(
     access: &A,
     file: impl AsyncRead + Unpin,
     options: CarOptions,
-    watch: &(dyn Fn(Progress) + Send + Sync),
-) -> Result<Imported, ImportError> {
+    watch: &(dyn Fn(WriteProgress) + Send + Sync),
+) -> Result<ImportSummary, ImportError> {
     let produce = |sink: BlockSink| async move { read(&sink, file, options).await };
     let (read, mut written) = write(access, watch, produce).await?;
     let (roots, held) = read?;
     written += held.put(access, &roots).await?;
     watch(written.progress());
-    Ok(Imported { roots, written })
+    Ok(ImportSummary { roots, written })
 }
 
 async fn read(
@@ -73,17 +73,17 @@ async fn read(
 ) -> Result<(Vec<Cid>, HeldRoots), ImportError> {
     let mut decoder = CarDecoder::new(options);
     let (mut roots, mut held) = (Vec::new(), HeldRoots::default());
-    let mut hashing = Hashing::within(&READ_AHEAD);
+    let mut hashing = HashQueue::within(&READ_AHEAD);
     let mut file = UploadReader::new(file, sink, PIECE_BYTES);
     let (mut read_bytes, mut decoded_bytes) = (0_u64, 0_u64);
     let ended = loop {
         let piece = {
             let reading = pin!(file.next_piece());
-            let mut reading = Reading::new(reading);
+            let mut reading = PieceRead::new(reading);
             loop {
                 match hashing.next_or(&mut reading).await {
-                    Event::Hashed((verified, _reservation)) => reading.during(put(sink, verified, &mut held)).await?,
-                    Event::Read(piece) => break piece,
+                    UploadEvent::Hashed((verified, _reservation)) => reading.during(put(sink, verified, &mut held)).await?,
+                    UploadEvent::Read(piece) => break piece,
                 }
             }
         };
@@ -108,7 +108,7 @@ async fn read(
                 Err(error) => break Err(error),
             }
         };
-        let size = Size { bytes: sections.iter().map(|section| section.bytes.len()).sum(), blocks: sections.len() };
+        let size = HashJobSize { bytes: sections.iter().map(|section| section.bytes.len()).sum(), blocks: sections.len() };
         if let Some(last) = sections.last() {
             decoded_bytes = last.offset.saturating_add(last.bytes.len() as u64);
         }
@@ -131,9 +131,9 @@ async fn read(
 const PARTIAL_BYTES_MAX: u64 = 4 << 20;
 
 /// The blocks before the first corrupt section, and the error of that section.
-type Verified = (Vec<(Cid, Block)>, Result<(), VerifySectionError>);
+type VerifiedBlocks = (Vec<(Cid, Block)>, Result<(), VerifySectionError>);
 
-fn verify(mut sections: Vec<CarSection>) -> Verified {
+fn verify(mut sections: Vec<CarSection>) -> VerifiedBlocks {
     match verify_sections(sections.clone()) {
         Ok(blocks) => (blocks, Ok(())),
         Err(error) => {
@@ -143,7 +143,7 @@ fn verify(mut sections: Vec<CarSection>) -> Verified {
     }
 }
 
-async fn put(sink: &BlockSink, (blocks, ended): Verified, held: &mut HeldRoots) -> Result<(), VerifySectionError> {
+async fn put(sink: &BlockSink, (blocks, ended): VerifiedBlocks, held: &mut HeldRoots) -> Result<(), VerifySectionError> {
     for (_, block) in blocks {
         if let Some(block) = held.hold(block) {
             sink.put(block).await;

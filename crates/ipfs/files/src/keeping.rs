@@ -6,7 +6,7 @@ use futures::{Stream, StreamExt, TryStreamExt, stream};
 
 /// The imports and pins of a cluster. The pin sets of a node and of a client implement the trait.
 #[async_trait]
-pub trait Keeper: Send + Sync {
+pub trait PinTarget: Send + Sync {
     /// An open import. Dropping the value ends the import in the background.
     type Import: Send + Sync;
     /// How to pin.
@@ -45,10 +45,10 @@ pub async fn keep<K, T, E>(
     write: impl Future<Output = Result<(T, Vec<Cid>), E>>,
 ) -> Result<T, E>
 where
-    K: Keeper,
+    K: PinTarget,
     E: From<K::Error>,
 {
-    let keeping = Keeping::begin(keeper).await?;
+    let keeping = PinningImport::begin(keeper).await?;
     let kept = async {
         let (written, roots) = write.await?;
         keeping.pin(roots, options).try_collect::<()>().await?;
@@ -61,17 +61,17 @@ where
 
 /// The steps of [`keep()`], for callers that report each pin. Dropping the value ends the import in the background.
 #[derive(Debug)]
-pub struct Keeping<K: Keeper> {
+pub struct PinningImport<K: PinTarget> {
     keeper: K,
     import: K::Import,
 }
 
-impl<K: Keeper> Keeping<K> {
+impl<K: PinTarget> PinningImport<K> {
     /// Opens the import. Call this function before the first put, and before asking which blocks are present.
     ///
     /// # Errors
     ///
-    /// As [`Keeper::open_import`].
+    /// As [`PinTarget::open_import`].
     pub async fn begin(keeper: K) -> Result<Self, K::Error> {
         Ok(Self { import: keeper.open_import().await?, keeper })
     }

@@ -17,8 +17,8 @@ use crate::fetch::{AbsentBlock, FetchError};
 use crate::import::ImportError;
 use crate::list::ListError;
 use crate::missing::MissingError;
-use crate::mutable::error::FolderError;
-use crate::mutable::path::ParseFolderPathError;
+use crate::mutable::error::MfsError;
+use crate::mutable::path::ParseMfsPathError;
 use crate::resolve::{OpenError, ResolvePathError};
 use crate::tree::outline::TreeError;
 use crate::walk::VisitError;
@@ -67,7 +67,7 @@ error_kinds! {
         Self::Absent(_) => MissingBlock,
         Self::Access(error) => error.kind(),
     }
-    FolderError {
+    MfsError {
         Self::Absent => NotFound,
         Self::Taken | Self::Exists | Self::Overtaken => Conflict,
         Self::NoFolder(_) | Self::NoFile(_) | Self::IsFolder | Self::IntoItself(_) | Self::Hole { .. } => Invalid,
@@ -95,7 +95,7 @@ error_kinds! {
         Self::Fetch(error) => error.kind(),
         Self::Node(_) | Self::Kind { .. } => Invalid,
     }
-    ParseFolderPathError {
+    ParseMfsPathError {
         Self::Empty | Self::Relative | Self::Nul | Self::TooLong => Invalid,
     }
     ResolvePathError {

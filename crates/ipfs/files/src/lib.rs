@@ -85,17 +85,17 @@ pub use access::{AccessError, BlockAccess, HashOnly, StoreAccess};
 pub use add::{AddError, AddedFile, add, add_file, add_file_with};
 pub use blockraft_blocks::error_kind::ErrorKind;
 pub use cat::{CatError, cat};
-pub use export::{BlockRecord, ExportError, Exported, export, export_large};
+pub use export::{BlockRecord, ExportError, ExportSummary, export, export_large};
 pub use fetch::{AbsentBlock, FetchError};
-pub use import::{ImportError, Imported, import};
+pub use import::{ImportError, ImportSummary, import};
 pub use inline_root::inlines_links;
-pub use keeping::{Keeper, Keeping, keep};
+pub use keeping::{PinTarget, PinningImport, keep};
 pub use list::{ListError, list};
-pub use missing::{Completeness, MissingError, MissingLimits, missing};
+pub use missing::{BlockAvailability, MissingError, MissingLimits, missing};
 pub use resolve::{Content, OpenError, ResolvePathError, open, open_with_metadata, resolve};
 pub use tree::{AddedEntry, AddedTree, EntryKind, TreeBuilder, TreeError, TreeOptions};
 pub use walk::{VisitError, visits};
-pub use writing::{BlockSink, Progress, Written, write};
+pub use writing::{BlockSink, WriteProgress, Written, write};
 
 #[cfg(test)]
 mod tests;

@@ -10,7 +10,7 @@ use crate::dag::entry::Entry;
 use crate::dag::step::Step;
 use crate::decoding::decode_aside;
 use crate::fetch::{FetchError, fetch};
-use crate::memory_budget::Reservation;
+use crate::memory_budget::MemoryReservation;
 
 /// A directory that can't be listed to the end.
 #[derive(Clone, Debug, Error)]
@@ -48,7 +48,7 @@ pub fn list<'a, A: BlockAccess + 'a>(
 async fn next_entry<A: BlockAccess>(
     access: &A,
     mut listing: Listing,
-    memory: &mut Reservation,
+    memory: &mut MemoryReservation,
 ) -> Result<(Option<Entry>, Listing), ListError> {
     let mut step = listing.step();
     loop {

@@ -25,32 +25,32 @@ use tokio::time::{Instant, timeout};
 /// | of which blocks that sockets hold | A sixteenth of the budget |
 /// | of which blocks that are read again | One per 8 MiB of the budget |
 #[derive(Clone, Debug, Default)]
-pub struct MemoryBudget(Option<Arc<Mutex<State>>>);
+pub struct MemoryBudget(Option<Arc<Mutex<BudgetState>>>);
 
 /// Bytes of a [`MemoryBudget`], which are released on drop.
 #[derive(Debug, Default)]
 #[must_use]
-pub struct Reservation {
+pub struct MemoryReservation {
     budget: MemoryBudget,
     bytes: usize,
-    account: Account,
+    account: MemoryCategory,
 }
 
 /// A value whose memory the budget may take back while its owner waits for a client.
 #[must_use]
-pub struct Parked<T> {
+pub struct ReclaimableValue<T> {
     value: Arc<Mutex<Option<T>>>,
     budget: MemoryBudget,
-    ticket: Option<Ticket>,
+    ticket: Option<ReclaimKey>,
 }
 
 /// Since when a value has waited, and a unique number.
-type Ticket = (Instant, u64);
+type ReclaimKey = (Instant, u64);
 
-struct Release(Box<dyn FnOnce() + Send>);
+struct ReleaseCallback(Box<dyn FnOnce() + Send>);
 
 #[derive(Clone, Copy, Debug, Default)]
-enum Account {
+enum MemoryCategory {
     #[default]
     Blocks,
     Buffers,
@@ -59,24 +59,24 @@ enum Account {
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct BudgetState {
     total: usize,
     /// The bytes of blocks.
     used: usize,
     buffers: usize,
     lent: usize,
-    parked: BTreeMap<Ticket, Release>,
+    parked: BTreeMap<ReclaimKey, ReleaseCallback>,
     tickets: u64,
     /// Made on first use, from `total`.
     rereads: Option<Arc<Semaphore>>,
     /// Bytes allowed beyond `total` since a stall.
     overdraft: usize,
-    waiters: VecDeque<(usize, oneshot::Sender<Reservation>)>,
+    waiters: VecDeque<(usize, oneshot::Sender<MemoryReservation>)>,
     /// When the queue last formed or moved.
     moved: Option<Instant>,
 }
 
-struct Attached<R> {
+struct BudgetedBytes<R> {
     bytes: Bytes,
     _reservation: R,
 }
@@ -85,7 +85,7 @@ impl MemoryBudget {
     /// A budget of `total` bytes.
     #[must_use]
     pub fn new(total: usize) -> Self {
-        Self(Some(Arc::new(Mutex::new(State { total, ..State::default() }))))
+        Self(Some(Arc::new(Mutex::new(BudgetState { total, ..BudgetState::default() }))))
     }
 
     /// Changes the limit of a budget from [`new`](Self::new).
@@ -113,7 +113,7 @@ impl MemoryBudget {
     /// Small amounts never wait: the number of requests limits them. If the queue doesn't move for a second, the holders
     /// are stalled with bytes that can't be read again, such as parts of uploads. The limit then rises just enough for the
     /// first waiter until they let go, so every wait ends.
-    pub async fn reserve(&self, bytes: usize) -> Reservation {
+    pub async fn reserve(&self, bytes: usize) -> MemoryReservation {
         if let Some(reservation) = self.reserve_now(bytes) {
             return reservation;
         }
@@ -129,19 +129,19 @@ impl MemoryBudget {
                 return reservation.unwrap_or_else(|_| self.charge(bytes));
             }
             self.reclaim();
-            self.update(State::overdraw_if_stalled);
+            self.update(BudgetState::overdraw_if_stalled);
         }
     }
 
     /// As [`reserve`](Self::reserve), but `None` instead of a wait.
     #[must_use]
-    pub fn reserve_now(&self, bytes: usize) -> Option<Reservation> {
+    pub fn reserve_now(&self, bytes: usize) -> Option<MemoryReservation> {
         self.reserve_if(bytes, |state| bytes <= SMALL_BYTES_MAX || (state.waiters.is_empty() && state.fits(bytes)))
     }
 
     /// Reserves bytes that only make a transfer faster, within the limit for read-ahead.
     #[must_use]
-    pub fn try_reserve(&self, bytes: usize) -> Option<Reservation> {
+    pub fn try_reserve(&self, bytes: usize) -> Option<MemoryReservation> {
         self.reserve_if(bytes, |state| bytes <= state.spare())
     }
 
@@ -153,22 +153,22 @@ impl MemoryBudget {
     }
 
     /// Counts bytes that are already in memory, even beyond the limit.
-    pub fn charge(&self, bytes: usize) -> Reservation {
-        self.charge_to(Account::Blocks, bytes)
+    pub fn charge(&self, bytes: usize) -> MemoryReservation {
+        self.charge_to(MemoryCategory::Blocks, bytes)
     }
 
     /// Counts bytes that stay in memory for as long as a client likes. The caller limits their total.
-    pub fn charge_buffer(&self, bytes: usize) -> Reservation {
-        self.charge_to(Account::Buffers, bytes)
+    pub fn charge_buffer(&self, bytes: usize) -> MemoryReservation {
+        self.charge_to(MemoryCategory::Buffers, bytes)
     }
 
     /// Keeps `value`, which has waited for a client `since` then. If that takes long while memory is short, another
     /// task calls `release`, which must neither block nor reserve memory.
-    pub fn park<T: Send + 'static>(&self, value: T, since: Instant, release: fn(&mut T)) -> Parked<T> {
+    pub fn park<T: Send + 'static>(&self, value: T, since: Instant, release: fn(&mut T)) -> ReclaimableValue<T> {
         let value = Arc::new(Mutex::new(Some(value)));
         let ticket = self.0.as_ref().map(|state| {
             let shared = Arc::clone(&value);
-            let release = Release(Box::new(move || {
+            let release = ReleaseCallback(Box::new(move || {
                 if let Some(value) = shared.lock().as_mut() {
                     release(value);
                 }
@@ -179,16 +179,16 @@ impl MemoryBudget {
             state.parked.insert(ticket, release);
             ticket
         });
-        Parked { value, budget: self.clone(), ticket }
+        ReclaimableValue { value, budget: self.clone(), ticket }
     }
 
     /// Permits a socket to hold `bytes` of a block instead of a copy.
-    pub(crate) fn lend(&self, bytes: usize) -> Option<Reservation> {
+    pub(crate) fn lend(&self, bytes: usize) -> Option<MemoryReservation> {
         let is_allowed = self.0.as_ref().is_none_or(|state| {
             let state = state.lock();
             state.lent + bytes <= state.total / 16
         });
-        is_allowed.then(|| self.charge_to(Account::Lent, bytes))
+        is_allowed.then(|| self.charge_to(MemoryCategory::Lent, bytes))
     }
 
     /// While memory is short, slow transfers take turns at reading their blocks again. That limits their memory and
@@ -216,13 +216,13 @@ impl MemoryBudget {
     fn reclaim(&self) {
         let Some(state) = &self.0 else { return };
         loop {
-            let Some(Release(release)) = state.lock().overdue() else { return };
+            let Some(ReleaseCallback(release)) = state.lock().overdue() else { return };
             release();
         }
     }
 
-    fn charge_to(&self, account: Account, bytes: usize) -> Reservation {
-        let mut reservation = Reservation { budget: self.clone(), bytes: 0, account };
+    fn charge_to(&self, account: MemoryCategory, bytes: usize) -> MemoryReservation {
+        let mut reservation = MemoryReservation { budget: self.clone(), bytes: 0, account };
         reservation.resize(bytes);
         reservation
     }
@@ -233,7 +233,7 @@ impl MemoryBudget {
     /// # Errors
     ///
     /// The error of `read`.
-    pub async fn load<T, E, F>(&self, expected: usize, read: impl Fn() -> F) -> Result<(T, Reservation), E>
+    pub async fn load<T, E, F>(&self, expected: usize, read: impl Fn() -> F) -> Result<(T, MemoryReservation), E>
     where
         F: Future<Output = Result<(T, usize), E>>,
     {
@@ -248,7 +248,7 @@ impl MemoryBudget {
         Ok((read().await?.0, reservation))
     }
 
-    fn reserve_if(&self, bytes: usize, is_allowed: impl FnOnce(&State) -> bool) -> Option<Reservation> {
+    fn reserve_if(&self, bytes: usize, is_allowed: impl FnOnce(&BudgetState) -> bool) -> Option<MemoryReservation> {
         self.reclaim();
         if let Some(state) = &self.0 {
             let mut state = state.lock();
@@ -257,11 +257,11 @@ impl MemoryBudget {
             }
             state.used += bytes;
         }
-        Some(Reservation { budget: self.clone(), bytes, account: Account::Blocks })
+        Some(MemoryReservation { budget: self.clone(), bytes, account: MemoryCategory::Blocks })
     }
 
     /// Changes the state, and hands memory to waiters. A waiter that nobody polls thus delays no other.
-    fn update(&self, change: impl FnOnce(&mut State)) {
+    fn update(&self, change: impl FnOnce(&mut BudgetState)) {
         let Some(state) = &self.0 else { return };
         let granted: Vec<_> = {
             let mut state = state.lock();
@@ -269,7 +269,7 @@ impl MemoryBudget {
             std::iter::from_fn(|| state.grant()).collect()
         };
         for (bytes, waiter) in granted {
-            let _cancelled = waiter.send(Reservation { budget: self.clone(), bytes, account: Account::Blocks });
+            let _cancelled = waiter.send(MemoryReservation { budget: self.clone(), bytes, account: MemoryCategory::Blocks });
         }
     }
 }
@@ -278,7 +278,7 @@ impl MemoryBudget {
 impl UnwindSafe for MemoryBudget {}
 impl RefUnwindSafe for MemoryBudget {}
 
-impl State {
+impl BudgetState {
     const fn buffers_max(&self) -> usize {
         self.total / 4 * 3
     }
@@ -300,7 +300,7 @@ impl State {
         self.read_ahead_max() / 2 < self.used
     }
 
-    fn overdue(&mut self) -> Option<Release> {
+    fn overdue(&mut self) -> Option<ReleaseCallback> {
         let is_short = self.is_short();
         let oldest = self.parked.first_entry().filter(|oldest| is_short && SLOW_AFTER <= oldest.key().0.elapsed())?;
         Some(oldest.remove())
@@ -319,7 +319,7 @@ impl State {
         self.waiters.front().map(|(bytes, _)| *bytes)
     }
 
-    fn grant(&mut self) -> Option<(usize, oneshot::Sender<Reservation>)> {
+    fn grant(&mut self) -> Option<(usize, oneshot::Sender<MemoryReservation>)> {
         let bytes = self.first_waiter().filter(|bytes| self.fits(*bytes))?;
         self.used += bytes;
         self.moved = Some(Instant::now());
@@ -334,11 +334,11 @@ impl State {
         }
     }
 
-    fn resize(&mut self, account: Account, before: usize, after: usize) {
+    fn resize(&mut self, account: MemoryCategory, before: usize, after: usize) {
         let sum = match account {
-            Account::Blocks => &mut self.used,
-            Account::Buffers => &mut self.buffers,
-            Account::Lent => &mut self.lent,
+            MemoryCategory::Blocks => &mut self.used,
+            MemoryCategory::Buffers => &mut self.buffers,
+            MemoryCategory::Lent => &mut self.lent,
         };
         *sum = *sum - before + after;
         if after < before && self.used <= self.blocks_max() / 4 * 3 {
@@ -347,7 +347,7 @@ impl State {
     }
 }
 
-impl Reservation {
+impl MemoryReservation {
     /// The reserved bytes.
     #[must_use]
     pub const fn bytes(&self) -> usize {
@@ -364,7 +364,7 @@ impl Reservation {
 
     /// Parks bytes that can't be read again. If the client is slow, they count as buffers, as far as those have space,
     /// and so leave read-ahead to other transfers.
-    pub fn park(self) -> Parked<Self> {
+    pub fn park(self) -> ReclaimableValue<Self> {
         let budget = self.budget.clone();
         budget.park(self, Instant::now(), |reservation| {
             let has_space = reservation.budget.0.as_ref().is_some_and(|state| {
@@ -393,23 +393,23 @@ impl Reservation {
     /// Keeps the reservation until the last clone or slice of the result is dropped. Nothing is copied.
     #[must_use]
     pub fn attach(self, bytes: Bytes) -> Bytes {
-        if self.budget.0.is_none() { bytes } else { Bytes::from_owner(Attached { bytes, _reservation: self }) }
+        if self.budget.0.is_none() { bytes } else { Bytes::from_owner(BudgetedBytes { bytes, _reservation: self }) }
     }
 
     /// As [`attach`](Self::attach), for a response that can't be read again. The reservation is [parked](Self::park).
     #[must_use]
     pub fn attach_parked(self, bytes: Bytes) -> Bytes {
-        Bytes::from_owner(Attached { bytes, _reservation: self.park() })
+        Bytes::from_owner(BudgetedBytes { bytes, _reservation: self.park() })
     }
 }
 
-impl Drop for Reservation {
+impl Drop for MemoryReservation {
     fn drop(&mut self) {
         self.resize(0);
     }
 }
 
-impl<T> Parked<T> {
+impl<T> ReclaimableValue<T> {
     /// The value, released or not.
     ///
     /// # Panics
@@ -422,7 +422,7 @@ impl<T> Parked<T> {
     }
 }
 
-impl<T> Drop for Parked<T> {
+impl<T> Drop for ReclaimableValue<T> {
     fn drop(&mut self) {
         if let (Some(state), Some(ticket)) = (&self.budget.0, self.ticket) {
             // `self` still shares the value, so nothing is released under the lock.
@@ -431,23 +431,23 @@ impl<T> Drop for Parked<T> {
     }
 }
 
-impl<T> fmt::Debug for Parked<T> {
+impl<T> fmt::Debug for ReclaimableValue<T> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Parked").finish_non_exhaustive()
     }
 }
 
-impl fmt::Debug for Release {
+impl fmt::Debug for ReleaseCallback {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("Release")
     }
 }
 
 // The wrapper adds no state that a panic could leave half changed.
-impl<T: UnwindSafe> UnwindSafe for Parked<T> {}
-impl<T: RefUnwindSafe> RefUnwindSafe for Parked<T> {}
+impl<T: UnwindSafe> UnwindSafe for ReclaimableValue<T> {}
+impl<T: RefUnwindSafe> RefUnwindSafe for ReclaimableValue<T> {}
 
-impl<R> AsRef<[u8]> for Attached<R> {
+impl<R> AsRef<[u8]> for BudgetedBytes<R> {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }

@@ -11,7 +11,7 @@ use crate::dag::links::{LinksError, LinksLimits, links};
 
 /// The blocks of a graph, present and missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Completeness {
+pub struct BlockAvailability {
     /// Blocks that are present. In a large graph, a leaf with several links to it may count several times.
     pub present: u64,
     /// Linked blocks that are absent, up to [`missing_max`](MissingLimits::missing_max). Without any, the graph is whole.
@@ -63,13 +63,13 @@ pub async fn missing<A: BlockAccess + ?Sized>(
     access: &A,
     roots: &[Cid],
     limits: MissingLimits,
-) -> Result<Completeness, MissingError> {
+) -> Result<BlockAvailability, MissingError> {
     let mut search =
-        Search { limits, seen: BTreeSet::new(), recent_leaves: BTreeSet::new(), nodes: Vec::new(), leaves: Vec::new() };
+        MissingBlockSearch { limits, seen: BTreeSet::new(), recent_leaves: BTreeSet::new(), nodes: Vec::new(), leaves: Vec::new() };
     for root in roots {
         search.add(root.clone())?;
     }
-    let mut found = Completeness::default();
+    let mut found = BlockAvailability::default();
     while found.missing.len() < limits.missing_max {
         // Nodes give leaves faster than leaves are looked for, so nodes wait while leaves pile up.
         let are_piled_up = 2 * LEAVES_AT_ONCE <= search.leaves.len();
@@ -107,7 +107,7 @@ pub async fn missing<A: BlockAccess + ?Sized>(
     Ok(found)
 }
 
-struct Search {
+struct MissingBlockSearch {
     limits: MissingLimits,
     /// All nodes so far.
     seen: BTreeSet<(Multihash, Codec)>,
@@ -119,7 +119,7 @@ struct Search {
     leaves: Vec<Cid>,
 }
 
-impl Search {
+impl MissingBlockSearch {
     fn add(&mut self, cid: Cid) -> Result<(), MissingError> {
         // Identity CIDs may hold links to further identity CIDs, each shorter than the last.
         let mut pending = vec![cid];

@@ -7,7 +7,7 @@ use thiserror::Error;
 use crate::access::BlockAccess;
 use crate::dag::metadata::Metadata;
 use crate::dag::node::{ReadNodeError, UnixFsNode};
-use crate::dag::path::{ContentPath, ResolveError, Resolver};
+use crate::dag::path::{ContentPath, ResolveError, PathResolver};
 use crate::dag::unixfs::UnixFsKind;
 use crate::decoding::{decode_aside, decoding_cost};
 use crate::fetch::{FetchError, drive, fetch};
@@ -67,7 +67,7 @@ pub enum OpenError {
 ///
 /// [`ResolvePathError`] with the name or block in question.
 pub async fn resolve<A: BlockAccess + ?Sized>(access: &A, path: ContentPath) -> Result<Cid, ResolvePathError> {
-    drive(access, &mut Resolver::new(path), Resolver::step, Resolver::give).await
+    drive(access, &mut PathResolver::new(path), PathResolver::step, PathResolver::give).await
 }
 
 /// Reads the root `cid`, to tell files, directories and symlinks apart.

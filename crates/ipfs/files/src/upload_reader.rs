@@ -5,7 +5,7 @@ use std::io;
 use bytes::{Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use crate::memory_budget::Reservation;
+use crate::memory_budget::MemoryReservation;
 use crate::writing::BlockSink;
 
 /// The input of an upload, with the reservation for the bytes that aren't part of a complete block yet.
@@ -18,7 +18,7 @@ pub(crate) struct UploadReader<R> {
     /// The expected length of a block.
     block_bytes: usize,
     pending_bytes: usize,
-    reservation: Reservation,
+    reservation: MemoryReservation,
     has_waited: bool,
     is_throttled: bool,
     has_ended: bool,
@@ -72,7 +72,7 @@ impl<R: AsyncRead + Unpin> UploadReader<R> {
     }
 
     /// Hands over the reservation for `bytes` that have become complete blocks.
-    pub(crate) fn take(&mut self, bytes: usize) -> Reservation {
+    pub(crate) fn take(&mut self, bytes: usize) -> MemoryReservation {
         let taken = self.reservation.split(bytes);
         if 0 < bytes {
             self.pending_bytes = self.pending_bytes.saturating_sub(bytes);

@@ -13,10 +13,10 @@ use tokio::time::Instant;
 
 use crate::access::{AccessError, BlockAccess};
 use crate::cid_map::CidMap;
-use crate::dag::walk::{Repeats, Visit, Walk, WalkError, WalkOptions};
+use crate::dag::walk::{DuplicatePolicy, WalkVisit, DagWalk, WalkError, WalkOptions};
 use crate::decoding::{decode_aside, decoding_cost};
 use crate::link_stack::LinkStack;
-use crate::memory_budget::Reservation;
+use crate::memory_budget::MemoryReservation;
 
 /// A walk that ended early.
 #[derive(Clone, Debug, Error)]
@@ -42,15 +42,15 @@ pub fn visits<'a, A: BlockAccess + Clone + 'a>(
     access: A,
     roots: Vec<Cid>,
     options: WalkOptions,
-) -> impl Stream<Item = Result<Visit, VisitError>> + Send + Unpin + 'a {
-    let next = |visits: Option<Visits<'a, A>>| async move {
+) -> impl Stream<Item = Result<WalkVisit, VisitError>> + Send + Unpin + 'a {
+    let next = |visits: Option<WalkDriver<'a, A>>| async move {
         let mut visits = visits?;
         match visits.next().await {
             Ok(visit) => Some((Ok(visit?), Some(visits))),
             Err(error) => Some((Err(error), None)),
         }
     };
-    Box::pin(stream::unfold(Some(Visits::new(access, Walk::new(roots, options))), next).fuse())
+    Box::pin(stream::unfold(Some(WalkDriver::new(access, DagWalk::new(roots, options))), next).fuse())
 }
 
 /// As [`visits`], with temporary files in place of memory. Visits come without their links, and the caller charges their
@@ -60,22 +60,22 @@ pub fn visits_large<A: BlockAccess + Clone + 'static>(
     access: A,
     roots: Vec<Cid>,
     options: WalkOptions,
-) -> impl Stream<Item = Result<Visit, VisitError>> + Send + Unpin + 'static {
-    parking(access, Walk::new(roots, options), options.repeats)
+) -> impl Stream<Item = Result<WalkVisit, VisitError>> + Send + Unpin + 'static {
+    parking(access, DagWalk::new(roots, options), options.repeats)
 }
 
 pub(crate) fn parking<A: BlockAccess + Clone + 'static>(
     access: A,
-    walk: Walk,
-    repeats: Repeats,
-) -> BoxStream<'static, Result<Visit, VisitError>> {
-    let seen = (repeats == Repeats::Skipped).then(|| CidMap::new(&access.memory_budget()));
-    let park = |mut visits: Visits<'static, A>| {
+    walk: DagWalk,
+    repeats: DuplicatePolicy,
+) -> BoxStream<'static, Result<WalkVisit, VisitError>> {
+    let seen = (repeats == DuplicatePolicy::Skipped).then(|| CidMap::new(&access.memory_budget()));
+    let park = |mut visits: WalkDriver<'static, A>| {
         visits.memory.resize(visits.walk.memory_bytes());
         let budget = visits.access.memory_budget();
-        budget.park(visits, Instant::now(), Visits::release)
+        budget.park(visits, Instant::now(), WalkDriver::release)
     };
-    let first = Some((park(Visits::new(access, walk).spilling()), seen));
+    let first = Some((park(WalkDriver::new(access, walk).spilling()), seen));
     let visits = stream::unfold(first, move |state| async move {
         let (parked, mut seen) = state?;
         let mut visits = parked.resume();
@@ -110,10 +110,10 @@ impl BlockRecord for CidMap {
 }
 
 /// A walk and its requests.
-pub(crate) struct Visits<'a, A> {
+pub(crate) struct WalkDriver<'a, A> {
     access: A,
-    walk: Walk,
-    fetching: FuturesUnordered<BoxFuture<'a, Fetched>>,
+    walk: DagWalk,
+    fetching: FuturesUnordered<BoxFuture<'a, FetchResult>>,
     /// The pending links behind those of `walk`; `None` if all stay in memory.
     spilled: Option<LinkStack>,
     /// The visits since `walk` last forgot them.
@@ -123,13 +123,13 @@ pub(crate) struct Visits<'a, A> {
     /// How many more visits come without read-ahead, because the caller was slow.
     slow_visits: usize,
     /// The memory of `walk`, and of the latest visit.
-    memory: Reservation,
+    memory: MemoryReservation,
 }
 
-type Fetched = Result<(Vec<(Multihash, Option<Block>)>, Reservation), AccessError>;
+type FetchResult = Result<(Vec<(Multihash, Option<Block>)>, MemoryReservation), AccessError>;
 
-impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
-    pub(crate) fn new(access: A, walk: Walk) -> Self {
+impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
+    pub(crate) fn new(access: A, walk: DagWalk) -> Self {
         let (memory, fetching) = (access.memory_budget().charge(0), FuturesUnordered::new());
         Self {
             access,
@@ -160,13 +160,13 @@ impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
         Self { spilled: Some(LinkStack::default()), ..self }
     }
 
-    pub(crate) async fn next(&mut self) -> Result<Option<Visit>, VisitError> {
+    pub(crate) async fn next(&mut self) -> Result<Option<WalkVisit>, VisitError> {
         let visit = self.advance().await?;
         self.finish(visit).await
     }
 
     /// The next visit of a CID that is new to `record`, which takes the place of the walk's memory.
-    pub(crate) async fn next_new(&mut self, record: &mut dyn BlockRecord) -> Result<Option<Visit>, VisitError> {
+    pub(crate) async fn next_new(&mut self, record: &mut dyn BlockRecord) -> Result<Option<WalkVisit>, VisitError> {
         loop {
             let visit = self.advance().await?;
             self.remembered += 1;
@@ -174,7 +174,7 @@ impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
                 self.walk.forget();
                 self.remembered = 0;
             }
-            if let Some(Visit::Block { cid, links, .. }) = &visit
+            if let Some(WalkVisit::Block { cid, links, .. }) = &visit
                 && !record.insert(cid).map_err(record_failed)?
             {
                 self.walk.prune(links);
@@ -184,7 +184,7 @@ impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
         }
     }
 
-    async fn advance(&mut self) -> Result<Option<Visit>, VisitError> {
+    async fn advance(&mut self) -> Result<Option<WalkVisit>, VisitError> {
         loop {
             self.unspill().map_err(record_failed)?;
             // Requests move only when polled: all of them go on while the caller uses the visits.
@@ -192,7 +192,7 @@ impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
                 self.take(fetched)?;
             }
             let cost = self.walk.next_block().map_or(0, |(cid, block)| decoding_cost(cid.codec(), block.bytes()));
-            let mut walk = mem::replace(&mut self.walk, Walk::new(Vec::new(), WalkOptions::default()));
+            let mut walk = mem::replace(&mut self.walk, DagWalk::new(Vec::new(), WalkOptions::default()));
             let (visit, walk) = decode_aside(cost, move || (walk.next_visit(), walk)).await;
             self.walk = walk;
             if let Some(visit) = visit? {
@@ -218,10 +218,10 @@ impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
     }
 
     /// Spills the links that `visit` has added, and charges what stays in memory until the next call.
-    async fn finish(&mut self, mut visit: Option<Visit>) -> Result<Option<Visit>, VisitError> {
+    async fn finish(&mut self, mut visit: Option<WalkVisit>) -> Result<Option<WalkVisit>, VisitError> {
         self.slow_visits = self.slow_visits.saturating_sub(1);
         let mut visit_bytes = 0;
-        if let Some(Visit::Block { block, links, .. }) = &mut visit {
+        if let Some(WalkVisit::Block { block, links, .. }) = &mut visit {
             visit_bytes = block.bytes().len();
             if self.spilled.is_some() {
                 *links = Vec::new();
@@ -252,7 +252,7 @@ impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
         Ok(())
     }
 
-    fn take(&mut self, fetched: Fetched) -> Result<(), AccessError> {
+    fn take(&mut self, fetched: FetchResult) -> Result<(), AccessError> {
         let (blocks, estimate) = fetched?;
         for (multihash, block) in blocks {
             match block {
@@ -274,7 +274,7 @@ impl<'a, A: BlockAccess + Clone + 'a> Visits<'a, A> {
     }
 
     /// Requests the next block, and as many more as the budget can spare. `memory` is already reserved for them.
-    fn ask(&mut self, mut memory: Reservation) {
+    fn ask(&mut self, mut memory: MemoryReservation) {
         let spare_blocks = self.spare() / self.block_bytes;
         for names in self.walk.wanted_up_to(spare_blocks).chunks(REQUEST_BLOCKS_MAX) {
             let (access, names) = (self.access.clone(), names.to_vec());

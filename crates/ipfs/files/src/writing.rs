@@ -11,21 +11,21 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
 
 use crate::access::{AccessError, BlockAccess};
-use crate::memory_budget::{MemoryBudget, Reservation};
+use crate::memory_budget::{MemoryBudget, MemoryReservation};
 
 /// The receiver of a producer's blocks; made by [`write()`].
 #[derive(Clone, Debug)]
 pub struct BlockSink {
     batch: Arc<Mutex<PendingBlocks>>,
     batches: mpsc::Sender<Vec<Block>>,
-    unstored: Arc<Unstored>,
+    unstored: Arc<UnstoredBytes>,
 }
 
 /// The charge for blocks, from their arrival in the sink until the store confirms them.
 #[derive(Debug)]
-struct Unstored {
+struct UnstoredBytes {
     budget: MemoryBudget,
-    charge: Mutex<Reservation>,
+    charge: Mutex<MemoryReservation>,
     stored: Notify,
 }
 
@@ -42,7 +42,7 @@ pub struct Written {
 
 /// The work done so far. The total is known to the caller alone: the length of a file on disk, for example.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Progress {
+pub struct WriteProgress {
     /// Blocks.
     pub blocks: u64,
     /// Bytes of the blocks.
@@ -67,7 +67,7 @@ struct PendingBlocks {
 /// [`AccessError`] as soon as a put fails; `produce` is cancelled then.
 pub async fn write<A, F, P>(
     access: &A,
-    watch: &(dyn Fn(Progress) + Send + Sync),
+    watch: &(dyn Fn(WriteProgress) + Send + Sync),
     produce: P,
 ) -> Result<(F::Output, Written), AccessError>
 where
@@ -78,7 +78,7 @@ where
     let (sender, receiver) = mpsc::channel(1);
     let batch = Arc::new(Mutex::new(PendingBlocks::default()));
     let budget = access.memory_budget();
-    let unstored = Arc::new(Unstored { charge: Mutex::new(budget.charge(0)), budget, stored: Notify::new() });
+    let unstored = Arc::new(UnstoredBytes { charge: Mutex::new(budget.charge(0)), budget, stored: Notify::new() });
     let sink = BlockSink { batch: Arc::clone(&batch), batches: sender.clone(), unstored: Arc::clone(&unstored) };
     let producing = produce(sink);
     let producing = async move {
@@ -135,7 +135,7 @@ impl BlockSink {
     }
 }
 
-impl Unstored {
+impl UnstoredBytes {
     fn bytes(&self) -> usize {
         self.charge.lock().bytes()
     }
@@ -157,8 +157,8 @@ impl Written {
         self.created + self.present
     }
 
-    pub(crate) const fn progress(&self) -> Progress {
-        Progress { blocks: self.blocks(), bytes: self.bytes }
+    pub(crate) const fn progress(&self) -> WriteProgress {
+        WriteProgress { blocks: self.blocks(), bytes: self.bytes }
     }
 }
 
@@ -177,9 +177,9 @@ fn take(batch: &Mutex<PendingBlocks>) -> Vec<Block> {
 
 async fn put_all<A: BlockAccess + ?Sized>(
     access: &A,
-    watch: &(dyn Fn(Progress) + Send + Sync),
+    watch: &(dyn Fn(WriteProgress) + Send + Sync),
     batches: mpsc::Receiver<Vec<Block>>,
-    unstored: &Unstored,
+    unstored: &UnstoredBytes,
 ) -> Result<Written, AccessError> {
     let batches = stream::unfold(batches, |mut batches| async move { Some((batches.recv().await?, batches)) });
     let puts = batches.map(|blocks| put(access, blocks)).buffer_unordered(REQUESTS_MAX);

@@ -16,20 +16,20 @@ use blockraft_node::{Consistency, ReadError};
 use tokio::time::Instant;
 
 use crate::access::authorization::{bearer, may_be_ours};
-use crate::access::first_token::Freshness;
+use crate::access::first_token::ReplicaFreshness;
 use crate::access::host_check::AllowedHosts;
-use crate::api_origin::Listed;
+use crate::api_origin::ListedOrigin;
 use crate::audit;
-use crate::caller::{Caller, Reach, is_browser, is_forwarded};
-use crate::connections::crowd::{Client, Crowd};
-use crate::connections::source::Source;
+use crate::caller::{Caller, AddressScope, is_browser, is_forwarded};
+use crate::connections::crowd::{ClientKey, FairSlots};
+use crate::connections::source::RequestSource;
 use crate::no_quorum::explain;
 use crate::owner_access::allows_route;
-use crate::pinning::refusal::Refusal;
+use crate::pinning::refusal::PinningError;
 use crate::position::may_write;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::upload::drain_refused;
-use crate::served::Served;
+use crate::served::HandlerState;
 use crate::token::Token;
 
 mod authorization;
@@ -38,7 +38,7 @@ mod host_check;
 
 /// The clients that may use routes, beside the local programs of a cluster that has never had a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Audience {
+pub(crate) enum RouteAudience {
     /// All clients.
     Everybody,
     /// Holders of tokens, and all clients if the settings open the gateway for reading.
@@ -49,15 +49,15 @@ pub(crate) enum Audience {
 
 /// Why a request isn't served.
 #[derive(Debug)]
-enum Denial {
+enum AccessDenial {
     Refused(StatusCode, &'static str),
     /// The member can't tell whether the cluster has tokens.
     Undecided(ReadError),
 }
 
 /// Refuses requests from outside the audience, and adds the [`Caller`] to the others.
-pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audience: Audience) -> Router {
-    let (served, drains) = (Arc::clone(served), Crowd::default());
+pub(crate) fn guarded(router: Router, served: &Arc<HandlerState>, reach: AddressScope, audience: RouteAudience) -> Router {
+    let (served, drains) = (Arc::clone(served), FairSlots::default());
     router.layer(from_fn(move |request: Request, next: Next| {
         let (served, drains) = (Arc::clone(&served), drains.clone());
         async move {
@@ -70,9 +70,9 @@ pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audien
                     parts.headers.remove(header::AUTHORIZATION);
                     let record = audit::admit(&mut parts, &caller);
                     let is_barred =
-                        audience == Audience::Holders && caller.owner().is_some() && !allows_route(parts.uri.path());
+                        audience == RouteAudience::Holders && caller.owner().is_some() && !allows_route(parts.uri.path());
                     let is_provisional = matches!(caller, Caller::Local)
-                        && freshness != Freshness::Current
+                        && freshness != ReplicaFreshness::Current
                         && !is_always_open(&served, audience);
                     parts.extensions.insert(caller);
                     let response = if is_barred {
@@ -99,19 +99,19 @@ pub(crate) fn guarded(router: Router, served: &Arc<Served>, reach: Reach, audien
     }))
 }
 
-fn freshness_for(request: &Request) -> Freshness {
+fn freshness_for(request: &Request) -> ReplicaFreshness {
     if may_write(request) {
-        Freshness::Current
+        ReplicaFreshness::Current
     } else if request.method().is_safe() {
-        Freshness::Local
+        ReplicaFreshness::Local
     } else {
-        Freshness::Recent
+        ReplicaFreshness::Recent
     }
 }
 
 /// Withholds the response to a read without a token if the replica has learned of a token meanwhile.
-async fn unless_token_arrived(served: &Served, response: Response) -> Response {
-    match served.first_token.was_created(&served.node, Freshness::Local).await {
+async fn unless_token_arrived(served: &HandlerState, response: Response) -> Response {
+    match served.first_token.was_created(&served.node, ReplicaFreshness::Local).await {
         Ok(false) => response,
         Ok(true) => refusal(StatusCode::UNAUTHORIZED, MISSING),
         Err(_) => refusal(StatusCode::SERVICE_UNAVAILABLE, UNDECIDED),
@@ -131,37 +131,37 @@ fn keep_private(headers: &mut HeaderMap) {
 }
 
 async fn caller(
-    served: &Served,
-    reach: Reach,
-    audience: Audience,
+    served: &HandlerState,
+    reach: AddressScope,
+    audience: RouteAudience,
     request: &Parts,
-    freshness: Freshness,
-) -> Result<Caller, Denial> {
+    freshness: ReplicaFreshness,
+) -> Result<Caller, AccessDenial> {
     let config = &served.config;
     let has_credentials = request.headers.contains_key(header::AUTHORIZATION);
     // Proxies forward their own passwords, and pinning clients insist on sending some token. Those count as no
     // credentials, wherever a request needs none.
     let has_token = match audience {
-        Audience::Everybody => false,
-        Audience::Readers => has_credentials && may_be_ours(request),
-        Audience::Holders => may_be_ours(request),
+        RouteAudience::Everybody => false,
+        RouteAudience::Readers => has_credentials && may_be_ours(request),
+        RouteAudience::Holders => may_be_ours(request),
     };
     if has_token {
         return holder(served, audience, request).await;
     }
     let check_host =
-        |hosts: AllowedHosts| hosts.check(served, request).map_err(|text| Denial::Refused(StatusCode::FORBIDDEN, text));
+        |hosts: AllowedHosts| hosts.check(served, request).map_err(|text| AccessDenial::Refused(StatusCode::FORBIDDEN, text));
     // A public site often stands behind a proxy, whose requests can look like those of this machine.
-    let is_partly_open = audience == Audience::Readers && config.public_shared;
-    let is_public = audience == Audience::Readers && (config.public_reads || is_partly_open);
+    let is_partly_open = audience == RouteAudience::Readers && config.public_shared;
+    let is_public = audience == RouteAudience::Readers && (config.public_reads || is_partly_open);
     let is_direct =
-        reach == Reach::Loopback && !is_partly_open && !config.tokens_on_loopback && !is_forwarded(&request.headers);
+        reach == AddressScope::Loopback && !is_partly_open && !config.tokens_on_loopback && !is_forwarded(&request.headers);
 
-    if audience == Audience::Everybody {
+    if audience == RouteAudience::Everybody {
         // Probes and the console's files hold no data. Where tokens protect the rest, they are served under any name.
         if is_direct
             && let Err(denial) = check_host(AllowedHosts::Loopback)
-            && !matches!(served.first_token.was_created(&served.node, Freshness::Local).await, Ok(true))
+            && !matches!(served.first_token.was_created(&served.node, ReplicaFreshness::Local).await, Ok(true))
         {
             return Err(denial);
         }
@@ -174,19 +174,19 @@ async fn caller(
             served.first_token.was_created(&served.node, freshness).await
         };
         if !matches!(needs_token, Ok(true)) {
-            if audience == Audience::Holders {
+            if audience == RouteAudience::Holders {
                 check_host(AllowedHosts::Loopback)?;
             } else if !is_public {
                 check_host(if config.insecure { AllowedHosts::Network } else { AllowedHosts::Gateway })?;
             }
-            return needs_token.map(|_| Caller::Local).map_err(Denial::Undecided);
+            return needs_token.map(|_| Caller::Local).map_err(AccessDenial::Undecided);
         }
     }
     if config.insecure {
         // A certificate doesn't match a stranger's name. Browsers mark every request that isn't a plain read.
-        let has_tls = reach == Reach::Elsewhere && config.tls.is_some();
+        let has_tls = reach == AddressScope::Elsewhere && config.tls.is_some();
         let is_of_program = !request.method.is_safe() && !is_browser(&request.headers);
-        if !(is_public || has_tls || is_of_program || request.extensions.get::<Listed>().is_some()) {
+        if !(is_public || has_tls || is_of_program || request.extensions.get::<ListedOrigin>().is_some()) {
             check_host(AllowedHosts::Network)?;
         }
         return Ok(Caller::Anybody);
@@ -197,19 +197,19 @@ async fn caller(
     if has_credentials {
         return holder(served, audience, request).await;
     }
-    Err(Denial::Refused(StatusCode::UNAUTHORIZED, MISSING))
+    Err(AccessDenial::Refused(StatusCode::UNAUTHORIZED, MISSING))
 }
 
 /// Whether the routes need no token even in a cluster that has tokens.
-fn is_always_open(served: &Served, audience: Audience) -> bool {
-    served.config.insecure || (audience == Audience::Readers && served.config.public_reads)
+fn is_always_open(served: &HandlerState, audience: RouteAudience) -> bool {
+    served.config.insecure || (audience == RouteAudience::Readers && served.config.public_reads)
 }
 
 /// Checks the request's token. The local replica may accept a token, but only a linearizable read may reject one.
-async fn holder(served: &Served, audience: Audience, request: &Parts) -> Result<Caller, Denial> {
-    let unknown = Denial::Refused(StatusCode::UNAUTHORIZED, "the token is unknown, revoked or expired\n");
-    let text = bearer(&request.headers).ok_or(Denial::Refused(StatusCode::UNAUTHORIZED, OTHER_SCHEME))?;
-    let (name, secret) = parse(text).ok_or(Denial::Refused(StatusCode::UNAUTHORIZED, MALFORMED))?;
+async fn holder(served: &HandlerState, audience: RouteAudience, request: &Parts) -> Result<Caller, AccessDenial> {
+    let unknown = AccessDenial::Refused(StatusCode::UNAUTHORIZED, "the token is unknown, revoked or expired\n");
+    let text = bearer(&request.headers).ok_or(AccessDenial::Refused(StatusCode::UNAUTHORIZED, OTHER_SCHEME))?;
+    let (name, secret) = parse(text).ok_or(AccessDenial::Refused(StatusCode::UNAUTHORIZED, MALFORMED))?;
     let valid = |reference: Reference| {
         let now = served.node.cluster_time().now() / 1_000;
         Token::from_target(&reference.target).ok().filter(|token| token.is_proven_by(secret) && !token.has_ended(now))
@@ -222,23 +222,23 @@ async fn holder(served: &Served, audience: Audience, request: &Parts) -> Result<
     }
     let started = Instant::now();
     let read = served.node.reference(name.token_label(), Consistency::Linearizable).await;
-    let reference = read.map_err(|_| Denial::Refused(StatusCode::SERVICE_UNAVAILABLE, UNVERIFIED))?.value;
+    let reference = read.map_err(|_| AccessDenial::Refused(StatusCode::SERVICE_UNAVAILABLE, UNVERIFIED))?.value;
     // Overwriting the later time of a concurrent check only shortens the lease.
     *served.tokens_confirmed.lock() = Some(started);
     reference.and_then(valid).map(|token| Caller::Holder(name, token)).ok_or(unknown)
 }
 
 /// Whether a token may be accepted without a quorum round. Never for writes, so a revoked token changes nothing.
-fn trusts_replica(served: &Served, audience: Audience, request: &Parts) -> bool {
+fn trusts_replica(served: &HandlerState, audience: RouteAudience, request: &Parts) -> bool {
     // Operators need these routes most when there is no quorum.
     let is_diagnostic =
-        audience == Audience::Holders && matches!(request.uri.path(), "/metrics" | "/overview" | "/page/activity");
+        audience == RouteAudience::Holders && matches!(request.uri.path(), "/metrics" | "/overview" | "/page/activity");
     let has_lease = served.tokens_confirmed.lock().is_some_and(|started| started.elapsed() < TOKEN_LEASE);
     matches!(request.method, Method::GET | Method::HEAD) && (is_diagnostic || has_lease)
 }
 
-impl Denial {
-    async fn explained(self, served: &Served, request: &Parts) -> Response {
+impl AccessDenial {
+    async fn explained(self, served: &HandlerState, request: &Parts) -> Response {
         let path = request.uri.path();
         // In the form in which the route itself reports a missing quorum.
         let failure = match self {
@@ -246,16 +246,16 @@ impl Denial {
             Self::Undecided(_) if request.method.is_safe() => {
                 return refusal(StatusCode::SERVICE_UNAVAILABLE, UNDECIDED);
             }
-            Self::Undecided(error) if path.starts_with("/pins") => Refusal::from(error).into_response(),
-            Self::Undecided(error) => Failure::from(error).into_response(),
+            Self::Undecided(error) if path.starts_with("/pins") => PinningError::from(error).into_response(),
+            Self::Undecided(error) => RpcError::from(error).into_response(),
         };
         explain(failure, &served.node, Some(&Caller::Local)).await
     }
 }
 
 /// Reads the body of a refused request, so that the client gets to read the response.
-async fn drain(drains: &Crowd, request: &Parts, body: Body) {
-    let client = Client::of(None, Source::of(&request.extensions).address);
+async fn drain(drains: &FairSlots, request: &Parts, body: Body) {
+    let client = ClientKey::of(None, RequestSource::of(&request.extensions).address);
     if let Some(_drain) = drains.admit(&client, DRAINS_MAX) {
         drain_refused(&request.headers, body).await;
     }
@@ -302,11 +302,11 @@ mod tests {
     use futures::{FutureExt, stream};
 
     use super::{DRAINS_MAX, drain};
-    use crate::connections::crowd::Crowd;
+    use crate::connections::crowd::FairSlots;
 
     #[tokio::test]
     async fn stalled_uploads_beyond_the_share_of_an_address_are_refused_at_once() {
-        let (drains, (parts, ())) = (Crowd::default(), Request::new(()).into_parts());
+        let (drains, (parts, ())) = (FairSlots::default(), Request::new(()).into_parts());
         let mut waiting = Vec::new();
         for _ in 0..DRAINS_MAX {
             let body = Body::from_stream(stream::pending::<io::Result<Vec<u8>>>());

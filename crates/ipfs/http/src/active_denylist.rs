@@ -7,23 +7,23 @@ use blockraft_blocks::{Cid, Multihash};
 use bytes::Bytes;
 use parking_lot::RwLock;
 
-use crate::denylist::{Denylist, Reason};
+use crate::denylist::{Denylist, DenialReason};
 
 /// Holds the denylist of a server, and those of its cluster. All clones stand for the same lists.
 #[derive(Clone, Debug, Default)]
-pub struct ActiveDenylist(Arc<RwLock<Denylists>>);
+pub struct ActiveDenylist(Arc<RwLock<DenylistSet>>);
 
 /// Each list is judged alone, so an exception in one never lifts a denial in another.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Denylists {
+pub(crate) struct DenylistSet {
     own: Arc<Denylist>,
     of_cluster: Arc<BTreeMap<String, Arc<Denylist>>>,
 }
 
 /// Why content isn't served, and which list says so.
 #[derive(Clone, Debug)]
-pub(crate) struct Denial {
-    pub(crate) reason: Reason,
+pub(crate) struct DenylistMatch {
+    pub(crate) reason: DenialReason,
     /// The key of a cluster's list; `None` for the server's own.
     pub(crate) list: Option<String>,
 }
@@ -32,7 +32,7 @@ impl ActiveDenylist {
     /// Begins with `list`. [`Server::bind_sharing`](crate::Server::bind_sharing) makes a gateway obey the value.
     #[must_use]
     pub fn new(list: Denylist) -> Self {
-        Self(Arc::new(RwLock::new(Denylists { own: Arc::new(list), of_cluster: Arc::default() })))
+        Self(Arc::new(RwLock::new(DenylistSet { own: Arc::new(list), of_cluster: Arc::default() })))
     }
 
     /// Makes the gateway obey another list, also for the further blocks of answers under way.
@@ -65,26 +65,26 @@ impl ActiveDenylist {
         self.current().of_block(name).is_some()
     }
 
-    pub(crate) fn current(&self) -> Denylists {
+    pub(crate) fn current(&self) -> DenylistSet {
         self.0.read().clone()
     }
 }
 
-impl Denylists {
-    pub(crate) fn of_path(&self, root: &Cid, names: &[Bytes]) -> Option<Denial> {
+impl DenylistSet {
+    pub(crate) fn of_path(&self, root: &Cid, names: &[Bytes]) -> Option<DenylistMatch> {
         self.find(|list| list.of_path(root, names))
     }
 
-    pub(crate) fn of_name(&self, name: &str, names: &[Bytes]) -> Option<Denial> {
+    pub(crate) fn of_name(&self, name: &str, names: &[Bytes]) -> Option<DenylistMatch> {
         self.find(|list| list.of_name(name, names))
     }
 
-    pub(crate) fn of_block(&self, name: &Multihash) -> Option<Denial> {
+    pub(crate) fn of_block(&self, name: &Multihash) -> Option<DenylistMatch> {
         self.find(|list| list.of_block(name))
     }
 
-    fn find(&self, reason: impl Fn(&Denylist) -> Option<Reason>) -> Option<Denial> {
+    fn find(&self, reason: impl Fn(&Denylist) -> Option<DenialReason>) -> Option<DenylistMatch> {
         let mut lists = self.of_cluster.iter().map(|(key, list)| (Some(key), list)).chain([(None, &self.own)]);
-        lists.find_map(|(key, list)| Some(Denial { reason: reason(list.as_ref())?, list: key.cloned() }))
+        lists.find_map(|(key, list)| Some(DenylistMatch { reason: reason(list.as_ref())?, list: key.cloned() }))
     }
 }

@@ -4,7 +4,7 @@ use blockraft_blocks::HashCode;
 use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_files::dag::profile::{DirectoryMeasure, Profile};
-use blockraft_files::dag::recipe::{Layout, Recipe};
+use blockraft_files::dag::recipe::{DagLayout, UnixFsOptions};
 use blockraft_input::{size, value};
 use thiserror::Error;
 
@@ -12,7 +12,7 @@ use thiserror::Error;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AddDefaults {
     /// All but the CID version and the kind of leaves, which depend on other options unless they are set.
-    pub(crate) recipe: Recipe,
+    pub(crate) recipe: UnixFsOptions,
     pub(crate) cid_version: Option<CidVersion>,
     pub(crate) raw_leaves: Option<bool>,
 }
@@ -61,8 +61,8 @@ impl AddDefaults {
             ("unixfsrawleaves", _) => self.raw_leaves = Some(value::flag(text)?),
             ("hashfunction", _) => recipe.hash = text.parse()?,
             ("unixfschunker", _) => recipe.set_chunker(text, BLOCK_BYTES_MAX as usize)?,
-            ("unixfsdaglayout", "balanced") => recipe.layout = Layout::Balanced,
-            ("unixfsdaglayout", "trickle") => recipe.layout = Layout::Trickle,
+            ("unixfsdaglayout", "balanced") => recipe.layout = DagLayout::Balanced,
+            ("unixfsdaglayout", "trickle") => recipe.layout = DagLayout::Trickle,
             ("unixfsdaglayout", _) => return Err("the value is balanced or trickle".into()),
             ("unixfsfilemaxlinks", _) => recipe.set_file_links(number()?)?,
             ("unixfsdirectorymaxlinks", _) => recipe.set_directory_links(number()?),

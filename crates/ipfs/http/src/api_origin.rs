@@ -54,7 +54,7 @@ impl FromStr for ApiOrigin {
 
 /// Marks a request to the RPC from a listed origin.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Listed;
+pub(crate) struct ListedOrigin;
 
 /// Lets pages of `origins` call the RPC. The layer lies outside the check of tokens: a preflight has no token, and a page
 /// has to read a refusal too.
@@ -71,7 +71,7 @@ pub(crate) fn admitting(router: Router, origins: &[ApiOrigin]) -> Router {
             .cloned();
         async move {
             let Some(origin) = origin else { return next.run(request).await };
-            request.extensions_mut().insert(Listed);
+            request.extensions_mut().insert(ListedOrigin);
             let mut response = if request.method() == Method::OPTIONS {
                 preflight(request.headers())
             } else {

@@ -14,9 +14,9 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use thiserror::Error;
 
-use crate::archive::head::{Heads, RECORD_BYTES, padding};
+use crate::archive::head::{TarHeaderBuilder, RECORD_BYTES, padding};
 use crate::archive::open_directories::OpenDirectories;
-use crate::opened::Opened;
+use crate::opened::OpenedRoot;
 
 /// An archive that can't be written to the end.
 #[derive(Debug, Error)]
@@ -44,9 +44,9 @@ pub(crate) enum ArchiveError {
 ///
 /// `check` sees each entry below the root before it is written, with the names that lead from the root to the entry.
 pub(crate) fn archive<A, C>(
-    root: Opened<A>,
+    root: OpenedRoot<A>,
     name: Bytes,
-    heads: Heads,
+    heads: TarHeaderBuilder,
     check: C,
 ) -> Result<BoxStream<'static, Result<Bytes, ArchiveError>>, ArchiveError>
 where
@@ -56,7 +56,7 @@ where
     if !is_safe_name(&name) {
         return Err(UnsafeName { name }.into());
     }
-    let mut writer = Writer {
+    let mut writer = ArchiveWriter {
         heads,
         check,
         directories: OpenDirectories::new(root.access.inner()),
@@ -78,27 +78,27 @@ where
     Ok(stream::iter([Ok(first)]).chain(rest).try_filter(|piece| std::future::ready(!piece.is_empty())).boxed())
 }
 
-struct Writer<A, C> {
-    heads: Heads,
+struct ArchiveWriter<A, C> {
+    heads: TarHeaderBuilder,
     check: C,
     directories: OpenDirectories<A>,
     root_name: Bytes,
     /// The names from the root to the last entry.
     names: Vec<Bytes>,
-    file: Option<File>,
+    file: Option<ArchiveFile>,
     /// A name that climbs can make a folder at the path of a symbolic link, whose entries would land at the link's target.
     has_link: bool,
     has_climb: bool,
 }
 
 /// A file behind its head.
-struct File {
+struct ArchiveFile {
     pieces: BoxStream<'static, Result<Bytes, CatError>>,
     bytes: u64,
     written: u64,
 }
 
-impl<A, C> Writer<A, C>
+impl<A, C> ArchiveWriter<A, C>
 where
     A: BlockAccess + Clone + 'static,
     C: FnMut(&[Bytes], &Cid) -> Result<(), AccessError>,
@@ -123,7 +123,7 @@ where
         self.names.push(name);
         let path = self.path()?;
         (self.check)(&self.names, &cid)?;
-        let entry = Opened::read(access, cid).await?;
+        let entry = OpenedRoot::read(access, cid).await?;
         self.has_link |= matches!(entry.content, Content::Symlink { .. });
         if self.has_link && self.has_climb {
             return Err(ArchiveError::LinkAndClimb);
@@ -135,12 +135,12 @@ where
     }
 
     /// The head of an entry, whose bytes or entries come next.
-    fn begin(&mut self, path: &[u8], entry: Opened<A>) -> Bytes {
+    fn begin(&mut self, path: &[u8], entry: OpenedRoot<A>) -> Bytes {
         let head = self.heads.of(path, &entry);
         match entry.content {
             Content::Directory => self.directories.open(entry.access, entry.cid),
             Content::File { bytes } => {
-                self.file = Some(File { pieces: entry.access.download(entry.cid, 0..bytes), bytes, written: 0 });
+                self.file = Some(ArchiveFile { pieces: entry.access.download(entry.cid, 0..bytes), bytes, written: 0 });
             }
             Content::Symlink { .. } => {}
         }

@@ -2,41 +2,41 @@
 
 use axum::http::request::Parts;
 use axum::http::{Extensions, Method, StatusCode};
-use blockraft_node::internal::{Log, RequestRecord};
+use blockraft_node::internal::{RequestLog, RequestRecord};
 
 use crate::caller::Caller;
-use crate::connections::source::Source;
-use crate::token::Scope;
+use crate::connections::source::RequestSource;
+use crate::token::TokenScope;
 
 /// A record for the request log; absent while that log is off.
 #[derive(Clone, Debug)]
-pub(crate) struct Logged(pub(crate) RequestRecord);
+pub(crate) struct RequestLogRecord(pub(crate) RequestRecord);
 
 /// A record for the audit log; absent unless the route is audited.
 #[derive(Clone, Debug)]
-pub(crate) struct Audited(pub(crate) RequestRecord);
+pub(crate) struct AuditLogRecord(pub(crate) RequestRecord);
 
 /// Notes the caller of an admitted request, and begins the audit record.
 ///
 /// Every method that may change something is audited, on new routes too. Strangers without rights can't fill the log.
 pub(crate) fn admit(request: &mut Parts, caller: &Caller) -> RequestRecord {
-    if let Some(Logged(record)) = request.extensions.get() {
+    if let Some(RequestLogRecord(record)) = request.extensions.get() {
         name(record, caller);
     }
     let (method, path) = (&request.method, request.uri.path());
-    let is_stranger = !matches!(caller, Caller::Holder(..)) && !caller.may(Scope::Write);
+    let is_stranger = !matches!(caller, Caller::Holder(..)) && !caller.may(TokenScope::Write);
     // The RPC decides for each command, and a new pin removes nothing.
     if method.is_safe() || is_stranger || path.starts_with("/api/v0/") || (method == Method::POST && path == "/pins") {
         return RequestRecord::default();
     }
-    let record = begin(Log::Audit, &request.extensions, || format!("{method} {path}"));
+    let record = begin(RequestLog::Audit, &request.extensions, || format!("{method} {path}"));
     name(&record, caller);
-    request.extensions.insert(Audited(record.clone()));
+    request.extensions.insert(AuditLogRecord(record.clone()));
     record
 }
 
-pub(crate) fn begin(log: Log, request: &Extensions, action: impl FnOnce() -> String) -> RequestRecord {
-    let source = Source::of(request);
+pub(crate) fn begin(log: RequestLog, request: &Extensions, action: impl FnOnce() -> String) -> RequestRecord {
+    let source = RequestSource::of(request);
     RequestRecord::begin(log, source.is_remote.then_some(source.address), action)
 }
 

@@ -4,13 +4,13 @@ use std::time::{Duration, Instant};
 
 /// The latest reading of two counters that began at zero.
 #[derive(Debug)]
-pub(crate) struct Bandwidth {
+pub(crate) struct BandwidthMeter {
     time: Instant,
     totals: [u64; 2],
     rates: [f64; 2],
 }
 
-impl Bandwidth {
+impl BandwidthMeter {
     pub(crate) const fn since(time: Instant) -> Self {
         Self { time, totals: [0; 2], rates: [0.0; 2] }
     }
@@ -30,12 +30,12 @@ const READING_PAUSE: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
-    use super::{Bandwidth, Duration, Instant};
+    use super::{BandwidthMeter, Duration, Instant};
 
     #[test]
     fn a_rate_covers_the_time_since_the_previous_reading() {
         let start = Instant::now();
-        let mut bandwidth = Bandwidth::since(start);
+        let mut bandwidth = BandwidthMeter::since(start);
         for (seconds, totals, rates) in [(2, [10, 20], [5, 10]), (2, [50, 20], [5, 10]), (4, [50, 20], [20, 0])] {
             assert_eq!(bandwidth.rates(start + Duration::from_secs(seconds), totals).map(|rate| rate as u64), rates);
         }

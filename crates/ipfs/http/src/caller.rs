@@ -6,9 +6,9 @@ use std::sync::Arc;
 use axum::http::HeaderMap;
 use axum::http::header::{ORIGIN, REFERER, USER_AGENT};
 use axum::http::uri::Authority;
-use blockraft_node::{Account, Node, Owner, PinSet};
+use blockraft_node::{QuotaAccount, Node, Owner, PinSet};
 
-use crate::token::{Scope, Token, TokenName};
+use crate::token::{TokenScope, Token, TokenName};
 
 /// The sender of a request.
 #[derive(Clone, Debug)]
@@ -25,7 +25,7 @@ pub(crate) enum Caller {
 
 /// From where an address can be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reach {
+pub(crate) enum AddressScope {
     /// From this machine alone.
     Loopback,
     /// From other machines.
@@ -47,23 +47,23 @@ impl Caller {
     }
 
     /// The account that pays for stored blocks; `None` without an owner and a quota.
-    pub(crate) fn account(&self, node: &Node) -> Option<Arc<Account>> {
+    pub(crate) fn account(&self, node: &Node) -> Option<Arc<QuotaAccount>> {
         match self {
-            Self::Holder(name, token) => Account::of(node, name, token),
+            Self::Holder(name, token) => QuotaAccount::of(node, name, token),
             Self::Local | Self::Reader | Self::Anybody => None,
         }
     }
 
-    pub(crate) fn may(&self, scope: Scope) -> bool {
+    pub(crate) fn may(&self, scope: TokenScope) -> bool {
         match self {
             Self::Local | Self::Anybody => true,
-            Self::Holder(_, token) => scope <= token.scope && (scope < Scope::Admin || token.owner().is_none()),
-            Self::Reader => scope == Scope::Read,
+            Self::Holder(_, token) => scope <= token.scope && (scope < TokenScope::Admin || token.owner().is_none()),
+            Self::Reader => scope == TokenScope::Read,
         }
     }
 }
 
-impl Reach {
+impl AddressScope {
     pub(crate) fn of(address: IpAddr) -> Self {
         if address.is_loopback() { Self::Loopback } else { Self::Elsewhere }
     }

@@ -40,27 +40,27 @@ use tokio::task::{JoinSet, yield_now};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
-use crate::caller::Reach;
-use crate::connections::drain::{Drain, DrainedListener};
+use crate::caller::AddressScope;
+use crate::connections::drain::{ConnectionDrain, DrainedListener};
 use crate::connections::header_timer::HeaderTimer;
 use crate::connections::held::hold;
 use crate::connections::patience::{
     HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, LOCAL_HEADER_BYTES_MAX, LOCAL_READ_BYTES,
 };
 use crate::connections::read_buffer::{BudgetedReads, READ_BUFFER_BYTES_MAX};
-use crate::connections::room::{Allowance, Guest, Kind, Room};
-use crate::connections::socket::{Socket, Writes};
-use crate::connections::source::Peer;
+use crate::connections::room::{ConnectionAllowance, ConnectionHandle, ConnectionKind, ConnectionTable};
+use crate::connections::socket::{ClientSocket, SocketWriteState};
+use crate::connections::source::RemoteEndpoint;
 use crate::connections::trusted_proxy::{TrustedProxy, is_trusted};
 use crate::served::HttpConfig;
-use crate::tls::{HTTP_2, Tls};
+use crate::tls::{HTTP_2, TlsCertificate};
 
 /// The kind of connections to an address.
 #[derive(Clone, Debug)]
-pub(crate) struct Door {
-    pub(crate) reach: Reach,
+pub(crate) struct ListenerKind {
+    pub(crate) reach: AddressScope,
     /// `None` for plain HTTP.
-    pub(crate) tls: Option<Tls>,
+    pub(crate) tls: Option<TlsCertificate>,
     pub(crate) proxies: Arc<[TrustedProxy]>,
     pub(crate) idle_timeout: Duration,
     /// Without the overflow connections.
@@ -68,11 +68,11 @@ pub(crate) struct Door {
     pub(crate) budget: MemoryBudget,
 }
 
-impl Door {
-    pub(crate) fn new(reach: Reach, config: &HttpConfig, budget: MemoryBudget) -> Self {
+impl ListenerKind {
+    pub(crate) fn new(reach: AddressScope, config: &HttpConfig, budget: MemoryBudget) -> Self {
         Self {
             reach,
-            tls: config.tls.clone().filter(|_| reach == Reach::Elsewhere),
+            tls: config.tls.clone().filter(|_| reach == AddressScope::Elsewhere),
             proxies: config.trusted_proxies.as_slice().into(),
             // hyper adds it to the current time, which must not overflow.
             idle_timeout: config.idle_timeout.min(Duration::from_secs(u32::MAX.into())),
@@ -86,10 +86,10 @@ impl Door {
 ///
 /// A connection gets a task only with its first request that isn't a health check. Until then this future serves it. If it
 /// runs on its own thread, health checks and their handshakes never queue behind the tasks of transfers.
-pub(crate) async fn serve(listener: TcpListener, door: Door, router: Router, drain: Drain) {
+pub(crate) async fn serve(listener: TcpListener, door: ListenerKind, router: Router, drain: ConnectionDrain) {
     let (mut listener, mut connections) = (drain.listener(listener), JoinSet::new());
     let (accepted, new_connections) = mpsc::unbounded();
-    let mut in_use = new_connections.map(Connection::until_user_request).buffer_unordered(usize::MAX);
+    let mut in_use = new_connections.map(AcceptedConnection::until_user_request).buffer_unordered(usize::MAX);
     let running = async {
         while let Some(connection) = in_use.next().await {
             if let Some(connection) = connection {
@@ -111,12 +111,12 @@ pub(crate) async fn serve(listener: TcpListener, door: Door, router: Router, dra
 }
 
 /// An accepted connection.
-struct Connection {
+struct AcceptedConnection {
     serving: BoxFuture<'static, ()>,
     has_user_request: Arc<AtomicBool>,
 }
 
-impl Connection {
+impl AcceptedConnection {
     /// Serves the connection until a request isn't a health check. Returns the remaining work, if any.
     async fn until_user_request(mut self) -> Option<BoxFuture<'static, ()>> {
         let is_open = poll_fn(|context| match self.serving.as_mut().poll(context) {
@@ -131,13 +131,13 @@ impl Connection {
 /// Admits connections until the listener closes. The connection limits also limit the length of `connections`.
 async fn accept_all(
     listener: &mut DrainedListener,
-    door: Door,
+    door: ListenerKind,
     router: Router,
-    drain: &Drain,
-    connections: mpsc::UnboundedSender<Connection>,
+    drain: &ConnectionDrain,
+    connections: mpsc::UnboundedSender<AcceptedConnection>,
 ) {
-    let mut room = Room::new(door.connections_max, Kind::Regular);
-    let mut overflow = Room::new(OVERFLOW_CONNECTIONS_MAX, Kind::Overflow);
+    let mut room = ConnectionTable::new(door.connections_max, ConnectionKind::Regular);
+    let mut overflow = ConnectionTable::new(OVERFLOW_CONNECTIONS_MAX, ConnectionKind::Overflow);
     while let Some(accepted) = listener.accept().await {
         let (stream, from) = match accepted {
             Ok(accepted) => accepted,
@@ -147,17 +147,17 @@ async fn accept_all(
                 continue;
             }
         };
-        let allowance = if is_trusted(&door.proxies, from.ip()) { Allowance::All } else { Allowance::Share };
+        let allowance = if is_trusted(&door.proxies, from.ip()) { ConnectionAllowance::All } else { ConnectionAllowance::Share };
         let mut seat = room.admit(from.ip(), allowance).await;
         if seat.is_none() {
             // Lets earlier overflow connections respond before they are replaced.
             yield_now().await;
-            seat = overflow.admit(from.ip(), Allowance::All).await;
+            seat = overflow.admit(from.ip(), ConnectionAllowance::All).await;
         }
         let Some(seat) = seat else { continue };
         let (proxies, is_overflow) = (Arc::clone(&door.proxies), seat.guest().is_overflow());
         let peer =
-            Peer { address: from.ip(), reach: door.reach, proxies, is_overflow, has_user_request: Arc::default() };
+            RemoteEndpoint { address: from.ip(), reach: door.reach, proxies, is_overflow, has_user_request: Arc::default() };
         let has_user_request = Arc::clone(&peer.has_user_request);
         let (router, door, drain) = (router.clone(), door.clone(), drain.clone());
         let serving = Box::pin(async move {
@@ -172,22 +172,22 @@ async fn accept_all(
                 tracing::debug!(error = &*error, "http_connection_failed");
             }
         });
-        let _server_has_stopped = connections.unbounded_send(Connection { serving, has_user_request });
+        let _server_has_stopped = connections.unbounded_send(AcceptedConnection { serving, has_user_request });
     }
 }
 
 async fn converse(
     stream: TcpStream,
-    door: Door,
+    door: ListenerKind,
     router: Router,
-    guest: Arc<Guest>,
-    peer: Peer,
-    drain: &Drain,
+    guest: Arc<ConnectionHandle>,
+    peer: RemoteEndpoint,
+    drain: &ConnectionDrain,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     // Small answers would wait for the client's acknowledgement otherwise.
     let _unchanged = stream.set_nodelay(true);
-    let writes = Writes::default();
-    let mut stream = Socket::new(stream, Arc::clone(&guest), writes.clone());
+    let writes = SocketWriteState::default();
+    let mut stream = ClientSocket::new(stream, Arc::clone(&guest), writes.clone());
     let Some(tls) = &door.tls else {
         return Ok(one_by_one(stream, router, guest, peer, writes, &door, drain).await?);
     };
@@ -214,18 +214,18 @@ async fn converse(
 async fn one_by_one<S>(
     stream: S,
     router: Router,
-    guest: Arc<Guest>,
-    peer: Peer,
-    writes: Writes,
-    door: &Door,
-    drain: &Drain,
+    guest: Arc<ConnectionHandle>,
+    peer: RemoteEndpoint,
+    writes: SocketWriteState,
+    door: &ListenerKind,
+    drain: &ConnectionDrain,
 ) -> Result<(), hyper::Error>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let (header_bytes_max, read_bytes) = match peer.reach {
-        Reach::Loopback => (LOCAL_HEADER_BYTES_MAX, LOCAL_READ_BYTES),
-        Reach::Elsewhere => (HEADER_BYTES_MAX, HEADER_BYTES_MAX),
+        AddressScope::Loopback => (LOCAL_HEADER_BYTES_MAX, LOCAL_READ_BYTES),
+        AddressScope::Elsewhere => (HEADER_BYTES_MAX, HEADER_BYTES_MAX),
     };
     let is_overflow = peer.is_overflow;
     let service = TowerToHyperService::new(router);

@@ -14,17 +14,17 @@ use blockraft_input::size;
 use blockraft_node::{Consistency, Node, Owner, OwnerUpdate, ReferenceError};
 use serde_json::{Value, json};
 
-use crate::audit::Audited;
+use crate::audit::AuditLogRecord;
 use crate::caller::Caller;
-use crate::rpc::failure::Failure;
-use crate::rpc::guard::{BY_ADDRESS, Distrust, distrust};
+use crate::rpc::failure::RpcError;
+use crate::rpc::guard::{BY_ADDRESS, CrossOriginReason, distrust};
 use crate::rpc::json::json as answer;
-use crate::served::Served;
-use crate::token::{Scope, TOKENS, Token, TokenName};
-use crate::traffic::Route;
+use crate::served::HandlerState;
+use crate::token::{TokenScope, TOKENS, Token, TokenName};
+use crate::traffic::RouteGroup;
 
 /// Names go into the query, because browsers remove the valid names `.` and `..` from a path.
-pub(crate) fn routes() -> Router<Arc<Served>> {
+pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new()
         .route("/page/activity", get(activity))
         .route("/page/quota", put(set_quota))
@@ -32,10 +32,10 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
 }
 
 /// Counters since the node's start, and the cluster's size. Reads no disk, and needs no quorum.
-async fn activity(State(served): State<Arc<Served>>) -> Response {
+async fn activity(State(served): State<Arc<HandlerState>>) -> Response {
     let node = &served.node;
     // Without the other routes, or the console would count its own polling.
-    let statuses = [Route::Gateway, Route::Rpc, Route::Pins].map(|route| &served.traffic.of(route).statuses);
+    let statuses = [RouteGroup::Gateway, RouteGroup::Rpc, RouteGroup::Pins].map(|route| &served.traffic.of(route).statuses);
     let requests: u64 = statuses.into_iter().flatten().map(|count| count.load(Ordering::Relaxed)).sum();
     let stages = node.put_times().stages;
     let puts: u64 = stages.iter().filter(|times| times.stage == "put").flat_map(|times| &times.times.counts).sum();
@@ -44,17 +44,17 @@ async fn activity(State(served): State<Arc<Served>>) -> Response {
 }
 
 async fn set_quota(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Extension(caller): Extension<Caller>,
     request: Parts,
-) -> Result<Response, Failure> {
+) -> Result<Response, RpcError> {
     require_admin(&request, &caller)?;
     let [Some(owner), Some(quota)] = parameters(request.uri.query(), ["owner", "quota"])? else {
-        return Err(Failure::bad_request("send owner=NAME, and quota=SIZE or quota=none"));
+        return Err(RpcError::bad_request("send owner=NAME, and quota=SIZE or quota=none"));
     };
-    let owner = Owner::new(owner).map_err(|error| Failure::bad_request(error.to_string()))?;
+    let owner = Owner::new(owner).map_err(|error| RpcError::bad_request(error.to_string()))?;
     let quota = (quota != "none").then(|| size::parse(&quota)).transpose();
-    let quota = quota.map_err(|error| Failure::bad_request(format!("the quota is invalid: {error}")))?;
+    let quota = quota.map_err(|error| RpcError::bad_request(format!("the quota is invalid: {error}")))?;
     audit(&request, &[owner.to_string(), quota.map_or("no-quota".to_owned(), |bytes| format!("quota:{bytes}"))]);
     // `set_owner` would create the owner.
     if served.node.owner(&owner, Consistency::Linearizable).await?.value.is_none() {
@@ -68,14 +68,14 @@ async fn set_quota(
 
 /// A page of the tokens whose names follow the parameter `after`, without the hashes of their secrets.
 async fn list_tokens(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Extension(caller): Extension<Caller>,
     request: Parts,
-) -> Result<Response, Failure> {
+) -> Result<Response, RpcError> {
     require_admin(&request, &caller)?;
     let [after] = parameters(request.uri.query(), ["after"])?;
     let after = after.map(|name| Label::new(format!("{TOKENS}{name}"))).transpose();
-    let after = after.map_err(|error| Failure::bad_request(error.to_string()))?;
+    let after = after.map_err(|error| RpcError::bad_request(error.to_string()))?;
     let node = &served.node;
     let page = node.references(TOKENS.to_owned(), after, PAGE, Consistency::Linearizable).await?.value;
     let mut tokens = Vec::new();
@@ -106,14 +106,14 @@ async fn list_tokens(
 }
 
 async fn revoke_token(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Extension(caller): Extension<Caller>,
     request: Parts,
-) -> Result<Response, Failure> {
+) -> Result<Response, RpcError> {
     require_admin(&request, &caller)?;
     let [name] = parameters(request.uri.query(), ["name"])?;
     let name =
-        name.unwrap_or_default().parse::<TokenName>().map_err(|error| Failure::bad_request(error.to_string()))?;
+        name.unwrap_or_default().parse::<TokenName>().map_err(|error| RpcError::bad_request(error.to_string()))?;
     audit(&request, &[name.to_string()]);
     let existed = delete_reference(&served.node, name.token_label()).await?;
     // The token is revoked even if this fails, and a later token of the same name ignores the old usage.
@@ -122,7 +122,7 @@ async fn revoke_token(
 }
 
 /// Returns whether the reference existed.
-async fn delete_reference(node: &Node, name: Label) -> Result<bool, Failure> {
+async fn delete_reference(node: &Node, name: Label) -> Result<bool, RpcError> {
     for _ in 0..DELETE_ATTEMPTS_MAX {
         let Some(found) = node.reference(name.clone(), Consistency::Linearizable).await?.value else {
             return Ok(false);
@@ -134,32 +134,32 @@ async fn delete_reference(node: &Node, name: Label) -> Result<bool, Failure> {
             Err(error) => return Err(error.into()),
         }
     }
-    Err(Failure::new("another client keeps changing the token; try again"))
+    Err(RpcError::new("another client keeps changing the token; try again"))
 }
 
-fn require_admin(request: &Parts, caller: &Caller) -> Result<(), Failure> {
+fn require_admin(request: &Parts, caller: &Caller) -> Result<(), RpcError> {
     match distrust(request, caller) {
-        Some(Distrust::Page) => Err(Failure::forbidden("cross-origin browser requests are not allowed on this route")),
-        Some(Distrust::Name) => Err(Failure::forbidden(BY_ADDRESS)),
-        None if caller.may(Scope::Admin) => Ok(()),
-        None => Err(Failure::forbidden("this requires a token with the scope admin")),
+        Some(CrossOriginReason::Page) => Err(RpcError::forbidden("cross-origin browser requests are not allowed on this route")),
+        Some(CrossOriginReason::Name) => Err(RpcError::forbidden(BY_ADDRESS)),
+        None if caller.may(TokenScope::Admin) => Ok(()),
+        None => Err(RpcError::forbidden("this requires a token with the scope admin")),
     }
 }
 
 /// The values of the query's parameters `names`. Any other parameter, or a repeated one, is an error.
-fn parameters<const N: usize>(query: Option<&str>, names: [&str; N]) -> Result<[Option<String>; N], Failure> {
+fn parameters<const N: usize>(query: Option<&str>, names: [&str; N]) -> Result<[Option<String>; N], RpcError> {
     let mut values = [const { None }; N];
     for (key, value) in form_urlencoded::parse(query.unwrap_or_default().as_bytes()) {
         match names.iter().zip(&mut values).find(|(name, _)| **name == key) {
             Some((_, slot @ None)) => *slot = Some(value.into_owned()),
-            _ => return Err(Failure::bad_request(format!("send only {}, at most once", names.join(" and ")))),
+            _ => return Err(RpcError::bad_request(format!("send only {}, at most once", names.join(" and ")))),
         }
     }
     Ok(values)
 }
 
 fn audit(request: &Parts, objects: &[String]) {
-    if let Some(Audited(record)) = request.extensions.get() {
+    if let Some(AuditLogRecord(record)) = request.extensions.get() {
         record.about(|| objects);
     }
 }
@@ -169,7 +169,7 @@ fn uncached(body: &Value) -> Response {
 }
 
 fn not_found(message: &str) -> Response {
-    answer(StatusCode::NOT_FOUND, &Failure::new(message).to_json())
+    answer(StatusCode::NOT_FOUND, &RpcError::new(message).to_json())
 }
 
 const PAGE: usize = 100;

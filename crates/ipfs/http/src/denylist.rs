@@ -23,9 +23,9 @@ use bytes::Bytes;
 use multibase::Base;
 use thiserror::Error;
 
-use self::line::{Line, Reach, begins_like_rule, status_hint};
-use self::rules::{Number, Rules};
-use self::subject::{Subject, is_empty_content};
+use self::line::{RuleLine, PathScope, begins_like_rule, status_hint};
+use self::rules::{RuleNumber, RuleTable};
+use self::subject::{RuleSubject, is_empty_content};
 
 mod ineffective;
 mod line;
@@ -56,22 +56,22 @@ mod subject;
 #[derive(Clone, Debug, Default)]
 pub struct Denylist {
     /// By the hash of the whole path.
-    exact: Rules<()>,
+    exact: RuleTable<()>,
     /// By the hash of the block or name alone, with the beginning of the path below it.
-    beginnings: Rules<Box<[u8]>>,
+    beginnings: RuleTable<Box<[u8]>>,
     /// By the hash that the list gives.
-    hashed: Rules<()>,
+    hashed: RuleTable<()>,
     /// The hash functions of `hashed`.
     functions: BTreeSet<HashCode>,
     /// What each rule says, by number; `None` for an exception.
-    reasons: Vec<Option<Reason>>,
+    reasons: Vec<Option<DenialReason>>,
     /// The hash of the text, if that has rules.
     pub(crate) fingerprint: Option<Multihash>,
 }
 
 /// Why content isn't served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reason {
+pub enum DenialReason {
     /// The operator's choice: status 410.
     Choice,
     /// Legal reasons: status 451.
@@ -105,27 +105,27 @@ impl Denylist {
 
     /// Why the content at the end of a path isn't served, if so. Empty files and directories are always served.
     #[must_use]
-    pub fn of_path(&self, root: &Cid, names: &[Bytes]) -> Option<Reason> {
+    pub fn of_path(&self, root: &Cid, names: &[Bytes]) -> Option<DenialReason> {
         if self.is_empty() {
             return None;
         }
-        let subject = Subject::of_cid(root);
+        let subject = RuleSubject::of_cid(root);
         let own = self.last_match(&subject, names).and_then(|number| self.reason(number));
         own.or_else(|| self.reason(self.denial_above(&subject, names)?)).filter(|_| !is_empty_content(root))
     }
 
     /// Why a path below an IPNS name or a domain isn't served, if so. A later exception lifts a directory's denial.
-    pub(crate) fn of_name(&self, name: &str, names: &[Bytes]) -> Option<Reason> {
+    pub(crate) fn of_name(&self, name: &str, names: &[Bytes]) -> Option<DenialReason> {
         if self.is_empty() {
             return None;
         }
-        let subject = Subject::of_name(name);
+        let subject = RuleSubject::of_name(name);
         self.reason(self.denial_above(&subject, names).max(self.last_match(&subject, names))?)
     }
 
     /// Why a block isn't served, if so.
     #[must_use]
-    pub fn of_block(&self, name: &Multihash) -> Option<Reason> {
+    pub fn of_block(&self, name: &Multihash) -> Option<DenialReason> {
         self.of_path(&Cid::v1(Codec::RAW, *name), &[])
     }
 
@@ -142,10 +142,10 @@ impl Denylist {
     /// A warning for each kind of rule in `text` that can never match as part of this list.
     #[must_use]
     pub fn warnings(&self, text: &str) -> Vec<String> {
-        let is_below_denial = |subject: &Subject, names: &[Bytes]| self.denial_above(subject, names).is_some();
+        let is_below_denial = |subject: &RuleSubject, names: &[Bytes]| self.denial_above(subject, names).is_some();
         let mut found = BTreeMap::<&str, (usize, usize)>::new();
         for (number, line) in (1..).zip(lines(text)) {
-            if let Some(advice) = Line::parse(line.trim()).and_then(|line| ineffective::advice(line, is_below_denial)) {
+            if let Some(advice) = RuleLine::parse(line.trim()).and_then(|line| ineffective::advice(line, is_below_denial)) {
                 found.entry(advice).or_insert((number, 0)).1 += 1;
             }
         }
@@ -179,19 +179,19 @@ impl Denylist {
     }
 
     /// The unsorted rules of a text that may have a header, and the reason that the header gives.
-    fn begin(text: &str) -> Result<(Self, Reason), ParseDenylistError> {
+    fn begin(text: &str) -> Result<(Self, DenialReason), ParseDenylistError> {
         // A header stands before all rules. Otherwise an appended list would turn the earlier rules into a header.
         let header_lines = lines(text)
             .take_while(|line| !begins_like_rule(line.trim()))
             .position(|line| line.trim_end() == "---")
             .map_or(0, |end| end + 1);
-        let usual = lines(text).take(header_lines).find_map(status_hint).map_or(Reason::Choice, reason_of);
+        let usual = lines(text).take(header_lines).find_map(status_hint).map_or(DenialReason::Choice, reason_of);
         let mut list = Self::default();
         list.read_lines(text, header_lines, usual)?;
         Ok((list, usual))
     }
 
-    fn read_lines(&mut self, text: &str, skipped: usize, usual: Reason) -> Result<(), ParseDenylistError> {
+    fn read_lines(&mut self, text: &str, skipped: usize, usual: DenialReason) -> Result<(), ParseDenylistError> {
         for (place, line) in lines(text).enumerate().skip(skipped) {
             let line = line.trim();
             if !line.is_empty() && !line.starts_with('#') {
@@ -210,7 +210,7 @@ impl Denylist {
     }
 
     /// The last rule that denies a directory above a path. An exception for a directory lifts no denial below it.
-    fn denial_above(&self, subject: &Subject, names: &[Bytes]) -> Option<Number> {
+    fn denial_above(&self, subject: &RuleSubject, names: &[Bytes]) -> Option<RuleNumber> {
         let parents = (0..names.len().min(PARENT_DEPTH_MAX + 1)).filter_map(|depth| names.get(..depth));
         parents
             .take_while(|parent| parent.iter().map(Bytes::len).sum::<usize>() <= PARENT_BYTES_MAX)
@@ -219,7 +219,7 @@ impl Denylist {
             .max()
     }
 
-    fn last_match(&self, subject: &Subject, names: &[Bytes]) -> Option<Number> {
+    fn last_match(&self, subject: &RuleSubject, names: &[Bytes]) -> Option<RuleNumber> {
         let path = names.join(b"/".as_slice());
         let texts = if self.functions.is_empty() { Vec::new() } else { subject.hashed_texts(&path) };
         let hashes = texts.iter().flat_map(|text| self.functions.iter().map(|function| Multihash::of(*function, text)));
@@ -232,14 +232,14 @@ impl Denylist {
         hashed.chain(exact).chain(beginnings.map(|(number, _)| number)).max()
     }
 
-    fn reason(&self, number: Number) -> Option<Reason> {
+    fn reason(&self, number: RuleNumber) -> Option<DenialReason> {
         *self.reasons.get(number as usize)?
     }
 
-    fn read(&mut self, line: &str, usual: Reason) -> Option<()> {
-        let line = Line::parse(line)?;
-        let Line { item, is_exception, status, .. } = line;
-        let number = Number::try_from(self.len()).ok()?;
+    fn read(&mut self, line: &str, usual: DenialReason) -> Option<()> {
+        let line = RuleLine::parse(line)?;
+        let RuleLine { item, is_exception, status, .. } = line;
+        let number = RuleNumber::try_from(self.len()).ok()?;
         if let Some(hash) = item.strip_prefix("//") {
             let hash = hash_of(hash)?;
             self.functions.insert(hash.hash_code());
@@ -250,7 +250,7 @@ impl Denylist {
             let (cid, path) = below.split_once('/').unwrap_or((below, ""));
             let readings = line.readings(path)?;
             match cid.parse::<Cid>() {
-                Ok(cid) => self.add(&Subject::of_cid(&cid), readings, number),
+                Ok(cid) => self.add(&RuleSubject::of_cid(&cid), readings, number),
                 // No such block can be here.
                 Err(ParseCidError::Multihash(ParseMultihashError::Unsupported(_))) => return Some(()),
                 Err(_) => return None,
@@ -259,18 +259,18 @@ impl Denylist {
             let below = item.strip_prefix("/ipns/")?;
             let (name, path) = below.split_once('/').unwrap_or((below, ""));
             // Release 0.3.0 accepted any path here, and its lists must still load. An unclear denial covers the whole name.
-            let readings = line.readings(path).or_else(|| (!is_exception).then(|| vec![(Vec::new(), Reach::Exact)]));
-            self.add(&Subject::of_name(name), readings.unwrap_or_default(), number);
+            let readings = line.readings(path).or_else(|| (!is_exception).then(|| vec![(Vec::new(), PathScope::Exact)]));
+            self.add(&RuleSubject::of_name(name), readings.unwrap_or_default(), number);
         }
         self.reasons.push((!is_exception).then(|| status.map_or(usual, reason_of)));
         Some(())
     }
 
-    fn add(&mut self, subject: &Subject, readings: Vec<(Vec<u8>, Reach)>, number: Number) {
+    fn add(&mut self, subject: &RuleSubject, readings: Vec<(Vec<u8>, PathScope)>, number: RuleNumber) {
         for (path, reach) in readings {
             match reach {
-                Reach::Exact => self.exact.push(&subject.hash(&path), number, ()),
-                Reach::Beginning => self.beginnings.push(&subject.hash(&[]), number, path.into()),
+                PathScope::Exact => self.exact.push(&subject.hash(&path), number, ()),
+                PathScope::Beginning => self.beginnings.push(&subject.hash(&[]), number, path.into()),
             }
         }
     }
@@ -293,8 +293,8 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The reason that a hint about the status stands for.
-fn reason_of(status: &str) -> Reason {
-    if status == "451" { Reason::Legal } else { Reason::Choice }
+fn reason_of(status: &str) -> DenialReason {
+    if status == "451" { DenialReason::Legal } else { DenialReason::Choice }
 }
 
 /// A multihash in base 58, or a digest of SHA2-256 in hexadecimal digits.

@@ -14,63 +14,63 @@ use blockraft_input::shown::escaped;
 use blockraft_node::{Consistency, Node, PinError, PinExtent};
 use serde_json::json;
 
-use crate::audit::Audited;
+use crate::audit::AuditLogRecord;
 use crate::caller::Caller;
 use crate::node_access::NodeAccess;
 use crate::references::history;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::guard::distrust;
 use crate::rpc::json::json as answer;
 use crate::rpc::pins::explained;
-use crate::served::Served;
+use crate::served::HandlerState;
 use crate::site_check::{is_symbolic_link, redirects_warnings};
-use crate::token::Scope;
+use crate::token::TokenScope;
 
-pub(crate) fn routes() -> Router<Arc<Served>> {
+pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new().route("/references/{*name}", put(deploy).get(history))
 }
 
 async fn deploy(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Path(name): Path<String>,
     Extension(caller): Extension<Caller>,
     request: Parts,
-) -> Result<Response, Failure> {
+) -> Result<Response, RpcError> {
     if distrust(&request, &caller).is_some() {
-        return Err(Failure::forbidden("cross-origin browser requests are not allowed on this route"));
+        return Err(RpcError::forbidden("cross-origin browser requests are not allowed on this route"));
     }
-    let (node, name) = (&served.node, Label::new(name).map_err(|error| Failure::bad_request(error.to_string()))?);
+    let (node, name) = (&served.node, Label::new(name).map_err(|error| RpcError::bad_request(error.to_string()))?);
     check_right(node, &caller, &name).await?;
     if escaped(&name).to_string() != name.as_str() || name.as_str().trim() != name.as_str() {
-        return Err(Failure::bad_request("the name has hidden characters, or white space at an end"));
+        return Err(RpcError::bad_request("the name has hidden characters, or white space at an end"));
     }
     let (cid, expected) = parse(request.uri.query().unwrap_or_default())?;
-    if let Some(Audited(record)) = request.extensions.get() {
+    if let Some(AuditLogRecord(record)) = request.extensions.get() {
         record.about(|| [name.to_string(), cid.to_string()]);
     }
     let access = NodeAccess { node: node.clone(), consistency: Consistency::default() };
     if is_symbolic_link(&access, &cid).await {
-        return Err(Failure::bad_request(format!("{cid} is a symbolic link, so the reference wasn't changed")));
+        return Err(RpcError::bad_request(format!("{cid} is a symbolic link, so the reference wasn't changed")));
     }
     if let Some(account) = caller.account(node) {
         account.pay_for_roots(std::slice::from_ref(&cid)).await?;
     }
     let expects = |before: Option<&Cid>| match &expected {
-        Expected::Anything => true,
-        Expected::Exactly(expected) => expected.as_ref() == before,
+        ExpectedCid::Anything => true,
+        ExpectedCid::Exactly(expected) => expected.as_ref() == before,
     };
     let refused =
-        |status, failure: Failure| Ok(answer(status, &failure.about("the reference wasn't changed").to_json()));
+        |status, failure: RpcError| Ok(answer(status, &failure.about("the reference wasn't changed").to_json()));
     let pins = caller.pins(node);
     let before = match Box::pin(pins.deploy(&name, &cid, &expects)).await {
         Err(error) if error.is_unfit() || matches!(error, PinError::Incomplete { .. }) => {
             return refused(StatusCode::CONFLICT, error.into());
         }
-        before => explained(&pins, Some((&cid, PinExtent::Recursive)), before, Failure::from).await?,
+        before => explained(&pins, Some((&cid, PinExtent::Recursive)), before, RpcError::from).await?,
     };
     if !expects(before.as_ref()) {
         let found = before.map_or_else(|| "it doesn't exist".to_owned(), |before| format!("its CID is {before}"));
-        return refused(StatusCode::PRECONDITION_FAILED, Failure::new(found));
+        return refused(StatusCode::PRECONDITION_FAILED, RpcError::new(found));
     }
     let (warnings, before) = (Box::pin(redirects_warnings(&access, &cid)).await, before.as_ref().map(Cid::to_string));
     let body = json!({ "name": name.as_str(), "cid": cid.to_string(), "before": before, "warnings": warnings });
@@ -78,19 +78,19 @@ async fn deploy(
 }
 
 /// The catalog checks the grant too, but only after the pin. Nor may a refusal tell the CID of a foreign reference.
-async fn check_right(node: &Node, caller: &Caller, name: &Label) -> Result<(), Failure> {
+async fn check_right(node: &Node, caller: &Caller, name: &Label) -> Result<(), RpcError> {
     if Reserved::covers(name.as_str()) {
-        return Err(Failure::forbidden("names that begin with blockraft/ are reserved"));
+        return Err(RpcError::forbidden("names that begin with blockraft/ are reserved"));
     }
     let may_move = match caller.owner() {
         Some(owner) => {
             let record = node.owner(owner, Consistency::default()).await?.value;
-            caller.may(Scope::Write) && record.is_some_and(|record| record.references.contains(name))
+            caller.may(TokenScope::Write) && record.is_some_and(|record| record.references.contains(name))
         }
-        None => caller.may(Scope::Admin),
+        None => caller.may(TokenScope::Admin),
     };
     may_move.then_some(()).ok_or_else(|| {
-        Failure::forbidden(
+        RpcError::forbidden(
             "this needs a token with the scope write whose owner was given the reference (`blockraft owner set OWNER \
              --ref NAME`), or the scope admin",
         )
@@ -98,22 +98,22 @@ async fn check_right(node: &Node, caller: &Caller, name: &Label) -> Result<(), F
 }
 
 /// The CID that the reference must have.
-enum Expected {
+enum ExpectedCid {
     Anything,
     /// `None` if the reference must not exist.
     Exactly(Option<Cid>),
 }
 
-fn parse(query: &str) -> Result<(Cid, Expected), Failure> {
-    let usage = || Failure::bad_request("send cid=CID, and optionally expect=CID or expect=none, each once");
-    let (mut cid, mut expected) = (None, Expected::Anything);
+fn parse(query: &str) -> Result<(Cid, ExpectedCid), RpcError> {
+    let usage = || RpcError::bad_request("send cid=CID, and optionally expect=CID or expect=none, each once");
+    let (mut cid, mut expected) = (None, ExpectedCid::Anything);
     for (key, value) in form_urlencoded::parse(query.as_bytes()) {
         let parsed =
-            value.parse::<Cid>().map_err(|_| Failure::bad_request(format!("{key}: {value:?} is not a valid CID")));
+            value.parse::<Cid>().map_err(|_| RpcError::bad_request(format!("{key}: {value:?} is not a valid CID")));
         match (&*key, &expected) {
             ("cid", _) if cid.is_none() => cid = Some(parsed?),
-            ("expect", Expected::Anything) => {
-                expected = Expected::Exactly((value != "none").then_some(parsed).transpose()?);
+            ("expect", ExpectedCid::Anything) => {
+                expected = ExpectedCid::Exactly((value != "none").then_some(parsed).transpose()?);
             }
             _ => return Err(usage()),
         }
@@ -125,13 +125,13 @@ fn parse(query: &str) -> Result<(Cid, Expected), Failure> {
 mod tests {
     use blockraft_test_inputs::check_parser;
 
-    use super::{Expected, parse};
+    use super::{ExpectedCid, parse};
 
     #[test]
     fn mutated_deploy_queries_never_drop_a_parameter() {
         check_parser(&["cid=bafkqaaa", "expect=none&cid=bafkqaaa", "cid=bafkqaaa&expect=bafkqaaa"], |bytes| {
             let Ok((_, expected)) = parse(&String::from_utf8_lossy(bytes)) else { return false };
-            let is_conditional = matches!(expected, Expected::Exactly(_));
+            let is_conditional = matches!(expected, ExpectedCid::Exactly(_));
             assert_eq!(form_urlencoded::parse(bytes).count(), 1 + usize::from(is_conditional));
             true
         });

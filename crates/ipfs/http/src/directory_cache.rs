@@ -7,25 +7,25 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::{fmt, mem};
 
-use blockraft_files::internal::{DirectoryIndex, DirectoryNode, MemoryBudget, Reservation};
+use blockraft_files::internal::{DirectoryIndex, DirectoryNode, MemoryBudget, MemoryReservation};
 use parking_lot::Mutex;
 
 /// Evicts the oldest entries, but gives those that were used meanwhile a second chance.
 #[derive(Default)]
-pub(crate) struct DirectoryCache(Mutex<Entries>);
+pub(crate) struct DirectoryCache(Mutex<CacheEntries>);
 
 #[derive(Default)]
-struct Entries {
-    by_node: HashMap<DirectoryNode, Entry>,
+struct CacheEntries {
+    by_node: HashMap<DirectoryNode, CacheEntry>,
     /// The keys of `by_node`, the next candidate for eviction first.
     queue: VecDeque<DirectoryNode>,
     bytes: usize,
 }
 
-struct Entry {
+struct CacheEntry {
     index: Arc<DirectoryIndex>,
     was_used: bool,
-    reservation: Reservation,
+    reservation: MemoryReservation,
 }
 
 impl DirectoryCache {
@@ -47,11 +47,11 @@ impl DirectoryCache {
         entries.shrink_to(bytes_max - bytes);
         entries.bytes += bytes;
         entries.queue.push_back(node.clone());
-        entries.by_node.insert(node.clone(), Entry { index: Arc::clone(index), was_used: false, reservation });
+        entries.by_node.insert(node.clone(), CacheEntry { index: Arc::clone(index), was_used: false, reservation });
     }
 }
 
-impl Entries {
+impl CacheEntries {
     fn shrink_to(&mut self, bytes_max: usize) {
         while bytes_max < self.bytes
             && let Some(oldest) = self.queue.pop_front()
@@ -76,4 +76,4 @@ const BUDGET_DIVISOR: usize = 32;
 const BYTES_MAX: usize = 64 << 20;
 
 /// An entry's keys, and its share of the half-empty tables.
-const ENTRY_BYTES: usize = 2 * (2 * size_of::<DirectoryNode>() + size_of::<Entry>());
+const ENTRY_BYTES: usize = 2 * (2 * size_of::<DirectoryNode>() + size_of::<CacheEntry>());

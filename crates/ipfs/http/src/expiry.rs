@@ -1,7 +1,7 @@
 //! The expiry that a request gives its pins.
 
 use blockraft_input::{date, duration};
-use blockraft_node::{ClusterTime, Order};
+use blockraft_node::{ClusterTime, PinRequest};
 
 /// The expiry from the values of the RPC's [`OPTIONS`].
 pub(crate) fn of_options(at: Option<&str>, within: Option<&str>, now: ClusterTime) -> Result<Option<u64>, String> {
@@ -36,6 +36,6 @@ pub(crate) fn parse(name: &str, text: &str, now: ClusterTime) -> Result<u64, Str
 pub(crate) const OPTIONS: [&str; 2] = ["expire-at", "expire-in"];
 
 /// The key in the `meta` of an order.
-pub(crate) const META_KEY: &str = Order::EXPIRY_KEY;
+pub(crate) const META_KEY: &str = PinRequest::EXPIRY_KEY;
 
 const YEAR_10000: u64 = 253_402_300_800_000;

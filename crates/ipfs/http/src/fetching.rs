@@ -1,6 +1,6 @@
 //! Fetches from the IPFS network, as `/pins` and the RPC order and describe them.
 
-use blockraft_catalog::Vertex;
+use blockraft_catalog::DagNodeId;
 use blockraft_node::swarm::{FetchRequest, FetchState};
 
 use crate::caller::Caller;
@@ -15,7 +15,7 @@ pub(crate) fn request_of(caller: &Caller) -> FetchRequest {
 }
 
 /// A block that a running fetch waits for, and who was asked; `None` if neither is known.
-pub(crate) fn awaited(fetch: &FetchState, missing: &[Vertex]) -> Option<String> {
+pub(crate) fn awaited(fetch: &FetchState, missing: &[DagNodeId]) -> Option<String> {
     let block = missing.first().map(|vertex| format!("waiting for block {}", cid_of(vertex)));
     let parts: Vec<String> = block.into_iter().chain(fetch.details()).collect();
     (!parts.is_empty()).then(|| parts.join("; "))

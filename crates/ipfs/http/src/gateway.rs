@@ -40,22 +40,22 @@ use axum::routing::get;
 use blockraft_blocks::Cid;
 use blockraft_files::BlockAccess;
 
-use crate::gateway::asked::Asked;
+use crate::gateway::asked::GatewayRequest;
 use crate::gateway::content::{content, is_unixfs};
-use crate::gateway::fallback::{Fallback, fallback};
-use crate::gateway::form::{Form, is_record};
+use crate::gateway::fallback::{RedirectAction, fallback};
+use crate::gateway::form::{ResponseFormat, is_record};
 use crate::gateway::health::NoSite;
-use crate::gateway::named::{Named, check_denylist, is_routed, linked_domain};
-use crate::gateway::origin::{FORWARDED_HOST, Origin, redirect_from_uri, root_of};
+use crate::gateway::named::{ResolvedName, check_denylist, is_routed, linked_domain};
+use crate::gateway::origin::{FORWARDED_HOST, RequestOrigin, redirect_from_uri, root_of};
 use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::query::Query;
-use crate::gateway::refusal::Refusal;
-use crate::gateway::trail::Proof;
-use crate::hosts::{Host, LABEL_BYTES_MAX};
-use crate::served::Served;
-use crate::visibility::Visibility;
+use crate::gateway::query::GatewayQuery;
+use crate::gateway::refusal::GatewayError;
+use crate::gateway::trail::ProofMode;
+use crate::hosts::{HostTarget, LABEL_BYTES_MAX};
+use crate::served::HandlerState;
+use crate::visibility::BlockVisibility;
 
-pub(crate) fn routes() -> Router<Arc<Served>> {
+pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new()
         .route("/ipfs/", get(serve))
         .route("/ipfs/{*path}", get(serve))
@@ -63,25 +63,25 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
 }
 
 /// Answers the requests whose host name has a meaning, and leaves the others to `router`.
-pub(crate) fn by_host(router: Router<Arc<Served>>, served: &Arc<Served>) -> Router<Arc<Served>> {
+pub(crate) fn by_host(router: Router<Arc<HandlerState>>, served: &Arc<HandlerState>) -> Router<Arc<HandlerState>> {
     router.layer(from_fn_with_state(Arc::clone(served), dispatch))
 }
 
-async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Next) -> Response {
+async fn dispatch(State(served): State<Arc<HandlerState>>, request: Request, next: Next) -> Response {
     let (mut request, body) = request.into_parts();
-    let origin = Origin::of(&request, &served);
+    let origin = RequestOrigin::of(&request, &served);
     let hosts = served.hosts();
     let host = origin.as_ref().and_then(|origin| {
         let name = origin.authority.host();
         let host = origin.meaning(&hosts, &request.headers)?;
         // A domain for subdomains keeps the gateway's own paths, and its site gets all others.
         let front_page = hosts.site(name).filter(|_| !is_routed(&request.uri));
-        Some((origin, front_page.map_or(host, Host::Site)))
+        Some((origin, front_page.map_or(host, HostTarget::Site)))
     });
     let is_chosen_by_header = request.headers.contains_key(FORWARDED_HOST);
     let is_read = matches!(request.method, Method::GET | Method::HEAD);
     let mut response = match host {
-        None | Some((_, Host::Domain)) => {
+        None | Some((_, HostTarget::Domain)) => {
             let unknown = origin.as_ref().filter(|_| is_read && host.is_none());
             let to_subdomain = || host.and_then(|(origin, _)| origin.redirect_from_path(&request.uri));
             let domain = unknown.and_then(|origin| linked_domain(origin, &request));
@@ -92,27 +92,27 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
             }
         }
         Some(_) if !is_read => (StatusCode::METHOD_NOT_ALLOWED, [(header::ALLOW, "GET,HEAD")]).into_response(),
-        Some((_, Host::Mutable)) => {
+        Some((_, HostTarget::Mutable)) => {
             let text = "subdomains for mutable names are not supported; ask for /ipns/NAME";
-            Refusal::new(StatusCode::NOT_IMPLEMENTED, text).into_response()
+            GatewayError::new(StatusCode::NOT_IMPLEMENTED, text).into_response()
         }
-        Some((origin, Host::Subdomain { root: label })) => match root_of(label) {
+        Some((origin, HostTarget::Subdomain { root: label })) => match root_of(label) {
             Ok(root) if label.len() <= LABEL_BYTES_MAX => {
                 // Links in listings name the host that the client used.
                 if let Ok(host) = origin.authority.as_str().parse() {
                     request.headers.insert(header::HOST, host);
                 }
-                let visibility = Visibility::of(&served, &request);
+                let visibility = BlockVisibility::of(&served, &request);
                 serve_root(&served, visibility, &root, RootHost::Subdomain(label), request).await.into_response()
             }
             root => root.and_then(|root| origin.redirect_from_subdomain(&root, &request.uri)).into_response(),
         },
-        Some((origin, Host::Site(reference))) => {
+        Some((origin, HostTarget::Site(reference))) => {
             let host = RootHost::Domain(origin.authority.host());
             site::ignore_dates(&mut request.headers);
             let mut response = match site::root(&served.node, reference).await {
                 // The operator chose the root, and no path leads above it.
-                Ok(root) => serve_root(&served, Visibility::All, &root, host, request).await.into_response(),
+                Ok(root) => serve_root(&served, BlockVisibility::All, &root, host, request).await.into_response(),
                 Err(refusal) => refusal.into_response(),
             };
             site::limit_age(response.headers_mut(), Duration::ZERO);
@@ -128,26 +128,26 @@ async fn dispatch(State(served): State<Arc<Served>>, request: Request, next: Nex
 
 /// Answers under an origin that belongs to one root. Only there can `_redirects` apply.
 async fn serve_root(
-    served: &Arc<Served>,
-    visibility: Visibility,
+    served: &Arc<HandlerState>,
+    visibility: BlockVisibility,
     root: &Cid,
     host: RootHost<'_>,
     request: Parts,
-) -> Result<Response, Refusal> {
-    let mut asked = Asked::below(root, request)?;
+) -> Result<Response, GatewayError> {
+    let mut asked = GatewayRequest::below(root, request)?;
     let access = PublicBlocks::below(root, served, visibility).await?;
     let (access, root) = match host {
         RootHost::Subdomain(label) => (access, label.to_owned()),
         RootHost::Domain(domain) => (access.named(domain, 0), root.to_string()),
     };
     let wants_page = match asked.chosen.form {
-        Form::Value(form) => form.is_common() && asked.query.get("format").is_none(),
-        ref form => matches!(form, Form::Content),
+        ResponseFormat::Value(form) => form.is_common() && asked.query.get("format").is_none(),
+        ref form => matches!(form, ResponseFormat::Content),
     };
     let mut response = match answer(&access, &asked).await {
         Err(absent) if wants_page && absent.is_about_a_name() => match fallback(&access, &mut asked).await? {
-            Some(Fallback::Redirect(response)) => response,
-            Some(Fallback::Page(status)) => {
+            Some(RedirectAction::Redirect(response)) => response,
+            Some(RedirectAction::Page(status)) => {
                 let mut response = answer(&access, &asked).await?;
                 if response.status() == StatusCode::OK && status != StatusCode::OK {
                     *response.status_mut() = status;
@@ -174,17 +174,17 @@ enum RootHost<'a> {
     Domain(&'a str),
 }
 
-async fn serve(State(served): State<Arc<Served>>, request: Request) -> Result<Response, Refusal> {
+async fn serve(State(served): State<Arc<HandlerState>>, request: Request) -> Result<Response, GatewayError> {
     let request = request.into_parts().0;
-    let (visibility, asked) = (Visibility::of(&served, &request), Asked::read(request)?);
+    let (visibility, asked) = (BlockVisibility::of(&served, &request), GatewayRequest::read(request)?);
     answer(&PublicBlocks::below(&asked.path.root, &served, visibility).await?, &asked).await
 }
 
 /// Answers `/ipns/NAME/…`. Caches may keep content and redirects for the name's TTL.
-async fn serve_named(State(served): State<Arc<Served>>, request: Request) -> Result<Response, Refusal> {
+async fn serve_named(State(served): State<Arc<HandlerState>>, request: Request) -> Result<Response, GatewayError> {
     let mut request = request.into_parts().0;
-    let visibility = Visibility::of(&served, &request);
-    if is_record(&Query::parse(request.uri.query().unwrap_or_default()), &request.headers) {
+    let visibility = BlockVisibility::of(&served, &request);
+    if is_record(&GatewayQuery::parse(request.uri.query().unwrap_or_default()), &request.headers) {
         let name = request.uri.path().strip_prefix("/ipns/").unwrap_or_default().trim_end_matches('/');
         return Ok(record::serve(&served, name, &request).await);
     }
@@ -193,40 +193,40 @@ async fn serve_named(State(served): State<Arc<Served>>, request: Request) -> Res
     if let Err(refusal) = check_denylist(&served, name, path) {
         return Ok(for_ttl(Err(refusal)));
     }
-    let named = match Named::of(&served.node, name).await {
+    let named = match ResolvedName::of(&served.node, name).await {
         Ok(named) => named,
         // The cause would tell the names of the cluster from others.
-        Err(_) if visibility == Visibility::Shared => return Err(Refusal::unshared()),
+        Err(_) if visibility == BlockVisibility::Shared => return Err(GatewayError::unshared()),
         Err(refusal) if served.node.swarm().is_some() => return Ok(for_ttl(Err(refusal))),
         Err(refusal) => return Err(refusal),
     };
     let access =
         PublicBlocks::below(&named.value.root, &served, visibility).await?.named(name, named.value.names.len());
-    let is_domain = Origin::of(&request, &served)
-        .is_some_and(|origin| origin.meaning(&served.hosts(), &request.headers) == Some(Host::Domain));
+    let is_domain = RequestOrigin::of(&request, &served)
+        .is_some_and(|origin| origin.meaning(&served.hosts(), &request.headers) == Some(HostTarget::Domain));
     let answered = if is_domain {
         // No content runs under the origin of such a domain.
         Ok(named.redirect(&request.uri))
     } else {
         site::ignore_dates(&mut request.headers);
-        answer(&access, &Asked::named(&named.start, &named.value, request)?).await
+        answer(&access, &GatewayRequest::named(&named.start, &named.value, request)?).await
     };
     Ok(for_ttl(answered.map(|response| (response, named.ttl))))
 }
 
 /// Answers under a domain by its DNSLink record, and tells the TTL.
-async fn serve_domain(served: &Arc<Served>, domain: &str, mut request: Parts) -> Result<(Response, Duration), Refusal> {
+async fn serve_domain(served: &Arc<HandlerState>, domain: &str, mut request: Parts) -> Result<(Response, Duration), GatewayError> {
     check_denylist(served, domain, request.uri.path())?;
     // Anybody can write such a record, so the root is the client's choice.
-    let visibility = Visibility::of(served, &request);
+    let visibility = BlockVisibility::of(served, &request);
     let is_passing = |status| matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT);
-    let Named { value, ttl, .. } = match Named::of(&served.node, domain).await {
+    let ResolvedName { value, ttl, .. } = match ResolvedName::of(&served.node, domain).await {
         Ok(named) if visibility.includes_root(served, &named.value.root).await.unwrap_or(false) => named,
-        Err(refusal) if visibility == Visibility::All && is_passing(refusal.status) => return Err(refusal),
+        Err(refusal) if visibility == BlockVisibility::All && is_passing(refusal.status) => return Err(refusal),
         Ok(_) | Err(_) => {
             let text =
                 "this host has no site: add it to http_sites, or set swarm_dnslink and link it to public content";
-            let response = (Extension(NoSite), Refusal::new(StatusCode::NOT_FOUND, text)).into_response();
+            let response = (Extension(NoSite), GatewayError::new(StatusCode::NOT_FOUND, text)).into_response();
             return Ok((response, Duration::ZERO));
         }
     };
@@ -235,47 +235,47 @@ async fn serve_domain(served: &Arc<Served>, domain: &str, mut request: Parts) ->
         serve_root(served, visibility, &value.root, RootHost::Domain(domain), request).await?
     } else {
         let access = PublicBlocks::below(&value.root, served, visibility).await?.named(domain, value.names.len());
-        answer(&access, &Asked::below_path(&value, request)?).await?
+        answer(&access, &GatewayRequest::below_path(&value, request)?).await?
     };
     Ok((response, ttl))
 }
 
 /// Lets caches keep an answer for a name's TTL, and no refusal.
-fn for_ttl(answered: Result<(Response, Duration), Refusal>) -> Response {
+fn for_ttl(answered: Result<(Response, Duration), GatewayError>) -> Response {
     let (mut response, ttl) = answered.unwrap_or_else(|refusal| (refusal.into_response(), Duration::ZERO));
     let is_refused = response.status().is_client_error() || response.status().is_server_error();
     site::limit_age(response.headers_mut(), if is_refused { Duration::ZERO } else { ttl });
     response
 }
 
-async fn answer(access: &PublicBlocks, asked: &Asked) -> Result<Response, Refusal> {
+async fn answer(access: &PublicBlocks, asked: &GatewayRequest) -> Result<Response, GatewayError> {
     if let Some(denial) = access.denial_of(&asked.path.root, &asked.path.names) {
-        return Err(Refusal::denied(&denial));
+        return Err(GatewayError::denied(&denial));
     }
     if asked.only_if_cached()
         && let Some(root) = asked.path.root.multihash()
         && access.has_blocks(std::slice::from_ref(root)).await? != [true]
     {
-        return Err(Refusal::new(StatusCode::PRECONDITION_FAILED, format!("no block {}", asked.path.root)));
+        return Err(GatewayError::new(StatusCode::PRECONDITION_FAILED, format!("no block {}", asked.path.root)));
     }
-    let proof = if matches!(asked.chosen.form, Form::Car(_)) { Proof::Kept } else { Proof::Dropped };
+    let proof = if matches!(asked.chosen.form, ResponseFormat::Car(_)) { ProofMode::Kept } else { ProofMode::Dropped };
     let trail = match trail::follow(access, &asked.path, proof).await {
         Err(absent) if asked.only_if_cached() && absent.status == StatusCode::NOT_FOUND => {
-            return Err(Refusal::new(StatusCode::PRECONDITION_FAILED, absent.text));
+            return Err(GatewayError::new(StatusCode::PRECONDITION_FAILED, absent.text));
         }
         trail => trail?,
     };
     if let Some(denial) = trail.roots.iter().find_map(|cid| access.denial_of_inline(cid)) {
-        return Err(Refusal::denied(&denial));
+        return Err(GatewayError::denied(&denial));
     }
     match asked.chosen.form {
-        Form::Raw => block::raw(access, asked, &trail).await,
-        Form::Car(form) => car::car(access, asked, trail, form).await,
-        Form::Tar => tar::tar(access, asked, &trail).await,
+        ResponseFormat::Raw => block::raw(access, asked, &trail).await,
+        ResponseFormat::Car(form) => car::car(access, asked, trail, form).await,
+        ResponseFormat::Tar => tar::tar(access, asked, &trail).await,
         // Scripts in web pages accept JSON, and get files named .json all the same.
-        Form::Value(form) if form.is_common() && is_unixfs(trail.end.codec()) => content(access, asked, &trail).await,
-        Form::Value(form) => block::value(access, asked, &trail, form).await,
-        Form::Content => content(access, asked, &trail).await,
+        ResponseFormat::Value(form) if form.is_common() && is_unixfs(trail.end.codec()) => content(access, asked, &trail).await,
+        ResponseFormat::Value(form) => block::value(access, asked, &trail, form).await,
+        ResponseFormat::Content => content(access, asked, &trail).await,
     }
 }
 

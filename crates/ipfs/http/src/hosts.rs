@@ -16,7 +16,7 @@ use thiserror::Error;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Hosts {
+pub struct VirtualHosts {
     domains: BTreeSet<String>,
     sites: BTreeMap<String, Label>,
 }
@@ -49,7 +49,7 @@ pub enum AddHostError {
 
 /// What a host name stands for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Host<'a> {
+pub(crate) enum HostTarget<'a> {
     /// A domain whose paths lead to subdomains.
     Domain,
     /// `ROOT.ipfs.DOMAIN`, with the root in the client's spelling.
@@ -60,7 +60,7 @@ pub(crate) enum Host<'a> {
     Site(&'a Label),
 }
 
-impl Hosts {
+impl VirtualHosts {
     /// Serves each root under `CID.ipfs.DOMAIN`, and redirects `DOMAIN/ipfs/CID` there.
     ///
     /// # Errors
@@ -86,7 +86,7 @@ impl Hosts {
         let host = host_name(host)?;
         let label = Label::new(reference).ok().filter(|_| !reference.is_empty() && !reference.starts_with(RESERVED));
         let label = label.ok_or_else(|| AddHostError::Reference { reference: reference.to_owned() })?;
-        if self.sites.contains_key(&host) || self.find(&host).is_some_and(|found| found != Host::Domain) {
+        if self.sites.contains_key(&host) || self.find(&host).is_some_and(|found| found != HostTarget::Domain) {
             return Err(AddHostError::Taken { host });
         }
         self.sites.insert(host, label);
@@ -103,33 +103,33 @@ impl Hosts {
         self.sites.clear();
     }
 
-    /// The reference of the site with this host name, which may also be a [`Host::Domain`].
+    /// The reference of the site with this host name, which may also be a [`HostTarget::Domain`].
     pub(crate) fn site(&self, name: &str) -> Option<&Label> {
         self.sites.get(&name.strip_suffix('.').unwrap_or(name).to_ascii_lowercase())
     }
 
     /// The meaning of a host name without a port; `None` for a name of the path gateway.
-    pub(crate) fn find<'a>(&'a self, name: &'a str) -> Option<Host<'a>> {
+    pub(crate) fn find<'a>(&'a self, name: &'a str) -> Option<HostTarget<'a>> {
         let name = name.strip_suffix('.').unwrap_or(name);
         let lower = name.to_ascii_lowercase();
         if self.domains.contains(&lower) {
-            return Some(Host::Domain);
+            return Some(HostTarget::Domain);
         }
         if let Some(reference) = self.sites.get(&lower) {
-            return Some(Host::Site(reference));
+            return Some(HostTarget::Site(reference));
         }
         self.domains.iter().map(String::as_str).chain(["localhost"]).find_map(|domain| subdomain(name, domain))
     }
 }
 
-fn subdomain<'a>(name: &'a str, domain: &str) -> Option<Host<'a>> {
+fn subdomain<'a>(name: &'a str, domain: &str) -> Option<HostTarget<'a>> {
     let (front, end) = name.split_at_checked(name.len().checked_sub(domain.len())?)?;
     // A longer name mustn't become a path gateway: its pages could use the cookies of the subdomain above.
     let (root, namespace) = front.strip_suffix('.').filter(|_| end.eq_ignore_ascii_case(domain))?.rsplit_once('.')?;
     if namespace.eq_ignore_ascii_case("ipfs") {
-        return Some(Host::Subdomain { root });
+        return Some(HostTarget::Subdomain { root });
     }
-    namespace.eq_ignore_ascii_case("ipns").then_some(Host::Mutable)
+    namespace.eq_ignore_ascii_case("ipns").then_some(HostTarget::Mutable)
 }
 
 /// The name in lower case, without a dot at the end.

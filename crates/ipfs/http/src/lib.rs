@@ -60,19 +60,19 @@ mod visibility;
 pub use active_denylist::ActiveDenylist;
 pub use add_defaults::{AddDefaults, ParseAddDefaultsError};
 pub use api_origin::{ApiOrigin, ParseApiOriginError};
-pub use connections::drain::Drain;
+pub use connections::drain::ConnectionDrain;
 pub use connections::trusted_proxy::{ParseTrustedProxyError, TrustedProxy};
 pub use denylist::Denylist;
 pub use dropped_log_lines::count_dropped_log_line;
 pub use gateway_url::GatewayUrl;
-pub use hosts::Hosts;
+pub use hosts::VirtualHosts;
 pub use node_access::NodeAccess;
 pub use served::HttpConfig;
 pub use server::Server;
 pub use site_check::is_symbolic_link;
 pub use site_check::redirects_warnings;
-pub use tls::Tls;
-pub use token::{Scope, Token, TokenName};
+pub use tls::TlsCertificate;
+pub use token::{TokenScope, Token, TokenName};
 
 #[cfg(test)]
 mod tests;

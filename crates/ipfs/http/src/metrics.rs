@@ -16,21 +16,21 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 use tokio::time::timeout;
 
-use crate::metrics::page::{Measured, page};
+use crate::metrics::page::{NodeMeasurements, page};
 use crate::metrics::usage::PinCount;
 use crate::overview::{has_spare_voter, last_backup};
-use crate::served::Served;
-use crate::tls::Tls;
+use crate::served::HandlerState;
+use crate::tls::TlsCertificate;
 
-pub(crate) fn routes() -> Router<Arc<Served>> {
+pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new().route("/metrics", get(metrics))
 }
 
-async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
+async fn metrics(State(served): State<Arc<HandlerState>>) -> impl IntoResponse {
     let node = &served.node;
     let time_max = served.config.response_timeouts.catalog;
     let verdict = node.cluster_health().await.verdict.clone();
-    let measured = Measured {
+    let measured = NodeMeasurements {
         has_spare_voter: has_spare_voter(node, &verdict),
         verdict,
         put_times: node.put_times(),
@@ -43,7 +43,7 @@ async fn metrics(State(served): State<Arc<Served>>) -> impl IntoResponse {
         swarm: node.swarm().map(|swarm| (swarm.status(), node.fetch_counts())),
         health: node.health().await,
         certificate_ends: node.certificate_ends(),
-        https_end: served.config.tls.as_ref().and_then(Tls::end),
+        https_end: served.config.tls.as_ref().and_then(TlsCertificate::end),
         is_insecure: served.config.insecure,
         overloads: served.overloads.load(Ordering::Relaxed),
         memory_budget: node.memory_budget().clone(),

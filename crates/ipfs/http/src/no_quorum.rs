@@ -8,14 +8,14 @@ use axum::http::header;
 use axum::middleware::{Next, from_fn};
 use axum::response::Response;
 use blockraft_node::Node;
-use blockraft_protocol::health::Verdict;
+use blockraft_protocol::health::HealthVerdict;
 
 use crate::caller::Caller;
 use crate::quorum_failure::QuorumFailure;
-use crate::served::Served;
+use crate::served::HandlerState;
 
 /// For routes behind the token check: the verdict names members, which is not for the public or for owners.
-pub(crate) fn with_verdict(router: Router<Arc<Served>>, node: &Node) -> Router<Arc<Served>> {
+pub(crate) fn with_verdict(router: Router<Arc<HandlerState>>, node: &Node) -> Router<Arc<HandlerState>> {
     let node = node.clone();
     router.layer(from_fn(move |request: Request, next: Next| {
         let node = node.clone();
@@ -31,7 +31,7 @@ pub(crate) async fn explain(mut response: Response, node: &Node, caller: Option<
     if !is_operator || node.current_leader().is_some() {
         return response;
     }
-    let verdict = Verdict::of(&node.cluster_health().await.observations.without_causes());
+    let verdict = HealthVerdict::of(&node.cluster_health().await.observations.without_causes());
     if verdict.explains_failed_writes() {
         *response.body_mut() = failure.explained(&verdict.to_string()).into_body();
         response.headers_mut().remove(header::CONTENT_LENGTH);
@@ -47,10 +47,10 @@ mod tests {
 
     use super::explain;
     use crate::caller::Caller;
-    use crate::pinning::refusal::Refusal;
-    use crate::rpc::failure::Failure;
+    use crate::pinning::refusal::PinningError;
+    use crate::rpc::failure::RpcError;
     use crate::tests::site::Site;
-    use crate::{HttpConfig, Scope, Token, TokenName};
+    use crate::{HttpConfig, TokenScope, Token, TokenName};
 
     const UNKNOWN: WriteError = WriteError::Unknown { reason: "why" };
 
@@ -63,11 +63,11 @@ mod tests {
     async fn only_an_operator_gets_the_verdict() {
         let site = Site::of(3, HttpConfig::new("1.2.3")).await;
         let name: TokenName = "ann".parse().unwrap();
-        let (token, _text) = Token::issue_for("ann".parse().unwrap(), &name, [7; 32], Scope::Pin, None);
+        let (token, _text) = Token::issue_for("ann".parse().unwrap(), &name, [7; 32], TokenScope::Pin, None);
         for (caller, is_told) in
             [(Some(Caller::Local), true), (Some(Caller::Holder(name, token)), false), (None, false)]
         {
-            for error in [Failure::from(UNKNOWN).into_response(), Refusal::from(UNKNOWN).into_response()] {
+            for error in [RpcError::from(UNKNOWN).into_response(), PinningError::from(UNKNOWN).into_response()] {
                 assert_eq!(has_verdict(error, &site, caller.as_ref()).await, is_told, "{caller:?}");
             }
         }
@@ -76,7 +76,7 @@ mod tests {
     #[tokio::test]
     async fn words_in_a_message_bring_no_verdict() {
         let site = Site::of(3, HttpConfig::new("1.2.3")).await;
-        let error = Failure::new("/leader/quorum is not a directory: why").into_response();
+        let error = RpcError::new("/leader/quorum is not a directory: why").into_response();
         assert!(!has_verdict(error, &site, Some(&Caller::Local)).await);
     }
 }

@@ -9,7 +9,7 @@ use blockraft_files::{BlockAccess, Content, OpenError, open_with_metadata};
 use crate::read_ahead::EntryAccess;
 
 /// A root that has been read.
-pub(crate) struct Opened<A> {
+pub(crate) struct OpenedRoot<A> {
     pub(crate) cid: Cid,
     pub(crate) content: Content,
     /// The length of a file or of a link's target. For a directory: all blocks, as far as its links tell the truth.
@@ -19,7 +19,7 @@ pub(crate) struct Opened<A> {
     pub(crate) access: EntryAccess<A>,
 }
 
-impl<A: BlockAccess + Clone + 'static> Opened<A> {
+impl<A: BlockAccess + Clone + 'static> OpenedRoot<A> {
     pub(crate) async fn read(mut access: EntryAccess<A>, cid: Cid) -> Result<Self, OpenError> {
         let root = access.root_bytes(&cid).await?;
         let (content, metadata) = open_with_metadata(&access, &cid).await?;

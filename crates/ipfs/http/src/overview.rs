@@ -16,22 +16,22 @@ use axum::{Extension, Router};
 use blockraft_catalog::Label;
 use blockraft_catalog::Reserved;
 use blockraft_catalog::dump::LAST_BACKUP;
-use blockraft_node::{Consistency, Node, Reserve, Status, StoreStatus};
-use blockraft_protocol::health::{Observations, Verdict, catalog_fault};
+use blockraft_node::{Consistency, Node, QuorumReserve, Status, StoreStatus};
+use blockraft_protocol::health::{ClusterObservations, HealthVerdict, catalog_fault};
 use blockraft_types::NodeId;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::caller::Caller;
 use crate::gateway_url::GatewayUrl;
-use crate::served::{HttpConfig, Served};
-use crate::token::Scope;
+use crate::served::{HttpConfig, HandlerState};
+use crate::token::TokenScope;
 
-pub(crate) fn routes() -> Router<Arc<Served>> {
+pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new().route("/overview", get(overview)).route("/page/owners", get(owners::list))
 }
 
-async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extension<Caller>) -> Response {
+async fn overview(State(served): State<Arc<HandlerState>>, Extension(caller): Extension<Caller>) -> Response {
     let node = &served.node;
     let time_max = served.config.response_timeouts.catalog;
     let (health, last_backup, cluster, is_expiry_paused) = tokio::join!(
@@ -41,7 +41,7 @@ async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extensio
         timeout(time_max, node.is_pin_expiry_paused())
     );
     let seen =
-        if caller.may(Scope::Admin) { cluster.observations.clone() } else { cluster.observations.without_causes() };
+        if caller.may(TokenScope::Admin) { cluster.observations.clone() } else { cluster.observations.without_causes() };
     let status = node.status();
     let applied = status.last_applied().index;
     let ends = node.certificate_ends();
@@ -87,11 +87,11 @@ async fn overview(State(served): State<Arc<Served>>, Extension(caller): Extensio
 }
 
 /// Whether a further voter failure would leave writes running, or the cluster is too small for that. Only on the leader.
-pub(crate) fn has_spare_voter(node: &Node, verdict: &Verdict) -> Option<bool> {
+pub(crate) fn has_spare_voter(node: &Node, verdict: &HealthVerdict) -> Option<bool> {
     node.reserve().map(|reserve| match reserve {
-        Reserve::Impossible => true,
-        Reserve::Enough => 0 < verdict.tolerates,
-        Reserve::Short { .. } => false,
+        QuorumReserve::Impossible => true,
+        QuorumReserve::Enough => 0 < verdict.tolerates,
+        QuorumReserve::Short { .. } => false,
     })
 }
 
@@ -127,7 +127,7 @@ pub(crate) const fn store_word(store: StoreStatus) -> &'static str {
 }
 
 /// The members, in the order of their ids. Only the leader knows the lag.
-fn members(served: &Served, status: &Status, seen: &Observations) -> Vec<Value> {
+fn members(served: &HandlerState, status: &Status, seen: &ClusterObservations) -> Vec<Value> {
     let (full, names) = (served.node.full_members(), served.member_names.borrow().clone());
     let membership = &status.driver.core.membership;
     let mut ids: Vec<NodeId> = membership.voters.keys().chain(membership.outgoing.keys()).copied().collect();

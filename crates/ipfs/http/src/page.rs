@@ -9,21 +9,21 @@ use axum::routing::get;
 use blockraft_blocks::{HashCode, Multihash};
 
 use crate::gateway::conditions::is_known;
-use crate::served::Served;
+use crate::served::HandlerState;
 
 /// Routes without secrets: browsers show the page before the user gives a token.
-pub(crate) fn routes() -> Router<Arc<Served>> {
+pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     FILES.iter().fold(Router::new(), |routes, file| routes.route(file.path, get(async |asked| file.answer(&asked))))
 }
 
 /// A part of the page.
-struct File {
+struct PageAsset {
     path: &'static str,
     media_type: &'static str,
     text: &'static str,
 }
 
-impl File {
+impl PageAsset {
     fn answer(&self, asked: &HeaderMap) -> Response {
         let etag = format!("\"{}\"", Multihash::of(HashCode::Sha2_256, self.text.as_bytes()));
         let status = if is_known(asked, &etag) { StatusCode::NOT_MODIFIED } else { StatusCode::OK };
@@ -59,26 +59,26 @@ const PREVIEW_POLICY: &str = "sandbox allow-scripts; default-src 'none'; script-
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 
-const FILES: &[File] = &[
-    File { path: "/", media_type: "text/html; charset=utf-8", text: include_str!("page/index.html") },
-    File { path: "/page/page.css", media_type: "text/css; charset=utf-8", text: include_str!("page/page.css") },
-    File { path: "/page/icon.svg", media_type: "image/svg+xml", text: include_str!("page/icon.svg") },
-    File { path: "/page/page.js", media_type: SCRIPT, text: include_str!("page/page.js") },
-    File { path: "/page/server.js", media_type: SCRIPT, text: include_str!("page/server.js") },
-    File { path: "/page/elements.js", media_type: SCRIPT, text: include_str!("page/elements.js") },
-    File { path: "/page/cluster.js", media_type: SCRIPT, text: include_str!("page/cluster.js") },
-    File { path: "/page/members.js", media_type: SCRIPT, text: include_str!("page/members.js") },
-    File { path: "/page/graphs.js", media_type: SCRIPT, text: include_str!("page/graphs.js") },
-    File { path: "/page/tokens.js", media_type: SCRIPT, text: include_str!("page/tokens.js") },
-    File { path: "/page/bucket.js", media_type: SCRIPT, text: include_str!("page/bucket.js") },
-    File { path: "/page/swarm.js", media_type: SCRIPT, text: include_str!("page/swarm.js") },
-    File { path: "/page/files.js", media_type: SCRIPT, text: include_str!("page/files.js") },
-    File { path: "/page/upload.js", media_type: SCRIPT, text: include_str!("page/upload.js") },
-    File { path: "/page/names.js", media_type: SCRIPT, text: include_str!("page/names.js") },
-    File { path: "/page/pins.js", media_type: SCRIPT, text: include_str!("page/pins.js") },
-    File { path: "/page/sites.js", media_type: SCRIPT, text: include_str!("page/sites.js") },
-    File { path: "/page/owners.js", media_type: SCRIPT, text: include_str!("page/owners.js") },
-    File { path: "/page/preview.js", media_type: SCRIPT, text: include_str!("page/preview.js") },
-    File { path: "/page/sandbox.js", media_type: SCRIPT, text: include_str!("page/sandbox.js") },
-    File { path: PREVIEW, media_type: "text/html; charset=utf-8", text: include_str!("page/preview.html") },
+const FILES: &[PageAsset] = &[
+    PageAsset { path: "/", media_type: "text/html; charset=utf-8", text: include_str!("page/index.html") },
+    PageAsset { path: "/page/page.css", media_type: "text/css; charset=utf-8", text: include_str!("page/page.css") },
+    PageAsset { path: "/page/icon.svg", media_type: "image/svg+xml", text: include_str!("page/icon.svg") },
+    PageAsset { path: "/page/page.js", media_type: SCRIPT, text: include_str!("page/page.js") },
+    PageAsset { path: "/page/server.js", media_type: SCRIPT, text: include_str!("page/server.js") },
+    PageAsset { path: "/page/elements.js", media_type: SCRIPT, text: include_str!("page/elements.js") },
+    PageAsset { path: "/page/cluster.js", media_type: SCRIPT, text: include_str!("page/cluster.js") },
+    PageAsset { path: "/page/members.js", media_type: SCRIPT, text: include_str!("page/members.js") },
+    PageAsset { path: "/page/graphs.js", media_type: SCRIPT, text: include_str!("page/graphs.js") },
+    PageAsset { path: "/page/tokens.js", media_type: SCRIPT, text: include_str!("page/tokens.js") },
+    PageAsset { path: "/page/bucket.js", media_type: SCRIPT, text: include_str!("page/bucket.js") },
+    PageAsset { path: "/page/swarm.js", media_type: SCRIPT, text: include_str!("page/swarm.js") },
+    PageAsset { path: "/page/files.js", media_type: SCRIPT, text: include_str!("page/files.js") },
+    PageAsset { path: "/page/upload.js", media_type: SCRIPT, text: include_str!("page/upload.js") },
+    PageAsset { path: "/page/names.js", media_type: SCRIPT, text: include_str!("page/names.js") },
+    PageAsset { path: "/page/pins.js", media_type: SCRIPT, text: include_str!("page/pins.js") },
+    PageAsset { path: "/page/sites.js", media_type: SCRIPT, text: include_str!("page/sites.js") },
+    PageAsset { path: "/page/owners.js", media_type: SCRIPT, text: include_str!("page/owners.js") },
+    PageAsset { path: "/page/preview.js", media_type: SCRIPT, text: include_str!("page/preview.js") },
+    PageAsset { path: "/page/sandbox.js", media_type: SCRIPT, text: include_str!("page/sandbox.js") },
+    PageAsset { path: PREVIEW, media_type: "text/html; charset=utf-8", text: include_str!("page/preview.html") },
 ];

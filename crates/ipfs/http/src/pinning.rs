@@ -41,14 +41,14 @@ use blockraft_catalog::PinId;
 use blockraft_node::{Node, Owner, PinInfo, PinSet};
 use tokio::time::timeout;
 
-use crate::audit::Audited;
+use crate::audit::AuditLogRecord;
 use crate::caller::Caller;
-use crate::rpc::guard::{BY_ADDRESS, Distrust, distrust};
+use crate::rpc::guard::{BY_ADDRESS, CrossOriginReason, distrust};
 use crate::rpc::json::json;
 use crate::rpc::options::{IGNORED, ignored_header};
-use crate::rpc::query::Query;
-use crate::served::Served;
-use crate::token::Scope;
+use crate::rpc::query::RpcQuery;
+use crate::served::HandlerState;
+use crate::token::TokenScope;
 
 mod entry;
 pub(crate) mod filling;
@@ -63,14 +63,14 @@ mod when;
 
 pub(crate) use refusal::explained;
 
-use entry::{Entry, parse_id};
-use filter::Filter;
-use offer::Offer;
-use order::{Posted, placed};
-use refusal::Refusal;
-use status::Status;
+use entry::{PinEntry, parse_id};
+use filter::PinListFilter;
+use offer::FetchOffer;
+use order::{ParsedPinRequest, placed};
+use refusal::PinningError;
+use status::PinningStatus;
 
-pub(crate) fn routes() -> Router<Arc<Served>> {
+pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new()
         .route("/pins", get(list).post(add))
         .route("/pins/{requestid}", get(tell).post(replace).delete(remove))
@@ -80,21 +80,21 @@ pub(crate) fn routes() -> Router<Arc<Served>> {
 }
 
 /// Refuses requests of web pages from elsewhere, and changes without the scope `pin`.
-async fn guard(Extension(caller): Extension<Caller>, request: Request, next: Next) -> Result<Response, Refusal> {
+async fn guard(Extension(caller): Extension<Caller>, request: Request, next: Next) -> Result<Response, PinningError> {
     let (parts, body) = request.into_parts();
     if let Some(distrust) = distrust(&parts, &caller) {
         let refusal = match distrust {
-            Distrust::Name => BY_ADDRESS,
-            Distrust::Page => "cross-origin browser requests are not allowed on this route",
+            CrossOriginReason::Name => BY_ADDRESS,
+            CrossOriginReason::Page => "cross-origin browser requests are not allowed on this route",
         };
-        return Err(Refusal::new(StatusCode::FORBIDDEN, refusal));
+        return Err(PinningError::new(StatusCode::FORBIDDEN, refusal));
     }
-    let scope = if matches!(parts.method, Method::GET | Method::HEAD) { Scope::Read } else { Scope::Pin };
+    let scope = if matches!(parts.method, Method::GET | Method::HEAD) { TokenScope::Read } else { TokenScope::Pin };
     if !caller.may(scope) {
-        return Err(Refusal::new(StatusCode::FORBIDDEN, format!("this needs a token with the scope {scope}")));
+        return Err(PinningError::new(StatusCode::FORBIDDEN, format!("this needs a token with the scope {scope}")));
     }
     let takes_owner = parts.uri.path().starts_with("/pins/");
-    let query = Query::parse(parts.uri.query().filter(|_| !parts.method.is_safe()).unwrap_or_default());
+    let query = RpcQuery::parse(parts.uri.query().filter(|_| !parts.method.is_safe()).unwrap_or_default());
     let mut response = next.run(Request::from_parts(parts, body)).await;
     let ignored = query.pairs().map(|(name, _)| name).filter(|name| !(takes_owner && *name == OWNER));
     if let Some(Ok(names)) = ignored_header(ignored).map(HeaderValue::try_from) {
@@ -104,49 +104,49 @@ async fn guard(Extension(caller): Extension<Caller>, request: Request, next: Nex
 }
 
 async fn list(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Extension(caller): Extension<Caller>,
     request: Request,
-) -> Result<Response, Refusal> {
-    let filter = Filter::parse(request.uri().query().unwrap_or_default())?;
+) -> Result<Response, PinningError> {
+    let filter = PinListFilter::parse(request.uri().query().unwrap_or_default())?;
     let listing = listing::list(&served.node, &caller.pins(&served.node), &filter).await?;
     for entry in listing.entries.iter().filter(|entry| entry.status.goes_on()) {
         // The node that began the work may be gone.
         let _goes_on = served.filling.begin(&served.node, entry.id, entry.pin.owner.as_ref());
     }
-    Ok(json(StatusCode::OK, &listing.to_json(&Offer::of(&served.node))))
+    Ok(json(StatusCode::OK, &listing.to_json(&FetchOffer::of(&served.node))))
 }
 
 async fn add(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Extension(caller): Extension<Caller>,
     request: Request,
-) -> Result<Response, Refusal> {
-    let Posted { order, cid, expires, ignored } = read(request.into_body(), &served.node, &caller).await?;
+) -> Result<Response, PinningError> {
+    let ParsedPinRequest { order, cid, expires, ignored } = read(request.into_body(), &served.node, &caller).await?;
     let pins = caller.pins(&served.node).expiring(expires);
     let id = placed(&pins, pins.place(order).await, &cid).await?;
     answer(&served, &pins, id, StatusCode::ACCEPTED, ignored).await
 }
 
 async fn tell(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Extension(caller): Extension<Caller>,
     Path(id): Path<String>,
-) -> Result<Response, Refusal> {
+) -> Result<Response, PinningError> {
     answer(&served, &caller.pins(&served.node), parse_id(&id)?, StatusCode::OK, None).await
 }
 
 async fn replace(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Path(id): Path<String>,
     Extension(caller): Extension<Caller>,
-    Extension(Audited(record)): Extension<Audited>,
+    Extension(AuditLogRecord(record)): Extension<AuditLogRecord>,
     RawQuery(query): RawQuery,
     request: Request,
-) -> Result<Response, Refusal> {
-    let Posted { order, cid, expires, ignored } = read(request.into_body(), &served.node, &caller).await?;
+) -> Result<Response, PinningError> {
+    let ParsedPinRequest { order, cid, expires, ignored } = read(request.into_body(), &served.node, &caller).await?;
     let pins = caller.pins(&served.node).expiring(expires);
-    let Entry { id: old, pin, .. } = Entry::read(&served.node, &pins, parse_id(&id)?).await?;
+    let PinEntry { id: old, pin, .. } = PinEntry::read(&served.node, &pins, parse_id(&id)?).await?;
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned(), cid.to_string()]);
     check_owner(&pins, &pin, query.as_deref())?;
     record.affects(&pin.owner);
@@ -155,14 +155,14 @@ async fn replace(
 }
 
 async fn remove(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Path(id): Path<String>,
-    Extension(Audited(record)): Extension<Audited>,
+    Extension(AuditLogRecord(record)): Extension<AuditLogRecord>,
     Extension(caller): Extension<Caller>,
     RawQuery(query): RawQuery,
-) -> Result<Response, Refusal> {
+) -> Result<Response, PinningError> {
     let pins = caller.pins(&served.node);
-    let Entry { id, pin, .. } = Entry::read(&served.node, &pins, parse_id(&id)?).await?;
+    let PinEntry { id, pin, .. } = PinEntry::read(&served.node, &pins, parse_id(&id)?).await?;
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned()]);
     check_owner(&pins, &pin, query.as_deref())?;
     record.affects(&pin.owner);
@@ -173,8 +173,8 @@ async fn remove(
 /// Refuses to remove a pin unless it belongs to the owner that the query names, or else to the caller.
 ///
 /// Clients delete by filter, one id after the other, so an id alone doesn't show that the user meant a tenant's pin.
-fn check_owner(pins: &PinSet, pin: &PinInfo, query: Option<&str>) -> Result<(), Refusal> {
-    let query = Query::parse(query.unwrap_or_default());
+fn check_owner(pins: &PinSet, pin: &PinInfo, query: Option<&str>) -> Result<(), PinningError> {
+    let query = RpcQuery::parse(query.unwrap_or_default());
     let meant = query.text(OWNER).or_else(|| pins.owner().map(Owner::as_str));
     if pin.owner.as_ref().map(Owner::as_str) == meant {
         return Ok(());
@@ -183,20 +183,20 @@ fn check_owner(pins: &PinSet, pin: &PinInfo, query: Option<&str>) -> Result<(), 
         Some(owner) => format!("the pin belongs to {owner}, and wasn't changed; to change it, add ?{OWNER}={owner}"),
         None => format!("the pin has no owner, and wasn't changed; to change it, leave out the parameter {OWNER}"),
     };
-    Err(Refusal::new(StatusCode::FORBIDDEN, refusal))
+    Err(PinningError::new(StatusCode::FORBIDDEN, refusal))
 }
 
-async fn read(body: Body, node: &Node, caller: &Caller) -> Result<Posted, Refusal> {
+async fn read(body: Body, node: &Node, caller: &Caller) -> Result<ParsedPinRequest, PinningError> {
     let late = |_| {
-        Refusal::new(StatusCode::REQUEST_TIMEOUT, format!("the request body didn't arrive within {BODY_PATIENCE:?}"))
+        PinningError::new(StatusCode::REQUEST_TIMEOUT, format!("the request body didn't arrive within {BODY_PATIENCE:?}"))
     };
     let bytes = timeout(BODY_PATIENCE, to_bytes(body, BODY_BYTES_MAX)).await.map_err(late)?;
     let bytes =
-        bytes.map_err(|_| Refusal::bad_request(format!("a pin request may have at most {BODY_BYTES_MAX} bytes")))?;
-    let order = Posted::parse(&bytes, node, caller)?;
+        bytes.map_err(|_| PinningError::bad_request(format!("a pin request may have at most {BODY_BYTES_MAX} bytes")))?;
+    let order = ParsedPinRequest::parse(&bytes, node, caller)?;
     if let Some(account) = caller.account(node) {
         account.pay_for_roots(std::slice::from_ref(&order.cid)).await.map_err(|error| match error {
-            error if error.is_refusal() => Refusal::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
+            error if error.is_refusal() => PinningError::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
             error => error.into(),
         })?;
     }
@@ -205,28 +205,28 @@ async fn read(body: Body, node: &Node, caller: &Caller) -> Result<Posted, Refusa
 
 /// Tells the state of a pin, after some work if there is some.
 async fn answer(
-    served: &Served,
+    served: &HandlerState,
     pins: &PinSet,
     id: PinId,
     code: StatusCode,
     ignored: Option<String>,
-) -> Result<Response, Refusal> {
-    let mut entry = Entry::read(&served.node, pins, id).await?;
+) -> Result<Response, PinningError> {
+    let mut entry = PinEntry::read(&served.node, pins, id).await?;
     // Another task may have completed the pin a moment ago, and still be measuring the size.
     if (entry.status.goes_on() || (entry.pin.is_complete && !entry.pin.is_measured))
         && let Some(work) = served.filling.begin(&served.node, id, entry.pin.owner.as_ref())
     {
         // The work goes on behind the answer.
         let ended = timeout(served.config.response_timeouts.pin, work).await;
-        entry = Entry::read(&served.node, pins, id).await?;
+        entry = PinEntry::read(&served.node, pins, id).await?;
         if let Ok(Ok(Err(error))) = ended
             && error.is_unfit()
         {
-            entry.status = Status::unfit(&error);
+            entry.status = PinningStatus::unfit(&error);
         }
     }
     pins.settle(&entry.pin).await;
-    let mut told = entry.to_json(&Offer::of(&served.node));
+    let mut told = entry.to_json(&FetchOffer::of(&served.node));
     if let Some(obstacle) = served.filling.obstacle(id).filter(|_| entry.status.goes_on()) {
         told["info"]["status_details"] = format!("pinning resumes when the bucket is available: {obstacle}").into();
     }

@@ -12,14 +12,14 @@ use blockraft_types::{LogIndex, Position, Term};
 use tokio::time::timeout;
 
 use crate::quorum_failure::marked;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::guard::{command_in, scope_of};
 use crate::rpc::upload::drain_refused;
-use crate::served::Served;
-use crate::token::Scope;
+use crate::served::HandlerState;
+use crate::token::TokenScope;
 
 /// Tells the position in every answer, except to clients without access. A read costs a look at the node's memory.
-pub(crate) fn told(router: Router, served: &Served) -> Router {
+pub(crate) fn told(router: Router, served: &HandlerState) -> Router {
     let node = served.node.clone();
     let time_max = served.config.response_timeouts.position;
     router.layer(from_fn(move |request: Request, next: Next| {
@@ -48,11 +48,11 @@ pub(crate) fn told(router: Router, served: &Served) -> Router {
 /// Whether a request can change the cluster.
 pub(crate) fn may_write(request: &Request) -> bool {
     let command = request.uri().path().strip_prefix("/api/v0/");
-    !request.method().is_safe() && command.is_none_or(|path| scope_of(command_in(path).0) != Scope::Read)
+    !request.method().is_safe() && command.is_none_or(|path| scope_of(command_in(path).0) != TokenScope::Read)
 }
 
 /// Lets a request demand a position. The node catches up first.
-pub(crate) fn carried(router: Router<Arc<Served>>, served: &Arc<Served>) -> Router<Arc<Served>> {
+pub(crate) fn carried(router: Router<Arc<HandlerState>>, served: &Arc<HandlerState>) -> Router<Arc<HandlerState>> {
     let node = served.node.clone();
     router.layer(from_fn(move |request: Request, next: Next| {
         let node = node.clone();
@@ -78,7 +78,7 @@ pub(crate) fn carried(router: Router<Arc<Served>>, served: &Arc<Served>) -> Rout
 async fn catch_up(node: &Node, at_least: Position) -> Result<(), Response> {
     let caught_up = node.count(Consistency::Confirmed { at_least }).await;
     caught_up.map(|_| ()).map_err(|error| {
-        let failure = Failure::from(error).about(&format!("this node can't answer as of position {at_least} now"));
+        let failure = RpcError::from(error).about(&format!("this node can't answer as of position {at_least} now"));
         marked(failure.kind(), failure.message().to_owned(), |message| {
             (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], format!("{message}\n")).into_response()
         })

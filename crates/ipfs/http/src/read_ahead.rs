@@ -5,7 +5,7 @@ use std::ops::Range;
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, CidTarget, Multihash, PutOutcome};
 use blockraft_files::dag::entry::Entry;
-use blockraft_files::internal::{MemoryBudget, Reservation, download_opened};
+use blockraft_files::internal::{MemoryBudget, MemoryReservation, download_opened};
 use blockraft_files::{AbsentBlock, AccessError, BlockAccess, CatError, FetchError, ListError};
 use bytes::Bytes;
 use futures::stream::BoxStream;
@@ -52,9 +52,9 @@ impl<A: BlockAccess + Clone + 'static> EntryAccess<A> {
 }
 
 /// How many entries to read at once in a directory below `depth` others, and the memory for their roots.
-pub(crate) fn entries_ahead(budget: &MemoryBudget, depth: usize) -> (usize, Reservation) {
+pub(crate) fn entries_ahead(budget: &MemoryBudget, depth: usize) -> (usize, MemoryReservation) {
     let memory = budget.try_reserve(ENTRIES_AHEAD * SMALL_BYTES_MAX as usize).filter(|_| depth < DEPTH_MAX);
-    memory.map_or_else(|| (1, Reservation::default()), |memory| (ENTRIES_AHEAD, memory))
+    memory.map_or_else(|| (1, MemoryReservation::default()), |memory| (ENTRIES_AHEAD, memory))
 }
 
 /// Gives each entry the access to its blocks, with the root at hand if it is small.

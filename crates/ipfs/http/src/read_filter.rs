@@ -7,7 +7,7 @@ use blockraft_files::dag::path::ContentPath;
 use bytes::Bytes;
 use thiserror::Error;
 
-use crate::active_denylist::{ActiveDenylist, Denial, Denylists};
+use crate::active_denylist::{ActiveDenylist, DenylistMatch, DenylistSet};
 
 /// Decides what a request may read. The default allows everything.
 #[derive(Clone, Debug, Default)]
@@ -16,7 +16,7 @@ pub(crate) struct ReadFilter(Option<ActiveDenylist>);
 /// Content on a denylist. Clients, and migrations from this node, look for Kubo's words.
 #[derive(Clone, Debug, Error)]
 #[error("{subject} is blocked and cannot be provided: it is on a denylist")]
-pub(crate) struct Blocked {
+pub(crate) struct BlockedContent {
     subject: String,
 }
 
@@ -25,21 +25,21 @@ impl ReadFilter {
         Self(Some(denylist))
     }
 
-    pub(crate) fn check_blocks(&self, names: &[Multihash]) -> Result<(), Blocked> {
+    pub(crate) fn check_blocks(&self, names: &[Multihash]) -> Result<(), BlockedContent> {
         names.iter().try_for_each(|name| self.check(name, |lists| lists.of_block(name)))
     }
 
     /// Also applies to an identity CID, which is read without a block.
-    pub(crate) fn check_cid(&self, cid: &Cid) -> Result<(), Blocked> {
+    pub(crate) fn check_cid(&self, cid: &Cid) -> Result<(), BlockedContent> {
         self.check(cid, |lists| lists.of_path(cid, &[]))
     }
 
-    pub(crate) fn check_path(&self, root: &Cid, names: &[Bytes]) -> Result<(), Blocked> {
+    pub(crate) fn check_path(&self, root: &Cid, names: &[Bytes]) -> Result<(), BlockedContent> {
         self.check(format_args!("this path below {root}"), |lists| lists.of_path(root, names))
     }
 
     /// Checks `/ipns/NAME/a/b`, extended by the names `below`. Any other path passes.
-    pub(crate) fn check_name(&self, path: &str, below: &[Bytes]) -> Result<(), Blocked> {
+    pub(crate) fn check_name(&self, path: &str, below: &[Bytes]) -> Result<(), BlockedContent> {
         let Some(named) = path.strip_prefix("/ipns/") else { return Ok(()) };
         let (name, rest) = named.split_once('/').unwrap_or((named, ""));
         // Any root will do to normalise the path.
@@ -48,8 +48,8 @@ impl ReadFilter {
         self.check(format_args!("this path below /ipns/{name}"), |lists| lists.of_name(name, &names))
     }
 
-    fn check(&self, subject: impl Display, find: impl FnOnce(&Denylists) -> Option<Denial>) -> Result<(), Blocked> {
+    fn check(&self, subject: impl Display, find: impl FnOnce(&DenylistSet) -> Option<DenylistMatch>) -> Result<(), BlockedContent> {
         let denial = self.0.as_ref().and_then(|denylist| find(&denylist.current()));
-        denial.map_or(Ok(()), |_| Err(Blocked { subject: subject.to_string() }))
+        denial.map_or(Ok(()), |_| Err(BlockedContent { subject: subject.to_string() }))
     }
 }

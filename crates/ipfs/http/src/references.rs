@@ -9,29 +9,29 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Router};
-use blockraft_catalog::{Label, Reference, ReferencePage, Reserved, Target};
+use blockraft_catalog::{Label, Reference, ReferencePage, Reserved, ReferenceTarget};
 use blockraft_node::{Consistency, Node, Owner, ReadError};
 use serde_json::{Value, json};
 
 use crate::caller::Caller;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::json::json as answer;
-use crate::served::Served;
+use crate::served::HandlerState;
 
-pub(crate) fn routes() -> Router<Arc<Served>> {
+pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new().route("/references", get(list))
 }
 
 /// A page behind the name in the parameter `after`. A page may be empty without being the last.
 async fn list(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Extension(caller): Extension<Caller>,
     RawQuery(query): RawQuery,
-) -> Result<Response, Failure> {
+) -> Result<Response, RpcError> {
     let query = query.unwrap_or_default();
     let after = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "after");
     let after = after.map(|(_, name)| Label::new(name)).transpose();
-    let after = after.map_err(|error| Failure::bad_request(error.to_string()))?;
+    let after = after.map_err(|error| RpcError::bad_request(error.to_string()))?;
     let page = match caller.owner() {
         Some(owner) => granted(&served.node, owner, after.as_ref()).await?,
         None => served.node.references(String::new(), after, PAGE, Consistency::default()).await?.value,
@@ -55,22 +55,22 @@ async fn list(
 
 /// The targets of a reference, the current one first. To an owner, the references of others don't exist.
 pub(crate) async fn history(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Path(name): Path<String>,
     Extension(caller): Extension<Caller>,
     RawQuery(query): RawQuery,
-) -> Result<Response, Failure> {
-    let (node, name) = (&served.node, Label::new(name).map_err(|error| Failure::bad_request(error.to_string()))?);
+) -> Result<Response, RpcError> {
+    let (node, name) = (&served.node, Label::new(name).map_err(|error| RpcError::bad_request(error.to_string()))?);
     let mut found = node.reference(name.clone(), Consistency::default()).await?.value;
     if let Some(owner) = caller.owner() {
         let record = node.owner(owner, Consistency::Local).await?.value;
         found = found.filter(|_| record.is_some_and(|record| record.references.contains(&name)));
     }
     let Some(reference) = found.filter(|_| !Reserved::covers(name.as_str())) else {
-        return Ok(answer(StatusCode::NOT_FOUND, &Failure::new("there is no such reference").to_json()));
+        return Ok(answer(StatusCode::NOT_FOUND, &RpcError::new("there is no such reference").to_json()));
     };
     if query.is_some_and(|query| !query.is_empty()) {
-        return Err(Failure::bad_request("GET takes no parameters; use PUT to change the reference"));
+        return Err(RpcError::bad_request("GET takes no parameters; use PUT to change the reference"));
     }
     let mut times = BTreeMap::new();
     if let Some(name) = name.times_reference() {
@@ -78,7 +78,7 @@ pub(crate) async fn history(
         times.extend(records.filter_map(|(record, _)| record.record::<(u64, u64)>().ok()));
     }
     let mut versions = Vec::new();
-    for (Target(cid), index) in targets(reference) {
+    for (ReferenceTarget(cid), index) in targets(reference) {
         let pins = node.pin_set().of(&cid).await?;
         // A CID is enough to read content, and the reference may have belonged to another owner.
         let is_foreign = caller.owner().is_some_and(|owner| pins.iter().all(|pin| pin.owner.as_ref() != Some(owner)));
@@ -100,7 +100,7 @@ pub(crate) async fn history(
 }
 
 /// Each target with the log index that set it.
-fn targets(reference: Reference) -> Vec<(Target, u64)> {
+fn targets(reference: Reference) -> Vec<(ReferenceTarget, u64)> {
     let all = once((reference.target, reference.set)).chain(reference.history);
     all.map(|(target, set)| (target, set.index.0)).collect()
 }

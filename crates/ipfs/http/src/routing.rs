@@ -21,24 +21,24 @@ use blockraft_node::{Consistency, Node, ReadError};
 use serde_json::{Value, json};
 
 use crate::caller::Caller;
-use crate::gateway::origin::Origin;
+use crate::gateway::origin::RequestOrigin;
 use crate::gateway::record;
 use crate::gateway_url::GatewayUrl;
-use crate::routing::asker::Asker;
+use crate::routing::asker::RoutingClient;
 use crate::routing::filters::passes;
-use crate::served::Served;
-use crate::visibility::Visibility;
+use crate::served::HandlerState;
+use crate::visibility::BlockVisibility;
 
 pub(crate) use gateways::announce;
 
-pub(crate) fn routes() -> Router<Arc<Served>> {
+pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new()
         .route("/routing/v1/providers/{cid}", get(providers))
         .route("/routing/v1/ipns/{name}", get(record::routed))
 }
 
 async fn providers(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Path(cid): Path<String>,
     Extension(caller): Extension<Caller>,
     request: Parts,
@@ -49,7 +49,7 @@ async fn providers(
             return (StatusCode::BAD_REQUEST, format!("{cid:?} is not a valid CID: {error}\n")).into_response();
         }
     };
-    let is_visible = match Visibility::of(&served, &request).includes_root(&served, &cid).await {
+    let is_visible = match BlockVisibility::of(&served, &request).includes_root(&served, &cid).await {
         Ok(is_visible) => is_visible,
         Err(error) => return unavailable(&error),
     };
@@ -64,7 +64,7 @@ async fn providers(
     };
     let gateways = if is_here { reachable(&served, &caller, &request).await } else { Vec::new() };
     let query = request.uri.query().unwrap_or_default();
-    let asker = Asker::of(&caller, &request);
+    let asker = RoutingClient::of(&caller, &request);
     let peer = if is_here { bitswap::provider(&served.node, &cid, asker, query).await } else { None };
     let providers = gateways.iter().filter_map(|(peer_id, url)| provider(peer_id, url, query)).chain(peer);
     let accepts = |value: &str| value.contains(LINES);
@@ -91,12 +91,12 @@ async fn has(node: &Node, name: Multihash) -> Result<bool, ReadError> {
 }
 
 /// The gateways that the client can use, with their peer ids. This node's is the first.
-async fn reachable(served: &Served, caller: &Caller, request: &Parts) -> Vec<(String, GatewayUrl)> {
+async fn reachable(served: &HandlerState, caller: &Caller, request: &Parts) -> Vec<(String, GatewayUrl)> {
     // The node itself may know a private address only.
     let is_known = matches!(caller, Caller::Local) || served.config.gateway_url.is_some();
-    let used = Origin::of(request, served).filter(|_| !is_known);
+    let used = RequestOrigin::of(request, served).filter(|_| !is_known);
     let own = used.map(|used| GatewayUrl::of(&used.authority, used.has_tls)).or_else(|| gateways::own(served));
-    let Asker { is_near, is_trusted } = Asker::of(caller, request);
+    let RoutingClient { is_near, is_trusted } = RoutingClient::of(caller, request);
     let others = gateways::others(served).await.into_iter();
     let others = others.filter(|other| if other.url.is_loopback() { is_near } else { other.is_open || is_trusted });
     own.map(|own| (served.peer_id(), own)).into_iter().chain(others.map(|other| (other.peer_id, other.url))).collect()

@@ -17,8 +17,8 @@ use tokio::time::timeout;
 use crate::caller::Caller;
 use crate::connections::patience::ARGUMENT_PATIENCE;
 use crate::gateway::headers::disposition;
-use crate::served::Served;
-use crate::token::Scope;
+use crate::served::HandlerState;
+use crate::token::TokenScope;
 
 mod about;
 mod add;
@@ -68,39 +68,39 @@ mod uploaded_names;
 #[cfg(test)]
 mod tests;
 
-use call::Call;
-use deadline::Deadline;
-use failure::Failure;
-use options::{COMMANDS, Signature};
-use query::Query;
+use call::RpcCall;
+use deadline::RequestDeadline;
+use failure::RpcError;
+use options::{COMMANDS, CommandSignature};
+use query::RpcQuery;
 use upload::drain_refused;
 
-pub(crate) fn routes() -> Router<Arc<Served>> {
+pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new().route("/api/v0/{*command}", any(answer))
 }
 
 async fn answer(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Extension(caller): Extension<Caller>,
     Path(path): Path<String>,
     request: Request<Body>,
 ) -> Response {
     let (parts, body) = request.into_parts();
     let (command, argument) = guard::command_in(&path);
-    let mut query = Query::parse(parts.uri.query().unwrap_or_default());
+    let mut query = RpcQuery::parse(parts.uri.query().unwrap_or_default());
     if let Some(argument) = argument {
         query = std::iter::once(("arg", argument.as_bytes())).chain(query.pairs()).collect();
     }
     let lacks_swarm = served.node.swarm().is_none() && counterparts::needs_swarm(command);
     // Every client may learn what to do instead.
-    let scope = if lacks_swarm { Scope::Read } else { guard::scope_of(command) };
+    let scope = if lacks_swarm { TokenScope::Read } else { guard::scope_of(command) };
     let record = audit::begin(&parts, &caller, command, &query);
     if let Some(refusal) = guard::refusal(&parts, &caller, command, scope) {
         crate::audit::end(&record, refusal.status());
         drain_refused(&parts.headers, body).await;
         return refusal;
     }
-    let call = Call::new(served, caller, record.clone(), query, Request::from_parts(parts, body));
+    let call = RpcCall::new(served, caller, record.clone(), query, Request::from_parts(parts, body));
     let rest = call.body.clone();
     let file_name = call.query.text("filename").map(str::to_owned);
     let ignored = COMMANDS.get(command).and_then(|signature| signature.ignored(&call.query));
@@ -126,18 +126,18 @@ async fn answer(
     response
 }
 
-async fn admit(command: &str, mut call: Call, lacks_swarm: bool) -> Result<Response, Failure> {
+async fn admit(command: &str, mut call: RpcCall, lacks_swarm: bool) -> Result<Response, RpcError> {
     let Some(signature) = COMMANDS.get(command).filter(|_| !lacks_swarm) else {
         return Ok(counterparts::refusal(command).unwrap_or_else(unknown));
     };
     call.query = signature.admit(&call.query)?;
-    call.deadline = Deadline::after(call.query.timeout()?);
+    call.deadline = RequestDeadline::after(call.query.timeout()?);
     call.deadline.clone().bound(run(command, signature, call)).await
 }
 
-async fn run(command: &str, signature: &Signature, call: Call) -> Result<Response, Failure> {
+async fn run(command: &str, signature: &CommandSignature, call: RpcCall) -> Result<Response, RpcError> {
     let call = if takes_list(command) {
-        let late = |_| Failure::too_slow(format!("the arguments didn't arrive within {ARGUMENT_PATIENCE:?}"));
+        let late = |_| RpcError::too_slow(format!("the arguments didn't arrive within {ARGUMENT_PATIENCE:?}"));
         timeout(ARGUMENT_PATIENCE, call.with_sent_arguments()).await.map_err(late)??
     } else {
         call

@@ -17,16 +17,16 @@ use crate::access::first_token::FirstToken;
 use crate::active_denylist::ActiveDenylist;
 use crate::add_defaults::AddDefaults;
 use crate::api_origin::ApiOrigin;
-use crate::bandwidth::Bandwidth;
+use crate::bandwidth::BandwidthMeter;
 use crate::connections::trusted_proxy::TrustedProxy;
 use crate::denylist::Denylist;
 use crate::directory_cache::DirectoryCache;
 use crate::gateway_url::GatewayUrl;
-use crate::hosts::Hosts;
-use crate::pinning::filling::Filling;
+use crate::hosts::VirtualHosts;
+use crate::pinning::filling::ActivePins;
 use crate::response_timeouts::ResponseTimeouts;
-use crate::tls::Tls;
-use crate::traffic::Traffic;
+use crate::tls::TlsCertificate;
+use crate::traffic::TrafficMetrics;
 
 /// Where the server listens, and how it names itself.
 #[derive(Clone, Debug)]
@@ -52,7 +52,7 @@ pub struct HttpConfig {
     /// Content that the gateway and the RPC refuse, until [`Server::denylist`](crate::Server::denylist) replaces them.
     pub denylist: Denylist,
     /// The certificate for addresses that other machines can reach.
-    pub tls: Option<Tls>,
+    pub tls: Option<TlsCertificate>,
     /// Whether all clients may read through the gateway and its routing. Otherwise, clients on other machines need a
     /// token.
     pub public_reads: bool,
@@ -66,7 +66,7 @@ pub struct HttpConfig {
     /// Whether programs on this machine need a token even before the cluster has one. Afterwards they always do.
     pub tokens_on_loopback: bool,
     /// The host names of web sites, and the domains with a subdomain for each root.
-    pub hosts: Hosts,
+    pub hosts: VirtualHosts,
     /// Whether web pages of all origins may read the gateway's answers. No further client gets an answer.
     pub cors: bool,
     /// The address of the gateway in answers about routing, if clients don't use the bound one.
@@ -82,19 +82,19 @@ pub struct HttpConfig {
 
 /// What every handler works with.
 #[derive(Debug)]
-pub(crate) struct Served {
+pub(crate) struct HandlerState {
     pub(crate) node: Node,
     pub(crate) config: HttpConfig,
     /// The list in force. The one in `config` is empty.
     pub(crate) denylist: ActiveDenylist,
     /// The hosts in force. Those in `config` are empty.
-    pub(crate) hosts: RwLock<watch::Receiver<Arc<Hosts>>>,
+    pub(crate) hosts: RwLock<watch::Receiver<Arc<VirtualHosts>>>,
     pub(crate) member_names: watch::Sender<BTreeMap<NodeId, String>>,
     /// Whether the gateway's address speaks TLS.
     pub(crate) has_tls_at_gateway: bool,
     pub(crate) directories: DirectoryCache,
     /// The pins of the Pinning Service API that this node works on.
-    pub(crate) filling: Filling,
+    pub(crate) filling: ActivePins,
     /// The turn to walk from a block up to its pins, for a client without a token.
     pub(crate) walk: tokio::sync::Mutex<()>,
     /// When the last successful linearizable token check began. The replica has all revocations from before then.
@@ -102,13 +102,13 @@ pub(crate) struct Served {
     pub(crate) first_token: FirstToken,
     /// The number of answers with status 429.
     pub(crate) overloads: Arc<AtomicU64>,
-    pub(crate) traffic: Arc<Traffic>,
+    pub(crate) traffic: Arc<TrafficMetrics>,
     /// The rates of blocks from and to the IPFS network.
-    pub(crate) bandwidth: Mutex<Bandwidth>,
+    pub(crate) bandwidth: Mutex<BandwidthMeter>,
 }
 
-impl Served {
-    pub(crate) fn hosts(&self) -> Arc<Hosts> {
+impl HandlerState {
+    pub(crate) fn hosts(&self) -> Arc<VirtualHosts> {
         Arc::clone(&self.hosts.read().borrow())
     }
 
@@ -156,7 +156,7 @@ impl HttpConfig {
             insecure: false,
             allow_plaintext: false,
             tokens_on_loopback: false,
-            hosts: Hosts::default(),
+            hosts: VirtualHosts::default(),
             cors: false,
             gateway_url: None,
             api_origins: Vec::new(),

@@ -12,38 +12,38 @@ use blockraft_types::NodeId;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use crate::access::{Audience, guarded};
+use crate::access::{RouteAudience, guarded};
 use crate::active_denylist::ActiveDenylist;
 use crate::api_origin::admitting;
-use crate::bandwidth::Bandwidth;
-use crate::caller::Reach;
-use crate::connections::Door;
-use crate::connections::admission::{self, Purpose, Slots};
-use crate::connections::buffering::Buffers;
-use crate::connections::drain::Drain;
-use crate::hosts::Hosts;
+use crate::bandwidth::BandwidthMeter;
+use crate::caller::AddressScope;
+use crate::connections::ListenerKind;
+use crate::connections::admission::{self, RoutePurpose, RequestSlots};
+use crate::connections::buffering::ResponseBuffers;
+use crate::connections::drain::ConnectionDrain;
+use crate::hosts::VirtualHosts;
 use crate::no_quorum::with_verdict;
 use crate::position::{carried, told};
-use crate::served::{HttpConfig, Served};
+use crate::served::{HttpConfig, HandlerState};
 use crate::settings_gate::gated;
-use crate::traffic::Route;
+use crate::traffic::RouteGroup;
 use crate::{connections, console, cors, gateway, health, metrics, overview, page, pinning, references, routing, rpc};
 
 /// A server with bound addresses.
 #[derive(Debug)]
 pub struct Server {
-    served: Arc<Served>,
-    buffers: Buffers,
-    drain: Drain,
-    api: Option<Listener>,
-    gateway: Option<Listener>,
+    served: Arc<HandlerState>,
+    buffers: ResponseBuffers,
+    drain: ConnectionDrain,
+    api: Option<BoundListener>,
+    gateway: Option<BoundListener>,
 }
 
 /// A bound address, and the machines that can reach the address.
 #[derive(Debug)]
-struct Listener {
+struct BoundListener {
     socket: TcpListener,
-    reach: Reach,
+    reach: AddressScope,
 }
 
 impl Server {
@@ -54,7 +54,7 @@ impl Server {
     /// An address is taken, or other machines could connect without TLS and the configuration doesn't allow plain HTTP.
     /// Or the configuration both demands tokens and does without, or opens the RPC to the gateway's origin.
     pub async fn bind(node: Node, config: HttpConfig) -> io::Result<Self> {
-        Self::bind_as(node, config, |address| Reach::of(address.ip())).await
+        Self::bind_as(node, config, |address| AddressScope::of(address.ip())).await
     }
 
     /// [`bind`](Self::bind) with a denylist that others obey too.
@@ -67,14 +67,14 @@ impl Server {
             let refusal = "a server has one denylist: leave HttpConfig::denylist empty";
             return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
         }
-        Self::bind_with(node, config, denylist, |address| Reach::of(address.ip())).await
+        Self::bind_with(node, config, denylist, |address| AddressScope::of(address.ip())).await
     }
 
-    /// [`bind`](Self::bind) with another rule for [`Reach`].
+    /// [`bind`](Self::bind) with another rule for [`AddressScope`].
     pub(crate) async fn bind_as(
         node: Node,
         mut config: HttpConfig,
-        reach: impl Fn(SocketAddr) -> Reach,
+        reach: impl Fn(SocketAddr) -> AddressScope,
     ) -> io::Result<Self> {
         let denylist = ActiveDenylist::new(std::mem::take(&mut config.denylist));
         Self::bind_with(node, config, denylist, reach).await
@@ -84,7 +84,7 @@ impl Server {
         node: Node,
         mut config: HttpConfig,
         denylist: ActiveDenylist,
-        reach: impl Fn(SocketAddr) -> Reach,
+        reach: impl Fn(SocketAddr) -> AddressScope,
     ) -> io::Result<Self> {
         if config.insecure && config.tokens_on_loopback {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "insecure contradicts tokens_on_loopback"));
@@ -94,14 +94,14 @@ impl Server {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
         }
         let allowed = config.tls.is_some() || config.allow_plaintext || config.insecure;
-        let listen = async |address: Option<SocketAddr>| -> io::Result<Option<Listener>> {
+        let listen = async |address: Option<SocketAddr>| -> io::Result<Option<BoundListener>> {
             let Some(address) = address else { return Ok(None) };
             let reach = reach(address);
-            if reach == Reach::Elsewhere && !allowed {
+            if reach == AddressScope::Elsewhere && !allowed {
                 let refusal = format!("{address} isn't a loopback address, and needs a certificate");
                 return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
             }
-            Ok(Some(Listener { socket: TcpListener::bind(address).await?, reach }))
+            Ok(Some(BoundListener { socket: TcpListener::bind(address).await?, reach }))
         };
         let (api, gateway) = (listen(config.api).await?, listen(config.gateway).await?);
         if let (Some(api), Some(gateway)) = (&api, &gateway)
@@ -116,10 +116,10 @@ impl Server {
             let refusal = "every stored page could call the RPC: remove the gateway's origin from http_api_origins";
             return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
         }
-        let is_for_others = gateway.as_ref().is_some_and(|gateway| gateway.reach == Reach::Elsewhere);
-        let buffers = Buffers::new(node.memory_budget().clone());
+        let is_for_others = gateway.as_ref().is_some_and(|gateway| gateway.reach == AddressScope::Elsewhere);
+        let buffers = ResponseBuffers::new(node.memory_budget().clone());
         Ok(Self {
-            served: Arc::new(Served {
+            served: Arc::new(HandlerState {
                 node,
                 denylist,
                 hosts: watch::channel(Arc::new(std::mem::take(&mut config.hosts))).1.into(),
@@ -133,10 +133,10 @@ impl Server {
                 first_token: Default::default(),
                 overloads: Arc::default(),
                 traffic: Arc::default(),
-                bandwidth: Bandwidth::since(Instant::now()).into(),
+                bandwidth: BandwidthMeter::since(Instant::now()).into(),
             }),
             buffers,
-            drain: Drain::default(),
+            drain: ConnectionDrain::default(),
             api,
             gateway,
         })
@@ -161,7 +161,7 @@ impl Server {
     }
 
     /// Makes the gateway go by the latest of `hosts`, in place of those of the configuration.
-    pub fn follow_hosts(&self, hosts: watch::Receiver<Arc<Hosts>>) {
+    pub fn follow_hosts(&self, hosts: watch::Receiver<Arc<VirtualHosts>>) {
         *self.served.hosts.write() = hosts;
     }
 
@@ -173,7 +173,7 @@ impl Server {
 
     /// The handle for a graceful shutdown. Only for `blockraft-server`, which drains before it stops the node.
     #[must_use]
-    pub fn drain(&self) -> Drain {
+    pub fn drain(&self) -> ConnectionDrain {
         self.drain.clone()
     }
 
@@ -182,13 +182,13 @@ impl Server {
         let [api, gateway] = [self.api_routes(), self.gateway_routes()].map(|routes| told(routes, &self.served));
         let api = admitting(api, &self.served.config.api_origins);
         let traffic = &self.served.traffic;
-        let (api, gateway) = (traffic.around(api, Route::at_api), traffic.around(gateway, |_| Route::Gateway));
-        let checks = traffic.around(self.gateway_checks(), |_| Route::Other);
+        let (api, gateway) = (traffic.around(api, RouteGroup::at_api), traffic.around(gateway, |_| RouteGroup::Gateway));
+        let checks = traffic.around(self.gateway_checks(), |_| RouteGroup::Other);
         let gateway = gateway::health::with_checks(gateway, checks, &self.served);
         let (config, drain) = (&self.served.config, self.drain.clone());
-        let serve = async |listener: Option<Listener>, router: Router| {
-            if let Some(Listener { socket, reach }) = listener {
-                let door = Door::new(reach, config, self.served.node.memory_budget().clone());
+        let serve = async |listener: Option<BoundListener>, router: Router| {
+            if let Some(BoundListener { socket, reach }) = listener {
+                let door = ListenerKind::new(reach, config, self.served.node.memory_budget().clone());
                 connections::serve(socket, door, router, drain.clone()).await;
             }
             std::future::pending::<()>().await;
@@ -202,13 +202,13 @@ impl Server {
     }
 
     fn api_routes(&self) -> Router {
-        let reach = self.api.as_ref().map_or(Reach::Loopback, |api| api.reach);
+        let reach = self.api.as_ref().map_or(AddressScope::Loopback, |api| api.reach);
         // Health and metrics have their own slots, so they respond under any load. The page holds no data, and asks for a
         // token where one is needed.
         let (probes, users) =
-            (|| Slots::new(&self.served, Purpose::Probes), || Slots::new(&self.served, Purpose::Users));
+            (|| RequestSlots::new(&self.served, RoutePurpose::Probes), || RequestSlots::new(&self.served, RoutePurpose::Users));
         let open = self.ready(health::routes(), &probes()).merge(self.ready(page::routes(), &users()));
-        let open = guarded(open, &self.served, reach, Audience::Everybody);
+        let open = guarded(open, &self.served, reach, RouteAudience::Everybody);
         // All routes that owners may use share their slots, so that an owner has one share of the connections too.
         let shared = users();
         let closed = self
@@ -216,31 +216,31 @@ impl Server {
             .merge(self.ready(metrics::routes(), &probes()))
             .merge(self.ready(overview::routes().merge(console::routes()), &users()));
         let pins = self.ready(self.at_api(pinning::routes()), &shared);
-        let pins = guarded(pins, &self.served, reach, Audience::Holders);
-        open.merge(guarded(closed, &self.served, reach, Audience::Holders)).merge(pinning::explained(pins))
+        let pins = guarded(pins, &self.served, reach, RouteAudience::Holders);
+        open.merge(guarded(closed, &self.served, reach, RouteAudience::Holders)).merge(pinning::explained(pins))
     }
 
     /// Lets requests demand a position, and explains the failures that a missing quorum causes.
-    fn at_api(&self, routes: Router<Arc<Served>>) -> Router<Arc<Served>> {
+    fn at_api(&self, routes: Router<Arc<HandlerState>>) -> Router<Arc<HandlerState>> {
         with_verdict(carried(routes, &self.served), &self.served.node)
     }
 
     fn gateway_routes(&self) -> Router {
-        let reach = self.gateway.as_ref().map_or(Reach::Loopback, |gateway| gateway.reach);
+        let reach = self.gateway.as_ref().map_or(AddressScope::Loopback, |gateway| gateway.reach);
         let routes = gateway::by_host(gateway::routes().merge(routing::routes()), &self.served);
-        let routes = self.ready(carried(routes, &self.served), &Slots::new(&self.served, Purpose::Users));
-        let routes = gated(guarded(routes, &self.served, reach, Audience::Readers), self.served.node.clone());
+        let routes = self.ready(carried(routes, &self.served), &RequestSlots::new(&self.served, RoutePurpose::Users));
+        let routes = gated(guarded(routes, &self.served, reach, RouteAudience::Readers), self.served.node.clone());
         cors::readable(routes, &self.served.config)
     }
 
     fn gateway_checks(&self) -> Router {
-        let reach = self.gateway.as_ref().map_or(Reach::Loopback, |gateway| gateway.reach);
-        let checks = self.ready(health::routes(), &Slots::new(&self.served, Purpose::Probes));
-        guarded(checks, &self.served, reach, Audience::Everybody)
+        let reach = self.gateway.as_ref().map_or(AddressScope::Loopback, |gateway| gateway.reach);
+        let checks = self.ready(health::routes(), &RequestSlots::new(&self.served, RoutePurpose::Probes));
+        guarded(checks, &self.served, reach, RouteAudience::Everybody)
     }
 
     /// Gives routes the shared state, and makes their requests take `slots`.
-    fn ready(&self, routes: Router<Arc<Served>>, slots: &Arc<Slots>) -> Router {
+    fn ready(&self, routes: Router<Arc<HandlerState>>, slots: &Arc<RequestSlots>) -> Router {
         admission::bounded(self.buffers.around(routes.with_state(Arc::clone(&self.served))), slots)
     }
 }

@@ -6,8 +6,8 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_files::{BlockAccess, Content, open};
 
 use crate::gateway::fallback::SiteFiles;
-use crate::gateway::redirects::{Destination, Redirects, redirects_mistakes};
-use crate::gateway::refusal::Refusal;
+use crate::gateway::redirects::{RedirectTarget, RedirectRules, redirects_mistakes};
+use crate::gateway::refusal::GatewayError;
 
 /// Whether `root` is a symbolic link, whose text a site would serve. False if the root can't be read.
 pub async fn is_symbolic_link<A: BlockAccess>(access: &A, root: &Cid) -> bool {
@@ -35,7 +35,7 @@ async fn check<A: BlockAccess + Clone>(site: &SiteFiles<'_, A>, mistakes: &mut V
         }
     };
     mistakes.extend(redirects_mistakes(text.as_bytes()));
-    let Ok(rules) = Redirects::parse(&text) else { return Ok(()) };
+    let Ok(rules) = RedirectRules::parse(&text) else { return Ok(()) };
     let mut checked = BTreeSet::new();
     for (line, destination) in rules.fixed_destinations() {
         if !checked.insert((destination.to.clone(), destination.status.as_u16())) {
@@ -54,9 +54,9 @@ async fn check<A: BlockAccess + Clone>(site: &SiteFiles<'_, A>, mistakes: &mut V
 /// Fails if the gateway can't serve a destination, or would redirect to it endlessly.
 async fn visit<A: BlockAccess + Clone>(
     site: &SiteFiles<'_, A>,
-    rules: &Redirects<'_>,
-    destination: &Destination,
-) -> Result<(), Refusal> {
+    rules: &RedirectRules<'_>,
+    destination: &RedirectTarget,
+) -> Result<(), GatewayError> {
     let path = site.page(destination).await?;
     let Err(mut refusal) = site.open(&path).await else { return Ok(()) };
     if destination.status.is_redirection() && refusal.is_about_a_name() {
@@ -70,7 +70,7 @@ async fn visit<A: BlockAccess + Clone>(
 }
 
 /// The text of a refusal; as the error if it says nothing about the site.
-fn mistake(refusal: Refusal) -> Result<String, String> {
+fn mistake(refusal: GatewayError) -> Result<String, String> {
     if refusal.is_about_a_block() { Err(refusal.text) } else { Ok(refusal.text) }
 }
 

@@ -13,11 +13,11 @@ use x509_parser::parse_x509_certificate;
 
 /// A certificate with its key. Clones share the newest certificate.
 #[derive(Clone)]
-pub struct Tls {
-    newest: Arc<RwLock<Shown>>,
+pub struct TlsCertificate {
+    newest: Arc<RwLock<ActiveCertificate>>,
 }
 
-struct Shown {
+struct ActiveCertificate {
     config: Arc<ServerConfig>,
     end: Option<i64>,
 }
@@ -37,7 +37,7 @@ pub enum TlsError {
     Pair(#[from] rustls::Error),
 }
 
-impl Tls {
+impl TlsCertificate {
     /// Takes a chain of certificates and the key, as PEM.
     ///
     /// # Errors
@@ -68,13 +68,13 @@ impl Tls {
     }
 }
 
-impl fmt::Debug for Tls {
+impl fmt::Debug for TlsCertificate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Tls").finish_non_exhaustive()
     }
 }
 
-fn read(certificate: &str, key: &str) -> Result<Shown, TlsError> {
+fn read(certificate: &str, key: &str) -> Result<ActiveCertificate, TlsError> {
     let chain: Result<Vec<CertificateDer<'static>>, pem::Error> =
         CertificateDer::pem_slice_iter(certificate.as_bytes()).collect();
     let chain = chain.map_err(TlsError::Certificate)?;
@@ -92,7 +92,7 @@ fn read(certificate: &str, key: &str) -> Result<Shown, TlsError> {
     let builder = builder.with_safe_default_protocol_versions()?.with_no_client_auth();
     let mut config = builder.with_single_cert(chain, key)?;
     config.alpn_protocols = vec![HTTP_2.to_vec(), b"http/1.1".to_vec()];
-    Ok(Shown { config: Arc::new(config), end })
+    Ok(ActiveCertificate { config: Arc::new(config), end })
 }
 
 /// The name of HTTP/2 in a handshake.

@@ -1,3 +1,3 @@
 //! Tokens for clients on other machines. The node keeps their records.
 
-pub use blockraft_node::token::{BadTokenName, ParseScopeError, Scope, TOKENS, Token, TokenName, USAGES, Usage};
+pub use blockraft_node::token::{BadTokenName, ParseScopeError, TokenScope, TOKENS, Token, TokenName, USAGES, TokenUsage};

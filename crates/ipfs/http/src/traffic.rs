@@ -9,18 +9,18 @@ use axum::http::StatusCode;
 use axum::http::header::HOST;
 use axum::http::uri::Authority;
 use axum::middleware::{Next, from_fn};
-use blockraft_node::internal::Log;
+use blockraft_node::internal::RequestLog;
 use tokio::time::Instant;
 
-use crate::audit::{self, Logged};
+use crate::audit::{self, RequestLogRecord};
 
-/// The counters of a server, for each [`Route`].
+/// The counters of a server, for each [`RouteGroup`].
 #[derive(Debug, Default)]
-pub(crate) struct Traffic([Counters; ROUTES.len()]);
+pub(crate) struct TrafficMetrics([RouteCounters; ROUTES.len()]);
 
 /// A group of routes. No text of a client becomes a label.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Route {
+pub(crate) enum RouteGroup {
     Gateway,
     Rpc,
     Pins,
@@ -28,7 +28,7 @@ pub(crate) enum Route {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Counters {
+pub(crate) struct RouteCounters {
     /// Requests for each of [`STATUSES`].
     pub(crate) statuses: [AtomicU64; STATUSES.len()],
     /// Requests for each of [`SECONDS`], and longer ones.
@@ -37,27 +37,27 @@ pub(crate) struct Counters {
 }
 
 /// A request, which is counted when dropped.
-struct Pending<'a> {
-    counters: &'a Counters,
+struct RequestTimer<'a> {
+    counters: &'a RouteCounters,
     begun: Instant,
     status: Option<StatusCode>,
 }
 
-impl Traffic {
-    pub(crate) fn around(self: &Arc<Self>, router: Router, route_of: fn(&str) -> Route) -> Router {
+impl TrafficMetrics {
+    pub(crate) fn around(self: &Arc<Self>, router: Router, route_of: fn(&str) -> RouteGroup) -> Router {
         let traffic = Arc::clone(self);
         router.layer(from_fn(move |mut request: Request, next: Next| {
             let traffic = Arc::clone(&traffic);
             async move {
                 let (method, path) = (request.method(), request.uri().path());
-                let pending = Pending { counters: traffic.of(route_of(path)), begun: Instant::now(), status: None };
-                let record = audit::begin(Log::Requests, request.extensions(), || format!("{method} {path}"));
+                let pending = RequestTimer { counters: traffic.of(route_of(path)), begun: Instant::now(), status: None };
+                let record = audit::begin(RequestLog::Requests, request.extensions(), || format!("{method} {path}"));
                 if record.is_on() {
                     // HTTP/2 has the host in the URI.
                     let host = request.headers().get(HOST).and_then(|host| host.to_str().ok());
                     record
                         .at_host(host.or_else(|| request.uri().authority().map(Authority::as_str)).unwrap_or_default());
-                    request.extensions_mut().insert(Logged(record.clone()));
+                    request.extensions_mut().insert(RequestLogRecord(record.clone()));
                 }
                 let response = next.run(request).await;
                 pending.end(response.status());
@@ -67,12 +67,12 @@ impl Traffic {
         }))
     }
 
-    pub(crate) const fn of(&self, route: Route) -> &Counters {
+    pub(crate) const fn of(&self, route: RouteGroup) -> &RouteCounters {
         &self.0[route as usize]
     }
 }
 
-impl Route {
+impl RouteGroup {
     pub(crate) fn at_api(path: &str) -> Self {
         match path.split('/').nth(1) {
             Some("api") => Self::Rpc,
@@ -82,13 +82,13 @@ impl Route {
     }
 }
 
-impl Pending<'_> {
+impl RequestTimer<'_> {
     fn end(mut self, status: StatusCode) {
         self.status = Some(status);
     }
 }
 
-impl Drop for Pending<'_> {
+impl Drop for RequestTimer<'_> {
     fn drop(&mut self) {
         let time = self.begun.elapsed();
         let class = self.status.map_or(0, |status| usize::from(status.as_u16() / 100).clamp(2, 5) - 1);
@@ -98,8 +98,8 @@ impl Drop for Pending<'_> {
     }
 }
 
-pub(crate) const ROUTES: [(Route, &str); 4] =
-    [(Route::Gateway, "gateway"), (Route::Rpc, "rpc"), (Route::Pins, "pins"), (Route::Other, "other")];
+pub(crate) const ROUTES: [(RouteGroup, &str); 4] =
+    [(RouteGroup::Gateway, "gateway"), (RouteGroup::Rpc, "rpc"), (RouteGroup::Pins, "pins"), (RouteGroup::Other, "other")];
 
 /// The first is for requests that ended before their answer.
 pub(crate) const STATUSES: [&str; 5] = ["none", "2xx", "3xx", "4xx", "5xx"];

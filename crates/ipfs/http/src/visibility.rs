@@ -6,25 +6,25 @@ use blockraft_catalog::PinRoot;
 use blockraft_node::ReadError;
 
 use crate::caller::Caller;
-use crate::served::Served;
+use crate::served::HandlerState;
 
 /// The blocks that a request may read, unless the denylist has them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Visibility {
+pub(crate) enum BlockVisibility {
     All,
     /// The blocks under pins that are marked for sharing.
     Shared,
 }
 
-impl Visibility {
+impl BlockVisibility {
     /// For a request whose client chooses the root.
-    pub(crate) fn of(served: &Served, request: &Parts) -> Self {
+    pub(crate) fn of(served: &HandlerState, request: &Parts) -> Self {
         let has_token = matches!(request.extensions.get(), Some(Caller::Holder(..)));
         if served.config.public_shared && !has_token { Self::Shared } else { Self::All }
     }
 
     /// Only the node's own replica is asked, so a refused client causes no work for the leader.
-    pub(crate) async fn includes(self, served: &Served, name: Multihash) -> Result<bool, ReadError> {
+    pub(crate) async fn includes(self, served: &HandlerState, name: Multihash) -> Result<bool, ReadError> {
         match self {
             Self::All => Ok(true),
             Self::Shared => {
@@ -36,7 +36,7 @@ impl Visibility {
     }
 
     /// An identity CID needs a mark too: otherwise, anybody could make the gateway serve a page of their own.
-    pub(crate) async fn includes_root(self, served: &Served, root: &Cid) -> Result<bool, ReadError> {
+    pub(crate) async fn includes_root(self, served: &HandlerState, root: &Cid) -> Result<bool, ReadError> {
         // Clients probe a gateway with the empty one.
         let is_probe = matches!(root.target(), CidTarget::Inline(bytes) if bytes.is_empty());
         Ok(self == Self::All || is_probe || self.includes(served, PinRoot::for_cid(root).vertex().multihash).await?)

@@ -1,10 +1,10 @@
-//! Background tasks for pins, written as futures over a [`Host`]. The crate has no runtime or clock of its own, so a
+//! Background tasks for pins, written as futures over a [`PinKeeperHost`]. The crate has no runtime or clock of its own, so a
 //! node and the simulator run the same code.
 //!
 //! - [`lead`] finishes work left over from requests. It completes, abandons, replaces, releases, measures and converts
 //!   pins, and refunds the quota charged for lost uploads.
 //! - [`report_clock`] and [`expire_pins`] remove expired pins.
-//! - [`Guard`] prevents garbage collection of blocks that incomplete pins still need.
+//! - [`GcGuard`] prevents garbage collection of blocks that incomplete pins still need.
 //!
 //! A task may act on stale state. This is safe because the catalog validates each command when it applies it.
 //! The tasks never check the cluster version: start them once the catalog has the newest one.
@@ -25,6 +25,6 @@ mod scan;
 
 pub use chores::finish_replacement;
 pub use expiry::{ClockHost, expire_pins, report_clock};
-pub use guard::{Guard, Pause};
-pub use host::{Filled, Host, KeeperError, Replica, Rows};
+pub use guard::{GcGuard, GcPause};
+pub use host::{FillOutcome, PinKeeperHost, KeeperError, KeeperReplica, KeeperCatalog};
 pub use leader::lead;

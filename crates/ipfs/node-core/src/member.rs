@@ -30,10 +30,10 @@
 //! ```
 //! use core::time::Duration;
 //!
-//! use blockraft_node_core::member::freshness::{Freshness, Moment};
+//! use blockraft_node_core::member::freshness::{ReadFreshness, MonotonicTime};
 //!
-//! let at = |millis| Moment(Duration::from_millis(millis));
-//! let freshness = Freshness::new(Duration::from_millis(100));
+//! let at = |millis| MonotonicTime(Duration::from_millis(millis));
+//! let freshness = ReadFreshness::new(Duration::from_millis(100));
 //! freshness.prove(at(20));
 //! assert!(freshness.proof(at(119)).is_some());
 //! assert!(freshness.proof(at(120)).is_none());

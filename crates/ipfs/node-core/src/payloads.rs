@@ -7,7 +7,7 @@
 //! The exchange is a deterministic state machine. It does no I/O, counts time in ticks, uses no randomness and never
 //! reads the bytes of a [`Payload`], so the same code runs in a node and in the simulator.
 //!
-//! [`Effect`]s ask the caller to write, read and send, and [`Input`]s report the results. The exchange takes no part in
+//! [`ExchangeEffect`]s ask the caller to write, read and send, and [`ExchangeInput`]s report the results. The exchange takes no part in
 //! voting or in committing entries.
 //!
 //! # Dependencies
@@ -33,26 +33,26 @@
 //!
 //! ```
 //! use blockraft_blocks::{HashCode, Multihash};
-//! use blockraft_node_core::payloads::{Admission, Config, Effect, Exchange, Identity, Input, Named, ProposalTicket, PutId};
+//! use blockraft_node_core::payloads::{ProposalAdmission, ExchangeConfig, ExchangeEffect, Exchange, ProcessIdentity, ExchangeInput, BlockDescriptor, ProposalTicket, PutId};
 //! use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId, Term};
 //!
 //! let me = NodeId(1);
 //! let incarnation = Incarnation::from_bytes([7; 16]);
-//! let identity = Identity { node: me, incarnation, boot: BootNonce(1) };
-//! let mut exchange = Exchange::new(identity, Config::for_ticks_of(10))?;
-//! exchange.step(Input::Membership { membership: Membership::of_voters([(me, incarnation)]) });
-//! exchange.step(Input::ReplayFinished { applied: LogIndex::ZERO });
-//! exchange.step(Input::Leader { term: Term(1), leader: Some(me) });
+//! let identity = ProcessIdentity { node: me, incarnation, boot: BootNonce(1) };
+//! let mut exchange = Exchange::new(identity, ExchangeConfig::for_ticks_of(10))?;
+//! exchange.step(ExchangeInput::Membership { membership: Membership::of_voters([(me, incarnation)]) });
+//! exchange.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
+//! exchange.step(ExchangeInput::Leader { term: Term(1), leader: Some(me) });
 //!
-//! let block = Named { name: Multihash::of(HashCode::Sha2_256, b"hello"), length: 5 };
-//! exchange.step(Input::Put { op: PutId(1), payload: block });
-//! assert!(matches!(exchange.take_effects()[..], [Effect::Store { payload, .. }] if payload == block));
+//! let block = BlockDescriptor { name: Multihash::of(HashCode::Sha2_256, b"hello"), length: 5 };
+//! exchange.step(ExchangeInput::Put { op: PutId(1), payload: block });
+//! assert!(matches!(exchange.take_effects()[..], [ExchangeEffect::Store { payload, .. }] if payload == block));
 //!
 //! // The shell wrote and synced it.
-//! exchange.step(Input::Stored { name: block.name, result: Ok(()) });
-//! assert!(matches!(exchange.take_effects()[..], [Effect::PutReady { op: PutId(1), .. }]));
+//! exchange.step(ExchangeInput::Stored { name: block.name, result: Ok(()) });
+//! assert!(matches!(exchange.take_effects()[..], [ExchangeEffect::PutReady { op: PutId(1), .. }]));
 //!
-//! assert_eq!(exchange.reserve_proposal(ProposalTicket(1), &[block], None), Admission::Enter);
+//! assert_eq!(exchange.reserve_proposal(ProposalTicket(1), &[block], None), ProposalAdmission::Enter);
 //! # Ok::<(), blockraft_node_core::payloads::config::ConfigError>(())
 //! ```
 //!
@@ -64,10 +64,10 @@
 //!    bytes received with a [`BulkHeader`] against its multihash or the sender's checksum. Drop them if the check
 //!    fails; the fetch then times out.
 //! 4. **Before passing an append to the core**, call [`Exchange::reserve_append`] and pass only the admitted prefix.
-//!    Queue the rest, in order, until [`Effect::GateMoved`]. If you discard queued or admitted entries, report
-//!    [`Input::AppendDropped`].
+//!    Queue the rest, in order, until [`ExchangeEffect::GateMoved`]. If you discard queued or admitted entries, report
+//!    [`ExchangeInput::AppendDropped`].
 //! 5. **Before passing a proposal to the core**, call [`Exchange::reserve_proposal`]. Close the proposal once its entry
-//!    is reported as appended or refused. Close every put that was reported ready ([`Input::PutClosed`]), even if the
+//!    is reported as appended or refused. Close every put that was reported ready ([`ExchangeInput::PutClosed`]), even if the
 //!    client has disconnected.
 //! 6. **Report log changes**: `Appended` and `Truncated` right after the core's step, `Persisted` with each receipt,
 //!    and `Applied` in order. Report `Compacted` only after the compaction is synced and the catalog is flushed to the
@@ -80,13 +80,13 @@
 //!
 //! # Errors
 //!
-//! No call fails. An unsuccessful put ends in [`Effect::PutFailed`], an unsuccessful proposal in
-//! [`Effect::ProposalRefused`]; in either case no entry entered the log, and a retry is safe. A failed sync poisons the
+//! No call fails. An unsuccessful put ends in [`ExchangeEffect::PutFailed`], an unsuccessful proposal in
+//! [`ExchangeEffect::ProposalRefused`]; in either case no entry entered the log, and a retry is safe. A failed sync poisons the
 //! store until the process restarts: all waiting puts and proposals are refused.
 //!
 //! # Limits
 //!
-//! Every queue has a limit in [`Config`] and is reported in [`Status`]. Memory use grows with the multihashes in the
+//! Every queue has a limit in [`ExchangeConfig`] and is reported in [`ExchangeStatus`]. Memory use grows with the multihashes in the
 //! uncompacted log, the staged blocks and the open puts, but not with the size of the store.
 
 pub mod config;
@@ -128,17 +128,17 @@ mod tickets;
 mod view;
 mod write_queue;
 
-pub use config::Config;
-pub use debt::{Debt, Measure, Reserve, reserve};
-pub use effect::{Admission, Effect};
+pub use config::ExchangeConfig;
+pub use debt::{ReplicationLag, LagInputs, QuorumReserve, reserve};
+pub use effect::{ProposalAdmission, ExchangeEffect};
 pub use exchange::Exchange;
-pub use identity::Identity;
-pub use input::Input;
-pub use ledger::record::Holder;
-pub use manifest::{Chunk, Manifest, ManifestRow, Rest, Sealed};
-pub use message::{BulkHeader, Message};
-pub use payload::{EntryNames, Named, Payload};
-pub use status::Status;
+pub use identity::ProcessIdentity;
+pub use input::ExchangeInput;
+pub use ledger::record::LeaseHolder;
+pub use manifest::{SnapshotChunk, SnapshotManifest, ManifestRow, MoreRows, SealOutcome};
+pub use message::{BulkHeader, ExchangeMessage};
+pub use payload::{EntryBlocks, BlockDescriptor, Payload};
+pub use status::ExchangeStatus;
 pub use ticket::{ProposalTicket, PutId};
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 //!
 //! # Dependencies
 //!
-//! Layer 3. The code is async but runtime-independent: a [`Host`] provides time, randomness and I/O. `blockraft-node`
+//! Layer 3. The code is async but runtime-independent: a [`TieringHost`] provides time, randomness and I/O. `blockraft-node`
 //! is the host in production, and the simulator runs the same code in virtual time.
 //!
 //! ```text
@@ -17,9 +17,9 @@
 //!
 //! # Caller requirements
 //!
-//! 1. Poll [`Chores::serve`] while the member is running, and [`Chores::lead`] while it is the leader. Both can be
+//! 1. Poll [`TieringTasks::serve`] while the member is running, and [`TieringTasks::lead`] while it is the leader. Both can be
 //!    dropped at any time, and it is safe if a former leader keeps polling.
-//! 2. Add the size of each locally stored block to the [`Gauge`].
+//! 2. Add the size of each locally stored block to the [`TieringState`].
 
 mod backlog;
 mod checkpoint;
@@ -60,13 +60,13 @@ mod wary_clock;
 mod work;
 
 pub use backlog::is_draining;
-pub use chores::Chores;
+pub use chores::TieringTasks;
 pub use error::ColdError;
-pub use folder::{Folder, checkpoint_id, pack_key};
-pub use gauge::Gauge;
-pub use host::{CheckpointPart, Host, Member, Rows, checkpoint_parts, increment_parts};
+pub use folder::{BucketPrefix, checkpoint_id, pack_key};
+pub use gauge::TieringState;
+pub use host::{CheckpointPart, TieringHost, TieringMember, TieringCatalog, checkpoint_parts, increment_parts};
 pub use inherit::inherit;
 pub use policy::ColdPolicy;
-pub use read::{Attempt, PackSource, read};
-pub use takeover::Hearing;
-pub use upload::Uploader;
+pub use read::{ReadAttempt, PackSource, read};
+pub use takeover::TakeoverWait;
+pub use upload::PackUploader;

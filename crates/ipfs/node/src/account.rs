@@ -6,10 +6,10 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use blockraft_blocks::stand_in::StandIn;
+use blockraft_blocks::stand_in::IdentityPlaceholder;
 use blockraft_blocks::{Block, Cid, Multihash};
 use blockraft_catalog::{
-    AsOf, CatalogReader, GraphOutcome, Names, Outcome, Owner, OwnerChange, ReferenceChange, RequestCommand, Uploads,
+    AsOf, CatalogReader, DagOutcome, Names, Outcome, Owner, OwnerChange, ReferenceChange, RequestCommand, Uploads,
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
@@ -29,10 +29,10 @@ use crate::token::{Token, TokenName};
 
 /// The account of a call. Bytes that were charged and not used are given back when the account is dropped.
 #[derive(Debug)]
-pub struct Account(Payer);
+pub struct QuotaAccount(ChargedAccount);
 
 #[derive(Debug)]
-enum Payer {
+enum ChargedAccount {
     Owner(OwnerAccount),
     Token(Box<TokenAccount>),
 }
@@ -53,24 +53,24 @@ struct OwnerAccount {
 
 /// What becomes of the charges of an upload.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Settlement {
+pub(crate) enum ChargeOutcome {
     Acknowledge,
     Discard,
 }
 
 /// Refunds the uploads of a request whose future is dropped.
-struct RefundOnDrop(Option<Arc<Account>>);
+struct RefundOnDrop(Option<Arc<QuotaAccount>>);
 
 #[derive(Debug)]
 struct TokenAccount {
-    ledger: Ledger,
+    ledger: TokenUsageCounter,
     quota: u64,
-    balance: Mutex<Balance>,
+    balance: Mutex<AccountBalance>,
 }
 
 /// Bytes of a call.
 #[derive(Clone, Copy, Debug, Default)]
-struct Balance {
+struct AccountBalance {
     /// Charged and not used.
     left: u64,
     used: u64,
@@ -78,28 +78,28 @@ struct Balance {
 
 /// The replicated number of bytes that a token has stored.
 #[derive(Clone, Debug)]
-struct Ledger {
+struct TokenUsageCounter {
     node: Node,
     name: TokenName,
     token: Token,
 }
 
-impl Account {
+impl QuotaAccount {
     /// The account of a token with an owner or a quota.
     #[must_use]
     pub fn of(node: &Node, name: &TokenName, token: &Token) -> Option<Arc<Self>> {
         if let Some(owner) = token.owner() {
             return Some(Self::of_owner(node, owner.clone()));
         }
-        let ledger = Ledger { node: node.clone(), name: name.clone(), token: token.clone() };
+        let ledger = TokenUsageCounter { node: node.clone(), name: name.clone(), token: token.clone() };
         let account = TokenAccount { ledger, quota: token.quota?, balance: Mutex::default() };
-        Some(Arc::new(Self(Payer::Token(Box::new(account)))))
+        Some(Arc::new(Self(ChargedAccount::Token(Box::new(account)))))
     }
 
     /// The account of an owner.
     #[must_use]
     pub fn of_owner(node: &Node, owner: Owner) -> Arc<Self> {
-        Arc::new(Self(Payer::Owner(OwnerAccount {
+        Arc::new(Self(ChargedAccount::Owner(OwnerAccount {
             node: node.clone(),
             owner,
             upload: parking_lot::Mutex::default(),
@@ -129,7 +129,7 @@ impl Account {
     /// Keeps the charges for the blocks stored so far, even if the request fails later. Call it before telling the client
     /// that they are stored.
     pub fn acknowledge(&self) {
-        if let Payer::Owner(account) = &self.0 {
+        if let ChargedAccount::Owner(account) = &self.0 {
             *account.upload.lock() = None;
             account.names.lock().clear();
         }
@@ -138,53 +138,53 @@ impl Account {
     /// The owner that pays, unless a token does.
     pub(crate) const fn owner(&self) -> Option<&Owner> {
         match &self.0 {
-            Payer::Owner(account) => Some(&account.owner),
-            Payer::Token(_) => None,
+            ChargedAccount::Owner(account) => Some(&account.owner),
+            ChargedAccount::Token(_) => None,
         }
     }
 
     /// Ties an owner's charges to an import, before the first put. The leader discards those that outlast it.
     pub(crate) fn tie_to(&self, import: ImportId) {
-        if let Payer::Owner(account) = &self.0 {
+        if let ChargedAccount::Owner(account) = &self.0 {
             *account.upload.lock() = Some(OwnerChange::upload_of(import));
         }
     }
 
     /// Settles the charges that are [tied](Self::tie_to) to `import`, and accepts no more puts. Returns false if the import
     /// didn't belong to this upload alone until the end. Then the leader may have discarded charges, or will do so.
-    pub(crate) async fn settle(&self, import: ImportId, settlement: Settlement) -> Result<bool, ChargeError> {
-        let Payer::Owner(account) = &self.0 else { return Ok(true) };
+    pub(crate) async fn settle(&self, import: ImportId, settlement: ChargeOutcome) -> Result<bool, ChargeError> {
+        let ChargedAccount::Owner(account) = &self.0 else { return Ok(true) };
         *account.has_failed.write().await = true;
         let upload = OwnerChange::upload_of(import);
         match settlement {
-            Settlement::Acknowledge if !account.imports_of(upload).await?.contains(&import) => Ok(false),
-            Settlement::Acknowledge => {
+            ChargeOutcome::Acknowledge if !account.imports_of(upload).await?.contains(&import) => Ok(false),
+            ChargeOutcome::Acknowledge => {
                 account.settle(upload, settlement).await?;
                 Ok(account.imports_of(upload).await?.contains(&import))
             }
             // Two imports of one log entry may, very rarely, give the same number.
-            Settlement::Discard if account.imports_of(upload).await?.iter().any(|open| *open != import) => Ok(false),
-            Settlement::Discard => account.settle(upload, settlement).await.map(|()| true),
+            ChargeOutcome::Discard if account.imports_of(upload).await?.iter().any(|open| *open != import) => Ok(false),
+            ChargeOutcome::Discard => account.settle(upload, settlement).await.map(|()| true),
         }
     }
 
     /// Refunds what isn't tied to an import.
     pub(crate) async fn refund(self: Arc<Self>) {
-        let Payer::Owner(account) = &self.0 else { return };
+        let ChargedAccount::Owner(account) = &self.0 else { return };
         *account.has_failed.write().await = true;
         let Some(upload) = account.upload.lock().take() else { return };
-        if account.settle(upload, Settlement::Discard).await.is_err() {
+        if account.settle(upload, ChargeOutcome::Discard).await.is_err() {
             // The request may have failed for lack of a quorum. Its response doesn't wait for one.
             runtime::spawn(self.keep_discarding(upload));
         }
     }
 
     async fn keep_discarding(self: Arc<Self>, upload: u64) {
-        let Payer::Owner(account) = &self.0 else { return };
+        let ChargedAccount::Owner(account) = &self.0 else { return };
         for _ in 0..REFUND_ATTEMPTS_MAX {
             let attempt = async {
                 sleep(REFUND_PAUSE).await;
-                account.settle(upload, Settlement::Discard).await
+                account.settle(upload, ChargeOutcome::Discard).await
             };
             tokio::select! {
                 biased;
@@ -216,7 +216,7 @@ impl Account {
     ) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
         let wanted: u64 = blocks.iter().map(|block| block.bytes().len() as u64).sum();
         let written = self.put_many(blocks).await;
-        if let (Err(ChargeError::OverQuota), Payer::Owner(account)) = (&written, &self.0)
+        if let (Err(ChargeError::OverQuota), ChargedAccount::Owner(account)) = (&written, &self.0)
             && let Ok(answer) = account.node.owner(&account.owner, Consistency::Linearizable).await
             && let Some(record) = answer.value
             && let Some(quota) = record.quota
@@ -227,13 +227,13 @@ impl Account {
         written
     }
 
-    /// Stores and charges the [`StandIn`] of each identity CID among `roots`. Call this method before pinning them: a pin
+    /// Stores and charges the [`IdentityPlaceholder`] of each identity CID among `roots`. Call this method before pinning them: a pin
     /// stores its stand-in without an account.
     ///
     /// # Errors
     /// See [`ChargeError`]. Don't pin the roots then.
     pub async fn pay_for_roots(self: &Arc<Self>, roots: &[Cid]) -> Result<(), ChargeError> {
-        let blocks: Vec<Block> = roots.iter().filter_map(StandIn::of).map(|stand_in| stand_in.block).collect();
+        let blocks: Vec<Block> = roots.iter().filter_map(IdentityPlaceholder::of).map(|stand_in| stand_in.block).collect();
         for blocks in blocks.chunks(STAND_INS_MAX) {
             for written in self.put_or_explain(blocks.to_vec()).await? {
                 written?;
@@ -244,14 +244,14 @@ impl Account {
 
     async fn put_paid(self: Arc<Self>, blocks: Vec<Block>) -> Result<Vec<Result<Written, WriteError>>, ChargeError> {
         match &self.0 {
-            Payer::Owner(account) => account.put(blocks).await,
-            Payer::Token(account) => account.put(blocks).await,
+            ChargedAccount::Owner(account) => account.put(blocks).await,
+            ChargedAccount::Token(account) => account.put(blocks).await,
         }
     }
 
     /// Returns the bytes that were charged ahead, so that other calls can use them.
     pub(crate) async fn give_back_unused(&self) {
-        let Payer::Token(account) = &self.0 else { return };
+        let ChargedAccount::Token(account) = &self.0 else { return };
         let left = core::mem::take(&mut account.balance.lock().await.left);
         if 0 < left {
             account.ledger.subtract(left).await;
@@ -320,7 +320,7 @@ impl OwnerAccount {
     }
 
     /// The catalog knows the blocks of a large upload, so that the node needs no memory for their names.
-    async fn settle(&self, upload: u64, settlement: Settlement) -> Result<(), ChargeError> {
+    async fn settle(&self, upload: u64, settlement: ChargeOutcome) -> Result<(), ChargeError> {
         let known = Vec::from_iter(self.names.lock().iter().copied());
         let (reader, mut after) = (&self.node.shared.reader, None);
         loop {
@@ -337,8 +337,8 @@ impl OwnerAccount {
             let (sizes, next) = page.await?.value;
             let names = Vec::from_iter(sizes.iter().map(|(name, _)| *name));
             let changes = match settlement {
-                Settlement::Acknowledge => Vec::from_iter(Uploads::lists(&sizes).map(OwnerChange::Charge)),
-                Settlement::Discard => {
+                ChargeOutcome::Acknowledge => Vec::from_iter(Uploads::lists(&sizes).map(OwnerChange::Charge)),
+                ChargeOutcome::Discard => {
                     Vec::from_iter(Names::lists(&names).map(|names| OwnerChange::Discard { upload, names }))
                 }
             };
@@ -361,9 +361,9 @@ impl OwnerAccount {
     async fn change(&self, change: OwnerChange) -> Result<LogIndex, ChargeError> {
         let (outcome, position) = self.node.request(None, RequestCommand::Owner(self.owner.clone(), change)).await?;
         match outcome {
-            GraphOutcome::Done => {}
-            GraphOutcome::OverQuota => return Err(ChargeError::OverQuota),
-            GraphOutcome::OwnerAbsent => return Err(ChargeError::OwnerAbsent),
+            DagOutcome::Done => {}
+            DagOutcome::OverQuota => return Err(ChargeError::OverQuota),
+            DagOutcome::OwnerAbsent => return Err(ChargeError::OwnerAbsent),
             _ => return Err(foreign_outcome().into()),
         }
         Ok(position.index)
@@ -443,7 +443,7 @@ impl Drop for TokenAccount {
     }
 }
 
-impl Ledger {
+impl TokenUsageCounter {
     /// Adds at least `least` bytes, and up to `most` if the quota has room. Returns how many.
     async fn add(&self, least: u64, most: u64, quota: u64) -> Result<u64, ChargeError> {
         let mut added = 0;

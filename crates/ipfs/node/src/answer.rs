@@ -1,7 +1,7 @@
 //! Answers of a node: values with their positions in the log.
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{Outcome, Row, Settled};
+use blockraft_catalog::{Outcome, BlockRecord, RecordedOutcome};
 use blockraft_types::Position;
 
 /// A committed and applied write.
@@ -19,15 +19,15 @@ pub struct Written {
     pub position: Position,
 }
 
-impl From<Settled> for Written {
-    fn from(Settled { outcome, position }: Settled) -> Self {
+impl From<RecordedOutcome> for Written {
+    fn from(RecordedOutcome { outcome, position }: RecordedOutcome) -> Self {
         Self { outcome, position }
     }
 }
 
 /// The answer to a read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer<T> {
+pub struct ReadResponse<T> {
     /// The answer.
     pub value: T,
     /// A position that the replica had applied before answering.
@@ -40,14 +40,14 @@ pub struct Answer<T> {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListPage {
     /// The blocks of the page.
-    pub entries: Vec<(Multihash, Row)>,
+    pub entries: Vec<(Multihash, BlockRecord)>,
     /// Start of the next page; `None` after the last page.
     pub next: Option<Multihash>,
 }
 
 /// How many blocks are visible.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Count {
+pub struct BlockCount {
     /// Visible blocks.
     pub blocks: u64,
     /// Their total length in bytes.

@@ -27,7 +27,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tracing::trace;
 
 use crate::runtime;
-use crate::simulation::Work;
+use crate::simulation::BlockingWork;
 
 /// Where the driver's loop runs, outside of a simulation.
 #[doc(hidden)]
@@ -41,7 +41,7 @@ pub(crate) fn start_log(store: Box<dyn LogStore>) -> Result<LogThread, StartLogE
     if !runtime::is_simulated() {
         return LogThread::start(store);
     }
-    let (log, writer) = LogThread::start_as_future(store, || runtime::delay(Work::Log))?;
+    let (log, writer) = LogThread::start_as_future(store, || runtime::delay(BlockingWork::Log))?;
     runtime::spawn(writer);
     Ok(log)
 }
@@ -75,7 +75,7 @@ impl ConsensusLoop {
 
 /// The state machine blocks while too many inlined blocks wait for the store, which would hang a simulation.
 async fn ready_to_apply(inline: Arc<InlinePending>) {
-    runtime::delay(Work::Apply).await;
+    runtime::delay(BlockingWork::Apply).await;
     while !inline.has_room() {
         trace!("waited_for_inlined_blocks");
         sleep(runtime::POLL_PERIOD).await;

@@ -3,7 +3,7 @@
 use blockraft_blocks::VouchedBlock;
 use blockraft_driver::DriverHandle;
 use blockraft_node_core::member::machine::CatalogMachine;
-use blockraft_peers::Requests;
+use blockraft_peers::PeerRequests;
 
 use crate::plane::group_gate::GroupGate;
 
@@ -11,4 +11,4 @@ use crate::plane::group_gate::GroupGate;
 pub(crate) type NodeDriver = DriverHandle<CatalogMachine<VouchedBlock>, GroupGate>;
 
 /// The requests between the node and its peers.
-pub(crate) type NodeRequests = Requests<CatalogMachine<VouchedBlock>, GroupGate>;
+pub(crate) type NodeRequests = PeerRequests<CatalogMachine<VouchedBlock>, GroupGate>;

@@ -1,13 +1,13 @@
 //! For blockraft's server, front ends and simulator. Any release may change these items.
 
-pub use blockraft_files::internal::{MemoryBudget, Parked, Reservation};
+pub use blockraft_files::internal::{MemoryBudget, ReclaimableValue, MemoryReservation};
 pub use blockraft_protocol::client::swarm::PrivateKey;
-pub use blockraft_protocol::client::{KeyReport, LackingKey};
+pub use blockraft_protocol::client::{KeyReport, MissingKey};
 
 pub use crate::consensus_loop::ConsensusLoop;
 pub use crate::peers::cluster_health::ClusterHealth;
-pub use crate::request_record::{Log, RequestRecord};
-pub use crate::settings_gate::{Head, SETTINGS, SettingsReferences, SettingsWatch};
+pub use crate::request_record::{RequestLog, RequestRecord};
+pub use crate::settings_gate::{KeyRecord, SETTINGS, SettingsReferences, SettingsWatch};
 pub use crate::start::{start_inspected, start_with_fence};
 pub use crate::swarm::key_mail::{KeyCaller, KeyProblems, KeyRequest, KeyResponse};
 pub use crate::upload::{Upload, UploadKind};

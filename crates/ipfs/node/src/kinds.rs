@@ -8,17 +8,17 @@ use blockraft_blocks::error_kind::ErrorKind::{
 };
 use blockraft_blocks::error_kinds;
 use blockraft_blocks::internal::first_kind;
-use blockraft_node_core::member::write_error::{Obstacle, WriteError};
+use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 
 use crate::charge_error::ChargeError;
 use crate::cold::admin::BucketError;
-use crate::folders::root::FoldersError;
+use crate::folders::root::NodeMfsError;
 use crate::gc::import::ImportError;
 use crate::gc::sweep::CollectError;
 use crate::members_error::MembersError;
 use crate::owners::OwnerError;
 use crate::pins::graph::{LinkError, PinError};
-use crate::pins::order::OrderError;
+use crate::pins::order::PinRequestError;
 use crate::pins::references::{PublishError, ReferenceError};
 use crate::read::read_error::ReadError;
 use crate::swarm::fetch_orders::FetchError;
@@ -58,7 +58,7 @@ const fn members_kind(error: &MembersError) -> ErrorKind {
 
 /// The catalog stores only the text of a fetch's failure, which another member, of any release, may have written.
 fn stored_failure_kind(reason: &str) -> ErrorKind {
-    if reason.ends_with(&Obstacle::DiskFull.to_string()) { ErrorKind::StorageFull } else { Failed }
+    if reason.ends_with(&NotProposedReason::DiskFull.to_string()) { ErrorKind::StorageFull } else { Failed }
 }
 
 error_kinds! {
@@ -94,7 +94,7 @@ error_kinds! {
         Self::Stopping => Stopped,
         Self::Pin(error) => error.kind(),
     }
-    FoldersError {
+    NodeMfsError {
         Self::Change(error) => error_kind(error),
         Self::Pin(error) => error.kind(),
         Self::Read(error) => error.kind(),
@@ -111,7 +111,7 @@ error_kinds! {
         Self::TooManyCodecs => Conflict,
         Self::Write(error) => error.kind(),
     }
-    OrderError {
+    PinRequestError {
         Self::NameTaken(_) | Self::KeyTaken | Self::TooMuchMeta => Invalid,
         Self::OtherMeta(_) => Conflict,
         Self::Fetch(error) => error.kind(),
@@ -169,32 +169,32 @@ mod tests {
     use std::time::Duration;
 
     use blockraft_blocks::error_kind::ErrorKind;
-    use blockraft_files::mutable::FolderError;
+    use blockraft_files::mutable::MfsError;
     use blockraft_files::{AccessError, AddError};
-    use blockraft_node_core::member::write_error::{Obstacle, WriteError};
+    use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 
     use super::error_kind;
-    use crate::folders::root::FoldersError;
+    use crate::folders::root::NodeMfsError;
     use crate::pins::graph::PinError;
-    use crate::pins::order::OrderError;
+    use crate::pins::order::PinRequestError;
     use crate::swarm::seam::SwarmErrorKind;
 
     #[test]
     fn the_kind_of_a_failed_write_shows_through_every_wrapper() {
-        for (reason, kind) in [(Obstacle::DiskFull, ErrorKind::StorageFull), (Obstacle::NoLeader, ErrorKind::TimedOut)]
+        for (reason, kind) in [(NotProposedReason::DiskFull, ErrorKind::StorageFull), (NotProposedReason::NoLeader, ErrorKind::TimedOut)]
         {
             let write = WriteError::NotProposed { within: Duration::from_secs(1), reason, leader: None };
             let access = AccessError::new("putting blocks", PinError::from(write.clone()));
-            assert_eq!(OrderError::from(PinError::from(write.clone())).kind(), kind);
+            assert_eq!(PinRequestError::from(PinError::from(write.clone())).kind(), kind);
             assert_eq!(SwarmErrorKind::Failed.from_error(&write).kind(), kind);
-            assert_eq!(FoldersError::from(FolderError::from(access.clone())).kind(), kind);
+            assert_eq!(NodeMfsError::from(MfsError::from(access.clone())).kind(), kind);
             assert_eq!(error_kind(&AddError::from(access)), kind);
         }
     }
 
     #[test]
     fn the_wording_of_a_foreign_error_gives_it_no_kind() {
-        let foreign = AccessError::new("putting blocks", io::Error::other(Obstacle::DiskFull.to_string()));
+        let foreign = AccessError::new("putting blocks", io::Error::other(NotProposedReason::DiskFull.to_string()));
         assert_eq!(error_kind(&foreign), ErrorKind::Failed);
     }
 }

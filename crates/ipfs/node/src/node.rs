@@ -29,37 +29,37 @@ use blockraft_driver::{RaftStats, StopReason};
 use blockraft_files::internal::MemoryBudget;
 use blockraft_node_core::member::config::Identity;
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::freshness::Moment;
+use blockraft_node_core::member::freshness::MonotonicTime;
 use blockraft_node_core::member::inline_pending::InlinePending;
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_peers::{HeardStarts, RollbackGuard};
+use blockraft_peers::{CloneDetector, RollbackGuard};
 use blockraft_protocol::client::{ClusterTime, SettingStatus};
 use blockraft_transport::{CertificateEnds, Transport};
 use blockraft_types::{LogIndex, NodeId, Term};
 use tokio::sync::{OnceCell, Semaphore, watch};
 use tokio::time::timeout;
 
-use crate::audit::reading::Readings;
+use crate::audit::reading::AuditReadState;
 use crate::driver::{NodeDriver, NodeRequests};
 use crate::dump::open::OpenDumps;
-use crate::gc::collection_policy::Collection;
-use crate::gc::import_watch::Leases;
+use crate::gc::collection_policy::GcState;
+use crate::gc::import_watch::ImportLeases;
 use crate::peers::cluster_health::ClusterHealth;
-use crate::peers::reports::ReportMail;
+use crate::peers::reports::ReportRouter;
 use crate::plane::block_writes::{close_at_stop, write_at_stop};
 use crate::read::read_error::ReadError;
-use crate::read::reader::{Reader, storage};
+use crate::read::reader::{BlockReader, storage};
 use crate::runtime;
-use crate::scrub::copies::Copies;
+use crate::scrub::copies::CopyChecker;
 use crate::settings_gate::{SETTINGS, SettingsReferences};
 use crate::status::Status;
-use crate::swarm::attachment::Attachment;
-use crate::swarm::config::Sharing;
-use crate::tasks::{TaskWatch, Tasks};
+use crate::swarm::attachment::SwarmAttachment;
+use crate::swarm::config::SharingPolicy;
+use crate::tasks::{TaskWatch, NodeTasks};
 use crate::write::put_timer::PutTimer;
 use crate::write::register::OwnSession;
-use crate::write::verifier::Verifier;
-use crate::write::writer::Writer;
+use crate::write::verifier::HashVerifier;
+use crate::write::writer::CommandWriter;
 
 /// A handle to a running node.
 ///
@@ -67,52 +67,52 @@ use crate::write::writer::Writer;
 /// node: [`shutdown`](Self::shutdown) does.
 #[derive(Clone)]
 pub struct Node {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<NodeState>,
 }
 
-pub(crate) struct Shared {
+pub(crate) struct NodeState {
     pub(crate) identity: Identity,
     pub(crate) driver: NodeDriver,
     pub(crate) requests: NodeRequests,
     pub(crate) request_timeout: Duration,
     pub(crate) election_ticks_min: u32,
-    pub(crate) writer: Writer,
-    pub(crate) reader: Reader,
-    pub(crate) copies: Arc<Copies>,
+    pub(crate) writer: CommandWriter,
+    pub(crate) reader: BlockReader,
+    pub(crate) copies: Arc<CopyChecker>,
     pub(crate) rows: Arc<CatalogReader<Arc<dyn Table>>>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) inline: Arc<InlinePending>,
-    pub(crate) exchange: watch::Receiver<blockraft_node_core::payloads::Status>,
+    pub(crate) exchange: watch::Receiver<blockraft_node_core::payloads::ExchangeStatus>,
     pub(crate) rollback_guard: Arc<RollbackGuard>,
-    pub(crate) verifier: Verifier,
+    pub(crate) verifier: HashVerifier,
     pub(crate) put_timer: Arc<PutTimer>,
     /// Blocks asked for since the start.
     pub(crate) gets: AtomicU64,
-    pub(crate) collection: Arc<Collection>,
+    pub(crate) collection: Arc<GcState>,
     /// Places for blocks that are held in memory to read their links.
     pub(crate) link_reads: Semaphore,
     pub(crate) memory_budget: MemoryBudget,
-    pub(crate) leases: Arc<Leases>,
+    pub(crate) leases: Arc<ImportLeases>,
     pub(crate) dumps: OpenDumps,
-    pub(crate) readings: Arc<Readings>,
+    pub(crate) readings: Arc<AuditReadState>,
     pub(crate) put_session: OwnSession,
     /// Only for the uploads of owners: the catalog tells them from other puts by their session.
     pub(crate) upload_session: OwnSession,
     /// Apart from the puts, so that puts which wait for room don't hold up the commands that make room.
     pub(crate) command_session: OwnSession,
-    pub(crate) folders_inbox: crate::folders::inbox::Inbox,
+    pub(crate) folders_inbox: crate::folders::inbox::MfsInbox,
     /// Held by the change of the mutable folders that is under way.
     pub(crate) folders_turn: Arc<tokio::sync::Mutex<()>>,
     /// Turns for changes of quotas; the calls of one token share one.
     pub(crate) charging: [tokio::sync::Mutex<()>; 16],
-    pub(crate) swarm: Attachment,
+    pub(crate) swarm: SwarmAttachment,
     pub(crate) settings: crate::settings_state::SettingsState,
-    pub(crate) report_mail: Arc<ReportMail>,
+    pub(crate) report_mail: Arc<ReportRouter>,
     /// The latest result of asking all members for their reports.
     pub(crate) cluster_health: tokio::sync::Mutex<Option<Arc<ClusterHealth>>>,
     pub(crate) is_shutting_down: AtomicBool,
-    pub(crate) tasks: Tasks,
+    pub(crate) tasks: NodeTasks,
     /// Set once a stop has closed the parts, which a later node may open again.
     pub(crate) closed: OnceCell<()>,
 }
@@ -168,7 +168,7 @@ impl Node {
     /// Processes of the other members that took part in consensus, for a transport that refuses a process after its
     /// node was started again elsewhere.
     #[must_use]
-    pub fn heard_starts(&self) -> Arc<HeardStarts> {
+    pub fn heard_starts(&self) -> Arc<CloneDetector> {
         self.shared.rollback_guard.starts()
     }
 
@@ -347,7 +347,7 @@ impl Node {
         let deadline = reader.deadline();
         if reader.freshness.proof(reader.now()).is_none() {
             // At the clock's origin, a proof of any age is valid.
-            let has_caught_up = reader.freshness.proof(Moment(Duration::ZERO)).is_some();
+            let has_caught_up = reader.freshness.proof(MonotonicTime(Duration::ZERO)).is_some();
             if has_caught_up && self.has_no_settings()? {
                 return Ok(());
             }
@@ -392,7 +392,7 @@ impl Node {
 
     /// The cluster's `swarm_share`, which a swarm has to prefer to that of its configuration.
     #[must_use]
-    pub fn cluster_sharing(&self) -> Option<Sharing> {
+    pub fn cluster_sharing(&self) -> Option<SharingPolicy> {
         *self.shared.settings.sharing.lock()
     }
 

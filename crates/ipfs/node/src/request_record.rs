@@ -38,11 +38,11 @@ use crate::token::TEXT_PREFIX;
 ///
 /// The default logs nothing, and evaluates no argument.
 #[derive(Clone, Debug, Default)]
-pub struct RequestRecord(Option<Arc<Mutex<Facts>>>);
+pub struct RequestRecord(Option<Arc<Mutex<RequestDetails>>>);
 
 /// The destination of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Log {
+pub enum RequestLog {
     /// Removals and administrative changes, with all their objects.
     Audit,
     /// All requests, each with its first objects.
@@ -50,8 +50,8 @@ pub enum Log {
 }
 
 #[derive(Debug)]
-struct Facts {
-    log: Option<Log>,
+struct RequestDetails {
+    log: Option<RequestLog>,
     begun: Instant,
     who: String,
     from: Option<IpAddr>,
@@ -66,13 +66,13 @@ struct Facts {
 
 impl RequestRecord {
     /// A record with an unknown outcome; the default if `log` is off.
-    pub fn begin(log: Log, from: Option<IpAddr>, action: impl FnOnce() -> String) -> Self {
+    pub fn begin(log: RequestLog, from: Option<IpAddr>, action: impl FnOnce() -> String) -> Self {
         let is_on = match log {
-            Log::Audit => enabled!(target: AUDIT_TARGET, Level::INFO),
-            Log::Requests => enabled!(target: REQUESTS_TARGET, Level::DEBUG),
+            RequestLog::Audit => enabled!(target: AUDIT_TARGET, Level::INFO),
+            RequestLog::Requests => enabled!(target: REQUESTS_TARGET, Level::DEBUG),
         };
         Self(is_on.then(|| {
-            Arc::new(Mutex::new(Facts {
+            Arc::new(Mutex::new(RequestDetails {
                 log: Some(log),
                 begun: Instant::now(),
                 who: "anonymous".to_owned(),
@@ -106,7 +106,7 @@ impl RequestRecord {
     /// Replaces the objects.
     pub fn about<I: IntoIterator<Item: AsRef<str>>>(&self, objects: impl FnOnce() -> I) {
         self.change(|facts| {
-            let most = if facts.log == Some(Log::Audit) { usize::MAX } else { LINE_OBJECTS_MAX };
+            let most = if facts.log == Some(RequestLog::Audit) { usize::MAX } else { LINE_OBJECTS_MAX };
             facts.objects = objects().into_iter().take(most).map(|object| shown(object.as_ref())).collect();
         });
     }
@@ -136,23 +136,23 @@ impl RequestRecord {
         self.change(|facts| facts.log = None);
     }
 
-    fn change(&self, change: impl FnOnce(&mut Facts)) {
+    fn change(&self, change: impl FnOnce(&mut RequestDetails)) {
         if let Some(facts) = &self.0 {
             change(&mut facts.lock());
         }
     }
 }
 
-impl Facts {
+impl RequestDetails {
     /// All texts are quoted and escaped here, whatever the subscriber does.
     fn write(&self, objects: &[&str], outcome: &str) {
         let (who, action, from) = (&self.who, &self.action, self.from.map(field::display));
         match self.log {
-            Some(Log::Audit) => {
+            Some(RequestLog::Audit) => {
                 let owners = (!self.owners.is_empty()).then(|| field::debug(Vec::from_iter(&self.owners)));
                 info!(target: AUDIT_TARGET, ?who, ?action, ?objects, ?outcome, owners, from, "audited");
             }
-            Some(Log::Requests) => {
+            Some(RequestLog::Requests) => {
                 let (ms, host) = (self.begun.elapsed().as_millis(), self.host.as_ref().map(field::debug));
                 debug!(target: REQUESTS_TARGET, ?who, ?action, ?objects, ?outcome, from, ms, host, "requested");
             }
@@ -161,7 +161,7 @@ impl Facts {
     }
 }
 
-impl Drop for Facts {
+impl Drop for RequestDetails {
     fn drop(&mut self) {
         let outcome =
             |place: usize| self.outcomes.get(place).or(self.outcome.as_ref()).map_or("unknown", String::as_str);

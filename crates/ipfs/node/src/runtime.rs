@@ -1,6 +1,6 @@
 //! The node's only access to tasks, threads, the wall clock and randomness. `cargo xtask tidy` checks this.
 //!
-//! Each function uses the caller's simulated [`Process`] if there is one, and otherwise tokio and the operating system.
+//! Each function uses the caller's simulated [`SimulatedProcess`] if there is one, and otherwise tokio and the operating system.
 //! Monotonic time comes from `tokio::time`, which a simulation pauses.
 //!
 //! In a simulation, threads and blocking work become tasks, which a test can delay, pause or crash. To keep runs
@@ -30,11 +30,11 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use crate::simulation::{Event, Process, Work};
-use crate::task_handle::Task;
+use crate::simulation::{TaskEvent, SimulatedProcess, BlockingWork};
+use crate::task_handle::TaskHandle;
 
 pub(crate) fn is_simulated() -> bool {
-    Process::current().is_some()
+    SimulatedProcess::current().is_some()
 }
 
 /// Whether [`spawn`] can be called. A destructor may run outside of any runtime.
@@ -42,18 +42,18 @@ pub(crate) fn can_spawn() -> bool {
     Handle::try_current().is_ok()
 }
 
-pub(crate) fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> Task<T> {
-    match Process::current() {
+pub(crate) fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> TaskHandle<T> {
+    match SimulatedProcess::current() {
         Some(process) => process.spawn(task),
-        None => Task::on_tokio(tokio::spawn(task)),
+        None => TaskHandle::on_tokio(tokio::spawn(task)),
     }
 }
 
 /// Runs `work` on the blocking pool. It must not wait for a task: use [`spawn_blocking_async`] for that.
-pub(crate) fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Task<T> {
-    match Process::current() {
-        Some(process) => process.spawn(delay(Work::Blocking).map(|()| work())),
-        None => Task::on_tokio(tokio::task::spawn_blocking(work)),
+pub(crate) fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> TaskHandle<T> {
+    match SimulatedProcess::current() {
+        Some(process) => process.spawn(delay(BlockingWork::Blocking).map(|()| work())),
+        None => TaskHandle::on_tokio(tokio::task::spawn_blocking(work)),
     }
 }
 
@@ -78,18 +78,18 @@ pub(crate) fn spawn_thread<F: Future + 'static>(
 
 /// Blocks the thread until `work` ends. In a simulation, work that has to wait becomes a task.
 fn run_here(work: impl Future + 'static) {
-    let (mut work, waker) = (Box::pin(work), Waker::from(Arc::new(Unpark(thread::current()))));
+    let (mut work, waker) = (Box::pin(work), Waker::from(Arc::new(ThreadWaker(thread::current()))));
     while work.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
-        match Process::current() {
+        match SimulatedProcess::current() {
             Some(process) => return drop(process.spawn(work)),
             None => thread::park(),
         }
     }
 }
 
-struct Unpark(thread::Thread);
+struct ThreadWaker(thread::Thread);
 
-impl Wake for Unpark {
+impl Wake for ThreadWaker {
     fn wake(self: Arc<Self>) {
         self.0.unpark();
     }
@@ -110,8 +110,8 @@ pub(crate) async fn recv_timeout<T>(receiver: &Receiver<T>, timeout: Duration) -
 }
 
 /// Waits for the simulated duration of `work`. Does nothing in production.
-pub(crate) async fn delay(work: Work) {
-    if let Some(time) = Process::current().map(|process| process.delay(work)).filter(|time| !time.is_zero()) {
+pub(crate) async fn delay(work: BlockingWork) {
+    if let Some(time) = SimulatedProcess::current().map(|process| process.delay(work)).filter(|time| !time.is_zero()) {
         sleep(time).await;
     }
 }
@@ -120,37 +120,37 @@ pub(crate) async fn delay(work: Work) {
 /// order of wake-ups, which `watch` randomizes. Does nothing in production.
 pub(crate) async fn ordered<F: Future>(wait: F) -> F::Output {
     let mut wait = pin!(wait);
-    poll_fn(|context| match Process::current() {
+    poll_fn(|context| match SimulatedProcess::current() {
         Some(process) => wait.as_mut().poll(&mut Context::from_waker(&process.ordered(context.waker()))),
         None => wait.as_mut().poll(context),
     })
     .await
 }
 
-/// Tells a simulation's [observer](Process::set_observer) of an event. Does nothing in production.
-pub(crate) fn report<'a>(event: impl FnOnce() -> Event<'a>) {
-    if let Some(observer) = Process::current().and_then(|process| process.observer()) {
+/// Tells a simulation's [observer](SimulatedProcess::set_observer) of an event. Does nothing in production.
+pub(crate) fn report<'a>(event: impl FnOnce() -> TaskEvent<'a>) {
+    if let Some(observer) = SimulatedProcess::current().and_then(|process| process.observer()) {
         observer(event());
     }
 }
 
-/// Returns `time`, unless a simulation [shortens](Process::set_keeper_wait_max) it.
+/// Returns `time`, unless a simulation [shortens](SimulatedProcess::set_keeper_wait_max) it.
 pub(crate) fn keeper_wait(time: Duration) -> Duration {
-    Process::current().map_or(time, |process| time.min(process.keeper_wait_max()))
+    SimulatedProcess::current().map_or(time, |process| time.min(process.keeper_wait_max()))
 }
 
-/// Returns `roles`, unless a simulation [replaces](Process::set_task_roles) them for the leader's background tasks.
+/// Returns `roles`, unless a simulation [replaces](SimulatedProcess::set_task_roles) them for the leader's background tasks.
 pub(crate) fn task_roles(roles: watch::Receiver<RoleStatus>) -> watch::Receiver<RoleStatus> {
-    Process::current().and_then(|process| process.task_roles()).unwrap_or(roles)
+    SimulatedProcess::current().and_then(|process| process.task_roles()).unwrap_or(roles)
 }
 
-/// One, unless a simulation [exaggerates](Process::set_load_factor) the load.
+/// One, unless a simulation [exaggerates](SimulatedProcess::set_load_factor) the load.
 pub(crate) fn load_factor() -> usize {
-    Process::current().map_or(1, |process| process.load_factor())
+    SimulatedProcess::current().map_or(1, |process| process.load_factor())
 }
 
 pub(crate) fn wall_clock() -> SystemTime {
-    Process::current().map_or_else(SystemTime::now, |process| UNIX_EPOCH + process.wall_clock())
+    SimulatedProcess::current().map_or_else(SystemTime::now, |process| UNIX_EPOCH + process.wall_clock())
 }
 
 /// The time since the machine started, including time in which it slept. Only Linux has it.
@@ -165,7 +165,7 @@ pub(crate) fn since_boot() -> Option<Duration> {
 
 /// A number that no other process draws. Not for secrets.
 pub(crate) fn random() -> u64 {
-    Process::current().map_or_else(|| RandomState::new().hash_one(SystemTime::now()), |process| process.random())
+    SimulatedProcess::current().map_or_else(|| RandomState::new().hash_one(SystemTime::now()), |process| process.random())
 }
 
 pub(crate) fn cores() -> usize {

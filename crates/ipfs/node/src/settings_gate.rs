@@ -12,10 +12,10 @@ use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::node::Node;
 use crate::read::read_error::ReadError;
-use crate::swarm::config::Sharing;
+use crate::swarm::config::SharingPolicy;
 
 #[doc(hidden)]
-pub use blockraft_catalog::settings_records::Head;
+pub use blockraft_catalog::settings_records::KeyRecord;
 
 /// The end of the gate for the one task that puts settings in force.
 #[derive(Debug)]
@@ -72,7 +72,7 @@ impl SettingsWatch {
     }
 
     /// Sets [`Node::cluster_sharing`].
-    pub fn share(&self, sharing: Option<Sharing>) {
+    pub fn share(&self, sharing: Option<SharingPolicy>) {
         *self.node.shared.settings.sharing.lock() = sharing;
     }
 

@@ -8,7 +8,7 @@ use blockraft_types::LogIndex;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use crate::swarm::config::Sharing;
+use crate::swarm::config::SharingPolicy;
 
 #[derive(Debug, Default)]
 pub(crate) struct SettingsState {
@@ -22,5 +22,5 @@ pub(crate) struct SettingsState {
     pub(crate) is_alone: watch::Sender<bool>,
     /// Notified by a request that waits for newer settings.
     pub(crate) is_awaited: Notify,
-    pub(crate) sharing: Mutex<Option<Sharing>>,
+    pub(crate) sharing: Mutex<Option<SharingPolicy>>,
 }

@@ -1,6 +1,6 @@
 //! Runs nodes deterministically, in one thread, on tokio's paused clock. For this project's tests; not a stable API.
 //!
-//! Inside [`run`], a node starts no thread, and takes tasks, wall clock and randomness from the current [`Process`]. Woken
+//! Inside [`run`], a node starts no thread, and takes tasks, wall clock and randomness from the current [`SimulatedProcess`]. Woken
 //! tasks are polled in the order of their start, because tokio's `watch` wakes them in random order.
 
 use core::cell::{Cell, RefCell};
@@ -23,14 +23,14 @@ use tokio::sync::watch;
 use tokio::task::coop::has_budget_remaining;
 use tokio::time::Instant;
 
-pub use crate::task_handle::{Cancelled, Task};
+pub use crate::task_handle::{TaskCancelled, TaskHandle};
 
 /// The wall clock at the start of a run, since 1970.
 pub const EPOCH: Duration = Duration::from_secs(1_800_000_000);
 
-/// Work that has its own thread in production, and can be [delayed](Process::set_delays).
+/// Work that has its own thread in production, and can be [delayed](SimulatedProcess::set_delays).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Work {
+pub enum BlockingWork {
     /// A write to the log.
     Log,
     /// Applying entries, flushing the catalog, or installing a snapshot.
@@ -41,7 +41,7 @@ pub enum Work {
 
 /// A step of the [current task](TaskId::current) that a node's disks and messages don't show.
 #[derive(Debug)]
-pub enum Event<'a> {
+pub enum TaskEvent<'a> {
     /// The task begins to select garbage, after the node has applied this index.
     SelectsGarbage(LogIndex),
     /// The task is about to propose or forward a batch.
@@ -61,28 +61,28 @@ pub struct TaskId(pub u64);
 
 /// Tasks that share a wall clock, and crash and pause together. A task spawns into its own process.
 #[derive(Clone)]
-pub struct Process(Arc<Mutex<State>>);
+pub struct SimulatedProcess(Arc<Mutex<SimulationState>>);
 
-struct State {
-    queue: Arc<Mutex<Queue>>,
+struct SimulationState {
+    queue: Arc<Mutex<WakeQueue>>,
     /// The seed, and the count of numbers drawn.
     random: (u64, u64),
     /// When the wall clock was set, and to what.
     clock: (Instant, Duration),
-    delay: Option<Box<dyn FnMut(Work) -> Duration + Send>>,
+    delay: Option<Box<dyn FnMut(BlockingWork) -> Duration + Send>>,
     /// During a pause, the tasks that were woken.
     paused: Option<Vec<Waker>>,
     has_crashed: bool,
     load_factor: usize,
     label: Option<usize>,
-    observer: Option<Observer>,
+    observer: Option<TaskObserver>,
     keeper_wait_max: Duration,
     task_roles: Option<watch::Receiver<RoleStatus>>,
 }
 
-type Observer = Arc<dyn Fn(Event<'_>) + Send + Sync>;
+type TaskObserver = Arc<dyn Fn(TaskEvent<'_>) + Send + Sync>;
 
-struct Queue {
+struct WakeQueue {
     started: Instant,
     woken: Vec<Arc<QueueWaker>>,
     newest: u64,
@@ -91,17 +91,17 @@ struct Queue {
 }
 
 struct QueueWaker {
-    queue: std::sync::Weak<Mutex<Queue>>,
+    queue: std::sync::Weak<Mutex<WakeQueue>>,
     id: u64,
     /// If set, this waker is woken instead of a task.
     forward: Option<Waker>,
 }
 
 thread_local! {
-    static CURRENT: RefCell<Option<Process>> = const { RefCell::new(None) };
+    static CURRENT: RefCell<Option<SimulatedProcess>> = const { RefCell::new(None) };
     static POLLED: Cell<u64> = const { Cell::new(MAIN) };
     /// All tasks but the one being polled.
-    static TASKS: RefCell<BTreeMap<u64, (Process, LocalBoxFuture<'static, ()>)>> = const { RefCell::new(BTreeMap::new()) };
+    static TASKS: RefCell<BTreeMap<u64, (SimulatedProcess, LocalBoxFuture<'static, ()>)>> = const { RefCell::new(BTreeMap::new()) };
 }
 
 /// Runs `main` in a root process, and drops all tasks at its end. Needs a current-thread runtime with a paused clock.
@@ -109,11 +109,11 @@ thread_local! {
 /// # Panics
 /// If a task panics, if tasks never let time advance, or inside another run.
 pub async fn run<T>(seed: u64, main: impl Future<Output = T>) -> T {
-    assert!(Process::current().is_none(), "simulations can't be nested");
-    let queue = Arc::new(Mutex::new(Queue { started: Instant::now(), woken: Vec::new(), newest: 0, idle: None }));
-    let root = Process::with_queue(Arc::clone(&queue), seed);
+    assert!(SimulatedProcess::current().is_none(), "simulations can't be nested");
+    let queue = Arc::new(Mutex::new(WakeQueue { started: Instant::now(), woken: Vec::new(), newest: 0, idle: None }));
+    let root = SimulatedProcess::with_queue(Arc::clone(&queue), seed);
     root.waker(None).wake();
-    let _running = Running::begin(root);
+    let _running = RunGuard::begin(root);
     let (mut main, mut due, mut polls) = (pin!(main), Vec::new(), (Instant::now(), 0));
     poll_fn(|context| {
         if polls.0 != Instant::now() {
@@ -150,8 +150,8 @@ pub async fn run<T>(seed: u64, main: impl Future<Output = T>) -> T {
 ///
 /// # Panics
 /// Outside of [`run`].
-pub fn spawn<T: 'static>(task: impl Future<Output = T> + 'static) -> Task<T> {
-    Process::current().expect("a simulation is running").spawn(task)
+pub fn spawn<T: 'static>(task: impl Future<Output = T> + 'static) -> TaskHandle<T> {
+    SimulatedProcess::current().expect("a simulation is running").spawn(task)
 }
 
 impl TaskId {
@@ -162,7 +162,7 @@ impl TaskId {
     }
 }
 
-impl Process {
+impl SimulatedProcess {
     /// A process without tasks or delays, whose wall clock is correct.
     ///
     /// # Panics
@@ -172,9 +172,9 @@ impl Process {
         Self::with_queue(Arc::clone(&Self::current().expect("a simulation is running").0.lock().queue), seed)
     }
 
-    fn with_queue(queue: Arc<Mutex<Queue>>, seed: u64) -> Self {
+    fn with_queue(queue: Arc<Mutex<WakeQueue>>, seed: u64) -> Self {
         let clock = (queue.lock().started, EPOCH);
-        let state = State {
+        let state = SimulationState {
             queue,
             random: (seed, 0),
             clock,
@@ -197,8 +197,8 @@ impl Process {
     }
 
     /// Spawns a task. After a crash, drops it instead.
-    pub fn spawn<T: 'static>(&self, task: impl Future<Output = T> + 'static) -> Task<T> {
-        let ((handle, task), waker) = (Task::simulated(Box::pin(task)), self.waker(None));
+    pub fn spawn<T: 'static>(&self, task: impl Future<Output = T> + 'static) -> TaskHandle<T> {
+        let ((handle, task), waker) = (TaskHandle::simulated(Box::pin(task)), self.waker(None));
         self.keep(waker.id, Box::pin(task));
         waker.wake();
         handle
@@ -236,16 +236,16 @@ impl Process {
     }
 
     /// Sets the time that passes before each piece of work takes effect.
-    pub fn set_delays(&self, delay: impl FnMut(Work) -> Duration + Send + 'static) {
+    pub fn set_delays(&self, delay: impl FnMut(BlockingWork) -> Duration + Send + 'static) {
         self.0.lock().delay = Some(Box::new(delay));
     }
 
-    /// Sets the function that sees each [`Event`] of the process. It must not call the node.
-    pub fn set_observer(&self, observer: impl Fn(Event<'_>) + Send + Sync + 'static) {
+    /// Sets the function that sees each [`TaskEvent`] of the process. It must not call the node.
+    pub fn set_observer(&self, observer: impl Fn(TaskEvent<'_>) + Send + Sync + 'static) {
         self.0.lock().observer = Some(Arc::new(observer));
     }
 
-    pub(crate) fn observer(&self) -> Option<Observer> {
+    pub(crate) fn observer(&self) -> Option<TaskObserver> {
         self.0.lock().observer.clone()
     }
 
@@ -289,7 +289,7 @@ impl Process {
         self.0.lock().load_factor
     }
 
-    pub(crate) fn delay(&self, work: Work) -> Duration {
+    pub(crate) fn delay(&self, work: BlockingWork) -> Duration {
         // The function may call this process, for example to crash it.
         let Some(mut delay) = self.0.lock().delay.take() else { return Duration::ZERO };
         let time = delay(work);
@@ -321,12 +321,12 @@ impl Process {
         }
     }
 
-    fn enter(&self) -> Entered {
-        Entered(CURRENT.replace(Some(self.clone())))
+    fn enter(&self) -> ProcessGuard {
+        ProcessGuard(CURRENT.replace(Some(self.clone())))
     }
 }
 
-impl fmt::Debug for Process {
+impl fmt::Debug for SimulatedProcess {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Process").finish_non_exhaustive()
     }
@@ -357,26 +357,26 @@ impl Wake for QueueWaker {
 }
 
 /// Restores the previous process when dropped.
-struct Entered(Option<Process>);
+struct ProcessGuard(Option<SimulatedProcess>);
 
-impl Drop for Entered {
+impl Drop for ProcessGuard {
     fn drop(&mut self) {
         CURRENT.set(self.0.take());
     }
 }
 
 /// Cleans up the thread after a run, even after a panic. Not `Send`, so that the run stays on its thread.
-struct Running(core::marker::PhantomData<*const ()>);
+struct RunGuard(core::marker::PhantomData<*const ()>);
 
-impl Running {
-    fn begin(root: Process) -> Self {
+impl RunGuard {
+    fn begin(root: SimulatedProcess) -> Self {
         CURRENT.set(Some(root));
         blockraft_files::internal::set_works_in_place(true);
         Self(core::marker::PhantomData)
     }
 }
 
-impl Drop for Running {
+impl Drop for RunGuard {
     fn drop(&mut self) {
         while let Some(process) = TASKS.with_borrow(|tasks| tasks.values().next().map(|(owner, _)| owner.clone())) {
             process.crash();

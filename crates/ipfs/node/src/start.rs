@@ -11,19 +11,19 @@ use blockraft_driver::internal::TimedLog;
 use blockraft_driver::{DriverConfig, DriverParts};
 use blockraft_log::LogStore;
 use blockraft_node_core::member::applied_feed::AppliedFeed;
-use blockraft_node_core::member::assembly::{Assembly, Ground};
+use blockraft_node_core::member::assembly::{MemberComponents, MemberResources};
 use blockraft_node_core::member::config::{Identity, NodeConfig, NodeLimits, Origin};
 use blockraft_node_core::member::decoded::DecodedBodies;
-use blockraft_node_core::member::freshness::Freshness;
+use blockraft_node_core::member::freshness::ReadFreshness;
 use blockraft_node_core::member::inline_pending::InlinePending;
-use blockraft_node_core::member::replay::Spoken;
+use blockraft_node_core::member::replay::ReferencedBlock;
 use blockraft_node_core::member::start_error::StartError;
 use blockraft_node_core::member::write_batch;
-use blockraft_node_core::payloads::{Input, Status};
-use blockraft_node_core::tiering::Rows;
-use blockraft_peers::guarded::Guarded;
+use blockraft_node_core::payloads::{ExchangeInput, ExchangeStatus};
+use blockraft_node_core::tiering::TieringCatalog;
+use blockraft_peers::guarded::GuardedTransport;
 use blockraft_peers::{
-    GuardedOutbox, ReadIndexAsker, RemovalFence, Requests, RollbackGuard, confirm_rounds, keep_addresses, log_outages,
+    GuardedOutbox, ReadIndexRequester, RemovalFence, PeerRequests, RollbackGuard, confirm_rounds, keep_addresses, log_outages,
     report_condition, set_addresses,
 };
 use blockraft_transport::{Peer, Transport};
@@ -32,51 +32,51 @@ use tokio::sync::{OnceCell, Semaphore, mpsc, watch};
 
 use crate::audit::task::audit;
 use crate::cold::bucket::Bucket;
-use crate::cold::fence::{Fence, starts_with_bucket};
+use crate::cold::fence::{BucketFence, starts_with_bucket};
 use crate::cold::host::ColdHost;
 use crate::cold::stop_notice::record_return;
 use crate::consensus_loop::{ConsensusLoop, start_log};
 use crate::driver::NodeDriver;
 use crate::dump::open::OpenDumps;
-use crate::gc::collection::Collector;
-use crate::gc::collection_policy::Collection;
-use crate::gc::import_watch::{Leases, watch_imports};
+use crate::gc::collection::GarbageCollector;
+use crate::gc::collection_policy::GcState;
+use crate::gc::import_watch::{ImportLeases, watch_imports};
 use crate::gc::renewals::{RENEWALS_MAX, renew_blocks};
 use crate::node::health::serve_reports;
-use crate::node::{Node, Shared};
+use crate::node::{Node, NodeState};
 use crate::parts::Parts;
 use crate::peers::cluster_clock::ClusterClock;
 use crate::peers::commit_notices::CommitNotices;
-use crate::peers::inbox::Inbox;
-use crate::peers::proposer::Proposer;
+use crate::peers::inbox::PeerInbox;
+use crate::peers::proposer::BatchProposer;
 use crate::peers::replication_lag::watch_lag;
-use crate::peers::reports::ReportMail;
+use crate::peers::reports::ReportRouter;
 use crate::pins::keeper::keep_pins;
 use crate::pins::linking::LINK_READS_MAX;
 use crate::plane::deferred_stores::DeferredStores;
 use crate::plane::effect_queue::EffectReceiver;
-use crate::plane::effects::Plane;
+use crate::plane::effects::EffectExecutor;
 use crate::plane::exchange_frame::WIRE_VERSIONS;
-use crate::plane::group_gate::{GroupGate, Inputs};
+use crate::plane::group_gate::{GroupGate, InputBatch};
 use crate::plane::log_holds::LogHolds;
 use crate::plane::log_repair::LogRepair;
-use crate::plane::snapshot_tasks::{Exports, import_all};
+use crate::plane::snapshot_tasks::{OpenExports, import_all};
 use crate::read::disk_stall::DiskStall;
-use crate::read::reader::{CHECKS_MAX, Reader, Renewal, SCANS_MAX};
+use crate::read::reader::{CHECKS_MAX, BlockReader, RenewalRequest, SCANS_MAX};
 use crate::read::uptime::Uptime;
 use crate::runtime;
 use crate::scrub::background::scrub;
-use crate::scrub::copies::Copies;
-use crate::scrub::state::State as ScrubState;
-use crate::swarm::attachment::Attachment;
-use crate::tasks::Tasks;
-use crate::waiting::Waiting;
+use crate::scrub::copies::CopyChecker;
+use crate::scrub::state::ScrubState;
+use crate::swarm::attachment::SwarmAttachment;
+use crate::tasks::NodeTasks;
+use crate::waiting::PayloadWaiters;
 use crate::work_tracker::WorkToken;
-use crate::write::distance::Distance;
+use crate::write::distance::PeerRoundTrip;
 use crate::write::put_timer::{PutTimer, trace_times};
 use crate::write::register::OwnSession;
-use crate::write::verifier::Verifier;
-use crate::write::writer::{Writer, batch_commands};
+use crate::write::verifier::HashVerifier;
+use crate::write::writer::{CommandWriter, batch_commands};
 
 /// Starts a node from its parts, on the current tokio runtime.
 ///
@@ -140,7 +140,7 @@ async fn start_with(
 ) -> Result<Node, StartError> {
     check_identity(&config)?;
     let Parts { mut log, transport, blocks, table } = parts;
-    let transport = Guarded::versions_only(transport, WIRE_VERSIONS);
+    let transport = GuardedTransport::versions_only(transport, WIRE_VERSIONS);
     let exchange = exchange_config(&config);
     let stall_time = config.driver.tick.saturating_mul(u32::try_from(exchange.stall_ticks).unwrap_or(u32::MAX));
     let mut assembly = assemble(&config, exchange, log.as_mut(), blocks.as_ref(), table, sessions).await?;
@@ -152,7 +152,7 @@ async fn start_with(
     let connected = rollback_guard.ask_all(patience).await?;
 
     let put_timer = Arc::<PutTimer>::default();
-    let wiring = Wiring {
+    let wiring = TaskDependencies {
         identity,
         group,
         limits,
@@ -162,12 +162,12 @@ async fn start_with(
         inline: Arc::clone(&assembly.inline),
         deferred: Arc::new(DeferredStores::new(stall_time)),
         decoded: assembly.machine.bodies(),
-        waiting: Arc::new(Waiting::default()),
+        waiting: Arc::new(PayloadWaiters::default()),
         log_holds: LogHolds::default(),
         bucket: Arc::new(Bucket::new(identity.cluster)),
         starts_with_bucket: starts_with_bucket(&assembly.rows, &*log.reader(), group, assembly.log.last.position.index),
         rollback_guard,
-        verifier: Verifier::timed_by(Arc::clone(&put_timer)),
+        verifier: HashVerifier::timed_by(Arc::clone(&put_timer)),
         put_timer,
     };
     let (driver, data_plane) = wiring.start_driver((driver_config, seed), log, assembly, consensus)?;
@@ -188,10 +188,10 @@ fn check_identity(config: &NodeConfig) -> Result<(), StartError> {
 }
 
 /// The limits of the data plane, in which no put outlasts its request.
-fn exchange_config(config: &NodeConfig) -> blockraft_node_core::payloads::Config {
+fn exchange_config(config: &NodeConfig) -> blockraft_node_core::payloads::ExchangeConfig {
     let tick_millis = u32::try_from(config.driver.tick.as_millis()).unwrap_or(u32::MAX);
     let mut exchange =
-        config.exchange.clone().unwrap_or_else(|| blockraft_node_core::payloads::Config::for_ticks_of(tick_millis));
+        config.exchange.clone().unwrap_or_else(|| blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick_millis));
     let request_ticks = config.limits.request_timeout.as_millis().div_ceil(u128::from(tick_millis.max(1)));
     exchange.put_ticks_max = exchange.put_ticks_max.min(u64::try_from(request_ticks).unwrap_or(u64::MAX).max(1));
     exchange
@@ -200,15 +200,15 @@ fn exchange_config(config: &NodeConfig) -> blockraft_node_core::payloads::Config
 /// Builds the state machine, the gate and the data plane from the contents of the disks.
 async fn assemble(
     config: &NodeConfig,
-    exchange: blockraft_node_core::payloads::Config,
+    exchange: blockraft_node_core::payloads::ExchangeConfig,
     log: &mut dyn LogStore,
     blocks: &dyn BlockStore,
     table: Arc<dyn Table>,
     sessions: SessionLimits,
 ) -> Result<NodeAssembly, StartError> {
     let NodeConfig { identity, group, genesis, .. } = config;
-    let ground = Ground { identity: *identity, group: *group, genesis, exchange, log, blocks, table, sessions };
-    Assembly::build_for(ground).await
+    let ground = MemberResources { identity: *identity, group: *group, genesis, exchange, log, blocks, table, sessions };
+    MemberComponents::build_for(ground).await
 }
 
 /// Builds the guard that will ask all other members, and gives the transport their addresses.
@@ -226,7 +226,7 @@ fn guard_against_rollback(
 
 /// Parts used by most tasks.
 #[derive(Debug)]
-struct Wiring {
+struct TaskDependencies {
     identity: Identity,
     group: GroupId,
     limits: NodeLimits,
@@ -236,29 +236,29 @@ struct Wiring {
     inline: Arc<InlinePending>,
     deferred: Arc<DeferredStores>,
     decoded: Arc<DecodedBodies>,
-    waiting: Arc<Waiting>,
+    waiting: Arc<PayloadWaiters>,
     log_holds: LogHolds,
     bucket: Arc<Bucket>,
     starts_with_bucket: bool,
     rollback_guard: Arc<RollbackGuard>,
-    verifier: Verifier,
+    verifier: HashVerifier,
     put_timer: Arc<PutTimer>,
 }
 
 /// The data plane of a node takes blocks that peers have hashed.
-type NodeAssembly = Assembly<VouchedBlock>;
+type NodeAssembly = MemberComponents<VouchedBlock>;
 
 /// Parts of an assembly for the tasks around the driver.
 struct DataPlane {
     importer: SnapshotImporter<Arc<dyn Table>>,
     applied_feed: Arc<AppliedFeed<VouchedBlock>>,
-    inputs: mpsc::UnboundedReceiver<Input<VouchedBlock>>,
+    inputs: mpsc::UnboundedReceiver<ExchangeInput<VouchedBlock>>,
     effects: EffectReceiver,
-    status: watch::Receiver<Status>,
-    named: Vec<Spoken>,
+    status: watch::Receiver<ExchangeStatus>,
+    named: Vec<ReferencedBlock>,
 }
 
-impl Wiring {
+impl TaskDependencies {
     /// Starts the threads of the log and of the driver. The driver owns the state machine and the gate from here on.
     fn start_driver(
         &self,
@@ -304,17 +304,17 @@ impl Wiring {
     ) -> Node {
         let limits = self.limits;
         let rows = Arc::new(self.rows.clone());
-        let distance = Distance::over(&self.transport);
+        let distance = PeerRoundTrip::over(&self.transport);
         let proposer = self.proposer(&driver, &rows);
         let put_timer = Arc::clone(&self.put_timer);
-        let (writer, commands) = Writer::new(
+        let (writer, commands) = CommandWriter::new(
             limits,
             driver.clone(),
             Arc::clone(&self.waiting),
             Arc::clone(&put_timer),
             distance.clone(),
             (
-                Fence::new(
+                BucketFence::new(
                     Arc::clone(&self.bucket.gauge),
                     Arc::downgrade(&rows),
                     self.starts_with_bucket,
@@ -325,21 +325,21 @@ impl Wiring {
         );
         let (rounds, askers) = mpsc::channel(READ_ASKERS_MAX);
         let (renewals, renewed) = mpsc::channel(RENEWALS_MAX);
-        let collection = Arc::new(Collection::begin());
+        let collection = Arc::new(GcState::begin());
         let reader = self.reader(&driver, config, Arc::clone(&collection), (rounds, renewals));
         let exchange = data_plane.status.clone();
-        let copies = Arc::new(Copies::new(reader.clone()));
+        let copies = Arc::new(CopyChecker::new(reader.clone()));
 
-        let tasks = Tasks::new(driver.clone(), &writer.closing);
+        let tasks = NodeTasks::new(driver.clone(), &writer.closing);
         let work_token = tasks.tracker.token();
         self.data_plane_tasks(&tasks, &driver, data_plane, &work_token, reader.scrub.clone(), genesis);
-        let (report_mail, report_requests) = ReportMail::new();
+        let (report_mail, report_requests) = ReportRouter::new();
         let report_mail = Arc::new(report_mail);
         let inbox = self.inbox(&reader, config, Arc::clone(&proposer), Arc::clone(&report_mail));
-        let swarm = Attachment { key_mail: Arc::clone(&inbox.key_mail), ..Attachment::default() };
+        let swarm = SwarmAttachment { key_mail: Arc::clone(&inbox.key_mail), ..SwarmAttachment::default() };
         (0..BULK_TASKS).for_each(|_| tasks.spawn("bulk inbox", inbox.clone().run_bulk()));
         let lag = watch_lag(driver.clone(), self.rows.clone(), exchange.clone());
-        let leases = Arc::new(Leases::new(limits.import_lease));
+        let leases = Arc::new(ImportLeases::new(limits.import_lease));
         let abandoned = watch_imports(driver.clone(), writer.clone(), self.rows.clone(), Arc::clone(&leases));
         let batch_limits = write_batch::limits(&limits);
         // Not among the tasks that are aborted: this task ends with the writer, after answering the waiting commands.
@@ -372,7 +372,7 @@ impl Wiring {
 
         let dumps = OpenDumps::new(work_token.clone(), self.rows.clone(), self.log_holds.clone(), exchange.clone());
         let Self { identity, transport, blocks, inline, rollback_guard, verifier, .. } = self;
-        let shared = Shared {
+        let shared = NodeState {
             identity,
             driver,
             requests: proposer.requests.clone(),
@@ -399,7 +399,7 @@ impl Wiring {
             collection,
             link_reads: Semaphore::new(LINK_READS_MAX),
             memory_budget: blockraft_files::internal::MemoryBudget::new(usize::MAX),
-            folders_inbox: crate::folders::inbox::Inbox::default(),
+            folders_inbox: crate::folders::inbox::MfsInbox::default(),
             folders_turn: Arc::default(),
             charging: Default::default(),
             swarm,
@@ -413,28 +413,28 @@ impl Wiring {
         let shared = Arc::new(shared);
         shared.tasks.spawn_finite("audit", audit(&shared, work_token));
         shared.tasks.spawn("clocks", Arc::clone(&shared.reader.clock).run());
-        shared.tasks.spawn("collection", Collector::of(&shared).run());
+        shared.tasks.spawn("collection", GarbageCollector::of(&shared).run());
         shared.tasks.spawn("pins", keep_pins(Arc::downgrade(&shared)));
         shared.tasks.spawn_finite("reports", serve_reports(Arc::downgrade(&shared), report_requests));
         Node { shared }
     }
 
-    fn proposer(&self, driver: &NodeDriver, rows: &Arc<Rows>) -> Arc<Proposer> {
+    fn proposer(&self, driver: &NodeDriver, rows: &Arc<TieringCatalog>) -> Arc<BatchProposer> {
         let (driver, guard) = (driver.clone(), Arc::clone(&self.rollback_guard));
-        let requests = Requests::new(driver, guard, self.limits.request_timeout);
-        Arc::new(Proposer::new(requests, Arc::clone(&self.decoded), Arc::downgrade(rows)))
+        let requests = PeerRequests::new(driver, guard, self.limits.request_timeout);
+        Arc::new(BatchProposer::new(requests, Arc::clone(&self.decoded), Arc::downgrade(rows)))
     }
 
     fn reader(
         &self,
         driver: &NodeDriver,
         config: &DriverConfig,
-        collection: Arc<Collection>,
-        (rounds, renewals): (mpsc::Sender<ReadIndexAsker>, mpsc::Sender<Renewal>),
-    ) -> Reader {
+        collection: Arc<GcState>,
+        (rounds, renewals): (mpsc::Sender<ReadIndexRequester>, mpsc::Sender<RenewalRequest>),
+    ) -> BlockReader {
         // The configured timeout, not the measured one: a proof of freshness never holds longer on a slow network.
         let election_timeout = config.tick * config.replica.core.options().election_ticks_min;
-        Reader {
+        BlockReader {
             limits: self.limits,
             driver: driver.clone(),
             rows: self.rows.clone(),
@@ -449,7 +449,7 @@ impl Wiring {
             renewals,
             collection,
             scrub: watch::Sender::new(ScrubState::new()),
-            freshness: Arc::new(Freshness::new(election_timeout)),
+            freshness: Arc::new(ReadFreshness::new(election_timeout)),
             disk_stall: DiskStall::new(driver.clone()),
             uptime: Uptime::begin(),
             clock: Arc::new(ClusterClock::new(self.identity.node, driver.memberships(), Arc::clone(&self.transport))),
@@ -460,12 +460,12 @@ impl Wiring {
 
     fn inbox(
         &self,
-        reader: &Reader,
+        reader: &BlockReader,
         config: &DriverConfig,
-        proposer: Arc<Proposer>,
-        report_mail: Arc<ReportMail>,
-    ) -> Inbox {
-        Inbox {
+        proposer: Arc<BatchProposer>,
+        report_mail: Arc<ReportRouter>,
+    ) -> PeerInbox {
+        PeerInbox {
             driver: reader.driver.clone(),
             clock: Arc::clone(&reader.clock),
             transport: Arc::clone(&self.transport),
@@ -483,7 +483,7 @@ impl Wiring {
     /// blocks without a copy.
     fn data_plane_tasks(
         &self,
-        tasks: &Tasks,
+        tasks: &NodeTasks,
         driver: &NodeDriver,
         data_plane: DataPlane,
         work_token: &WorkToken,
@@ -492,7 +492,7 @@ impl Wiring {
     ) {
         let DataPlane { importer, applied_feed, mut inputs, effects, named, .. } = data_plane;
         let (imports, import_jobs) = mpsc::unbounded_channel();
-        let plane = Plane {
+        let plane = EffectExecutor {
             work_token: work_token.clone(),
             driver: driver.clone(),
             transport: Arc::clone(&self.transport),
@@ -502,7 +502,7 @@ impl Wiring {
             deferred: Arc::clone(&self.deferred),
             waiting: Arc::clone(&self.waiting),
             applied_feed,
-            exports: Arc::new(Exports::new(work_token.clone(), self.rows.clone(), genesis)),
+            exports: Arc::new(OpenExports::new(work_token.clone(), self.rows.clone(), genesis)),
             put_timer: Arc::clone(&self.put_timer),
             gauge: Arc::clone(&self.bucket.gauge),
             scrub: scrub.clone(),
@@ -512,8 +512,8 @@ impl Wiring {
         let tell = async move {
             let mut group = Vec::new();
             while 0 < inputs.recv_many(&mut group, APPLIED_INPUTS_MAX).await {
-                let can_wait = group.iter().all(|input| matches!(input, Input::Applied { .. }));
-                if teller.gate_quietly(Inputs::each(core::mem::take(&mut group), |input| input)).is_err() {
+                let can_wait = group.iter().all(|input| matches!(input, ExchangeInput::Applied { .. }));
+                if teller.gate_quietly(InputBatch::each(core::mem::take(&mut group), |input| input)).is_err() {
                     return;
                 }
                 if !can_wait {

@@ -3,7 +3,7 @@
 use blockraft_catalog::row::CatalogState;
 use blockraft_driver::status::DriverStatus;
 use blockraft_node_core::member::config::Identity;
-use blockraft_node_core::payloads::{Debt, Reserve, reserve};
+use blockraft_node_core::payloads::{ReplicationLag, QuorumReserve, reserve};
 use blockraft_transport::PeerStatus;
 use blockraft_types::{LogIndex, NodeId, Position, Role, Term};
 
@@ -17,7 +17,7 @@ pub struct Status {
     /// The catalog: last applied entry, number of visible blocks.
     pub catalog: CatalogState,
     /// The data plane: queues, leases and fetches, with their bounds.
-    pub exchange: blockraft_node_core::payloads::Status,
+    pub exchange: blockraft_node_core::payloads::ExchangeStatus,
     /// The network: connected peers, data in flight.
     pub peers: Vec<PeerStatus>,
 }
@@ -61,7 +61,7 @@ impl Status {
 
     /// The replication lag of the members, about a second old; empty unless this node leads.
     #[must_use]
-    pub fn debts(&self) -> &[Debt] {
+    pub fn debts(&self) -> &[ReplicationLag] {
         if self.role() == Role::Leader { &self.exchange.debts } else { &[] }
     }
 
@@ -69,7 +69,7 @@ impl Status {
     ///
     /// `None` unless this node leads and has measured the lag.
     #[must_use]
-    pub fn reserve(&self) -> Option<Reserve> {
+    pub fn reserve(&self) -> Option<QuorumReserve> {
         let debts = self.debts();
         (!debts.is_empty()).then(|| reserve(&self.driver.core.membership, debts))
     }

@@ -23,8 +23,8 @@ mod silence;
 pub(crate) mod status;
 mod watch;
 
-pub use config::{SHARED_PREFIX, Sharing, SwarmConfig};
+pub use config::{SHARED_PREFIX, SharingPolicy, SwarmConfig};
 pub use fetch_orders::{FetchError, FetchRequest, FetchState};
 pub use opener::SwarmOpener;
-pub use seam::{BlockSource, Fetched, Publishing, Resolved, Swarm, SwarmError, SwarmErrorKind};
+pub use seam::{BlockSource, FetchedBlock, Publishing, ResolvedIpnsName, Swarm, SwarmError, SwarmErrorKind};
 pub use status::{FetchCounts, SwarmKey, SwarmPeer, SwarmStatus};

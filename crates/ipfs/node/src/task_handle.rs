@@ -11,13 +11,13 @@ use tokio::task::JoinHandle;
 
 /// Resolves to the result of a task. Dropping the handle detaches the task.
 #[derive(Debug)]
-pub struct Task<T> {
-    kind: Kind<T>,
+pub struct TaskHandle<T> {
+    kind: HandleKind<T>,
     aborts_on_drop: bool,
 }
 
 #[derive(Debug)]
-enum Kind<T> {
+enum HandleKind<T> {
     Tokio(JoinHandle<T>),
     Simulated(oneshot::Receiver<T>, AbortHandle),
 }
@@ -25,11 +25,11 @@ enum Kind<T> {
 /// A task was aborted, panicked, or was dropped with its runtime or process.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 #[error("the task was cancelled")]
-pub struct Cancelled;
+pub struct TaskCancelled;
 
-impl<T> Task<T> {
+impl<T> TaskHandle<T> {
     pub(crate) const fn on_tokio(handle: JoinHandle<T>) -> Self {
-        Self { kind: Kind::Tokio(handle), aborts_on_drop: false }
+        Self { kind: HandleKind::Tokio(handle), aborts_on_drop: false }
     }
 
     /// Returns the handle, and the future for the executor.
@@ -40,14 +40,14 @@ impl<T> Task<T> {
             finished.abort();
             drop(output.map(|output| sender.send(output)));
         });
-        (Self { kind: Kind::Simulated(result, abort), aborts_on_drop: false }, task)
+        (Self { kind: HandleKind::Simulated(result, abort), aborts_on_drop: false }, task)
     }
 
     /// Drops the task instead of polling it again.
     pub fn abort(&self) {
         match &self.kind {
-            Kind::Tokio(handle) => handle.abort(),
-            Kind::Simulated(_, handle) => handle.abort(),
+            HandleKind::Tokio(handle) => handle.abort(),
+            HandleKind::Simulated(_, handle) => handle.abort(),
         }
     }
 
@@ -60,28 +60,28 @@ impl<T> Task<T> {
 
     pub(crate) fn is_finished(&self) -> bool {
         match &self.kind {
-            Kind::Tokio(handle) => handle.is_finished(),
-            Kind::Simulated(_, handle) => handle.is_aborted(),
+            HandleKind::Tokio(handle) => handle.is_finished(),
+            HandleKind::Simulated(_, handle) => handle.is_aborted(),
         }
     }
 }
 
-impl<T> Future for Task<T> {
-    type Output = Result<T, Cancelled>;
+impl<T> Future for TaskHandle<T> {
+    type Output = Result<T, TaskCancelled>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut self.kind {
-            Kind::Tokio(handle) => handle.poll_unpin(context).map_err(|_| Cancelled),
-            Kind::Simulated(result, _) => result.poll_unpin(context).map_err(|_| Cancelled),
+            HandleKind::Tokio(handle) => handle.poll_unpin(context).map_err(|_| TaskCancelled),
+            HandleKind::Simulated(result, _) => result.poll_unpin(context).map_err(|_| TaskCancelled),
         }
     }
 }
 
 // As tokio's handle, so that the public types that hold a task stay unwind safe.
-impl<T> core::panic::UnwindSafe for Task<T> {}
-impl<T> core::panic::RefUnwindSafe for Task<T> {}
+impl<T> core::panic::UnwindSafe for TaskHandle<T> {}
+impl<T> core::panic::RefUnwindSafe for TaskHandle<T> {}
 
-impl<T> Drop for Task<T> {
+impl<T> Drop for TaskHandle<T> {
     fn drop(&mut self) {
         if self.aborts_on_drop {
             self.abort();

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::driver::NodeDriver;
 use crate::runtime;
-use crate::task_handle::Task;
+use crate::task_handle::TaskHandle;
 use crate::work_tracker::WorkTracker;
 
 /// Stops a node when a task dies. The [reason](crate::Node::stopped) has the task's name in its source.
@@ -28,14 +28,14 @@ pub struct TaskWatch {
 
 /// The tasks that a node aborts and waits for at its stop.
 #[derive(Debug)]
-pub(crate) struct Tasks {
+pub(crate) struct NodeTasks {
     pub(crate) watch: TaskWatch,
     pub(crate) tracker: WorkTracker,
-    running: Mutex<Vec<Task<()>>>,
+    running: Mutex<Vec<TaskHandle<()>>>,
 }
 
 #[derive(Debug, Error)]
-enum Death {
+enum TaskExit {
     #[error("the task `{0}` panicked, which is a bug; start the node again")]
     Panicked(&'static str),
     #[error("the task `{0}` ended unexpectedly; start the node again")]
@@ -53,7 +53,7 @@ impl TaskWatch {
         self.finite(name, async move {
             task.await;
             if timeout(CAUSE_PATIENCE, watch.may_end.run_until_cancelled(watch.driver.stopped())).await.is_err() {
-                watch.driver.fail_member(Arc::new(Death::Ended(name)));
+                watch.driver.fail_member(Arc::new(TaskExit::Ended(name)));
             }
         })
     }
@@ -65,12 +65,12 @@ impl TaskWatch {
         task: impl Future<Output = ()> + Send + 'static,
     ) -> BoxFuture<'static, ()> {
         let driver = self.driver.clone();
-        let fail = move |_| driver.fail_member(Arc::new(Death::Panicked(name)));
+        let fail = move |_| driver.fail_member(Arc::new(TaskExit::Panicked(name)));
         AssertUnwindSafe(task).catch_unwind().map(|ended| ended.unwrap_or_else(fail)).boxed()
     }
 }
 
-impl Tasks {
+impl NodeTasks {
     pub(crate) fn new(driver: NodeDriver, closing: &CancellationToken) -> Self {
         let watch = TaskWatch { driver, may_end: closing.child_token() };
         Self { watch, tracker: WorkTracker::default(), running: Mutex::default() }
@@ -94,7 +94,7 @@ impl Tasks {
     }
 }
 
-impl Drop for Tasks {
+impl Drop for NodeTasks {
     fn drop(&mut self) {
         self.allow_ends();
     }

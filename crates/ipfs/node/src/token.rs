@@ -7,7 +7,7 @@ use core::fmt;
 use core::str::FromStr;
 
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_catalog::{ForeignRecord, Label, Owner, Reserved, Target};
+use blockraft_catalog::{ForeignRecord, Label, Owner, Reserved, ReferenceTarget};
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
@@ -15,7 +15,7 @@ use thiserror::Error;
 
 /// The permissions of a token. A scope includes all earlier scopes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Scope {
+pub enum TokenScope {
     /// To read and list blocks, files and pins.
     Read,
     /// To store blocks and files, and to pin them in the same call.
@@ -49,7 +49,7 @@ pub struct Token {
     /// SHA-256 of the secret.
     hash: [u8; 32],
     /// The permissions.
-    pub scope: Scope,
+    pub scope: TokenScope,
     /// The limit for the bytes stored with the token in all, if any.
     pub quota: Option<u64>,
     /// The end of the token in seconds since 1970, if any.
@@ -61,7 +61,7 @@ pub struct Token {
 
 /// The number of bytes stored with a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Usage {
+pub struct TokenUsage {
     /// The beginning of the token's hash. A later token of the same name starts at 0.
     of: [u8; 8],
     /// The bytes.
@@ -75,7 +75,7 @@ impl TokenName {
         self.label(TOKENS)
     }
 
-    /// The reference with the token's [`Usage`].
+    /// The reference with the token's [`TokenUsage`].
     #[must_use]
     pub fn usage_label(&self) -> Label {
         self.label(USAGES)
@@ -111,7 +111,7 @@ impl Token {
     pub fn issue(
         name: &TokenName,
         secret: [u8; 32],
-        scope: Scope,
+        scope: TokenScope,
         quota: Option<u64>,
         end: Option<u64>,
     ) -> (Self, String) {
@@ -120,14 +120,14 @@ impl Token {
         (Self { hash: hash(&secret), scope, quota, end, owner: None }, text)
     }
 
-    /// Makes a token that acts for an owner; otherwise as [`issue`](Self::issue). [`Scope::Admin`] grants no more than
-    /// [`Scope::Pin`] then.
+    /// Makes a token that acts for an owner; otherwise as [`issue`](Self::issue). [`TokenScope::Admin`] grants no more than
+    /// [`TokenScope::Pin`] then.
     #[must_use]
     pub fn issue_for(
         owner: Owner,
         name: &TokenName,
         secret: [u8; 32],
-        scope: Scope,
+        scope: TokenScope,
         end: Option<u64>,
     ) -> (Self, String) {
         let secret = format!("{OWNED}{}", digits(secret));
@@ -155,8 +155,8 @@ impl Token {
 
     /// The token as the target of a reference.
     #[must_use]
-    pub fn to_target(&self) -> Target {
-        Target::of_record(self).expect("a hash and some numbers fit into a record")
+    pub fn to_target(&self) -> ReferenceTarget {
+        ReferenceTarget::of_record(self).expect("a hash and some numbers fit into a record")
     }
 
     /// Reads the target of a reference.
@@ -164,7 +164,7 @@ impl Token {
     /// # Errors
     ///
     /// [`ForeignRecord`] for a record of another kind or release.
-    pub fn from_target(target: &Target) -> Result<Self, ForeignRecord> {
+    pub fn from_target(target: &ReferenceTarget) -> Result<Self, ForeignRecord> {
         target
             .record()
             .or_else(|_| target.record::<(Self, Option<Owner>)>().map(|(token, owner)| Self { owner, ..token }))
@@ -172,10 +172,10 @@ impl Token {
 
     /// `bytes` stored with this token.
     #[must_use]
-    pub fn usage(&self, bytes: u64) -> Usage {
+    pub fn usage(&self, bytes: u64) -> TokenUsage {
         let mut of = [0; 8];
         of.iter_mut().zip(self.hash).for_each(|(slot, byte)| *slot = byte);
-        Usage { of, bytes }
+        TokenUsage { of, bytes }
     }
 
     /// The number of bytes stored with this token, from the target of the usage reference.
@@ -183,8 +183,8 @@ impl Token {
     /// # Errors
     ///
     /// [`ForeignRecord`] for a record of another kind or release.
-    pub fn used(&self, usage: Option<&Target>) -> Result<u64, ForeignRecord> {
-        let usage: Option<Usage> = usage.map(Target::record).transpose()?;
+    pub fn used(&self, usage: Option<&ReferenceTarget>) -> Result<u64, ForeignRecord> {
+        let usage: Option<TokenUsage> = usage.map(ReferenceTarget::record).transpose()?;
         Ok(usage.filter(|usage| usage.of == self.usage(0).of).map_or(0, |usage| usage.bytes))
     }
 }
@@ -202,11 +202,11 @@ impl fmt::Debug for Token {
     }
 }
 
-impl Usage {
+impl TokenUsage {
     /// The usage as the target of a reference.
     #[must_use]
-    pub fn to_target(&self) -> Target {
-        Target::of_record(self).expect("a hash and some numbers fit into a record")
+    pub fn to_target(&self) -> ReferenceTarget {
+        ReferenceTarget::of_record(self).expect("a hash and some numbers fit into a record")
     }
 }
 
@@ -232,7 +232,7 @@ fn hash(secret: &str) -> [u8; 32] {
     multihash.digest().try_into().expect("SHA-256 has 32 bytes")
 }
 
-impl FromStr for Scope {
+impl FromStr for TokenScope {
     type Err = ParseScopeError;
 
     fn from_str(text: &str) -> Result<Self, ParseScopeError> {
@@ -242,7 +242,7 @@ impl FromStr for Scope {
     }
 }
 
-impl fmt::Display for Scope {
+impl fmt::Display for TokenScope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Read => "read",

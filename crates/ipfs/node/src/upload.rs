@@ -17,7 +17,7 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
 use blockraft_catalog::Outcome;
 use blockraft_files::internal::MemoryBudget;
-use blockraft_files::{AccessError, BlockAccess, Keeping};
+use blockraft_files::{AccessError, BlockAccess, PinningImport};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::PinOptions;
@@ -25,13 +25,13 @@ use futures::TryStreamExt;
 use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
-use crate::account::{Account, Settlement};
+use crate::account::{QuotaAccount, ChargeOutcome};
 use crate::answer::Written;
 use crate::gc::import::ImportError;
 use crate::pins::graph::PinError;
 use crate::pins::pin_set::PinSet;
 use crate::runtime;
-use crate::task_handle::Task;
+use crate::task_handle::TaskHandle;
 
 /// Stores the blocks of one request. Only for the node's front ends.
 ///
@@ -45,10 +45,10 @@ use crate::task_handle::Task;
 pub struct Upload {
     pins: PinSet,
     /// `None` without an owner and a quota, and after the end.
-    account: Option<Arc<Account>>,
+    account: Option<Arc<QuotaAccount>>,
     kind: UploadKind,
-    first: Mutex<First>,
-    keeping: OnceCell<Keeping<PinSet>>,
+    first: Mutex<FirstBlockState>,
+    keeping: OnceCell<PinningImport<PinSet>>,
 }
 
 /// What keeps the blocks of an upload after its end.
@@ -64,7 +64,7 @@ pub enum UploadKind {
 
 /// The state of the first block.
 #[derive(Debug)]
-enum First {
+enum FirstBlockState {
     Awaited,
     Held(Block),
     PassedOn,
@@ -73,15 +73,15 @@ enum First {
 impl Upload {
     /// An upload that sets its pins in `pins`, and charges `account`. Several uploads may share an account.
     #[must_use]
-    pub fn new(pins: PinSet, account: Option<Arc<Account>>, kind: UploadKind) -> Self {
+    pub fn new(pins: PinSet, account: Option<Arc<QuotaAccount>>, kind: UploadKind) -> Self {
         let owner = account.as_ref().and_then(|account| account.owner()).cloned();
         let first = match kind {
-            UploadKind::Pinned => First::Awaited,
-            UploadKind::Unpinned if owner.is_some() => First::Awaited,
-            UploadKind::Unpinned | UploadKind::PartlyPinned => First::PassedOn,
+            UploadKind::Pinned => FirstBlockState::Awaited,
+            UploadKind::Unpinned if owner.is_some() => FirstBlockState::Awaited,
+            UploadKind::Unpinned | UploadKind::PartlyPinned => FirstBlockState::PassedOn,
         };
         // An owner's account follows the charges of one upload.
-        let account = owner.map(|owner| Account::of_owner(&pins.node, owner)).or(account);
+        let account = owner.map(|owner| QuotaAccount::of_owner(&pins.node, owner)).or(account);
         Self { pins, account, kind, first: Mutex::new(first), keeping: OnceCell::new() }
     }
 
@@ -149,7 +149,7 @@ impl Upload {
             return Ok(());
         }
         let attempt = "finishing the upload";
-        match account.settle(keeping.import().id, Settlement::Acknowledge).await {
+        match account.settle(keeping.import().id, ChargeOutcome::Acknowledge).await {
             Ok(true) => Ok(()),
             Ok(false) => Err(AccessError::new(attempt, ImportError::Expired)),
             Err(error) => Err(AccessError::new(attempt, error)),
@@ -157,7 +157,7 @@ impl Upload {
     }
 
     /// Refunds the account, if it is still set, and then ends the import.
-    fn end(&mut self) -> Option<Task<()>> {
+    fn end(&mut self) -> Option<TaskHandle<()>> {
         let (account, keeping) = (self.account.take().filter(|account| account.owner().is_some()), self.keeping.take());
         if (account.is_none() && keeping.is_none()) || !runtime::can_spawn() {
             return None;
@@ -166,7 +166,7 @@ impl Upload {
             match (account, &keeping) {
                 (Some(account), Some(keeping)) => {
                     let is_refunded =
-                        matches!(account.settle(keeping.import().id, Settlement::Discard).await, Ok(true));
+                        matches!(account.settle(keeping.import().id, ChargeOutcome::Discard).await, Ok(true));
                     if !is_refunded {
                         keeping.import().let_expire();
                     }
@@ -181,9 +181,9 @@ impl Upload {
     }
 
     fn take_held(&self) -> Option<Block> {
-        match core::mem::replace(&mut *self.first.lock(), First::PassedOn) {
-            First::Held(block) => Some(block),
-            First::Awaited | First::PassedOn => None,
+        match core::mem::replace(&mut *self.first.lock(), FirstBlockState::PassedOn) {
+            FirstBlockState::Held(block) => Some(block),
+            FirstBlockState::Awaited | FirstBlockState::PassedOn => None,
         }
     }
 
@@ -192,7 +192,7 @@ impl Upload {
         if self.kind != UploadKind::Unpinned {
             self.keeping().await?;
         }
-        let is_held = matches!(*self.first.lock(), First::Held(_));
+        let is_held = matches!(*self.first.lock(), FirstBlockState::Held(_));
         if is_held && let Some(block) = self.take_held() {
             self.put_in_import(vec![block]).await?;
         }
@@ -219,9 +219,9 @@ impl Upload {
         written.into_iter().map(outcome).collect()
     }
 
-    async fn keeping(&self) -> Result<&Keeping<PinSet>, AccessError> {
+    async fn keeping(&self) -> Result<&PinningImport<PinSet>, AccessError> {
         let opened = self.keeping.get_or_try_init(|| async {
-            let keeping = Keeping::begin(self.pins.clone()).await?;
+            let keeping = PinningImport::begin(self.pins.clone()).await?;
             if let Some(account) = &self.account {
                 account.tie_to(keeping.import().id);
             }
@@ -241,13 +241,13 @@ impl BlockAccess for Upload {
         let count = blocks.len();
         {
             let mut first = self.first.lock();
-            match (core::mem::replace(&mut *first, First::PassedOn), blocks.as_slice()) {
-                (First::Awaited, [block]) => {
-                    *first = First::Held(block.clone());
+            match (core::mem::replace(&mut *first, FirstBlockState::PassedOn), blocks.as_slice()) {
+                (FirstBlockState::Awaited, [block]) => {
+                    *first = FirstBlockState::Held(block.clone());
                     return Ok(vec![PutOutcome::Created]);
                 }
-                (First::Held(block), _) => blocks.push(block),
-                (First::Awaited | First::PassedOn, _) => {}
+                (FirstBlockState::Held(block), _) => blocks.push(block),
+                (FirstBlockState::Awaited | FirstBlockState::PassedOn, _) => {}
             }
         }
         let mut outcomes = self.put_in_import(blocks).await?;

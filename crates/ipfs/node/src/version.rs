@@ -3,9 +3,9 @@
 use blockraft_catalog::ClusterVersion;
 use blockraft_node_core::member::write_error::WriteError;
 
-use crate::read::reader::Reader;
+use crate::read::reader::BlockReader;
 
-impl Reader {
+impl BlockReader {
     /// Waits without a timeout, and fails only if the node stops.
     pub(crate) async fn await_version(&self, version: ClusterVersion) -> Result<(), WriteError> {
         let mut index = self.driver.applied_index();

@@ -3,20 +3,20 @@
 use blockraft_blocks::Multihash;
 use blockraft_node_core::payloads::effect::PutFailure;
 use blockraft_node_core::payloads::ticket::PutId;
-use blockraft_peers::Desk;
+use blockraft_peers::PendingRequests;
 
 /// The open puts and repairs. Every entry belongs to a waiting caller, and goes with the caller.
 #[derive(Debug, Default)]
-pub(crate) struct Waiting {
+pub(crate) struct PayloadWaiters {
     /// Puts whose bytes are on their way to a quorum.
-    pub(crate) puts: Desk<PutId, Result<(), PutFailure>>,
+    pub(crate) puts: PendingRequests<PutId, Result<(), PutFailure>>,
     /// Reads waiting for a good copy.
-    pub(crate) repairs: Desk<Multihash, Repair>,
+    pub(crate) repairs: PendingRequests<Multihash, RepairOutcome>,
 }
 
 /// How a repair ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Repair {
+pub(crate) enum RepairOutcome {
     Done,
     Failed,
 }

@@ -1,8 +1,8 @@
 //! The rules that turn the members' reports into one health verdict.
 //!
-//! A client or a node collects one [`Observation`] per member. From these, [`Verdict::of`] says whether the cluster is
+//! A client or a node collects one [`NodeObservation`] per member. From these, [`HealthVerdict::of`] says whether the cluster is
 //! healthy, how many voter failures it tolerates, what is wrong and what to do next, and [`can_stop()`] says whether
-//! stopping a member makes anything worse. [`ReadyFacts::check`] says whether one node should receive requests. Front
+//! stopping a member makes anything worse. [`ReadinessInputs::check`] says whether one node should receive requests. Front
 //! ends only display the results.
 //!
 //! # Dependencies
@@ -12,10 +12,10 @@
 //! # Example
 //!
 //! ```
-//! use blockraft_protocol::health::{Observations, State, Verdict};
+//! use blockraft_protocol::health::{ClusterObservations, HealthState, HealthVerdict};
 //!
-//! let verdict = Verdict::of(&Observations::default());
-//! assert_eq!((verdict.state, verdict.tolerates), (State::NoQuorum, 0));
+//! let verdict = HealthVerdict::of(&ClusterObservations::default());
+//! assert_eq!((verdict.state, verdict.tolerates), (HealthState::NoQuorum, 0));
 //! assert_eq!(verdict.summary(), "no member responds");
 //! ```
 
@@ -33,13 +33,13 @@ mod verdict;
 
 pub use can_stop::{StopVerdict, can_stop, can_stop_named, committed};
 pub use diagnosis::{catalog_fault, catch_up, member_problems};
-pub use names::Names;
+pub use names::NodeNames;
 pub use next_step::NextStep;
-pub use observation::{ClockOffset, NoReport, Observation, Observations};
-pub use problem::{Problem, ProblemKind};
-pub use ready::ReadyFacts;
+pub use observation::{ClockOffset, NoReport, NodeObservation, ClusterObservations};
+pub use problem::{HealthProblem, ProblemKind};
+pub use ready::ReadinessInputs;
 pub use removal::{RemovalVerdict, can_remove, furthest_applied};
-pub use verdict::{State, Verdict};
+pub use verdict::{HealthState, HealthVerdict};
 
 #[cfg(test)]
 mod tests;

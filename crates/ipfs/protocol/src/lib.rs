@@ -42,8 +42,8 @@
 //!
 //! [`DecodeError`]: blockraft_types::frames::DecodeError
 //! [`EncodeError`]: blockraft_types::frames::EncodeError
-//! [`Kind::limits`]: blockraft_types::frames::Kind::limits
-//! [`Limits`]: blockraft_types::frames::Limits
+//! [`Kind::limits`]: blockraft_types::frames::FrameKind::limits
+//! [`Limits`]: blockraft_types::frames::FrameLimits
 
 pub mod client;
 pub mod health;

@@ -9,7 +9,7 @@ mod samples;
 
 use blockraft_types::frames::frame::PRELUDE_BYTES;
 use blockraft_types::frames::raft::{self, HEADS_MAX, MESSAGES_MAX, RaftMessage};
-use blockraft_types::frames::{DecodeError, EncodeError, Kind};
+use blockraft_types::frames::{DecodeError, EncodeError, FrameKind};
 use blockraft_types::message::{AppendEntries, StreamEpoch, TimeoutNow};
 use blockraft_types::{
     BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message, NodeId,
@@ -17,7 +17,7 @@ use blockraft_types::{
 };
 use bytes::Bytes;
 use peak_alloc::PeakAlloc;
-use samples::{Dice, Sample, fixed, random};
+use samples::{SampleRng, Sample, fixed, random};
 
 #[global_allocator]
 static ALLOCATOR: PeakAlloc = PeakAlloc;
@@ -33,7 +33,7 @@ fn decoding_allocates_in_proportion_to_its_input() {
     for seed in 0..3_000 {
         let sample = random(seed);
         let mut frame = sample.encode().unwrap().to_vec();
-        let mut dice = Dice::new(!seed);
+        let mut dice = SampleRng::new(!seed);
         for _ in 0..dice.below(4) {
             let place = dice.below(frame.len() as u64) as usize;
             frame[place] = dice.any() as u8;
@@ -51,7 +51,7 @@ fn a_greedy_decoder_would_be_found() {
 }
 
 /// Replaces every byte of the header in turn by a length of 2^28.
-fn claims_of_enormous_lengths(kind: Kind, frame: &Bytes) {
+fn claims_of_enormous_lengths(kind: FrameKind, frame: &Bytes) {
     for place in PRELUDE_BYTES..frame.len() {
         let mut claim = frame.to_vec();
         claim.splice(place..=place, [0xff, 0xff, 0xff, 0x7f]);
@@ -66,11 +66,11 @@ fn the_densest_frames() {
     let bare = RaftMessage::bare(GroupId(0), Message::TimeoutNow(TimeoutNow { term: Term(0), last: Position::ZERO }));
     let frame = raft::encode(&vec![bare; MESSAGES_MAX]).unwrap();
     assert!(raft::decode(frame.clone()).is_ok());
-    judge(Kind::Raft, frame.to_vec());
+    judge(FrameKind::Raft, frame.to_vec());
     // A peer with another encoder can forge the number of heads.
     for count in [1, 50, 90, 200, 1000, HEADS_MAX as u64] {
         let frame = memberships_forged(count);
-        judge(Kind::Raft, frame.clone());
+        judge(FrameKind::Raft, frame.clone());
         let decoded = raft::decode(frame.into());
         match count {
             ..=90 => assert_eq!(decoded.unwrap(), [of_memberships(count as usize)]),
@@ -118,7 +118,7 @@ fn of_memberships(count: usize) -> RaftMessage {
     RaftMessage { group: GroupId(0), message, bodies: vec![Bytes::new(); count] }
 }
 
-fn judge(kind: Kind, frame: Vec<u8>) {
+fn judge(kind: FrameKind, frame: Vec<u8>) {
     measure(&frame, |frame| drop(Sample::decode(kind, frame)));
 }
 

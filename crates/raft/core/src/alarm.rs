@@ -92,7 +92,7 @@ pub enum Alarm {
 
 /// The conclusion from an [`Alarm`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Proof {
+pub enum AlarmConclusion {
     /// No damage: slow or silent members are enough for the alarm.
     Nothing,
     /// Some member's disk has lost acknowledged data.
@@ -105,17 +105,17 @@ pub enum Proof {
 impl Alarm {
     /// The conclusion from this alarm.
     ///
-    /// As long as every disk keeps its durable data, the only answer is [`Proof::Nothing`].
+    /// As long as every disk keeps its durable data, the only answer is [`AlarmConclusion::Nothing`].
     #[must_use]
-    pub const fn proves(&self) -> Proof {
+    pub const fn proves(&self) -> AlarmConclusion {
         match self {
-            Self::FollowerFrozen { .. } | Self::CommitStalled { .. } => Proof::Nothing,
-            Self::FollowerRegressed { .. } | Self::CommitBeyondLog { .. } => Proof::Loss,
+            Self::FollowerFrozen { .. } | Self::CommitStalled { .. } => AlarmConclusion::Nothing,
+            Self::FollowerRegressed { .. } | Self::CommitBeyondLog { .. } => AlarmConclusion::Loss,
             Self::ChainMismatch { .. }
             | Self::CommittedConflict { .. }
             | Self::MalformedAppend { .. }
             | Self::TwoLeaders { .. }
-            | Self::DriverOverreached { .. } => Proof::Contradiction,
+            | Self::DriverOverreached { .. } => AlarmConclusion::Contradiction,
         }
     }
 }

@@ -5,9 +5,9 @@ use alloc::collections::BTreeMap;
 use blockraft_types::message::{Ballot, CampaignId, CampaignReason, RequestVote, RequestVoteReply, VoteVerdict};
 use blockraft_types::{Message, NodeId, Role, Term};
 
-use crate::election_clock::Patience;
+use crate::election_clock::TickOutcome;
 use crate::member::Member;
-use crate::quorum::Tally;
+use crate::quorum::VoteTally;
 use crate::transition::Transition;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -58,7 +58,7 @@ impl Candidate {
 
     pub(crate) fn tick(&mut self, member: &mut Member) -> Transition {
         // The requests leave once the own vote is durable: no answer can be late before.
-        if !self.verdicts.contains_key(&member.id) || member.clock.tick() == Patience::Lasts {
+        if !self.verdicts.contains_key(&member.id) || member.clock.tick() == TickOutcome::Lasts {
             return Transition::Stay;
         }
         member.campaign_failed(|node| !self.verdicts.contains_key(&node));
@@ -86,10 +86,10 @@ impl Candidate {
             member.asked_for_votes();
         }
         match member.electorate().tally(|node| self.verdicts.get(&node).copied()) {
-            Tally::Open => Transition::Stay,
-            Tally::Lost => Transition::Follow { leader: None },
-            Tally::Won if self.ballot == Ballot::Vote => Transition::Lead,
-            Tally::Won => Transition::Campaign { reason: CampaignReason::Timeout },
+            VoteTally::Open => Transition::Stay,
+            VoteTally::Lost => Transition::Follow { leader: None },
+            VoteTally::Won if self.ballot == Ballot::Vote => Transition::Lead,
+            VoteTally::Won => Transition::Campaign { reason: CampaignReason::Timeout },
         }
     }
 }

@@ -43,12 +43,12 @@ pub struct Options {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Config {
     options: Options,
-    timeouts: Timeouts,
+    timeouts: TimeoutBasis,
 }
 
 /// The basis of the election timeouts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Timeouts {
+pub enum TimeoutBasis {
     /// The measured time that members need to answer and disks to persist a vote, where longer than configured.
     #[default]
     Measured,
@@ -146,7 +146,7 @@ impl Config {
         if commit_stall_ticks <= max.saturating_mul(2) {
             return Err(ConfigError::StallTooShort { commit_stall_ticks, election_ticks_max: max });
         }
-        Ok(Self { options, timeouts: Timeouts::default() })
+        Ok(Self { options, timeouts: TimeoutBasis::default() })
     }
 
     /// The settings.
@@ -157,7 +157,7 @@ impl Config {
 
     /// The same settings with other election timeouts.
     #[must_use]
-    pub const fn with_timeouts(mut self, timeouts: Timeouts) -> Self {
+    pub const fn with_timeouts(mut self, timeouts: TimeoutBasis) -> Self {
         self.timeouts = timeouts;
         self
     }
@@ -165,8 +165,8 @@ impl Config {
     /// The longest measured time: a longer delay counts as no more.
     pub(crate) fn measured_ticks_max(&self) -> u32 {
         match self.timeouts {
-            Timeouts::Measured => self.options.election_ticks_max.saturating_mul(MEASURED_TIMEOUTS_MAX),
-            Timeouts::Configured => 0,
+            TimeoutBasis::Measured => self.options.election_ticks_max.saturating_mul(MEASURED_TIMEOUTS_MAX),
+            TimeoutBasis::Configured => 0,
         }
     }
 }

@@ -11,10 +11,10 @@ use blockraft_types::message::ReadRound;
 use blockraft_types::{LogIndex, NodeId};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Departures(BTreeMap<NodeId, Departure>);
+pub(crate) struct RemovedMembers(BTreeMap<NodeId, RemovedMember>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Departure {
+struct RemovedMember {
     /// The entry with the configuration that removed the member.
     removal: LogIndex,
     ticks_left: u32,
@@ -22,14 +22,14 @@ struct Departure {
     told_in: Option<ReadRound>,
 }
 
-impl Departures {
+impl RemovedMembers {
     pub(crate) fn contains(&self, node: NodeId) -> bool {
         self.0.contains_key(&node)
     }
 
     /// `node` is no member from entry `removal` on.
     pub(crate) fn begin(&mut self, node: NodeId, removal: LogIndex, ticks: u32) {
-        self.0.entry(node).or_insert(Departure { removal, ticks_left: ticks, told_in: None });
+        self.0.entry(node).or_insert(RemovedMember { removal, ticks_left: ticks, told_in: None });
     }
 
     /// `node` is a member again: the removal was given up.

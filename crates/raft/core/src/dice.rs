@@ -2,11 +2,11 @@
 
 /// SplitMix64 (Steele, Lea and Flood 2014): enough to keep election timeouts apart, and no secret.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Dice {
+pub(crate) struct SeededRng {
     state: u64,
 }
 
-impl Dice {
+impl SeededRng {
     pub(crate) const fn new(seed: u64) -> Self {
         Self { state: seed }
     }

@@ -23,7 +23,7 @@ pub(crate) struct Durability {
     /// The last batch known to be durable; at most `issued`.
     confirmed: PersistNumber,
     /// Batches handed out and not confirmed, in order.
-    under_way: VecDeque<UnderWay>,
+    under_way: VecDeque<InFlightWrite>,
     /// The last entry of the present log that is durable.
     durable: LogIndex,
     /// The last durable entry of the log that the present log replaced: durable still, in the old log or by the
@@ -40,7 +40,7 @@ pub(crate) struct Durability {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct UnderWay {
+struct InFlightWrite {
     number: PersistNumber,
     /// The last entry of the present log that is durable once this batch is.
     proves: LogIndex,
@@ -60,7 +60,7 @@ pub(crate) struct NextBatch {
 
 /// A receipt of another group, or for a batch that was never handed out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct StrangeReceipt;
+pub(crate) struct UnexpectedReceipt;
 
 impl Durability {
     pub(crate) const fn new(config: Config, group: GroupId, last: LogIndex) -> Self {
@@ -201,7 +201,7 @@ impl Durability {
         let number = self.next_number();
         let heads = core::mem::take(&mut self.next_heads);
         self.issued_last = heads.last().map_or(self.issued_last, |head| head.position.index);
-        self.under_way.push_back(UnderWay { number, proves: self.issued_last, replaced: LogIndex::ZERO });
+        self.under_way.push_back(InFlightWrite { number, proves: self.issued_last, replaced: LogIndex::ZERO });
         self.issued = number;
         Some(NextBatch {
             ticket: PersistTicket::new(self.group, number),
@@ -213,9 +213,9 @@ impl Durability {
     }
 
     /// All batches up to the receipt's are durable. A repeated receipt has no effect.
-    pub(crate) fn confirm(&mut self, receipt: PersistReceipt) -> Result<(), StrangeReceipt> {
+    pub(crate) fn confirm(&mut self, receipt: PersistReceipt) -> Result<(), UnexpectedReceipt> {
         if receipt.group() != self.group || self.issued < receipt.number() {
-            return Err(StrangeReceipt);
+            return Err(UnexpectedReceipt);
         }
         while let Some(batch) = self.under_way.pop_front_if(|batch| batch.number <= receipt.number()) {
             self.durable = self.durable.max(batch.proves);

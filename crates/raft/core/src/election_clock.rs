@@ -4,7 +4,7 @@
 //! members don't fall into step.
 
 use crate::config::Options;
-use crate::dice::Dice;
+use crate::dice::SeededRng;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct ElectionClock {
@@ -15,12 +15,12 @@ pub(crate) struct ElectionClock {
     min: u32,
     max: u32,
     configured: (u32, u32),
-    dice: Dice,
+    dice: SeededRng,
 }
 
 /// The result of a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Patience {
+pub(crate) enum TickOutcome {
     Lasts,
     Over,
 }
@@ -28,18 +28,18 @@ pub(crate) enum Patience {
 impl ElectionClock {
     pub(crate) fn new(options: &Options, seed: u64) -> Self {
         let (min, max) = (options.election_ticks_min, options.election_ticks_max);
-        let mut dice = Dice::new(seed);
+        let mut dice = SeededRng::new(seed);
         let timeout = dice.between(min, max);
         // A member that just started has no leader to wait for: only the jitter remains of the timeout.
         Self { elapsed: min.min(timeout - 1), timeout, min, max, configured: (min, max), dice }
     }
 
-    pub(crate) fn tick(&mut self) -> Patience {
+    pub(crate) fn tick(&mut self) -> TickOutcome {
         assert!(self.elapsed <= self.timeout, "a clock that ran out was restarted");
         if self.elapsed < self.timeout {
             self.elapsed += 1;
         }
-        if self.elapsed < self.timeout { Patience::Lasts } else { Patience::Over }
+        if self.elapsed < self.timeout { TickOutcome::Lasts } else { TickOutcome::Over }
     }
 
     /// A leader was heard, or a vote given: the origin is now.

@@ -7,7 +7,7 @@ use blockraft_types::message::{
 use blockraft_types::{ChainDigest, EntryHead, EntryKind, LogIndex, Message, NodeId, Position};
 
 use crate::alarm::Alarm;
-use crate::election_clock::Patience;
+use crate::election_clock::TickOutcome;
 use crate::log_point::LogPoint;
 use crate::member::Member;
 use crate::snapshot::SnapshotOffer;
@@ -23,7 +23,7 @@ pub(crate) struct Follower {
 }
 
 /// The treatment of an append's heads.
-enum Merge {
+enum AppendMerge {
     /// The log has all entries.
     Known,
     /// The entries from `index` on are new and replace the present entries there. `before` is the digest of the
@@ -32,7 +32,7 @@ enum Merge {
 }
 
 /// Why the heads of an append are not taken.
-enum Refusal {
+enum AppendRefusal {
     /// The logs differ before the heads: the leader is told where to try next.
     Conflict(AppendVerdict),
     /// The logs contradict each other where they must not: an alarm is raised, and the leader gets no answer.
@@ -61,7 +61,7 @@ impl Follower {
         if self.leader.is_none() && member.abstention.take_if(|pledge| pledge.tick()).is_some() {
             member.clock.redraw();
         }
-        if member.clock.tick() == Patience::Lasts {
+        if member.clock.tick() == TickOutcome::Lasts {
             return Transition::Stay;
         }
         if member.may_campaign() {
@@ -90,14 +90,14 @@ impl Follower {
         }
         let merge = match match_prev(member, from, &append).and_then(|()| merge(member, from, &append)) {
             Ok(merge) => merge,
-            Err(Refusal::Conflict(verdict)) => {
+            Err(AppendRefusal::Conflict(verdict)) => {
                 let reply = AppendEntriesReply { term: member.term(), stream: append.stream, verdict };
                 return member.send(from, Message::AppendEntriesReply(reply));
             }
-            Err(Refusal::Contradiction) => return,
+            Err(AppendRefusal::Contradiction) => return,
         };
         let proven = append.prev.index.plus(append.heads.len() as u64);
-        if let Merge::New { index, before } = merge {
+        if let AppendMerge::New { index, before } = merge {
             let new = proven.since(index.previous());
             if member.options().uncommitted_entries_max.max(new) < member.durability.waiting_entries() + new {
                 // The disk is far behind: the leader will probe again. Any append fits when no entry waits.
@@ -185,11 +185,11 @@ fn is_well_formed(append: &AppendEntries) -> bool {
 }
 
 /// Whether this log has the entry before the heads of `append` (Raft paper, section 5.3).
-fn match_prev(member: &mut Member, from: NodeId, append: &AppendEntries) -> Result<(), Refusal> {
+fn match_prev(member: &mut Member, from: NodeId, append: &AppendEntries) -> Result<(), AppendRefusal> {
     let (prev, last) = (append.prev, member.log.last().position);
     let conflict = |term, first_index| {
         let hint = ConflictHint { term, first_index, last };
-        Err(Refusal::Conflict(AppendVerdict::Conflict { prev_index: prev.index, hint }))
+        Err(AppendRefusal::Conflict(AppendVerdict::Conflict { prev_index: prev.index, hint }))
     };
     if last.index < prev.index {
         return conflict(None, last.index.next());
@@ -201,7 +201,7 @@ fn match_prev(member: &mut Member, from: NodeId, append: &AppendEntries) -> Resu
     if ours != prev.term {
         if prev.index <= member.commit_index() {
             member.alarm(Alarm::CommittedConflict { from, index: prev.index, ours, theirs: prev.term });
-            return Err(Refusal::Contradiction);
+            return Err(AppendRefusal::Contradiction);
         }
         return conflict(Some(ours), member.log.first_of_run(prev.index).unwrap_or(prev.index));
     }
@@ -210,34 +210,34 @@ fn match_prev(member: &mut Member, from: NodeId, append: &AppendEntries) -> Resu
 
 /// Finds the first entry that this log lacks or holds differently. An append that merely ends earlier drops no entry:
 /// the append may be an old one.
-fn merge(member: &mut Member, from: NodeId, append: &AppendEntries) -> Result<Merge, Refusal> {
+fn merge(member: &mut Member, from: NodeId, append: &AppendEntries) -> Result<AppendMerge, AppendRefusal> {
     let mut before = append.prev_chain;
     for EntryHead { position, chain, .. } in &append.heads {
         if member.log.last_index() < position.index {
-            return Ok(Merge::New { index: position.index, before });
+            return Ok(AppendMerge::New { index: position.index, before });
         }
         if let Some(ours) = member.log.term_at(position.index) {
             if ours != position.term {
                 if position.index <= member.commit_index() {
                     let theirs = position.term;
                     member.alarm(Alarm::CommittedConflict { from, index: position.index, ours, theirs });
-                    return Err(Refusal::Contradiction);
+                    return Err(AppendRefusal::Contradiction);
                 }
-                return Ok(Merge::New { index: position.index, before });
+                return Ok(AppendMerge::New { index: position.index, before });
             }
             same_chain(member, from, *position, *chain)?;
         }
         before = *chain;
     }
-    Ok(Merge::Known)
+    Ok(AppendMerge::Known)
 }
 
 /// Whether the digest at `position`, if held, equals the leader's: Log Matching, checked by digest.
-fn same_chain(member: &mut Member, from: NodeId, position: Position, theirs: ChainDigest) -> Result<(), Refusal> {
+fn same_chain(member: &mut Member, from: NodeId, position: Position, theirs: ChainDigest) -> Result<(), AppendRefusal> {
     match member.log.chain_at(position.index) {
         Some(ours) if ours != theirs => {
             member.alarm(Alarm::ChainMismatch { from, position, ours, theirs });
-            Err(Refusal::Contradiction)
+            Err(AppendRefusal::Contradiction)
         }
         _ => Ok(()),
     }

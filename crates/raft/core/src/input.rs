@@ -62,7 +62,7 @@ pub enum Input {
     Compacted(LogPoint),
     /// A snapshot that this member was [offered](crate::Ready::snapshot_wanted) is complete and durable here. If the
     /// log lacks the snapshot's last entry, the log begins anew after that entry: see
-    /// [`Persist::reset`](crate::Persist::reset). Otherwise the snapshot is useless and reported in
+    /// [`PersistBatch::reset`](crate::PersistBatch::reset). Otherwise the snapshot is useless and reported in
     /// [`Ready::snapshot_unneeded`](crate::Ready::snapshot_unneeded). If the snapshot's term is later, the member
     /// enters that term.
     InstallSnapshot(Snapshot),

@@ -13,21 +13,21 @@ use blockraft_types::{
 use crate::abstention::Abstention;
 use crate::alarm::Alarm;
 use crate::append_range::AppendSent;
-use crate::departures::Departures;
+use crate::departures::RemovedMembers;
 use crate::input::{BodyHead, ChangeTicket, ProposalTicket, ReadTicket};
 use crate::log_point::LogPoint;
 use crate::member::Member;
-use crate::progress::{Finding, NeedsSnapshot, Progress, Source};
+use crate::progress::{ProgressDiagnosis, NeedsSnapshot, Progress, LeaderView};
 use crate::promotion;
-use crate::quorum::Electorate;
-use crate::reads::Reads;
+use crate::quorum::VoterSet;
+use crate::reads::PendingReads;
 use crate::ready::{
-    Accepted, ChangeAnswer, ChangeOutcome, ProposalRefusal, ReadRefusal, RefusedProposal, RefusedRead, SafeRead,
+    AcceptedProposal, ChangeResponse, ChangeOutcome, ProposalRefusal, ReadRefusal, RefusedProposal, RefusedRead, SafeRead,
 };
-use crate::reconfiguration::{self, Planned, Request};
+use crate::reconfiguration::{self, ChangePlan, ChangeRequest};
 use crate::status::ProgressStatus;
 use crate::successor;
-use crate::transit::Transit;
+use crate::transit::TransitProgress;
 use crate::transition::Transition;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -36,13 +36,13 @@ pub(crate) struct Leader {
     first_index: LogIndex,
     /// The progress of all other members, and of removed members that haven't heard of the removal yet.
     progress: BTreeMap<NodeId, Progress>,
-    departures: Departures,
-    reads: Reads,
+    departures: RemovedMembers,
+    reads: PendingReads,
     /// The last round begun. Every round is a heartbeat to all members.
     round: ReadRound,
-    heartbeat: Beat,
+    heartbeat: HeartbeatRound,
     /// The transfer of leadership under way.
-    transfer: Option<Transfer>,
+    transfer: Option<LeaderTransfer>,
     /// Among equal logs, this voter takes over when the leader is removed or demoted.
     pub(crate) preferred: Option<NodeId>,
     /// Ticks since the commit index moved, or a voter came closer to moving it, while entries were uncommitted.
@@ -52,7 +52,7 @@ pub(crate) struct Leader {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Beat {
+enum HeartbeatRound {
     /// In so many ticks.
     In(u32),
     /// With the next effects.
@@ -60,7 +60,7 @@ enum Beat {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Transfer {
+struct LeaderTransfer {
     to: NodeId,
     ticks: u32,
 }
@@ -74,7 +74,7 @@ impl Leader {
         let others = member.membership().members().map(|(node, _)| node).filter(|node| *node != member.id);
         let mut progress: BTreeMap<NodeId, Progress> =
             others.map(|node| (node, Progress::new(last, member.answer_of(node)))).collect();
-        let mut departures = Departures::default();
+        let mut departures = RemovedMembers::default();
         for (node, removal) in departed(member) {
             departures.begin(node, removal, member.commit_stall_ticks());
             progress.insert(node, Progress::new(last, member.answer_of(node)));
@@ -84,9 +84,9 @@ impl Leader {
             first_index: first.index,
             progress,
             departures,
-            reads: Reads::default(),
+            reads: PendingReads::default(),
             round: ReadRound(0),
-            heartbeat: Beat::Due,
+            heartbeat: HeartbeatRound::Due,
             transfer: None,
             preferred: None,
             commit_still_ticks: 0,
@@ -129,8 +129,8 @@ impl Leader {
             }
         }
         self.heartbeat = match self.heartbeat {
-            Beat::In(ticks) if 1 < ticks => Beat::In(ticks - 1),
-            Beat::In(_) | Beat::Due => Beat::Due,
+            HeartbeatRound::In(ticks) if 1 < ticks => HeartbeatRound::In(ticks - 1),
+            HeartbeatRound::In(_) | HeartbeatRound::Due => HeartbeatRound::Due,
         };
         self.tick_transfer(member)
     }
@@ -179,7 +179,7 @@ impl Leader {
     fn is_heard_by_quorum(&self, member: &Member, membership: &Membership) -> bool {
         let patience = member.election_ticks_max();
         let heard = |node| node == member.id || self.is_heard(node, patience);
-        Electorate::new(membership).agrees(heard)
+        VoterSet::new(membership).agrees(heard)
     }
 
     fn is_heard(&self, node: NodeId, patience: u32) -> bool {
@@ -196,14 +196,14 @@ impl Leader {
         }
         let first = Position { term: member.term(), index: member.log.last_index().next() };
         member.append_commands(bodies);
-        member.outbox.accepted.push(Accepted { ticket, first, last: member.log.last_index() });
+        member.outbox.accepted.push(AcceptedProposal { ticket, first, last: member.log.last_index() });
     }
 
     fn admits(&self, member: &Member, bodies: &[BodyHead]) -> Result<(), ProposalRefusal> {
         if bodies.is_empty() {
             return Err(ProposalRefusal::Empty);
         }
-        if let Some(Transfer { to, .. }) = self.transfer {
+        if let Some(LeaderTransfer { to, .. }) = self.transfer {
             return Err(ProposalRefusal::Transferring { to });
         }
         // The successor may lack entries that a leader appends after its own removal or demotion.
@@ -224,7 +224,7 @@ impl Leader {
 
     /// Orders the messages that are due: heartbeats and read rounds, then the next range for each follower.
     pub(crate) fn send_due(&mut self, member: &mut Member) {
-        if self.heartbeat == Beat::Due || (self.reads.want_round() && self.may_read(member)) {
+        if self.heartbeat == HeartbeatRound::Due || (self.reads.want_round() && self.may_read(member)) {
             self.begin_round(member);
         }
         let (term, commit_index, held_by_all) = (member.term(), member.commit_index(), member.held_by_all);
@@ -233,7 +233,7 @@ impl Leader {
             if !gets_entries(member, peer, self.first_index) {
                 continue;
             }
-            let source = Source { term, log: &member.log, readable, commit_index, config: &member.config };
+            let source = LeaderView { term, log: &member.log, readable, commit_index, config: &member.config };
             match progress.next_range(peer, source, &mut member.outbox.spare_terms) {
                 Some(Ok(range)) => member.outbox.appends.push(range),
                 Some(Err(NeedsSnapshot)) => offer_snapshot(member, peer, progress),
@@ -249,7 +249,7 @@ impl Leader {
 
     /// Sends a heartbeat of a new round to all members.
     fn begin_round(&mut self, member: &mut Member) {
-        self.heartbeat = Beat::In(member.options().heartbeat_ticks);
+        self.heartbeat = HeartbeatRound::In(member.options().heartbeat_ticks);
         self.round = ReadRound(self.round.0.saturating_add(1));
         if self.may_read(member) {
             self.reads.begin(self.round, member.commit_index());
@@ -330,7 +330,7 @@ impl Leader {
         }
     }
 
-    pub(crate) fn in_transit(&mut self, peer: NodeId, transit: Transit) {
+    pub(crate) fn in_transit(&mut self, peer: NodeId, transit: TransitProgress) {
         if let Some(progress) = self.progress.get_mut(&peer) {
             progress.in_transit(transit);
         }
@@ -409,23 +409,23 @@ impl Leader {
 /// Changes of members (Raft paper, section 6; thesis, chapter 4).
 impl Leader {
     /// Begins a change of members, if the moment is right (Raft paper, section 6; thesis, chapter 4).
-    pub(crate) fn change_members(&mut self, member: &mut Member, ticket: ChangeTicket, request: Request<'_>) {
+    pub(crate) fn change_members(&mut self, member: &mut Member, ticket: ChangeTicket, request: ChangeRequest<'_>) {
         let outcome = self.plan_change(member, request).map(|planned| match planned {
-            Planned::AlreadySo => ChangeOutcome::AlreadySo,
-            Planned::Next(next) => {
+            ChangePlan::AlreadySo => ChangeOutcome::AlreadySo,
+            ChangePlan::Next(next) => {
                 self.append_membership(member, next);
                 ChangeOutcome::Begun { position: member.log.last().position }
             }
         });
-        member.outbox.changes.push(ChangeAnswer { ticket, outcome });
+        member.outbox.changes.push(ChangeResponse { ticket, outcome });
     }
 
-    fn plan_change(&self, member: &Member, request: Request<'_>) -> Result<Planned, ChangeRefusal> {
-        if let Some(Transfer { to, .. }) = self.transfer {
+    fn plan_change(&self, member: &Member, request: ChangeRequest<'_>) -> Result<ChangePlan, ChangeRefusal> {
+        if let Some(LeaderTransfer { to, .. }) = self.transfer {
             return Err(ChangeRefusal::Transferring { to });
         }
-        if request == Request::Change(&MembershipChange::Revert) {
-            return self.revertible(member).map(Planned::Next).ok_or(ChangeRefusal::NothingToRevert);
+        if request == ChangeRequest::Change(&MembershipChange::Revert) {
+            return self.revertible(member).map(ChangePlan::Next).ok_or(ChangeRefusal::NothingToRevert);
         }
         // The bug of 2015 (raft-dev, "bug in single-server membership changes"): before an entry of its own term is
         // committed, a leader can't rule out that another configuration is in force somewhere.
@@ -437,7 +437,7 @@ impl Leader {
             return Err(ChangeRefusal::InProgress { index: member.membership_index() });
         }
         let planned = request.plan(member.membership(), member.membership_index())?;
-        if let Planned::Next(next) = &planned {
+        if let ChangePlan::Next(next) = &planned {
             promotion::check(member, next, self.first_index, |node| self.progress.get(&node))?;
             if !self.is_heard_by_quorum(member, next) {
                 return Err(ChangeRefusal::QuorumSilent);
@@ -506,7 +506,7 @@ impl Leader {
         if !able || !member.membership().is_voter(to) || self.transferring_to() == Some(to) {
             return;
         }
-        self.transfer = Some(Transfer { to, ticks: 0 });
+        self.transfer = Some(LeaderTransfer { to, ticks: 0 });
         self.finish_transfer(member);
     }
 
@@ -524,7 +524,7 @@ impl Leader {
 
     /// Tells the target to campaign, once the target holds the whole log.
     fn finish_transfer(&self, member: &mut Member) {
-        let Some(Transfer { to, .. }) = self.transfer else { return };
+        let Some(LeaderTransfer { to, .. }) = self.transfer else { return };
         // Nobody but this leader can give up an open change, without which the target may never win an election.
         if self.revertible(member).is_some() {
             return;
@@ -583,11 +583,11 @@ fn offer_snapshot(member: &mut Member, peer: NodeId, progress: &Progress) {
     member.send(peer, Message::InstallSnapshot(offer));
 }
 
-fn report(member: &mut Member, peer: NodeId, finding: Finding, progress: &Progress) {
+fn report(member: &mut Member, peer: NodeId, finding: ProgressDiagnosis, progress: &Progress) {
     let alarm = match finding {
-        Finding::Nothing => return,
-        Finding::Regressed { matched, reported } => Alarm::FollowerRegressed { peer, matched, reported },
-        Finding::Frozen => Alarm::FollowerFrozen { peer, match_index: progress.match_index() },
+        ProgressDiagnosis::Nothing => return,
+        ProgressDiagnosis::Regressed { matched, reported } => Alarm::FollowerRegressed { peer, matched, reported },
+        ProgressDiagnosis::Frozen => Alarm::FollowerFrozen { peer, match_index: progress.match_index() },
     };
     member.alarm(alarm);
 }

@@ -34,7 +34,7 @@
 //! - An entry's **chain digest** is a hash of that entry and all earlier ones. With the position, it forms a
 //!   [`LogPoint`].
 //! - The **anchor** is the point just before the first log entry: the last compaction or snapshot, or *genesis*.
-//! - A **batch** ([`Persist`]) must be persisted atomically. Its *ticket* is exchanged for a *receipt* once it is
+//! - A **batch** ([`PersistBatch`]) must be persisted atomically. Its *ticket* is exchanged for a *receipt* once it is
 //!   durable. A **sealed** message can only be sent with that receipt, so nothing is acknowledged before it is durable.
 //! - The **gate**, implemented by the caller, delays an append until its payloads are durable on this node.
 //! - A **group** is one log and its members; a node can belong to many groups. An *incarnation* identifies a node's
@@ -53,15 +53,15 @@
 //! ```
 //! use std::collections::VecDeque;
 //!
-//! use blockraft_core::{BodyHead, Config, Input, ProposalTicket, Raft, Restored};
+//! use blockraft_core::{BodyHead, Config, Input, ProposalTicket, Raft, RestoredState};
 //! use blockraft_types::{ClusterId, EntryHead, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Role};
 //!
 //! let ids = [NodeId(1), NodeId(2), NodeId(3)];
 //! let members = Membership::of_voters(ids.map(|id| (id, Incarnation::from_bytes([id.0 as u8; 16]))));
 //! let cluster = ClusterId::from_bytes([7; 16]);
-//! let genesis = Restored::born(ids[0], cluster, GroupId(0), members.clone()).anchor.chain;
+//! let genesis = RestoredState::born(ids[0], cluster, GroupId(0), members.clone()).anchor.chain;
 //! let mut rafts = ids.map(|id| {
-//!     let restored = Restored::born(id, cluster, GroupId(0), members.clone());
+//!     let restored = RestoredState::born(id, cluster, GroupId(0), members.clone());
 //!     Raft::new(Config::default(), id.0, restored).expect("a newborn member contradicts nothing")
 //! });
 //! let mut logs: [Vec<EntryHead>; 3] = Default::default();
@@ -123,7 +123,7 @@
 //! **Appending an entry** (Raft paper, sections 5.3 and 5.4; script 01, and 03 for figure 8)
 //!
 //! 1. [`Input::Propose`] reaches `Leader::propose`, which appends the heads to the log and to the next batch.
-//! 2. [`take_ready`](Raft::take_ready) returns the batch as [`Persist`] and, from `Progress::next_range`, an
+//! 2. [`take_ready`](Raft::take_ready) returns the batch as [`PersistBatch`] and, from `Progress::next_range`, an
 //!    [`AppendRange`] for each follower whose in-flight window isn't full: the leader's disk and the network work in
 //!    parallel (thesis 10.2.1).
 //! 3. `Follower::append` refuses unless the preceding entry matches. Otherwise the follower drops conflicting entries,
@@ -155,11 +155,11 @@
 //!    in progress, the promoted members have caught up, and the new majorities are reachable. `reconfiguration::plan`
 //!    makes the joint configuration.
 //! 3. The joint configuration takes effect immediately (`Member::append_all`), on the leader and on each follower that
-//!    appends the entry; a truncation restores the previous configuration. Every `Electorate` now needs both
+//!    appends the entry; a truncation restores the previous configuration. Every `VoterSet` now needs both
 //!    majorities.
 //! 4. Once the joint configuration is committed, the present or a later leader appends the configuration without the
 //!    old voters (`Leader::go_on_with_change`). A removed leader transfers leadership when the removal is committed;
-//!    other removed members are notified for a while (`Departures`).
+//!    other removed members are notified for a while (`RemovedMembers`).
 //! 5. If the joint configuration can't be committed, the leader that began the change may return to the old
 //!    configuration (`Leader::revertible`).
 //!
@@ -167,16 +167,16 @@
 //!
 //! | property | enforced by |
 //! |---|---|
-//! | Election Safety (5.2): one leader per term | `Member` forgets a vote only when the term grows, and seals every message that names a term until the term is durable; `Electorate` computes majorities |
+//! | Election Safety (5.2): one leader per term | `Member` forgets a vote only when the term grows, and seals every message that names a term until the term is durable; `VoterSet` computes majorities |
 //! | Leader Append-Only (5.3) | only `Follower::append` truncates |
 //! | Log Matching (5.3) | `match_prev` and `merge` of `follower.rs`, by terms; chain digests prove the match where they are held |
 //! | Leader Completeness (5.4) | `Member::answer_vote` compares logs; `Leader::advance_commit` never commits an entry of an older term by counting |
 //! | State Machine Safety (5.4.3) | `Member::commit_to` and `Member::truncate_from` assert it; `Member::take_committed` returns only durable entries |
 //! | State Machine Safety after a disk loses acknowledged entries | `Recovery`, which documents the rule and its proof; script 17 |
-//! | nothing is acknowledged before it is durable | `Durability` numbers the batches, [`Sealed`] waits |
+//! | nothing is acknowledged before it is durable | `Durability` numbers the batches, [`SealedMessage`] waits |
 //! | any two majorities that could decide at the same time share a member (6) | `Leader::plan_change`, `reconfiguration`, `MembershipHistory` |
-//! | a read sees every write that was acknowledged before the read began (thesis 6.4) | `Reads`, `Leader::may_read` |
-//! | a stale response can't be mistaken for a current one | `Progress` by stream, except for acknowledgements; `Candidate` by campaign, `Reads` by round |
+//! | a read sees every write that was acknowledged before the read began (thesis 6.4) | `PendingReads`, `Leader::may_read` |
+//! | a stale response can't be mistaken for a current one | `Progress` by stream, except for acknowledgements; `Candidate` by campaign, `PendingReads` by round |
 //!
 //! # Reading order
 //!
@@ -233,13 +233,13 @@
 //!
 //! 1. **Restore the state.** Pass [`Raft::new`] exactly what is durable: the term and vote, the log's bounds and term
 //!    boundaries, the heads after the applied entry, the applied index and the configuration at that index. Include
-//!    [any known loss](Restored::lost_tail) at the end of the log, which must stay recorded until it is repaired.
+//!    [any known loss](RestoredState::lost_tail) at the end of the log, which must stay recorded until it is repaired.
 //! 2. **Step, then take the effects.** Submit all pending inputs, call [`Raft::take_ready`] once and perform all
 //!    effects, in any order that satisfies 3 to 5. Limit the number of steps between calls, because effects accumulate.
-//! 3. **Persist in order.** Write each [`Persist`] batch atomically, in the order returned. Once a batch would survive
+//! 3. **Persist in order.** Write each [`PersistBatch`] batch atomically, in the order returned. Once a batch would survive
 //!    a power failure, redeem its ticket and submit [`Input::Persisted`]. Several batches may be in flight. If a write
 //!    or sync fails, stop the member without redeeming or retrying.
-//! 4. **Respect seals.** Send a [`Sealed`] message only after its receipt has unsealed it. Drop all sealed messages on
+//! 4. **Respect seals.** Send a [`SealedMessage`] message only after its receipt has unsealed it. Drop all sealed messages on
 //!    restart.
 //! 5. **Fill ranges.** For each [`AppendRange`], read the entries from the batches returned so far (durable or not),
 //!    pass them to [`AppendRange::fill`], and send the message with the bodies. Submit [`Input::AppendSent`] before any
@@ -257,7 +257,7 @@
 //!    that index has another term. Otherwise report its outcome as unknown, never as failed.
 //! 10. **Install snapshots atomically.** Fetch the snapshot requested by [`Ready::snapshot_wanted`] from any node that
 //!     has it. Once it is complete and durable alongside the current state, submit [`Input::InstallSnapshot`]. Then
-//!     perform the [reset](Persist::reset) in order, or discard the snapshot if it is
+//!     perform the [reset](PersistBatch::reset) in order, or discard the snapshot if it is
 //!     [unneeded](Ready::snapshot_unneeded). If the state machine is ahead of the log or conflicts with it at startup,
 //!     an installation was interrupted: reset the log to match the state machine.
 //! 11. **Never reuse an id.** A node that lost its disk needs a new id. Before they reach the core, reject messages
@@ -274,7 +274,7 @@
 //! # Limits
 //!
 //! All limits are set in [`Options`]. The configured timeouts are minimums: if members respond slowly, or disks are
-//! slow to persist a vote, a member [waits longer](config::Timeouts) automatically. A group has at most
+//! slow to persist a vote, a member [waits longer](config::TimeoutBasis) automatically. A group has at most
 //! [`MEMBERS_MAX`](blockraft_types::membership::MEMBERS_MAX) members. Snapshots are offered and installed here; the
 //! driver transfers them.
 #![no_std]
@@ -325,19 +325,19 @@ pub mod restored;
 pub mod status;
 mod successor;
 
-pub use alarm::{Alarm, Proof};
+pub use alarm::{Alarm, AlarmConclusion};
 pub use append_range::{AppendRange, AppendSent};
-pub use config::{Config, ConfigError, Options, Timeouts};
+pub use config::{Config, ConfigError, Options, TimeoutBasis};
 pub use input::{BodyHead, ChangeTicket, Input, ProposalTicket, ReadTicket};
 pub use log_point::LogPoint;
 pub use raft::Raft;
-pub use ready::{Persist, Ready};
-pub use restored::{RestoreError, Restored};
-pub use sealed::Sealed;
+pub use ready::{PersistBatch, Ready};
+pub use restored::{RestoreError, RestoredState};
+pub use sealed::SealedMessage;
 pub use snapshot::{Snapshot, SnapshotOffer};
 pub use status::Status;
-pub use successor::Unfit;
-pub use transit::Transit;
+pub use successor::IneligibleReason;
+pub use transit::TransitProgress;
 
 #[cfg(test)]
 mod tests;

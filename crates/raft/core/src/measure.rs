@@ -3,11 +3,11 @@
 /// A slower sample counts at once; a faster sample takes an eighth off, and so does time without samples. So a wait of
 /// the measured length is rarely too short, and a single hiccup is forgotten.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Measure {
+pub(crate) struct DecayingEstimate {
     ticks: u32,
 }
 
-impl Measure {
+impl DecayingEstimate {
     pub(crate) const fn ticks(self) -> u32 {
         self.ticks
     }
@@ -36,11 +36,11 @@ const FADING: u32 = 8;
 
 #[cfg(test)]
 mod tests {
-    use super::Measure;
+    use super::DecayingEstimate;
 
     #[test]
     fn a_slow_sample_counts_at_once_and_fades_with_fast_ones() {
-        let mut measure = Measure::default();
+        let mut measure = DecayingEstimate::default();
         measure.observe(40);
         assert_eq!(measure.ticks(), 40);
         measure.observe(0);

@@ -19,12 +19,12 @@ use crate::election_clock::ElectionClock;
 use crate::input::BodyHead;
 use crate::log_point::LogPoint;
 use crate::log_view::LogView;
-use crate::measure::Measure;
+use crate::measure::DecayingEstimate;
 use crate::membership_history::MembershipHistory;
 use crate::outbox::Outbox;
-use crate::pace::Pace;
-use crate::quorum::Electorate;
-use crate::ready::{CommittedRange, Persist};
+use crate::pace::ElectionTiming;
+use crate::quorum::VoterSet;
+use crate::ready::{CommittedRange, PersistBatch};
 use crate::recovery::Recovery;
 use crate::snapshot::Snapshot;
 
@@ -36,7 +36,7 @@ pub(crate) struct Member {
     pub(crate) memberships: MembershipHistory,
     pub(crate) durability: Durability,
     pub(crate) clock: ElectionClock,
-    pace: Pace,
+    pace: ElectionTiming,
     pub(crate) outbox: Outbox,
     /// Set while this member must not campaign, because it could not commit as a leader.
     pub(crate) abstention: Option<Abstention>,
@@ -56,27 +56,27 @@ pub(crate) struct Member {
     pub(crate) proven: LogIndex,
     /// The last campaign begun.
     campaign: CampaignId,
-    disk: Disk,
+    disk: DiskState,
 }
 
 /// Whether persist batches get through. A member with a stalled disk neither leads nor campaigns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Disk {
+enum DiskState {
     Moving,
     Stalled,
 }
 
 /// The outcome of installing a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Installation {
+pub(crate) enum InstallOutcome {
     /// The log begins after the snapshot.
     Installed,
     /// The log covers the snapshot.
     Unneeded,
 }
 
-/// The remembered state of a member; see [`Restored`](crate::Restored).
-pub(crate) struct Memory {
+/// The remembered state of a member; see [`RestoredState`](crate::RestoredState).
+pub(crate) struct RestoredMemberState {
     pub(crate) hard_state: HardState,
     pub(crate) applied_index: LogIndex,
     pub(crate) commit_index: LogIndex,
@@ -91,7 +91,7 @@ impl Member {
         memberships: MembershipHistory,
         durability: Durability,
         clock: ElectionClock,
-        memory: Memory,
+        memory: RestoredMemberState,
     ) -> Self {
         assert!(memory.commit_index <= log.last_index(), "what was applied is in the log");
         Self {
@@ -101,7 +101,7 @@ impl Member {
             memberships,
             durability,
             clock,
-            pace: Pace::new(&config),
+            pace: ElectionTiming::new(&config),
             outbox: Outbox::default(),
             abstention: None,
             recovery: memory.recovery,
@@ -112,7 +112,7 @@ impl Member {
             handed_out: memory.commit_index,
             proven: LogIndex::ZERO,
             campaign: CampaignId(0),
-            disk: Disk::Moving,
+            disk: DiskState::Moving,
         }
     }
 
@@ -152,8 +152,8 @@ impl Member {
     }
 
     /// The voters of the configuration in force, whatever role this member has.
-    pub(crate) fn electorate(&self) -> Electorate<'_> {
-        Electorate::new(self.membership())
+    pub(crate) fn electorate(&self) -> VoterSet<'_> {
+        VoterSet::new(self.membership())
     }
 
     pub(crate) fn is_voter(&self) -> bool {
@@ -186,7 +186,7 @@ impl Member {
     }
 
     /// How long `node` takes to answer as a voter.
-    pub(crate) fn answer_of(&self, node: NodeId) -> Measure {
+    pub(crate) fn answer_of(&self, node: NodeId) -> DecayingEstimate {
         self.pace.answer_of(node)
     }
 
@@ -299,7 +299,7 @@ impl Member {
     pub(crate) fn may_campaign(&self) -> bool {
         let may_be_needed = self.is_voter() || self.memberships.open().any(|earlier| earlier.is_voter(self.id));
         let held_back = self.abstention.is_some() || !self.may_vote();
-        may_be_needed && self.disk == Disk::Moving && !held_back && self.next_term().is_some()
+        may_be_needed && self.disk == DiskState::Moving && !held_back && self.next_term().is_some()
     }
 
     /// Whether this member may vote: only with a log that holds all acknowledged entries.
@@ -464,12 +464,12 @@ impl Member {
 
     /// Installs a complete snapshot. The snapshot replaces a log that lacks the snapshot's last entry; a log with that
     /// entry keeps the later entries (Raft paper, section 7).
-    pub(crate) fn install(&mut self, snapshot: Snapshot) -> Installation {
+    pub(crate) fn install(&mut self, snapshot: Snapshot) -> InstallOutcome {
         let Snapshot { point, membership, membership_index } = snapshot;
         let index = point.position.index;
         assert!(point.position.term <= self.term(), "its term was entered");
         if self.covers(self.id, point) {
-            return Installation::Unneeded;
+            return InstallOutcome::Unneeded;
         }
         self.log.reset(point);
         self.durability.reset(point, self.commit_index);
@@ -478,7 +478,7 @@ impl Member {
         self.applied_index = index;
         self.handed_out = index;
         self.abstention.take_if(|pledge| pledge.is_settled(&self.log, index));
-        Installation::Installed
+        InstallOutcome::Installed
     }
 }
 
@@ -488,7 +488,7 @@ impl Member {
     pub(crate) fn persisted(&mut self, receipt: PersistReceipt) {
         match self.durability.confirm(receipt) {
             Ok(()) => {
-                self.disk = Disk::Moving;
+                self.disk = DiskState::Moving;
                 self.pace.persisted(receipt.number());
                 self.keep_pace();
                 self.end_recovery();
@@ -515,16 +515,16 @@ impl Member {
         if self.durability.is_idle() {
             return false;
         }
-        self.disk = Disk::Stalled;
+        self.disk = DiskState::Stalled;
         true
     }
 
     /// The next persist batch, if any change waits and not too many batches are under way.
-    pub(crate) fn take_persist(&mut self) -> Option<Persist> {
+    pub(crate) fn take_persist(&mut self) -> Option<PersistBatch> {
         let NextBatch { ticket, carries_hard_state, reset, truncate_from, heads } = self.durability.take_next()?;
         self.pace.issued(ticket.number());
         let hard_state = carries_hard_state.then_some(self.hard_state);
-        Some(Persist { ticket, reset, hard_state, truncate_from, heads })
+        Some(PersistBatch { ticket, reset, hard_state, truncate_from, heads })
     }
 
     /// Newly committed entries that are durable here, so that no unpersisted entry is ever applied.

@@ -7,33 +7,33 @@ use blockraft_types::{GroupId, LostTail, Message, NodeId, PersistNumber, Positio
 
 use crate::alarm::Alarm;
 use crate::append_range::AppendRange;
-use crate::ready::{Accepted, ChangeAnswer, Outgoing, Ready, RefusedProposal, RefusedRead, SafeRead};
-use crate::sealed::Sealed;
+use crate::ready::{AcceptedProposal, ChangeResponse, OutgoingMessage, Ready, RefusedProposal, RefusedRead, SafeRead};
+use crate::sealed::SealedMessage;
 use crate::snapshot::SnapshotOffer;
-use crate::spare::{SpareTerms, exchange};
+use crate::spare::{TermBufferPool, exchange};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Outbox {
-    pub(crate) messages: Vec<Outgoing>,
+    pub(crate) messages: Vec<OutgoingMessage>,
     pub(crate) appends: Vec<AppendRange>,
-    pub(crate) accepted: Vec<Accepted>,
+    pub(crate) accepted: Vec<AcceptedProposal>,
     pub(crate) refused: Vec<RefusedProposal>,
     pub(crate) reads: Vec<SafeRead>,
     pub(crate) refused_reads: Vec<RefusedRead>,
-    pub(crate) changes: Vec<ChangeAnswer>,
+    pub(crate) changes: Vec<ChangeResponse>,
     pub(crate) transfer_aborted: Option<NodeId>,
     pub(crate) snapshot_wanted: Option<SnapshotOffer>,
     pub(crate) snapshot_unneeded: Option<Position>,
     pub(crate) recovered: Option<LostTail>,
     pub(crate) alarms: Vec<Alarm>,
-    pub(crate) spare_terms: SpareTerms,
+    pub(crate) spare_terms: TermBufferPool,
     /// Sealed messages. A message waits here until its batch is handed out.
-    sealed: Vec<Sealed>,
+    sealed: Vec<SealedMessage>,
 }
 
 impl Outbox {
     pub(crate) fn send(&mut self, to: NodeId, message: Message) {
-        self.messages.push(Outgoing { to, message });
+        self.messages.push(OutgoingMessage { to, message });
     }
 
     /// Sends `message` once batch `number` is durable. `issued` is the last batch handed out: messages for a later
@@ -49,7 +49,7 @@ impl Outbox {
         if issued < number {
             self.sealed.retain(|sealed| !supersedes(to, &message, sealed.receiver(), sealed.message()));
         }
-        self.sealed.push(Sealed::new(group, number, to, message));
+        self.sealed.push(SealedMessage::new(group, number, to, message));
     }
 
     /// Whether no effect can be handed out yet. Sealed messages wait for the first batch after `issued`.

@@ -11,24 +11,24 @@ use blockraft_types::message::CampaignId;
 use blockraft_types::{NodeId, PersistNumber};
 
 use crate::config::Config;
-use crate::measure::Measure;
-use crate::quorum::Electorate;
+use crate::measure::DecayingEstimate;
+use crate::quorum::VoterSet;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Pace {
+pub(crate) struct ElectionTiming {
     /// The upper limit of a sample, so that one pause doesn't count for ever. Zero turns measuring off.
     ticks_max: u32,
-    writes: Measure,
+    writes: DecayingEstimate,
     /// The timed batch, and the ticks since it was handed out to the disk.
     write: Option<(PersistNumber, u32)>,
     /// The latest campaigns, and the ticks since votes were requested: answers may come during a later campaign.
     campaigns: VecDeque<(CampaignId, u32)>,
-    answers: BTreeMap<NodeId, Measure>,
+    answers: BTreeMap<NodeId, DecayingEstimate>,
     /// Ticks since all measures faded.
     unfaded_ticks: u32,
 }
 
-impl Pace {
+impl ElectionTiming {
     pub(crate) fn new(config: &Config) -> Self {
         Self { ticks_max: config.measured_ticks_max(), ..Self::default() }
     }
@@ -47,7 +47,7 @@ impl Pace {
             return false;
         }
         self.unfaded_ticks = 0;
-        self.answers.values_mut().chain([&mut self.writes]).for_each(Measure::fade);
+        self.answers.values_mut().chain([&mut self.writes]).for_each(DecayingEstimate::fade);
         true
     }
 
@@ -57,7 +57,7 @@ impl Pace {
     }
 
     /// How long `from` takes to answer. After a campaign, that includes the sync of its vote.
-    pub(crate) fn answer_of(&self, from: NodeId) -> Measure {
+    pub(crate) fn answer_of(&self, from: NodeId) -> DecayingEstimate {
         self.answers.get(&from).copied().unwrap_or_default()
     }
 
@@ -112,7 +112,7 @@ impl Pace {
 
     /// The duration of an election in ticks: until a majority has answered, and at least as long as the own disk needs
     /// for a vote.
-    pub(crate) fn election_ticks(&self, own: NodeId, electorate: Electorate<'_>) -> u32 {
+    pub(crate) fn election_ticks(&self, own: NodeId, electorate: VoterSet<'_>) -> u32 {
         // Where no member is slower than the disk, the majority doesn't matter.
         if self.answers.values().all(|measure| measure.ticks() <= self.writes.ticks()) {
             return self.writes.ticks();

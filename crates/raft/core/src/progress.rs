@@ -23,14 +23,14 @@ use crate::config::Config;
 use crate::inflight::Inflight;
 use crate::log_point::LogPoint;
 use crate::log_view::LogView;
-use crate::measure::Measure;
-use crate::spare::SpareTerms;
+use crate::measure::DecayingEstimate;
+use crate::spare::TermBufferPool;
 use crate::status::{ProgressState, ProgressStatus};
-use crate::transit::Transit;
+use crate::transit::TransitProgress;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Progress {
-    state: State,
+    state: ReplicationState,
     /// The last entry known to be durable on the follower. `match_index < next_index`.
     match_index: LogIndex,
     next_index: LogIndex,
@@ -40,7 +40,7 @@ pub(crate) struct Progress {
     /// The last entry sent in any stream: the follower can't have matched more.
     sent_ever: LogIndex,
     inflight: Inflight,
-    order: Order,
+    order: AppendFillState,
     /// The last round that the follower answered.
     answered_round: ReadRound,
     /// The last round begun.
@@ -49,9 +49,9 @@ pub(crate) struct Progress {
     delayed_round: ReadRound,
     /// Whether a large message has progressed since the last reply to a heartbeat.
     is_link_busy: bool,
-    wait: Acknowledgement,
+    wait: AckWait,
     /// How long the slowest acknowledgements took lately.
-    acknowledged: Measure,
+    acknowledged: DecayingEstimate,
     /// Whether the next acknowledgement takes something off the measure. So the measure fades with time, however many
     /// fast acknowledgements come, and not while none comes.
     is_fading: bool,
@@ -66,7 +66,7 @@ pub(crate) struct Progress {
     silent_ticks: u32,
     /// Ticks since the follower was last up to date, made progress, or had a reason to stand still.
     frozen_ticks: u32,
-    freeze: Freeze,
+    freeze: FreezeAlarmState,
     /// The entry whose payload the follower's gate waits for.
     waiting_for: Option<LogIndex>,
     /// The last commit index told to the follower.
@@ -75,7 +75,7 @@ pub(crate) struct Progress {
 
 /// The wait for an acknowledgement, since an idle follower was sent an append or the last acknowledgement came.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-struct Acknowledgement {
+struct AckWait {
     /// Heartbeats up to this round left before the wait began: their answers say nothing about the append.
     after: ReadRound,
     /// Answers to later heartbeats.
@@ -91,9 +91,9 @@ const FIRST_STREAM: StreamEpoch = StreamEpoch(1);
 const ANSWERS_BEFORE_PROBE: u32 = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum State {
+enum ReplicationState {
     /// One append, then a wait for the answer.
-    Probe(Wait),
+    Probe(ProbeWait),
     Replicate,
     /// A snapshot is offered until the follower has installed it.
     Snapshot,
@@ -102,7 +102,7 @@ enum State {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Wait {
+enum ProbeWait {
     None,
     ForAnswer,
     /// The follower may be down: the next answer to a heartbeat ends the wait.
@@ -111,7 +111,7 @@ enum Wait {
 
 /// Whether an alarm has reported the follower as frozen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Freeze {
+enum FreezeAlarmState {
     Untold,
     Told,
 }
@@ -119,14 +119,14 @@ enum Freeze {
 /// Whether the driver is filling a range: at most one per follower at a time, since only the driver knows how much
 /// fits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Order {
+enum AppendFillState {
     None,
     Out { prev: LogIndex },
 }
 
 /// The diagnosis after an answer or a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Finding {
+pub(crate) enum ProgressDiagnosis {
     Nothing,
     /// The follower denies an entry that it once acknowledged.
     Regressed {
@@ -139,7 +139,7 @@ pub(crate) enum Finding {
 
 /// The leader's state, from which ranges are made.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Source<'a> {
+pub(crate) struct LeaderView<'a> {
     pub(crate) term: Term,
     pub(crate) log: &'a LogView,
     /// Later entries aren't known to the driver yet.
@@ -156,21 +156,21 @@ impl Progress {
     /// A follower unknown to a new leader: probe at the end of the log (Raft paper, section 5.3).
     ///
     /// `answer` is how long the follower took to answer as a voter.
-    pub(crate) fn new(last: LogIndex, answer: Measure) -> Self {
+    pub(crate) fn new(last: LogIndex, answer: DecayingEstimate) -> Self {
         Self {
-            state: State::Probe(Wait::None),
+            state: ReplicationState::Probe(ProbeWait::None),
             match_index: LogIndex::ZERO,
             next_index: last.next(),
             stream: FIRST_STREAM,
             sent_through: LogIndex::ZERO,
             sent_ever: LogIndex::ZERO,
             inflight: Inflight::default(),
-            order: Order::None,
+            order: AppendFillState::None,
             answered_round: ReadRound(0),
             begun_round: ReadRound(0),
             delayed_round: ReadRound(0),
             is_link_busy: false,
-            wait: Acknowledgement::default(),
+            wait: AckWait::default(),
             acknowledged: answer,
             is_fading: false,
             timed_entry: None,
@@ -178,7 +178,7 @@ impl Progress {
             must_still_hold: None,
             silent_ticks: 0,
             frozen_ticks: 0,
-            freeze: Freeze::Untold,
+            freeze: FreezeAlarmState::Untold,
             waiting_for: None,
             told_commit: LogIndex::ZERO,
         }
@@ -194,17 +194,17 @@ impl Progress {
     }
 
     pub(crate) const fn is_fenced(&self) -> bool {
-        matches!(self.state, State::Fenced)
+        matches!(self.state, ReplicationState::Fenced)
     }
 
     /// The stream in which a snapshot is offered, if any.
     pub(crate) fn snapshot_stream(&self) -> Option<StreamEpoch> {
-        (self.state == State::Snapshot).then_some(self.stream)
+        (self.state == ReplicationState::Snapshot).then_some(self.stream)
     }
 
     /// Whether the follower holds the log up to `index` and receives later entries as they are appended.
     pub(crate) fn has_caught_up(&self, index: LogIndex) -> bool {
-        self.state == State::Replicate && index <= self.match_index
+        self.state == ReplicationState::Replicate && index <= self.match_index
     }
 
     /// Whether the last commit index told to the follower covers `index`.
@@ -223,9 +223,9 @@ impl Progress {
     }
 
     /// A large message to or from the follower has progressed.
-    pub(crate) fn in_transit(&mut self, transit: Transit) {
+    pub(crate) fn in_transit(&mut self, transit: TransitProgress) {
         (self.silent_ticks, self.is_link_busy) = (0, true);
-        if transit == Transit::Confirmed {
+        if transit == TransitProgress::Confirmed {
             self.delayed_round = self.begun_round;
             self.await_acknowledgement();
         }
@@ -233,7 +233,7 @@ impl Progress {
 
     /// Counts a tick; durations are measured up to `measured_max`. Reports, once, a follower that answers but has stood
     /// still for `patience` ticks.
-    pub(crate) fn tick(&mut self, last: LogIndex, patience: u32, measured_max: u32) -> Finding {
+    pub(crate) fn tick(&mut self, last: LogIndex, patience: u32, measured_max: u32) -> ProgressDiagnosis {
         if let Some((_, _, ticks)) = &mut self.timed_entry {
             *ticks = (*ticks + 1).min(measured_max);
         }
@@ -244,16 +244,16 @@ impl Progress {
         self.wait.ticks = (self.wait.ticks + 1).min(measured_max.saturating_mul(2));
         self.silent_ticks = self.silent_ticks.saturating_add(1);
         let behind = self.match_index < last && self.waiting_for.is_none();
-        if !behind || self.is_fenced() || self.state == State::Snapshot {
-            (self.frozen_ticks, self.freeze) = (0, Freeze::Untold);
-            return Finding::Nothing;
+        if !behind || self.is_fenced() || self.state == ReplicationState::Snapshot {
+            (self.frozen_ticks, self.freeze) = (0, FreezeAlarmState::Untold);
+            return ProgressDiagnosis::Nothing;
         }
         self.frozen_ticks = self.frozen_ticks.saturating_add(u32::from(!self.is_link_busy));
-        if self.freeze == Freeze::Told || self.frozen_ticks < patience || patience <= self.silent_ticks {
-            return Finding::Nothing;
+        if self.freeze == FreezeAlarmState::Told || self.frozen_ticks < patience || patience <= self.silent_ticks {
+            return ProgressDiagnosis::Nothing;
         }
-        self.freeze = Freeze::Told;
-        Finding::Frozen
+        self.freeze = FreezeAlarmState::Told;
+        ProgressDiagnosis::Frozen
     }
 
     /// Some time has passed: what was slow may be fast by now.
@@ -280,7 +280,7 @@ impl Progress {
 
     /// Whether the follower could learn of a commit that no message on the way announces.
     pub(crate) fn misses_commit(&self, commit_index: LogIndex) -> bool {
-        let idle = self.state == State::Replicate && self.order == Order::None;
+        let idle = self.state == ReplicationState::Replicate && self.order == AppendFillState::None;
         idle && self.told_commit < commit_index.min(self.match_index)
     }
 
@@ -288,25 +288,25 @@ impl Progress {
     pub(crate) fn next_range(
         &mut self,
         to: NodeId,
-        source: Source<'_>,
-        spare: &mut SpareTerms,
+        source: LeaderView<'_>,
+        spare: &mut TermBufferPool,
     ) -> Option<Result<AppendRange, NeedsSnapshot>> {
-        let Source { term, log, readable, commit_index, config } = source;
-        if self.order != Order::None {
+        let LeaderView { term, log, readable, commit_index, config } = source;
+        if self.order != AppendFillState::None {
             return None;
         }
         let room = self.inflight.room(config.options())?;
         match self.state {
-            State::Fenced | State::Snapshot | State::Probe(Wait::ForAnswer | Wait::ForSignOfLife) => return None,
-            State::Replicate if readable < self.next_index => return None,
-            State::Replicate | State::Probe(Wait::None) => {}
+            ReplicationState::Fenced | ReplicationState::Snapshot | ReplicationState::Probe(ProbeWait::ForAnswer | ProbeWait::ForSignOfLife) => return None,
+            ReplicationState::Replicate if readable < self.next_index => return None,
+            ReplicationState::Replicate | ReplicationState::Probe(ProbeWait::None) => {}
         }
         let prev_index = self.next_index.previous();
         if readable < prev_index {
             return None;
         }
         let Some(prev_term) = log.term_at(prev_index) else {
-            self.state = State::Snapshot;
+            self.state = ReplicationState::Snapshot;
             return Some(Err(NeedsSnapshot));
         };
         let last = prev_index.plus(config.options().append_entries_max).min(readable);
@@ -314,7 +314,7 @@ impl Progress {
             let (term, chain) = (log.term_at(index)?, log.chain_at(index)?);
             (prev_index < index).then_some(LogPoint { position: Position { term, index }, chain })
         });
-        self.order = Order::Out { prev: prev_index };
+        self.order = AppendFillState::Out { prev: prev_index };
         if self.inflight.is_empty() {
             self.await_acknowledgement();
         }
@@ -337,10 +337,10 @@ impl Progress {
     pub(crate) fn sent(&mut self, sent: AppendSent) {
         let prev = sent.prev;
         self.sent_ever = self.sent_ever.max(sent.last);
-        if sent.stream != self.stream || self.order != (Order::Out { prev }) {
+        if sent.stream != self.stream || self.order != (AppendFillState::Out { prev }) {
             return;
         }
-        self.order = Order::None;
+        self.order = AppendFillState::None;
         self.sent_through = self.sent_through.max(sent.last);
         if self.inflight.is_empty() {
             self.await_acknowledgement();
@@ -351,22 +351,22 @@ impl Progress {
             self.timed_entry.get_or_insert((self.stream, sent.last, 0));
         }
         match self.state {
-            State::Probe(_) => self.state = State::Probe(Wait::ForAnswer),
-            State::Replicate => self.next_index = sent.last.max(self.match_index).next(),
-            State::Snapshot | State::Fenced => {}
+            ReplicationState::Probe(_) => self.state = ReplicationState::Probe(ProbeWait::ForAnswer),
+            ReplicationState::Replicate => self.next_index = sent.last.max(self.match_index).next(),
+            ReplicationState::Snapshot | ReplicationState::Fenced => {}
         }
     }
 
     /// The wait for an acknowledgement begins anew.
     fn await_acknowledgement(&mut self) {
-        self.wait = Acknowledgement { after: self.begun_round, answers: 0, ticks: 0 };
+        self.wait = AckWait { after: self.begun_round, answers: 0, ticks: 0 };
     }
 
     /// An answer to an append of this term.
-    pub(crate) fn answered(&mut self, stream: StreamEpoch, verdict: AppendVerdict, log: &LogView) -> Finding {
+    pub(crate) fn answered(&mut self, stream: StreamEpoch, verdict: AppendVerdict, log: &LogView) -> ProgressDiagnosis {
         self.silent_ticks = 0;
         if self.is_fenced() {
-            return Finding::Nothing;
+            return ProgressDiagnosis::Nothing;
         }
         match verdict {
             AppendVerdict::Matched { match_index } => {
@@ -375,18 +375,18 @@ impl Progress {
                 if counts && match_index <= self.sent_ever {
                     self.matched(stream, match_index.min(log.last_index()));
                 }
-                Finding::Nothing
+                ProgressDiagnosis::Nothing
             }
             AppendVerdict::Conflict { prev_index, hint } if stream == self.stream => {
                 self.conflicted(prev_index, hint, log)
             }
-            AppendVerdict::Conflict { .. } => Finding::Nothing,
+            AppendVerdict::Conflict { .. } => ProgressDiagnosis::Nothing,
         }
     }
 
     fn matched(&mut self, stream: StreamEpoch, match_index: LogIndex) {
         if self.match_index < match_index {
-            (self.frozen_ticks, self.freeze) = (0, Freeze::Untold);
+            (self.frozen_ticks, self.freeze) = (0, FreezeAlarmState::Untold);
         }
         // After a resend, an acknowledgement doesn't show how long the first attempt took.
         if let Some((timed, _, ticks)) = self.timed_entry.take_if(|(_, entry, _)| *entry <= match_index)
@@ -403,8 +403,8 @@ impl Progress {
         self.inflight.free_through(self.match_index);
         self.await_acknowledgement();
         // An answer from before the connection broke is no sign of life afterwards: `ForSignOfLife` stays.
-        if matches!(self.state, State::Probe(Wait::None | Wait::ForAnswer)) {
-            self.state = State::Replicate;
+        if matches!(self.state, ReplicationState::Probe(ProbeWait::None | ProbeWait::ForAnswer)) {
+            self.state = ReplicationState::Replicate;
             // A gate may let in the first part of an append before the rest: all entries sent in this stream are on
             // their way.
             self.next_index = self.sent_through.next();
@@ -412,27 +412,27 @@ impl Progress {
         assert!(self.match_index < self.next_index, "what matched is not sent again");
     }
 
-    fn conflicted(&mut self, prev_index: LogIndex, hint: ConflictHint, log: &LogView) -> Finding {
+    fn conflicted(&mut self, prev_index: LogIndex, hint: ConflictHint, log: &LogView) -> ProgressDiagnosis {
         match self.state {
             // An append of the pipeline was lost, so a later append found a gap.
-            State::Replicate => {
+            ReplicationState::Replicate => {
                 self.probe();
-                Finding::Nothing
+                ProgressDiagnosis::Nothing
             }
-            State::Probe(_) if prev_index == self.next_index.previous() => {
+            ReplicationState::Probe(_) if prev_index == self.next_index.previous() => {
                 if prev_index <= self.match_index {
                     return self.fence(hint.last.index);
                 }
                 let next = next_probe(prev_index, hint, log);
                 self.next_index = next.max(self.match_index.next()).min(prev_index);
-                self.state = State::Probe(Wait::None);
+                self.state = ReplicationState::Probe(ProbeWait::None);
                 self.sent_through = self.match_index;
-                self.order = Order::None;
+                self.order = AppendFillState::None;
                 self.inflight.clear();
                 self.await_acknowledgement();
-                Finding::Nothing
+                ProgressDiagnosis::Nothing
             }
-            State::Probe(_) | State::Snapshot | State::Fenced => Finding::Nothing,
+            ReplicationState::Probe(_) | ReplicationState::Snapshot | ReplicationState::Fenced => ProgressDiagnosis::Nothing,
         }
     }
 
@@ -452,12 +452,12 @@ impl Progress {
     }
 
     /// An answer to a heartbeat of this term; `log` is the leader's.
-    pub(crate) fn heartbeat_answered(&mut self, reply: HeartbeatReply, log: &LogView) -> Finding {
+    pub(crate) fn heartbeat_answered(&mut self, reply: HeartbeatReply, log: &LogView) -> ProgressDiagnosis {
         self.silent_ticks = 0;
         self.is_link_busy = false;
         self.waiting_for = reply.waiting_for;
         if self.is_fenced() || reply.round <= self.answered_round {
-            return Finding::Nothing;
+            return ProgressDiagnosis::Nothing;
         }
         self.answered_round = reply.round;
         if let Some((round, matched)) = self.must_still_hold
@@ -470,36 +470,36 @@ impl Progress {
         }
         // The awaited payload may have been deleted since, on all members: a snapshot names the payloads that still
         // exist.
-        let has_sent = matches!(self.state, State::Replicate | State::Probe(Wait::ForAnswer));
+        let has_sent = matches!(self.state, ReplicationState::Replicate | ReplicationState::Probe(ProbeWait::ForAnswer));
         if has_sent && self.waiting_for.is_some_and(|index| index <= log.anchor().position.index) {
             self.probe();
-            return Finding::Nothing;
+            return ProgressDiagnosis::Nothing;
         }
-        if self.state == State::Probe(Wait::ForSignOfLife) && self.delayed_round < reply.round {
+        if self.state == ReplicationState::Probe(ProbeWait::ForSignOfLife) && self.delayed_round < reply.round {
             self.probe();
-            return Finding::Nothing;
+            return ProgressDiagnosis::Nothing;
         }
-        let answer_is_due = !self.inflight.is_empty() || self.order != Order::None || self.state != State::Replicate;
+        let answer_is_due = !self.inflight.is_empty() || self.order != AppendFillState::None || self.state != ReplicationState::Replicate;
         if !answer_is_due || self.waiting_for.is_some() {
-            self.wait = Acknowledgement::default();
+            self.wait = AckWait::default();
             self.timed_entry = None;
-            return Finding::Nothing;
+            return ProgressDiagnosis::Nothing;
         }
         if self.wait.after < reply.round {
             self.wait.answers = self.wait.answers.saturating_add(1);
         }
         let late = ANSWERS_BEFORE_PROBE <= self.wait.answers && self.acknowledged.patience() <= self.wait.ticks;
-        if late && self.state != State::Snapshot {
+        if late && self.state != ReplicationState::Snapshot {
             self.probe();
         }
-        Finding::Nothing
+        ProgressDiagnosis::Nothing
     }
 
     /// A message to the follower was dropped. Probe at the next sign of life, not before: the follower may be down.
     pub(crate) fn unreachable(&mut self) {
-        if matches!(self.state, State::Probe(_) | State::Replicate) {
+        if matches!(self.state, ReplicationState::Probe(_) | ReplicationState::Replicate) {
             self.probe();
-            self.state = State::Probe(Wait::ForSignOfLife);
+            self.state = ReplicationState::Probe(ProbeWait::ForSignOfLife);
             self.timed_entry = None;
         }
     }
@@ -510,29 +510,29 @@ impl Progress {
         if LogIndex::ZERO < self.match_index {
             self.next_index = self.match_index.next();
         }
-        self.state = State::Probe(Wait::None);
+        self.state = ReplicationState::Probe(ProbeWait::None);
         self.stream = StreamEpoch(self.stream.0.saturating_add(1));
         self.sent_through = self.match_index;
         self.inflight.clear();
-        self.order = Order::None;
+        self.order = AppendFillState::None;
         self.await_acknowledgement();
     }
 
-    fn fence(&mut self, reported: LogIndex) -> Finding {
+    fn fence(&mut self, reported: LogIndex) -> ProgressDiagnosis {
         let matched = self.match_index;
         self.probe();
-        self.state = State::Fenced;
+        self.state = ReplicationState::Fenced;
         self.match_index = LogIndex::ZERO;
-        Finding::Regressed { matched, reported }
+        ProgressDiagnosis::Regressed { matched, reported }
     }
 
     pub(crate) fn status(&self) -> ProgressStatus {
         ProgressStatus {
             state: match self.state {
-                State::Probe(_) => ProgressState::Probe,
-                State::Replicate => ProgressState::Replicate,
-                State::Snapshot => ProgressState::Snapshot,
-                State::Fenced => ProgressState::Fenced,
+                ReplicationState::Probe(_) => ProgressState::Probe,
+                ReplicationState::Replicate => ProgressState::Replicate,
+                ReplicationState::Snapshot => ProgressState::Snapshot,
+                ReplicationState::Fenced => ProgressState::Fenced,
             },
             match_index: self.match_index,
             next_index: self.next_index,

@@ -9,19 +9,19 @@ use blockraft_types::{Membership, NodeId};
 
 /// The voters of a configuration.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Electorate<'a> {
+pub(crate) struct VoterSet<'a> {
     membership: &'a Membership,
 }
 
 /// The state of an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Tally {
+pub(crate) enum VoteTally {
     Won,
     Lost,
     Open,
 }
 
-impl<'a> Electorate<'a> {
+impl<'a> VoterSet<'a> {
     pub(crate) const fn new(membership: &'a Membership) -> Self {
         Self { membership }
     }
@@ -39,11 +39,11 @@ impl<'a> Electorate<'a> {
     }
 
     /// The state of an election in which every voter has granted, refused, or not answered yet.
-    pub(crate) fn tally(&self, verdict: impl Fn(NodeId) -> Option<VoteVerdict>) -> Tally {
+    pub(crate) fn tally(&self, verdict: impl Fn(NodeId) -> Option<VoteVerdict>) -> VoteTally {
         if self.agrees(|node| verdict(node) == Some(VoteVerdict::Granted)) {
-            return Tally::Won;
+            return VoteTally::Won;
         }
-        if self.agrees(|node| verdict(node) != Some(VoteVerdict::Refused)) { Tally::Open } else { Tally::Lost }
+        if self.agrees(|node| verdict(node) != Some(VoteVerdict::Refused)) { VoteTally::Open } else { VoteTally::Lost }
     }
 }
 

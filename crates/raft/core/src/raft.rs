@@ -23,16 +23,16 @@ use crate::follower::Follower;
 use crate::input::{BodyHead, ChangeTicket, Input, ProposalTicket, ReadTicket};
 use crate::leader::Leader;
 use crate::log_view::LogView;
-use crate::member::{Installation, Member, Memory};
+use crate::member::{InstallOutcome, Member, RestoredMemberState};
 use crate::ready::{
-    ChangeAnswer, InForce, ProposalRefusal, ReadRefusal, RefusedProposal, RefusedRead, Standing, StateChange,
+    ChangeResponse, ActiveMembership, ProposalRefusal, ReadRefusal, RefusedProposal, RefusedRead, MembershipStatus, StateChange,
 };
-use crate::reconfiguration::Request;
+use crate::reconfiguration::ChangeRequest;
 use crate::recovery::Recovery;
-use crate::restored::{RestoreError, Restored};
+use crate::restored::{RestoreError, RestoredState};
 use crate::snapshot::Snapshot;
 use crate::status::Status;
-use crate::transit::Transit;
+use crate::transit::TransitProgress;
 use crate::transition::Transition;
 
 /// One member of one group.
@@ -45,7 +45,7 @@ pub struct Raft {
     role: RoleState,
     /// As told in the last [`Ready`](crate::Ready).
     told_state: StateChange,
-    told_membership: InForce,
+    told_membership: ActiveMembership,
 }
 
 /// Every role has a state of its own. Learners are followers, pre-candidates are candidates.
@@ -65,9 +65,9 @@ impl Raft {
     ///
     /// When the parts of `restored` contradict each other: the directory is damaged or belongs to another member. Also
     /// when the log lost its end in a group that can't make the loss good.
-    pub fn new(config: Config, seed: u64, restored: Restored) -> Result<Self, RestoreError> {
+    pub fn new(config: Config, seed: u64, restored: RestoredState) -> Result<Self, RestoreError> {
         let (memberships, commit_index) = restored.check()?;
-        let Restored { id, group, hard_state, anchor, last, terms, applied, tail, lost_tail, .. } = restored;
+        let RestoredState { id, group, hard_state, anchor, last, terms, applied, tail, lost_tail, .. } = restored;
         let log = LogView::new(anchor, last, terms, &tail, config.options().uncommitted_entries_max);
         let mut durability = Durability::new(config, group, last.position.index);
         // A snapshot becomes durable before the term in which it came. Then only the anchor shows the term, and the
@@ -80,7 +80,7 @@ impl Raft {
         }
         let clock = ElectionClock::new(config.options(), seed);
         let recovery = Recovery::of(lost_tail, last.position.term);
-        let memory = Memory { hard_state, applied_index: applied, commit_index, recovery };
+        let memory = RestoredMemberState { hard_state, applied_index: applied, commit_index, recovery };
         let mut member = Member::new(id, config, log, memberships, durability, clock, memory);
         member.begin_recovery().map_err(|lost| RestoreError::Irrecoverable { id, lost })?;
         let role = RoleState::Follower(Follower::of(None));
@@ -99,7 +99,7 @@ impl Raft {
             Input::Message { from, message } if from != self.member.id => self.receive(from, message),
             Input::Message { .. } => {}
             Input::Propose { ticket, bodies } => self.propose(ticket, &bodies),
-            Input::ChangeMembership { ticket, change } => self.change_members(ticket, Request::Change(&change)),
+            Input::ChangeMembership { ticket, change } => self.change_members(ticket, ChangeRequest::Change(&change)),
             Input::Read { ticket } => match &mut self.role {
                 RoleState::Leader(leader) => leader.read(&mut self.member, ticket),
                 RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_read(ticket),
@@ -148,14 +148,14 @@ impl Raft {
 
     /// Asks that exactly `voters` vote: listed learners are promoted and other voters demoted to learners, in one step.
     ///
-    /// `based_on` is the [index](InForce::index) of the committed configuration that the caller has seen. If another
+    /// `based_on` is the [index](ActiveMembership::index) of the committed configuration that the caller has seen. If another
     /// one is in force, the request is refused as [`ChangeRefusal::Outdated`], so it never undoes a later change.
     /// Otherwise it is handled and answered like an [`Input::ChangeMembership`].
     pub fn set_voters(&mut self, ticket: ChangeTicket, voters: &BTreeSet<NodeId>, based_on: LogIndex) {
-        self.change_members(ticket, Request::Voters { voters, based_on });
+        self.change_members(ticket, ChangeRequest::Voters { voters, based_on });
     }
 
-    fn change_members(&mut self, ticket: ChangeTicket, request: Request<'_>) {
+    fn change_members(&mut self, ticket: ChangeTicket, request: ChangeRequest<'_>) {
         match &mut self.role {
             RoleState::Leader(leader) => leader.change_members(&mut self.member, ticket, request),
             RoleState::Follower(_) | RoleState::Candidate(_) => self.refuse_change(ticket),
@@ -170,11 +170,11 @@ impl Raft {
     }
 
     /// Takes a report that a large message of `term`, to or from `peer`, is progressing. Other terms are ignored.
-    pub fn in_transit(&mut self, peer: NodeId, term: Term, transit: Transit) {
+    pub fn in_transit(&mut self, peer: NodeId, term: Term, transit: TransitProgress) {
         if term != self.member.term() || peer == self.member.id {
             return;
         }
-        if transit == Transit::AppendArriving {
+        if transit == TransitProgress::AppendArriving {
             self.follow(peer, term);
         } else if let RoleState::Leader(leader) = &mut self.role {
             leader.in_transit(peer, transit);
@@ -182,11 +182,11 @@ impl Raft {
     }
 
     /// The configuration in force, if the configuration or its standing changed since the last call.
-    fn take_membership(&mut self) -> Option<InForce> {
+    fn take_membership(&mut self) -> Option<ActiveMembership> {
         let (member, told) = (&self.member, &self.told_membership);
         let is_told = (told.index, told.standing) == (member.membership_index(), standing(member));
         // A committed configuration is never replaced in its place.
-        if is_told && (told.standing == Standing::Committed || told.membership == *member.membership()) {
+        if is_told && (told.standing == MembershipStatus::Committed || told.membership == *member.membership()) {
             return None;
         }
         self.told_membership = in_force(member);
@@ -363,7 +363,7 @@ impl Raft {
             self.enter_term(position.term, None);
         }
         let leads = matches!(self.role, RoleState::Leader(_));
-        if leads || self.member.install(snapshot) == Installation::Unneeded {
+        if leads || self.member.install(snapshot) == InstallOutcome::Unneeded {
             self.member.outbox.snapshot_unneeded = Some(position);
         }
         if let RoleState::Follower(follower) = &self.role {
@@ -378,7 +378,7 @@ impl Raft {
 
     fn refuse_change(&mut self, ticket: ChangeTicket) {
         let outcome = Err(ChangeRefusal::NotLeader { leader: self.leader() });
-        self.member.outbox.changes.push(ChangeAnswer { ticket, outcome });
+        self.member.outbox.changes.push(ChangeResponse { ticket, outcome });
     }
 
     fn refuse_read(&mut self, ticket: ReadTicket) {
@@ -578,11 +578,11 @@ impl RoleState {
     }
 }
 
-fn in_force(member: &Member) -> InForce {
+fn in_force(member: &Member) -> ActiveMembership {
     let (membership, index) = (member.membership().clone(), member.membership_index());
-    InForce { membership, index, standing: standing(member) }
+    ActiveMembership { membership, index, standing: standing(member) }
 }
 
-fn standing(member: &Member) -> Standing {
-    if member.membership_is_committed() { Standing::Committed } else { Standing::Appended }
+fn standing(member: &Member) -> MembershipStatus {
+    if member.membership_is_committed() { MembershipStatus::Committed } else { MembershipStatus::Appended }
 }

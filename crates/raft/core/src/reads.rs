@@ -12,22 +12,22 @@ use blockraft_types::message::ReadRound;
 use crate::input::ReadTicket;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Reads {
+pub(crate) struct PendingReads {
     /// In no round yet.
     waiting: Vec<ReadTicket>,
     /// In rounds that aren't confirmed, oldest first.
-    rounds: VecDeque<Round>,
+    rounds: VecDeque<PendingReadRound>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Round {
+pub(crate) struct PendingReadRound {
     number: ReadRound,
     /// The commit index when the round began.
     pub(crate) index: LogIndex,
     pub(crate) tickets: Vec<ReadTicket>,
 }
 
-impl Reads {
+impl PendingReads {
     pub(crate) fn len(&self) -> usize {
         self.waiting.len() + self.rounds.iter().map(|round| round.tickets.len()).sum::<usize>()
     }
@@ -50,12 +50,12 @@ impl Reads {
     pub(crate) fn begin(&mut self, number: ReadRound, index: LogIndex) {
         assert!(self.rounds.back().is_none_or(|round| round.number < number), "rounds are numbered upwards");
         if !self.waiting.is_empty() {
-            self.rounds.push_back(Round { number, index, tickets: core::mem::take(&mut self.waiting) });
+            self.rounds.push_back(PendingReadRound { number, index, tickets: core::mem::take(&mut self.waiting) });
         }
     }
 
     /// The rounds up to `confirmed` are over.
-    pub(crate) fn confirm(&mut self, confirmed: ReadRound) -> Vec<Round> {
+    pub(crate) fn confirm(&mut self, confirmed: ReadRound) -> Vec<PendingReadRound> {
         let over = self.rounds.partition_point(|round| round.number <= confirmed);
         self.rounds.drain(..over).collect()
     }

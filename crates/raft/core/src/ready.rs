@@ -11,7 +11,7 @@ use crate::alarm::Alarm;
 use crate::append_range::AppendRange;
 use crate::input::{ChangeTicket, ProposalTicket, ReadTicket};
 use crate::log_point::LogPoint;
-use crate::sealed::Sealed;
+use crate::sealed::SealedMessage;
 use crate::snapshot::SnapshotOffer;
 
 /// One ordered batch of effects.
@@ -22,15 +22,15 @@ use crate::snapshot::SnapshotOffer;
 #[must_use = "effects that nobody performs are a member that went silent"]
 pub struct Ready {
     /// Messages to send now, in this order per receiver.
-    pub messages: Vec<Outgoing>,
+    pub messages: Vec<OutgoingMessage>,
     /// Messages to send once their batch is durable.
-    pub sealed: Vec<Sealed>,
+    pub sealed: Vec<SealedMessage>,
     /// Appends to be filled with entries by the driver.
     pub appends: Vec<AppendRange>,
     /// The batch to make durable as a whole, after all earlier batches.
-    pub persist: Option<Persist>,
+    pub persist: Option<PersistBatch>,
     /// Proposals that are now in the log, in the order of their positions. Their fate is still open.
-    pub accepted: Vec<Accepted>,
+    pub accepted: Vec<AcceptedProposal>,
     /// Proposals that are not in the log and never will be: safe to repeat.
     pub refused: Vec<RefusedProposal>,
     /// Newly committed entries that are durable here, to be applied in order.
@@ -42,9 +42,9 @@ pub struct Ready {
     /// Role, term and leader, if any of them changed.
     pub state: Option<StateChange>,
     /// The answers to requested changes of members.
-    pub changes: Vec<ChangeAnswer>,
+    pub changes: Vec<ChangeResponse>,
     /// The configuration in force, if the configuration or its standing changed. Connect to its members.
-    pub membership: Option<InForce>,
+    pub membership: Option<ActiveMembership>,
     /// The target of an abandoned transfer of leadership: proposals are accepted again.
     pub transfer_aborted: Option<NodeId>,
     /// The snapshot to get, offered by a leader that can't send the entries that this log lacks. Repeated until the log
@@ -61,7 +61,7 @@ pub struct Ready {
 
 /// A message and its receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Outgoing {
+pub struct OutgoingMessage {
     /// The receiver.
     pub to: NodeId,
     /// The message.
@@ -70,7 +70,7 @@ pub struct Outgoing {
 
 /// One batch for the log store, to be applied in the order of the fields.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Persist {
+pub struct PersistBatch {
     /// To be redeemed for a receipt once the batch is durable.
     pub ticket: PersistTicket,
     /// Install the snapshot from [`Input::InstallSnapshot`](crate::Input). When the state machine is done with all
@@ -88,7 +88,7 @@ pub struct Persist {
 
 /// A proposal that was appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Accepted {
+pub struct AcceptedProposal {
     /// The caller's name for the proposal.
     pub ticket: ProposalTicket,
     /// The position of the first entry; the others follow in the same term.
@@ -170,7 +170,7 @@ pub enum ReadRefusal {
 
 /// The answer to a requested change of members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ChangeAnswer {
+pub struct ChangeResponse {
     /// The caller's name for the change.
     pub ticket: ChangeTicket,
     /// Whether the change was begun.
@@ -191,18 +191,18 @@ pub enum ChangeOutcome {
 
 /// The configuration in force on this member: the newest in the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct InForce {
+pub struct ActiveMembership {
     /// The configuration.
     pub membership: Membership,
     /// The entry with the configuration; zero if the group was born with it.
     pub index: LogIndex,
     /// Whether the configuration may still be rolled back.
-    pub standing: Standing,
+    pub standing: MembershipStatus,
 }
 
 /// Whether a configuration can be rolled back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Standing {
+pub enum MembershipStatus {
     /// The configuration is in the log and in force; a truncation restores the previous one.
     Appended,
     /// The configuration is committed: the removal of members is final.

@@ -15,7 +15,7 @@ use blockraft_types::{ChangeRefusal, LogIndex, Membership, MembershipChange, Nod
 
 /// A request for another configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Request<'a> {
+pub(crate) enum ChangeRequest<'a> {
     Change(&'a MembershipChange),
     /// See [`Raft::set_voters`](crate::Raft::set_voters).
     Voters {
@@ -24,9 +24,9 @@ pub(crate) enum Request<'a> {
     },
 }
 
-impl Request<'_> {
+impl ChangeRequest<'_> {
     /// The configuration that the request produces from `current`, which is committed at `index` and not joint.
-    pub(crate) fn plan(self, current: &Membership, index: LogIndex) -> Result<Planned, ChangeRefusal> {
+    pub(crate) fn plan(self, current: &Membership, index: LogIndex) -> Result<ChangePlan, ChangeRefusal> {
         match self {
             Self::Change(change) => plan(current, change),
             // A demotion can be undone, so a late or repeated request must not apply to a later configuration.
@@ -38,13 +38,13 @@ impl Request<'_> {
 
 /// The outcome of a change to a settled configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Planned {
+pub(crate) enum ChangePlan {
     AlreadySo,
     Next(Membership),
 }
 
 /// The configuration that `change` produces from `current`, which is not joint.
-pub(crate) fn plan(current: &Membership, change: &MembershipChange) -> Result<Planned, ChangeRefusal> {
+pub(crate) fn plan(current: &Membership, change: &MembershipChange) -> Result<ChangePlan, ChangeRefusal> {
     assert!(!current.is_joint(), "one change at a time");
     match change {
         MembershipChange::AddLearner { node, incarnation, address } => {
@@ -65,7 +65,7 @@ pub(crate) fn plan(current: &Membership, change: &MembershipChange) -> Result<Pl
             let mut next = current.clone();
             next.learners.insert(*node, *incarnation);
             next.addresses.extend(address.clone().map(|address| (*node, address)));
-            Ok(Planned::Next(next))
+            Ok(ChangePlan::Next(next))
         }
         MembershipChange::Reconfigure { promote, remove } => reconfigure(current, promote, remove),
         MembershipChange::Revert => Err(ChangeRefusal::NothingToRevert),
@@ -74,23 +74,23 @@ pub(crate) fn plan(current: &Membership, change: &MembershipChange) -> Result<Pl
 
 /// The configuration in which `node` is reached at `address`; no change if the address is known already, or `None`. The
 /// voters stay the same, so no joint configuration is needed.
-fn moved(current: &Membership, node: NodeId, address: Option<&String>) -> Planned {
+fn moved(current: &Membership, node: NodeId, address: Option<&String>) -> ChangePlan {
     match address {
         Some(address) if current.addresses.get(&node) != Some(address) => {
             let mut next = current.clone();
             next.addresses.insert(node, address.clone());
-            Planned::Next(next)
+            ChangePlan::Next(next)
         }
-        Some(_) | None => Planned::AlreadySo,
+        Some(_) | None => ChangePlan::AlreadySo,
     }
 }
 
 /// The configuration in which exactly `voters` vote, and all other members are learners.
-fn with_voters(current: &Membership, voters: &BTreeSet<NodeId>) -> Result<Planned, ChangeRefusal> {
+fn with_voters(current: &Membership, voters: &BTreeSet<NodeId>) -> Result<ChangePlan, ChangeRefusal> {
     let mut demoted = current.voters.clone();
     demoted.retain(|node, _| !voters.contains(node));
     let mut planned = reconfigure(current, voters, &demoted.keys().copied().collect())?;
-    if let Planned::Next(joint) = &mut planned {
+    if let ChangePlan::Next(joint) = &mut planned {
         joint.learners.append(&mut demoted);
     }
     Ok(planned)
@@ -100,7 +100,7 @@ fn reconfigure(
     current: &Membership,
     promote: &BTreeSet<NodeId>,
     remove: &BTreeSet<NodeId>,
-) -> Result<Planned, ChangeRefusal> {
+) -> Result<ChangePlan, ChangeRefusal> {
     let mut next = current.clone();
     for node in promote {
         if remove.contains(node) {
@@ -126,9 +126,9 @@ fn reconfigure(
         next.outgoing.clone_from(&current.voters);
     }
     if next == *current {
-        return Ok(Planned::AlreadySo);
+        return Ok(ChangePlan::AlreadySo);
     }
-    Ok(Planned::Next(without_traces_of_the_removed(current, next)))
+    Ok(ChangePlan::Next(without_traces_of_the_removed(current, next)))
 }
 
 /// The configuration after a joint one: only the incoming voters.

@@ -48,14 +48,14 @@
 
 use blockraft_types::{LostTail, Membership, NodeId, Term};
 
-use crate::quorum::Electorate;
+use crate::quorum::VoterSet;
 
 /// Whether the voters of `membership` other than `node` can elect a leader.
 ///
 /// Only then can `node` recover after its log has lost its end.
 #[must_use]
 pub fn others_can_elect(membership: &Membership, node: NodeId) -> bool {
-    Recovery::is_possible(node, Electorate::new(membership))
+    Recovery::is_possible(node, VoterSet::new(membership))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -85,7 +85,7 @@ impl Recovery {
     }
 
     /// Whether any leader can be elected without `node`.
-    pub(crate) fn is_possible(node: NodeId, electorate: Electorate<'_>) -> bool {
+    pub(crate) fn is_possible(node: NodeId, electorate: VoterSet<'_>) -> bool {
         electorate.agrees(|voter| voter != node)
     }
 }

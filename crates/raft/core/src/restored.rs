@@ -12,7 +12,7 @@ use crate::membership_history::MembershipHistory;
 
 /// The state that was durable when the process ended, read back from the log store and the state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Restored {
+pub struct RestoredState {
     /// The member's id.
     pub id: NodeId,
     /// The member's group.
@@ -41,7 +41,7 @@ pub struct Restored {
     pub lost_tail: Option<LostTail>,
 }
 
-/// Why a member can't start: the parts of a [`Restored`] contradict each other, or a loss can't be made good.
+/// Why a member can't start: the parts of a [`RestoredState`] contradict each other, or a loss can't be made good.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RestoreError {
@@ -91,7 +91,7 @@ pub enum RestoreError {
     },
 }
 
-impl Restored {
+impl RestoredState {
     /// Checks that the parts fit. Returns the configurations in force and the first commit index: all entries covered
     /// by the state machine or the compaction were committed.
     pub(crate) fn check(&self) -> Result<(MembershipHistory, LogIndex), RestoreError> {

@@ -8,14 +8,14 @@ use blockraft_types::{GroupId, Message, NodeId, PersistNumber, PersistReceipt};
 /// messages.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[must_use = "someone waits for this message"]
-pub struct Sealed {
+pub struct SealedMessage {
     group: GroupId,
     number: PersistNumber,
     to: NodeId,
     message: Message,
 }
 
-impl Sealed {
+impl SealedMessage {
     pub(crate) const fn new(group: GroupId, number: PersistNumber, to: NodeId, message: Message) -> Self {
         Self { group, number, to, message }
     }

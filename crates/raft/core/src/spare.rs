@@ -11,9 +11,9 @@ use blockraft_types::membership::MEMBERS_MAX;
 ///
 /// The buffers are no part of a member's state: all values compare, hash and print alike, and a clone has no buffers.
 #[derive(Default)]
-pub(crate) struct SpareTerms(Vec<Vec<Position>>);
+pub(crate) struct TermBufferPool(Vec<Vec<Position>>);
 
-impl SpareTerms {
+impl TermBufferPool {
     /// An empty buffer, without capacity if none is spare.
     pub(crate) fn take(&mut self) -> Vec<Position> {
         self.0.pop().unwrap_or_default()
@@ -27,25 +27,25 @@ impl SpareTerms {
     }
 }
 
-impl Clone for SpareTerms {
+impl Clone for TermBufferPool {
     fn clone(&self) -> Self {
         Self::default()
     }
 }
 
-impl PartialEq for SpareTerms {
+impl PartialEq for TermBufferPool {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl Eq for SpareTerms {}
+impl Eq for TermBufferPool {}
 
-impl Hash for SpareTerms {
+impl Hash for TermBufferPool {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-impl fmt::Debug for SpareTerms {
+impl fmt::Debug for TermBufferPool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("SpareTerms")
     }

@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 
 use blockraft_types::{HardState, LogIndex, LostTail, Membership, NodeId, Position, Role};
 
-use crate::ready::{InForce, Standing};
+use crate::ready::{ActiveMembership, MembershipStatus};
 
 /// The state of a member at one moment.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -50,10 +50,10 @@ pub struct Status {
 impl Status {
     /// The configuration in force, and whether a rollback is possible.
     #[must_use]
-    pub fn in_force(&self) -> InForce {
+    pub fn in_force(&self) -> ActiveMembership {
         let committed = self.membership_index <= self.commit_index;
-        let standing = if committed { Standing::Committed } else { Standing::Appended };
-        InForce { membership: self.membership.clone(), index: self.membership_index, standing }
+        let standing = if committed { MembershipStatus::Committed } else { MembershipStatus::Appended };
+        ActiveMembership { membership: self.membership.clone(), index: self.membership_index, standing }
     }
 }
 

@@ -10,7 +10,7 @@ use crate::status::{ProgressState, ProgressStatus, Status};
 /// Why a member can't take over from the leader now. The first reason that applies is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
-pub enum Unfit {
+pub enum IneligibleReason {
     /// The member isn't a voter of the incoming configuration.
     NotAVoter,
     /// The leader hasn't heard from the member lately.
@@ -39,12 +39,12 @@ impl Status {
     ///
     /// # Errors
     /// Why `node` can't take over at once.
-    pub fn check_successor(&self, node: NodeId, goal: LogIndex, silence_max: u32) -> Result<(), Unfit> {
+    pub fn check_successor(&self, node: NodeId, goal: LogIndex, silence_max: u32) -> Result<(), IneligibleReason> {
         let progress = check_live(&self.membership, node, self.progress.get(&node), silence_max)?;
         if progress.state != ProgressState::Replicate || progress.match_index < goal {
-            Err(Unfit::Behind)
+            Err(IneligibleReason::Behind)
         } else if progress.waiting_for.is_some() {
-            Err(Unfit::WaitingForPayload)
+            Err(IneligibleReason::WaitingForPayload)
         } else {
             Ok(())
         }
@@ -75,16 +75,16 @@ fn check_live<'a>(
     node: NodeId,
     progress: Option<&'a ProgressStatus>,
     silence_max: u32,
-) -> Result<&'a ProgressStatus, Unfit> {
+) -> Result<&'a ProgressStatus, IneligibleReason> {
     // A voter of the outgoing configuration alone would have to hand over again at once.
     if !membership.voters.contains_key(&node) {
-        return Err(Unfit::NotAVoter);
+        return Err(IneligibleReason::NotAVoter);
     }
-    let progress = progress.ok_or(Unfit::Behind)?;
+    let progress = progress.ok_or(IneligibleReason::Behind)?;
     if silence_max <= progress.silent_ticks {
-        Err(Unfit::Silent)
+        Err(IneligibleReason::Silent)
     } else if progress.state == ProgressState::Fenced {
-        Err(Unfit::Fenced)
+        Err(IneligibleReason::Fenced)
     } else {
         Ok(progress)
     }

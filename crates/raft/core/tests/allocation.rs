@@ -7,7 +7,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use allocation_counter::measure;
-use blockraft_core::{AppendRange, BodyHead, Config, Input, ProposalTicket, Raft, Ready, Restored};
+use blockraft_core::{AppendRange, BodyHead, Config, Input, ProposalTicket, Raft, Ready, RestoredState};
 use blockraft_types::membership::MEMBERS_MAX;
 use blockraft_types::{
     ChainDigest, ClusterId, EntryHead, GroupId, Incarnation, Membership, Message, NodeId, Position, Role,
@@ -128,7 +128,7 @@ impl Group {
         let ids = (1..=members).map(NodeId);
         let membership = Membership::of_voters(ids.clone().map(|id| (id, Incarnation::from_bytes([id.0 as u8; 16]))));
         let member = |id: NodeId| {
-            let restored = Restored::born(id, ClusterId::from_bytes([7; 16]), GroupId(0), membership.clone());
+            let restored = RestoredState::born(id, ClusterId::from_bytes([7; 16]), GroupId(0), membership.clone());
             let genesis = restored.anchor.chain;
             let raft = Raft::new(Config::default(), id.0, restored).unwrap();
             Member { id, raft, ready: Ready::default(), recycled, genesis, log: Vec::new(), allocations: 0 }

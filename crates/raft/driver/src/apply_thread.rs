@@ -18,9 +18,9 @@ use tokio::sync::Notify;
 use tracing::error;
 
 use crate::effect::ApplyRange;
-use crate::handle::{Applying, Shared};
-use crate::inbox::Item;
-use crate::proposals::Promise;
+use crate::handle::{ApplyProgress, DriverShared};
+use crate::inbox::InboxItem;
+use crate::proposals::ProposalResponder;
 use crate::state_machine::{FlushError, StateMachine};
 use crate::stop::StopReason;
 
@@ -28,13 +28,13 @@ use crate::stop::StopReason;
 pub(crate) enum ApplyThread {
     /// The state machine has the thread `apply`.
     Own {
-        jobs: Sender<Job>,
+        jobs: Sender<StateMachineJob>,
         thread: JoinHandle<()>,
         /// Set if the loop applies quick entries itself.
-        idle: Option<Arc<Mutex<Idle>>>,
+        idle: Option<Arc<Mutex<IdleApplier>>>,
     },
     /// The loop itself applies; `None` after the end.
-    InLoop(RefCell<Option<Box<dyn Apply>>>),
+    InLoop(RefCell<Option<Box<dyn ApplyWorker>>>),
     /// A future applies, in virtual time.
     Polled(Arc<ApplyQueue>),
 }
@@ -43,8 +43,8 @@ pub(crate) enum ApplyThread {
 #[derive(Default)]
 pub struct ApplyQueue {
     /// `None` after the end or a failure.
-    applier: Mutex<Option<Box<dyn Apply>>>,
-    jobs: Mutex<VecDeque<Job>>,
+    applier: Mutex<Option<Box<dyn ApplyWorker>>>,
+    jobs: Mutex<VecDeque<StateMachineJob>>,
     changed: Notify,
 }
 
@@ -75,9 +75,9 @@ impl ApplyQueue {
     }
 
     /// An end takes effect at once, because the loop can't wait for the future.
-    fn push(&self, job: Job) {
-        let is_end = matches!(job, Job::End(_));
-        if matches!(job, Job::End(Ending::Abrupt)) {
+    fn push(&self, job: StateMachineJob) {
+        let is_end = matches!(job, StateMachineJob::End(_));
+        if matches!(job, StateMachineJob::End(ApplyThreadExit::Abrupt)) {
             self.jobs.lock().clear();
         }
         self.jobs.lock().push_back(job);
@@ -93,26 +93,26 @@ impl ApplyQueue {
 }
 
 /// Carries out jobs until the end or a failure.
-pub(crate) trait Apply: Send {
-    fn carry_out(&mut self, job: Job) -> ControlFlow<()>;
+pub(crate) trait ApplyWorker: Send {
+    fn carry_out(&mut self, job: StateMachineJob) -> ControlFlow<()>;
 
-    fn is_quick(&self, job: &Job) -> bool;
+    fn is_quick(&self, job: &StateMachineJob) -> bool;
 
     /// See [`StateMachine::ranges_to_join`].
     fn ranges_to_join(&self, waiting: &mut dyn Iterator<Item = &[Entry]>) -> usize;
 }
 
 /// Where the apply thread leaves the state machine between its jobs.
-pub(crate) struct Idle {
+pub(crate) struct IdleApplier {
     /// `None` while the thread works, and after the end or a failure.
-    applier: Option<Box<dyn Apply>>,
+    applier: Option<Box<dyn ApplyWorker>>,
     /// Jobs that were sent to the thread and aren't done. No entry may overtake them.
     jobs: usize,
 }
 
 /// How an apply thread ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ending {
+pub(crate) enum ApplyThreadExit {
     /// Queued entries are applied and flushed.
     Graceful,
     /// Queued entries are left to the next start.
@@ -120,11 +120,11 @@ pub(crate) enum Ending {
 }
 
 /// A job of the state machine.
-pub(crate) enum Job {
+pub(crate) enum StateMachineJob {
     Apply(ApplyRange),
     Install(Anchor),
     Flush,
-    End(Ending),
+    End(ApplyThreadExit),
 }
 
 /// The next job of a simulated state machine.
@@ -139,7 +139,7 @@ pub enum ApplyJob<'a> {
     Flush,
 }
 
-impl Job {
+impl StateMachineJob {
     const fn kind(&self) -> ApplyJob<'_> {
         match self {
             Self::Apply(range) => ApplyJob::Apply(range),
@@ -158,9 +158,9 @@ impl ApplyThread {
     pub(crate) fn start<SM: StateMachine, E: Send + 'static>(
         machine: SM,
         reader: Arc<dyn LogReader>,
-        shared: Arc<Shared<SM::Output, E>>,
+        shared: Arc<DriverShared<SM::Output, E>>,
     ) -> io::Result<Self> {
-        let mut applier = Applier::new(machine, reader, shared, Flushes::InBackground);
+        let mut applier = Applier::new(machine, reader, shared, FlushMode::InBackground);
         let (jobs, waiting) = mpsc::channel();
         let run = move || while next_jobs(&waiting).is_some_and(|jobs| carry_out_all(&mut applier, jobs)) {};
         Ok(Self::Own { jobs, thread: Builder::new().name("apply".into()).spawn(run)?, idle: None })
@@ -170,10 +170,10 @@ impl ApplyThread {
     pub(crate) fn start_for_slow_jobs<SM: StateMachine, E: Send + 'static>(
         machine: SM,
         reader: Arc<dyn LogReader>,
-        shared: Arc<Shared<SM::Output, E>>,
+        shared: Arc<DriverShared<SM::Output, E>>,
     ) -> io::Result<Self> {
-        let idle = Arc::new(Mutex::new(Idle {
-            applier: Some(Box::new(Applier::new(machine, reader, shared, Flushes::InBackground))),
+        let idle = Arc::new(Mutex::new(IdleApplier {
+            applier: Some(Box::new(Applier::new(machine, reader, shared, FlushMode::InBackground))),
             jobs: 0,
         }));
         let (jobs, waiting) = mpsc::channel();
@@ -186,25 +186,25 @@ impl ApplyThread {
     pub(crate) fn in_loop<SM: StateMachine, E: Send + 'static>(
         machine: SM,
         reader: Arc<dyn LogReader>,
-        shared: Arc<Shared<SM::Output, E>>,
+        shared: Arc<DriverShared<SM::Output, E>>,
     ) -> Self {
-        Self::InLoop(RefCell::new(Some(Box::new(Applier::new(machine, reader, shared, Flushes::InPlace)))))
+        Self::InLoop(RefCell::new(Some(Box::new(Applier::new(machine, reader, shared, FlushMode::InPlace)))))
     }
 
     /// Applies entries, now or soon.
     pub(crate) fn apply(&self, range: ApplyRange) {
-        self.send(Job::Apply(range));
+        self.send(StateMachineJob::Apply(range));
     }
 
     pub(crate) fn install(&self, anchor: Anchor) {
-        self.send(Job::Install(anchor));
+        self.send(StateMachineJob::Install(anchor));
     }
 
     pub(crate) fn flush(&self) {
-        self.send(Job::Flush);
+        self.send(StateMachineJob::Flush);
     }
 
-    fn send(&self, job: Job) {
+    fn send(&self, job: StateMachineJob) {
         match self {
             Self::Own { jobs, idle, .. } => {
                 if let Some(idle) = idle {
@@ -231,8 +231,8 @@ impl ApplyThread {
     }
 
     /// Waits until the state machine has ended.
-    pub(crate) fn end(self, ending: Ending) {
-        self.send(Job::End(ending));
+    pub(crate) fn end(self, ending: ApplyThreadExit) {
+        self.send(StateMachineJob::End(ending));
         if let Self::Own { thread, .. } = self {
             // The applier reports a panic when dropped.
             let _ = thread.join();
@@ -241,7 +241,7 @@ impl ApplyThread {
 }
 
 /// The thread `apply` if it shares the state machine with the loop.
-fn take_turns(idle: &Mutex<Idle>, waiting: &Receiver<Job>) {
+fn take_turns(idle: &Mutex<IdleApplier>, waiting: &Receiver<StateMachineJob>) {
     loop {
         let jobs = next_jobs(waiting);
         // Taken at the end too, so that this thread drops the state machine.
@@ -258,13 +258,13 @@ fn take_turns(idle: &Mutex<Idle>, waiting: &Receiver<Job>) {
 }
 
 /// Waits for a job, and takes all waiting jobs. `None` at an abrupt end, which doesn't wait for jobs queued earlier.
-fn next_jobs(waiting: &Receiver<Job>) -> Option<Vec<Job>> {
-    let jobs: Vec<Job> = core::iter::once(waiting.recv().ok()?).chain(waiting.try_iter()).collect();
-    (!jobs.iter().any(|job| matches!(job, Job::End(Ending::Abrupt)))).then_some(jobs)
+fn next_jobs(waiting: &Receiver<StateMachineJob>) -> Option<Vec<StateMachineJob>> {
+    let jobs: Vec<StateMachineJob> = core::iter::once(waiting.recv().ok()?).chain(waiting.try_iter()).collect();
+    (!jobs.iter().any(|job| matches!(job, StateMachineJob::End(ApplyThreadExit::Abrupt)))).then_some(jobs)
 }
 
 /// Returns whether the state machine goes on.
-fn carry_out_all(applier: &mut dyn Apply, jobs: Vec<Job>) -> bool {
+fn carry_out_all(applier: &mut dyn ApplyWorker, jobs: Vec<StateMachineJob>) -> bool {
     let mut jobs = VecDeque::from(jobs);
     loop {
         join_front(applier, &mut jobs);
@@ -276,7 +276,7 @@ fn carry_out_all(applier: &mut dyn Apply, jobs: Vec<Job>) -> bool {
 }
 
 /// Turns the ranges at the front of `jobs` into one, as far as the state machine wants that.
-fn join_front(applier: &dyn Apply, jobs: &mut VecDeque<Job>) {
+fn join_front(applier: &dyn ApplyWorker, jobs: &mut VecDeque<StateMachineJob>) {
     if jobs.len() < 2 {
         return;
     }
@@ -287,10 +287,10 @@ fn join_front(applier: &dyn Apply, jobs: &mut VecDeque<Job>) {
         bytes <= READ_BYTES
     };
     let wanted =
-        applier.ranges_to_join(&mut jobs.iter().map_while(Job::entries).take_while(fits).inspect(|_| offered += 1));
+        applier.ranges_to_join(&mut jobs.iter().map_while(StateMachineJob::entries).take_while(fits).inspect(|_| offered += 1));
     for _ in 1..wanted.min(offered) {
-        if let Some(Job::Apply(ApplyRange { last, entries: Some(next), .. })) = jobs.remove(1)
-            && let Some(Job::Apply(front)) = jobs.front_mut()
+        if let Some(StateMachineJob::Apply(ApplyRange { last, entries: Some(next), .. })) = jobs.remove(1)
+            && let Some(StateMachineJob::Apply(front)) = jobs.front_mut()
         {
             front.last = last;
             front.entries.get_or_insert_default().extend(next);
@@ -301,22 +301,22 @@ fn join_front(applier: &dyn Apply, jobs: &mut VecDeque<Job>) {
 struct Applier<SM: StateMachine, E: Send + 'static> {
     machine: SM,
     reader: Arc<dyn LogReader>,
-    shared: Arc<Shared<SM::Output, E>>,
-    flushes: Flushes,
+    shared: Arc<DriverShared<SM::Output, E>>,
+    flushes: FlushMode,
     /// The thread `flush`, which reports to the loop itself, and returns whether the flush succeeded.
     flushing: Option<JoinHandle<bool>>,
 }
 
 /// Where the flush before a compaction runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Flushes {
+enum FlushMode {
     InPlace,
     /// On the thread `flush`, if the state machine allows it.
     InBackground,
 }
 
 impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
-    fn new(machine: SM, reader: Arc<dyn LogReader>, shared: Arc<Shared<SM::Output, E>>, flushes: Flushes) -> Self {
+    fn new(machine: SM, reader: Arc<dyn LogReader>, shared: Arc<DriverShared<SM::Output, E>>, flushes: FlushMode) -> Self {
         Self { machine, reader, shared, flushes, flushing: None }
     }
 
@@ -345,18 +345,18 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
         assert_eq!(outputs.len(), entries.len(), "a state machine gives one output for each entry");
         // A notice takes several locks, even without receivers. A later receiver begins by reading the value.
         self.shared.applied.send_if_modified(|applied| {
-            *applied = Applying::Running(last);
+            *applied = ApplyProgress::Running(last);
             0 < self.shared.applied.receiver_count()
         });
         let leader = self.shared.role.borrow().leader;
         let positions = entries.iter().map(|entry| entry.head.position);
         let applied: Vec<(Position, SM::Output)> = positions.zip(outputs).collect();
         let mut settled = self.shared.proposals.lock().resolve(applied, leader);
-        Promise::give_back(settled.iter_mut().map(|(promise, _)| promise));
+        ProposalResponder::give_back(settled.iter_mut().map(|(promise, _)| promise));
         for (promise, result) in settled {
             promise.keep(result);
         }
-        self.tell(Item::Applied(last));
+        self.tell(InboxItem::Applied(last));
         Ok(())
     }
 
@@ -367,8 +367,8 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
         for (promise, error) in skipped {
             promise.keep(Err(error));
         }
-        self.shared.applied.send_replace(Applying::Running(anchor.position.index));
-        self.tell(Item::Installed(anchor));
+        self.shared.applied.send_replace(ApplyProgress::Running(anchor.position.index));
+        self.tell(InboxItem::Installed(anchor));
         Ok(())
     }
 
@@ -377,7 +377,7 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
     }
 
     fn begin_flush(&mut self) -> Result<(), StopReason> {
-        if self.flushes == Flushes::InBackground
+        if self.flushes == FlushMode::InBackground
             && let Some(flush) = self.machine.background_flush()
         {
             let shared = Arc::clone(&self.shared);
@@ -402,23 +402,23 @@ impl<SM: StateMachine, E: Send + 'static> Applier<SM, E> {
     }
 
     /// Reports to the loop. A loop that has ended needs no report.
-    fn tell(&self, item: Item<SM::Output, E>) {
+    fn tell(&self, item: InboxItem<SM::Output, E>) {
         let _ = self.shared.inbox.push(item);
     }
 }
 
-impl<SM: StateMachine, E: Send + 'static> Apply for Applier<SM, E> {
-    fn carry_out(&mut self, job: Job) -> ControlFlow<()> {
-        if !matches!(job, Job::Apply(_)) && !self.join_flush() {
+impl<SM: StateMachine, E: Send + 'static> ApplyWorker for Applier<SM, E> {
+    fn carry_out(&mut self, job: StateMachineJob) -> ControlFlow<()> {
+        if !matches!(job, StateMachineJob::Apply(_)) && !self.join_flush() {
             return ControlFlow::Break(());
         }
         let done = match job {
-            Job::Apply(_) | Job::Install(_) | Job::Flush if self.is_late() => Ok(()),
-            Job::Apply(range) => self.apply(range),
-            Job::Install(anchor) => self.install(anchor),
-            Job::Flush => self.begin_flush(),
-            Job::End(Ending::Abrupt) => return ControlFlow::Break(()),
-            Job::End(Ending::Graceful) => {
+            StateMachineJob::Apply(_) | StateMachineJob::Install(_) | StateMachineJob::Flush if self.is_late() => Ok(()),
+            StateMachineJob::Apply(range) => self.apply(range),
+            StateMachineJob::Install(anchor) => self.install(anchor),
+            StateMachineJob::Flush => self.begin_flush(),
+            StateMachineJob::End(ApplyThreadExit::Abrupt) => return ControlFlow::Break(()),
+            StateMachineJob::End(ApplyThreadExit::Graceful) => {
                 if let Err(reason) = self.flush() {
                     fail(&self.shared, &reason);
                 }
@@ -438,10 +438,10 @@ impl<SM: StateMachine, E: Send + 'static> Apply for Applier<SM, E> {
         }
     }
 
-    fn is_quick(&self, job: &Job) -> bool {
+    fn is_quick(&self, job: &StateMachineJob) -> bool {
         // A running flush may take a lock of the state at any time, and the loop must not wait for a disk.
         self.flushing.as_ref().is_none_or(JoinHandle::is_finished)
-            && matches!(job, Job::Apply(ApplyRange { entries: Some(entries), .. }) if self.machine.is_quick(entries))
+            && matches!(job, StateMachineJob::Apply(ApplyRange { entries: Some(entries), .. }) if self.machine.is_quick(entries))
     }
 
     fn ranges_to_join(&self, waiting: &mut dyn Iterator<Item = &[Entry]>) -> usize {
@@ -452,21 +452,21 @@ impl<SM: StateMachine, E: Send + 'static> Apply for Applier<SM, E> {
 impl<SM: StateMachine, E: Send + 'static> Drop for Applier<SM, E> {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            self.tell(Item::Failed(StopReason::Panicked { thread: "apply" }));
+            self.tell(InboxItem::Failed(StopReason::Panicked { thread: "apply" }));
         }
         self.join_flush();
     }
 }
 
-fn report_flush<O, E>(shared: &Shared<O, E>, flushed: Result<Anchor, FlushError>) -> Result<(), StopReason> {
+fn report_flush<O, E>(shared: &DriverShared<O, E>, flushed: Result<Anchor, FlushError>) -> Result<(), StopReason> {
     let anchor = flushed.map_err(|source| StopReason::FlushFailed { source: Arc::new(source) })?;
-    let _ = shared.inbox.push(Item::Flushed(anchor.position.index));
+    let _ = shared.inbox.push(InboxItem::Flushed(anchor.position.index));
     Ok(())
 }
 
-fn fail<O, E>(shared: &Shared<O, E>, reason: &StopReason) {
+fn fail<O, E>(shared: &DriverShared<O, E>, reason: &StopReason) {
     let (node, group) = (shared.node.0, shared.group.0);
-    let _ = shared.inbox.push(Item::Failed(reason.clone()));
+    let _ = shared.inbox.push(InboxItem::Failed(reason.clone()));
     error!(node, group, error = reason as &dyn core::error::Error, "apply_failed");
 }
 
@@ -478,18 +478,18 @@ mod tests {
     use blockraft_types::LogIndex;
 
     use super::{
-        Apply, ApplyRange, ApplyThread, Arc, ControlFlow, Entry, Idle, Job, Mutex, Position, VecDeque, join_front, mpsc,
+        ApplyWorker, ApplyRange, ApplyThread, Arc, ControlFlow, Entry, IdleApplier, StateMachineJob, Mutex, Position, VecDeque, join_front, mpsc,
     };
 
     struct Unreached;
 
-    impl Apply for Unreached {
-        fn carry_out(&mut self, _job: Job) -> ControlFlow<()> {
+    impl ApplyWorker for Unreached {
+        fn carry_out(&mut self, _job: StateMachineJob) -> ControlFlow<()> {
             panic!("a job overtook an earlier one")
         }
 
-        fn is_quick(&self, job: &Job) -> bool {
-            matches!(job, Job::Apply(_))
+        fn is_quick(&self, job: &StateMachineJob) -> bool {
+            matches!(job, StateMachineJob::Apply(_))
         }
 
         fn ranges_to_join(&self, waiting: &mut dyn Iterator<Item = &[Entry]>) -> usize {
@@ -501,24 +501,24 @@ mod tests {
     fn only_adjacent_ranges_in_memory_are_joined() {
         let range = |index, entries| {
             let index = LogIndex(index);
-            Job::Apply(ApplyRange { first: index, last: Position { index, ..Position::ZERO }, entries })
+            StateMachineJob::Apply(ApplyRange { first: index, last: Position { index, ..Position::ZERO }, entries })
         };
         let held = |index| range(index, Some(Vec::new()));
-        for barrier in [Job::Flush, range(4, None)] {
+        for barrier in [StateMachineJob::Flush, range(4, None)] {
             let mut jobs = VecDeque::from([held(1), held(2), held(3), barrier, held(5)]);
             join_front(&Unreached, &mut jobs);
             assert_eq!(jobs.len(), 3);
-            assert!(matches!(&jobs[0], Job::Apply(range) if (range.first.0, range.last.index.0) == (1, 3)));
+            assert!(matches!(&jobs[0], StateMachineJob::Apply(range) if (range.first.0, range.last.index.0) == (1, 3)));
         }
     }
 
     #[test]
     fn a_quick_job_waits_behind_a_job_that_the_thread_has_not_taken_yet() {
         let (jobs, waiting) = mpsc::channel();
-        let idle = Some(Arc::new(Mutex::new(Idle { applier: Some(Box::new(Unreached)), jobs: 0 })));
+        let idle = Some(Arc::new(Mutex::new(IdleApplier { applier: Some(Box::new(Unreached)), jobs: 0 })));
         let apply = ApplyThread::Own { jobs, thread: std::thread::spawn(|| {}), idle };
         apply.flush();
         apply.apply(ApplyRange { first: Position::ZERO.index, last: Position::ZERO, entries: Some(Vec::new()) });
-        assert!(matches!(waiting.try_iter().collect::<Vec<_>>().as_slice(), [Job::Flush, Job::Apply(_)]));
+        assert!(matches!(waiting.try_iter().collect::<Vec<_>>().as_slice(), [StateMachineJob::Flush, StateMachineJob::Apply(_)]));
     }
 }

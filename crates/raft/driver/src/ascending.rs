@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 
 /// A map as a sorted queue: cheap at both ends.
 #[derive(Debug)]
-pub(crate) struct Ascending<K, V> {
+pub(crate) struct SortedQueueMap<K, V> {
     /// In strictly ascending order of the keys.
     pairs: VecDeque<(K, V)>,
 }
 
-impl<K: Ord + Copy, V> Ascending<K, V> {
+impl<K: Ord + Copy, V> SortedQueueMap<K, V> {
     pub(crate) const fn new() -> Self {
         Self { pairs: VecDeque::new() }
     }
@@ -65,11 +65,11 @@ impl<K: Ord + Copy, V> Ascending<K, V> {
 
 #[cfg(test)]
 mod tests {
-    use super::Ascending;
+    use super::SortedQueueMap;
 
     #[test]
     fn late_keys_find_their_place() {
-        let mut map = Ascending::new();
+        let mut map = SortedQueueMap::new();
         for key in [2, 3, 7, 5, 1, 5] {
             map.insert(key, key * 10);
         }

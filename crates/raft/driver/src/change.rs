@@ -16,4 +16,4 @@ pub enum ChangeError {
     Stopped,
 }
 
-pub(crate) type ChangePromise = oneshot::Sender<Result<ChangeOutcome, ChangeError>>;
+pub(crate) type ChangeResponder = oneshot::Sender<Result<ChangeOutcome, ChangeError>>;

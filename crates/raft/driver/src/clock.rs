@@ -4,13 +4,13 @@ use std::time::{Duration, Instant};
 
 /// Counts the ticks that are due. Missed ticks aren't made up for: a long pause counts for a few ticks at most.
 #[derive(Debug)]
-pub(crate) struct Clock {
+pub(crate) struct TickClock {
     next: Instant,
     tick: Duration,
     per_pause_max: u32,
 }
 
-impl Clock {
+impl TickClock {
     pub(crate) fn new(now: Instant, tick: Duration, per_pause_max: u32) -> Self {
         let tick = tick.max(TICK_MIN);
         Self { next: now + tick, tick, per_pause_max: per_pause_max.max(1) }

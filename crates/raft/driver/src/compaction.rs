@@ -26,7 +26,7 @@ pub(crate) struct Compaction {
     compacted_at: u64,
     /// The gate's oldest suggestion that is still in the log, and its tick.
     suggestion: Option<(LogIndex, u64)>,
-    step: Step,
+    step: CompactionStep,
     /// The bytes of all appends so far.
     appended_bytes: u64,
     /// The values of `last` and `appended_bytes` at the last step of a compaction.
@@ -35,7 +35,7 @@ pub(crate) struct Compaction {
 
 /// How far the log may be compacted, and how far without harm to any member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Reach {
+pub(crate) struct CompactionLimits {
     /// The last entry that may be dropped.
     pub(crate) limit: LogIndex,
     /// Every member holds the log up to here.
@@ -43,7 +43,7 @@ pub(crate) struct Reach {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+enum CompactionStep {
     Idle,
     /// The gate wants the log compacted through `wanted`.
     Flushing {
@@ -67,7 +67,7 @@ impl Compaction {
             marks: VecDeque::new(),
             compacted_at: 0,
             suggestion: None,
-            step: Step::Idle,
+            step: CompactionStep::Idle,
             appended_bytes: 0,
             at_last_step: (anchor, 0),
         }
@@ -145,9 +145,9 @@ impl Compaction {
     }
 
     /// Whether to flush now, as the first step of a compaction. The gate wants the log compacted through `wanted`.
-    pub(crate) fn wants_flush(&mut self, now: u64, reach: Reach, wanted: Option<LogIndex>) -> bool {
+    pub(crate) fn wants_flush(&mut self, now: u64, reach: CompactionLimits, wanted: Option<LogIndex>) -> bool {
         let through = self.through(reach, wanted);
-        if self.step != Step::Idle || through <= self.anchor {
+        if self.step != CompactionStep::Idle || through <= self.anchor {
             return false;
         }
         let exceeded = self.is_exceeded();
@@ -158,14 +158,14 @@ impl Compaction {
         let aged = self.policy.ticks_max <= now.saturating_sub(self.compacted_at);
         let wants = exceeded && worthwhile || needed || aged;
         if wants {
-            self.step = Step::Flushing { wanted };
+            self.step = CompactionStep::Flushing { wanted };
             self.compacted_at = now;
         }
         wants
     }
 
     /// The last entry to drop now, so that a restart has little to replay. No member lacks it.
-    pub(crate) fn early(&self, now: u64, reach: Reach) -> Option<LogIndex> {
+    pub(crate) fn early(&self, now: u64, reach: CompactionLimits) -> Option<LogIndex> {
         let through = reach.limit.min(reach.held_by_all);
         let is_long = (self.policy.entries_max / EARLY_SHARE).max(EARLY_ENTRIES_MIN) <= through.since(self.anchor)
             || (self.policy.bytes_max / MARKS).max(EARLY_BYTES_MIN) <= self.bytes_through(through);
@@ -173,7 +173,7 @@ impl Compaction {
     }
 
     /// The last entry to drop now for a gate that suggests `index`. Lagging members get `ticks_max` to catch up.
-    pub(crate) fn suggested(&mut self, now: u64, reach: Reach, index: Option<LogIndex>) -> Option<LogIndex> {
+    pub(crate) fn suggested(&mut self, now: u64, reach: CompactionLimits, index: Option<LogIndex>) -> Option<LogIndex> {
         self.suggestion.take_if(|(oldest, _)| index.is_none() || *oldest <= self.anchor);
         let index = index?;
         let (oldest, since) = *self.suggestion.get_or_insert((index, now));
@@ -196,11 +196,11 @@ impl Compaction {
     }
 
     /// The state machine was flushed: returns the last entry to drop, if any.
-    pub(crate) fn flushed(&mut self, reach: Reach) -> Option<LogIndex> {
-        let Step::Flushing { wanted } = self.step else { return None };
+    pub(crate) fn flushed(&mut self, reach: CompactionLimits) -> Option<LogIndex> {
+        let CompactionStep::Flushing { wanted } = self.step else { return None };
         let through = self.through(reach, wanted);
         self.at_last_step = (self.last, self.appended_bytes);
-        self.step = if self.anchor < through { Step::Compacting { through } } else { Step::Idle };
+        self.step = if self.anchor < through { CompactionStep::Compacting { through } } else { CompactionStep::Idle };
         (self.anchor < through).then_some(through)
     }
 
@@ -208,7 +208,7 @@ impl Compaction {
     ///
     /// A step also drops twice as much as was appended during the previous one, so that no load outruns the compaction.
     pub(crate) fn next_step(&mut self, limit: LogIndex) -> Option<LogIndex> {
-        let Step::Compacting { through } = self.step else { return None };
+        let CompactionStep::Compacting { through } = self.step else { return None };
         let (last, appended_bytes) = core::mem::replace(&mut self.at_last_step, (self.last, self.appended_bytes));
         let bytes_max = STEP_BYTES + 2 * (self.appended_bytes - appended_bytes);
         let entries_max = STEP_ENTRIES + 2 * self.last.since(last);
@@ -222,26 +222,26 @@ impl Compaction {
         }
         let end = end.min(self.anchor.plus(entries_max)).min(through).min(limit);
         if end <= self.anchor {
-            self.step = Step::Idle;
+            self.step = CompactionStep::Idle;
         }
         (self.anchor < end).then_some(end)
     }
 
     /// The last entry that the compaction under way is to drop.
     pub(crate) const fn goal(&self) -> Option<LogIndex> {
-        if let Step::Compacting { through } = self.step { Some(through) } else { None }
+        if let CompactionStep::Compacting { through } = self.step { Some(through) } else { None }
     }
 
     /// Ends the compaction under way before its goal.
     pub(crate) const fn give_up(&mut self) {
         if self.goal().is_some() {
-            self.step = Step::Idle;
+            self.step = CompactionStep::Idle;
         }
     }
 
     /// The last entry to drop. The log can do without entries held by every member, entries older than the window, and
     /// entries that the gate wants dropped.
-    fn through(&self, reach: Reach, wanted: Option<LogIndex>) -> LogIndex {
+    fn through(&self, reach: CompactionLimits, wanted: Option<LogIndex>) -> LogIndex {
         let dispensable = reach.held_by_all.max(self.before_window()).max(wanted.unwrap_or_default());
         reach.limit.min(dispensable)
     }
@@ -265,8 +265,8 @@ impl Compaction {
     /// The log begins after `anchor` now.
     pub(crate) fn compacted(&mut self, anchor: LogIndex) {
         self.anchor = self.anchor.max(anchor);
-        if !matches!(self.step, Step::Compacting { through } if self.anchor < through) {
-            self.step = Step::Idle;
+        if !matches!(self.step, CompactionStep::Compacting { through } if self.anchor < through) {
+            self.step = CompactionStep::Idle;
         }
         while let Some((_, bytes)) = self.marks.pop_front_if(|(index, _)| *index <= anchor) {
             self.bytes = self.bytes.saturating_sub(bytes);

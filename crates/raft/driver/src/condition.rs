@@ -11,7 +11,7 @@ use blockraft_types::{Incarnation, LogIndex, NodeId, Term};
 /// What a member reports to its leader. See [`DriverHandle::condition`](crate::DriverHandle::condition).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Condition {
+pub struct MemberCondition {
     /// The last entry that the state machine has applied.
     pub applied: LogIndex,
     /// Whether the log has reached seven eighths of its [limit](crate::AppendGate::log_bytes_max).
@@ -31,7 +31,7 @@ pub struct Condition {
 
 /// What the handles and the loop tell each other about who should lead.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct LeaderChoice {
+pub(crate) struct LeadershipHints {
     pub(crate) priority: i32,
     /// The target of the last explicit transfer, and the term that it keeps the role for.
     pub(crate) leader: Option<(NodeId, Term)>,
@@ -53,27 +53,27 @@ pub enum LagLimit {
 
 /// The recent reports of the other members.
 #[derive(Debug)]
-pub(crate) struct Reports {
+pub(crate) struct ConditionReports {
     /// The ticks for which a report counts, and for which a member may be behind another one.
     pub(crate) tolerance: u64,
-    members: BTreeMap<NodeId, Report>,
+    members: BTreeMap<NodeId, ConditionReport>,
 }
 
 #[derive(Debug, Default)]
-struct Report {
+struct ConditionReport {
     tick: u64,
-    condition: Condition,
+    condition: MemberCondition,
     /// An entry that the member has applied and this one hasn't.
-    lead: Gap,
+    lead: LogGap,
     /// An entry that this member has applied and the other hasn't.
-    lag: Gap,
+    lag: LogGap,
 }
 
 /// The oldest known entry that one member has reached and another hasn't, with the tick since which that is known.
 #[derive(Debug, Default)]
-pub(crate) struct Gap(Option<(LogIndex, u64)>);
+pub(crate) struct LogGap(Option<(LogIndex, u64)>);
 
-impl Gap {
+impl LogGap {
     pub(crate) fn update(&mut self, now: u64, faster: LogIndex, slower: LogIndex) {
         self.0 = self.0.filter(|(index, _)| slower < *index).or_else(|| (slower < faster).then_some((faster, now)));
     }
@@ -83,13 +83,13 @@ impl Gap {
     }
 }
 
-impl Reports {
+impl ConditionReports {
     pub(crate) const fn new(tolerance: u64) -> Self {
         Self { tolerance, members: BTreeMap::new() }
     }
 
     /// Takes a report that arrives when this member has applied `applied`.
-    pub(crate) fn take(&mut self, now: u64, from: NodeId, condition: Condition, applied: LogIndex) {
+    pub(crate) fn take(&mut self, now: u64, from: NodeId, condition: MemberCondition, applied: LogIndex) {
         let report = self.members.entry(from).or_default();
         (report.tick, report.condition) = (now, condition);
         report.lead.update(now, condition.applied, applied);
@@ -102,13 +102,13 @@ impl Reports {
 
     /// Forgets since when the other members have been ahead of this one.
     pub(crate) fn forget_leads(&mut self) {
-        self.members.values_mut().for_each(|report| report.lead = Gap::default());
+        self.members.values_mut().for_each(|report| report.lead = LogGap::default());
     }
 
     /// Whether `node` is known to keep up with the log, although its gate may be obstructed.
     pub(crate) fn keeps_up(&self, node: NodeId) -> bool {
         let keeps_up =
-            |Report { tick, condition, lag, .. }: &Report| !condition.is_log_full && lag.age(*tick) < self.tolerance;
+            |ConditionReport { tick, condition, lag, .. }: &ConditionReport| !condition.is_log_full && lag.age(*tick) < self.tolerance;
         self.members.get(&node).is_some_and(keeps_up)
     }
 
@@ -124,7 +124,7 @@ impl Reports {
 
     /// Like [`is_ready`](Self::is_ready), but also true for a member without a report.
     pub(crate) fn may_be_ready(&self, node: NodeId) -> bool {
-        let is_ready = |Report { tick, condition, lag, .. }: &Report| {
+        let is_ready = |ConditionReport { tick, condition, lag, .. }: &ConditionReport| {
             !condition.declines_leadership && 3 * lag.age(*tick) <= self.tolerance
         };
         self.is_fit(node) && self.members.get(&node).is_none_or(is_ready)
@@ -145,7 +145,7 @@ impl Reports {
 
     /// The members whose state machines have been ahead of this member's for at least `ticks`.
     pub(crate) fn far_ahead(&self, ticks: u64, applied: LogIndex) -> impl Iterator<Item = NodeId> {
-        let is_ahead = move |Report { tick, lead, .. }: &Report| {
+        let is_ahead = move |ConditionReport { tick, lead, .. }: &ConditionReport| {
             ticks <= lead.age(*tick) && lead.0.is_some_and(|(index, _)| applied < index)
         };
         self.members.iter().filter(move |(_, report)| is_ahead(report)).map(|(node, _)| *node)

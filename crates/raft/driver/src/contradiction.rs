@@ -12,7 +12,7 @@ use thiserror::Error;
 /// Another member's log has another digest at a position of the local log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("node {from} has the digest {theirs:?} at entry {position}, this log has {ours:?}: {finding}")]
-pub struct Contradiction {
+pub struct LogContradiction {
     /// The leader that sent the other digest.
     pub from: NodeId,
     /// The position of the difference. Earlier entries may differ as well.
@@ -22,12 +22,12 @@ pub struct Contradiction {
     /// The digest of the leader.
     pub theirs: ChainDigest,
     /// The result of the check of the local log.
-    pub finding: Finding,
+    pub finding: LogCheckResult,
 }
 
 /// The result of checking a log that contradicts another log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum Finding {
+pub enum LogCheckResult {
     /// The local log is wrong: the entry at `index` can't be read, or isn't as written. Replace the node.
     #[error("this log's entry {index} can't be read back as it was written")]
     Damaged {

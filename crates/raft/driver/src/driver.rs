@@ -16,7 +16,7 @@ use std::sync::{Arc, OnceLock};
 use std::thread::Builder;
 use std::time::Instant;
 
-use blockraft_core::ready::{ChangeAnswer, InForce, ReadRefusal};
+use blockraft_core::ready::{ChangeResponse, ActiveMembership, ReadRefusal};
 use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket};
 use blockraft_log::LogReader;
 use blockraft_types::{GroupId, LogIndex, Membership, Message, NodeId, Role};
@@ -26,25 +26,25 @@ use thiserror::Error;
 use tokio::sync::{Semaphore, oneshot, watch};
 use tracing::{Span, debug, error, info, info_span, trace};
 
-use crate::apply_thread::{ApplyThread, Ending};
-use crate::ascending::Ascending;
-use crate::change::{ChangeError, ChangePromise};
-use crate::clock::Clock;
+use crate::apply_thread::{ApplyThread, ApplyThreadExit};
+use crate::ascending::SortedQueueMap;
+use crate::change::{ChangeError, ChangeResponder};
+use crate::clock::TickClock;
 use crate::config::DriverConfig;
 use crate::driver::alarms::trace_alarm;
 use crate::effect::Effect;
 use crate::event::Event;
 use crate::gate::AppendGate;
-use crate::handle::{Applying, DriverHandle, Room, Shared};
-use crate::inbox::{Inbox, Item, LogClient};
+use crate::handle::{ApplyProgress, DriverHandle, ProposalCapacity, DriverShared};
+use crate::inbox::{Inbox, InboxItem, LogClient};
 use crate::log_sizes::measure;
 use crate::log_thread::{LogThread, ReadJob};
-use crate::outbox::{Dispatch, Outbox};
+use crate::outbox::{SendOutcome, Outbox};
 use crate::proposal::{NotProposed, ProposeError, Unknown};
-use crate::proposals::{Promise, Proposals};
+use crate::proposals::{ProposalResponder, PendingProposals};
 use crate::read::ReadError;
 use crate::replica::Replica;
-use crate::restore::{Remains, RestoreFailure, restore};
+use crate::restore::{PersistedState, RestoreFailure, restore};
 use crate::state_machine::StateMachine;
 use crate::status::RoleStatus;
 use crate::stop::StopReason;
@@ -153,7 +153,7 @@ impl Driver {
         parts: DriverParts<SM, G>,
         now: fn() -> Instant,
         start_apply: StartApply<SM, G::Event>,
-    ) -> Result<(Loop<SM::Output, G>, ApplyThread), StartError> {
+    ) -> Result<(DriverLoop<SM::Output, G>, ApplyThread), StartError> {
         let DriverParts {
             node,
             group,
@@ -175,7 +175,7 @@ impl Driver {
         let reader = log.reader();
         let (anchor, last) = (state.anchor.position.index, state.last.position.index);
         let log_sizes = if log_sizes.is_empty() { measure(&*reader, group, anchor, last) } else { log_sizes };
-        let remains = Remains { node, group, log: state, applied, membership, membership_index, reader: &*reader };
+        let remains = PersistedState { node, group, log: state, applied, membership, membership_index, reader: &*reader };
         let restored = restore(remains)?;
         let inconsistent = |source| RestoreFailure::Inconsistent { group, source };
         let mut replica = Replica::new(config.replica, seed, restored, gate).map_err(inconsistent)?;
@@ -185,41 +185,41 @@ impl Driver {
         if !stores_membership {
             replica.watch_memberships(first_change);
         }
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(DriverShared {
             node,
             group,
             inbox: Arc::new(Inbox::new(config.messages_max, config.message_bytes_max)),
             refusals: 0.into(),
-            room: Room {
+            room: ProposalCapacity {
                 proposals: Arc::new(Semaphore::new(config.proposals_max)),
                 bytes: Arc::new(Semaphore::new(config.proposal_bytes_max as usize)),
                 bytes_max: config.proposal_bytes_max.min(outbox.body_bytes_max()),
             },
-            proposals: Mutex::new(Proposals::new()),
+            proposals: Mutex::new(PendingProposals::new()),
             status: watch::Sender::new(replica.status()),
             role: watch::Sender::new(replica.role()),
             membership: watch::Sender::new(replica.status().core.in_force()),
             condition: watch::Sender::new(replica.condition()),
             unfit: Mutex::default(),
             choice: Mutex::default(),
-            applied: watch::Sender::new(Applying::Running(applied.position.index)),
+            applied: watch::Sender::new(ApplyProgress::Running(applied.position.index)),
             apply_deadline: OnceLock::new(),
             stop: watch::Sender::new(None),
         });
         let apply = start_apply(state_machine, reader, Arc::clone(&shared))?;
         let client: Arc<dyn LogClient> = Arc::<Inbox<SM::Output, G::Event>>::clone(&shared.inbox);
         log.register(group, Arc::clone(&client));
-        let raft = Loop {
+        let raft = DriverLoop {
             config,
             replica,
             shared,
             now,
-            clock: Clock::new(now(), config.tick, config.ticks_per_pause_max),
+            clock: TickClock::new(now(), config.tick, config.ticks_per_pause_max),
             effects: Vec::new(),
             log,
             client,
             outbox,
-            entering: Ascending::new(),
+            entering: SortedQueueMap::new(),
             reads: BTreeMap::new(),
             changes: BTreeMap::new(),
             newest_ticket: 0,
@@ -237,31 +237,31 @@ impl Driver {
 fn apply_in_loop<SM: StateMachine, E: Send + 'static>(
     machine: SM,
     reader: Arc<dyn LogReader>,
-    shared: Arc<Shared<SM::Output, E>>,
+    shared: Arc<DriverShared<SM::Output, E>>,
 ) -> io::Result<ApplyThread> {
     Ok(ApplyThread::in_loop(machine, reader, shared))
 }
 
 type StartApply<SM, E> =
-    fn(SM, Arc<dyn LogReader>, Arc<Shared<<SM as StateMachine>::Output, E>>) -> io::Result<ApplyThread>;
+    fn(SM, Arc<dyn LogReader>, Arc<DriverShared<<SM as StateMachine>::Output, E>>) -> io::Result<ApplyThread>;
 
-struct Loop<O, G: AppendGate> {
+struct DriverLoop<O, G: AppendGate> {
     config: DriverConfig,
     replica: Replica<G>,
-    shared: Arc<Shared<O, G::Event>>,
+    shared: Arc<DriverShared<O, G::Event>>,
     now: fn() -> Instant,
-    clock: Clock,
+    clock: TickClock,
     /// Empty between turns, and kept for its capacity.
     effects: Vec<Effect>,
     log: LogThread,
     client: Arc<dyn LogClient>,
     outbox: Arc<dyn Outbox>,
     /// Callers whose proposals the core has not answered yet.
-    entering: Ascending<ProposalTicket, Promise<O>>,
+    entering: SortedQueueMap<ProposalTicket, ProposalResponder<O>>,
     /// Callers that wait for a read index; all reads of one turn share a ticket.
-    reads: BTreeMap<ReadTicket, Vec<ReadAnswer>>,
+    reads: BTreeMap<ReadTicket, Vec<ReadResponder>>,
     /// Callers that asked for a membership change.
-    changes: BTreeMap<ChangeTicket, ChangePromise>,
+    changes: BTreeMap<ChangeTicket, ChangeResponder>,
     newest_ticket: u64,
     tick: u64,
     /// The tick at which a shutdown stops waiting for another leader.
@@ -271,10 +271,10 @@ struct Loop<O, G: AppendGate> {
     span: Span,
 }
 
-type ReadAnswer = oneshot::Sender<Result<LogIndex, ReadError>>;
+type ReadResponder = oneshot::Sender<Result<LogIndex, ReadError>>;
 
 /// Runs the loop on the present thread until the end.
-fn run<O: Send, G: AppendGate>(mut raft: Loop<O, G>, apply: ApplyThread) {
+fn run<O: Send, G: AppendGate>(mut raft: DriverLoop<O, G>, apply: ApplyThread) {
     let turned = catch_unwind(AssertUnwindSafe(|| {
         let _entered = raft.span.clone().entered();
         let mut items = VecDeque::new();
@@ -293,7 +293,7 @@ fn run<O: Send, G: AppendGate>(mut raft: Loop<O, G>, apply: ApplyThread) {
 }
 
 /// Answers all remaining callers and publishes `reason`. After a panic, the loop's state has no other use.
-fn end<O: Send, G: AppendGate>(mut raft: Loop<O, G>, apply: ApplyThread, reason: StopReason) {
+fn end<O: Send, G: AppendGate>(mut raft: DriverLoop<O, G>, apply: ApplyThread, reason: StopReason) {
     let shared = Arc::clone(&raft.shared);
     let _entered = raft.span.clone().entered();
     raft.log.unregister(shared.group);
@@ -308,7 +308,7 @@ fn end<O: Send, G: AppendGate>(mut raft: Loop<O, G>, apply: ApplyThread, reason:
     }
     drop(raft);
     for item in shared.inbox.end() {
-        if let Item::Propose { promise, .. } = item {
+        if let InboxItem::Propose { promise, .. } = item {
             promise.keep(Err(ProposeError::Stopped));
         }
     }
@@ -317,13 +317,13 @@ fn end<O: Send, G: AppendGate>(mut raft: Loop<O, G>, apply: ApplyThread, reason:
     if matches!(apply, ApplyThread::Own { .. }) {
         shared.apply_deadline.get_or_init(|| Instant::now() + APPLY_TIME_AT_SHUTDOWN);
     }
-    apply.end(if matches!(reason, StopReason::Shutdown) { Ending::Graceful } else { Ending::Abrupt });
+    apply.end(if matches!(reason, StopReason::Shutdown) { ApplyThreadExit::Graceful } else { ApplyThreadExit::Abrupt });
     let stopped = shared.proposals.lock().stop();
     for (promise, error) in stopped {
         promise.keep(Err(error));
     }
     let applied = shared.applied.borrow().index();
-    shared.applied.send_replace(Applying::Ended(applied));
+    shared.applied.send_replace(ApplyProgress::Ended(applied));
     // The reason is published before tracing, so that waiting callers get the reason even if tracing panics.
     shared.stop.send_replace(Some(reason.clone()));
     match &reason {
@@ -332,13 +332,13 @@ fn end<O: Send, G: AppendGate>(mut raft: Loop<O, G>, apply: ApplyThread, reason:
     }
 }
 
-impl<O: Send, G: AppendGate> Loop<O, G> {
+impl<O: Send, G: AppendGate> DriverLoop<O, G> {
     /// Feeds `items` to the replica and performs the effects. Breaks with the reason to stop.
-    fn turn(&mut self, items: &mut VecDeque<Item<O, G::Event>>, apply: &ApplyThread) -> ControlFlow<StopReason> {
+    fn turn(&mut self, items: &mut VecDeque<InboxItem<O, G::Event>>, apply: &ApplyThread) -> ControlFlow<StopReason> {
         let (mut reads, mut failure) = (Vec::new(), None);
         for item in items.drain(..) {
             match item {
-                Item::Read(following, answer) => match following.and_then(|of| self.replica.read_index_with(of)) {
+                InboxItem::Read(following, answer) => match following.and_then(|of| self.replica.read_index_with(of)) {
                     Some(index) => {
                         trace!("read_without_round");
                         // The caller may have dropped the future.
@@ -346,8 +346,8 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
                     }
                     None => reads.push(answer),
                 },
-                Item::Shutdown => self.leave(),
-                Item::Failed(reason) => failure = failure.or(Some(reason)),
+                InboxItem::Shutdown => self.leave(),
+                InboxItem::Failed(reason) => failure = failure.or(Some(reason)),
                 item => self.take(item),
             }
         }
@@ -399,42 +399,42 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
         });
     }
 
-    fn take(&mut self, item: Item<O, G::Event>) {
+    fn take(&mut self, item: InboxItem<O, G::Event>) {
         let event = match item {
-            Item::Message { from, message, bodies } => Event::Received { from, message, bodies },
-            Item::Propose { term, body, promise } if self.leaving.is_none() => {
+            InboxItem::Message { from, message, bodies } => Event::Received { from, message, bodies },
+            InboxItem::Propose { term, body, promise } if self.leaving.is_none() => {
                 let ticket = ProposalTicket(self.next_ticket());
                 self.entering.insert(ticket, promise);
                 Event::Propose { ticket, term, body }
             }
-            Item::Propose { promise, .. } => {
+            InboxItem::Propose { promise, .. } => {
                 let leader = self.replica.role().leader;
                 return promise.keep(Err(ProposeError::NotProposed { reason: NotProposed::ShuttingDown, leader }));
             }
-            Item::Change { change, promise } => {
+            InboxItem::Change { change, promise } => {
                 let ticket = ChangeTicket(self.next_ticket());
                 self.changes.insert(ticket, promise);
                 Event::ChangeMembership { ticket, change }
             }
-            Item::SetVoters { voters, based_on, promise } => {
+            InboxItem::SetVoters { voters, based_on, promise } => {
                 let ticket = ChangeTicket(self.next_ticket());
                 self.changes.insert(ticket, promise);
                 return self.replica.set_voters(ticket, &voters, based_on);
             }
-            Item::InTransit { peer, term, transit } => return self.replica.in_transit(peer, term, transit),
-            Item::Condition { from, condition } => return self.replica.take_report(from, condition),
-            Item::Gate(event) => Event::Gate(event),
-            Item::Transfer { to } => Event::TransferLeadership { to },
-            Item::PeerConnected(peer) => Event::PeerConnected(peer),
-            Item::PeerDisconnected(peer) => Event::PeerDisconnected(peer),
-            Item::Persisted(receipt) => Event::Persisted(receipt),
-            Item::Compacted(anchor) => Event::Compacted { anchor },
-            Item::CompactionRefused { index, what } => Event::CompactionRefused { index, what },
-            Item::EntriesRead { request, result } => Event::EntriesRead { request, result },
-            Item::Applied(index) => Event::Applied { index },
-            Item::Flushed(index) => Event::Flushed { index },
-            Item::Installed(anchor) => Event::Installed { anchor },
-            Item::Read(..) | Item::Shutdown | Item::Failed(_) => unreachable!("the turn takes these itself"),
+            InboxItem::InTransit { peer, term, transit } => return self.replica.in_transit(peer, term, transit),
+            InboxItem::Condition { from, condition } => return self.replica.take_report(from, condition),
+            InboxItem::Gate(event) => Event::Gate(event),
+            InboxItem::Transfer { to } => Event::TransferLeadership { to },
+            InboxItem::PeerConnected(peer) => Event::PeerConnected(peer),
+            InboxItem::PeerDisconnected(peer) => Event::PeerDisconnected(peer),
+            InboxItem::Persisted(receipt) => Event::Persisted(receipt),
+            InboxItem::Compacted(anchor) => Event::Compacted { anchor },
+            InboxItem::CompactionRefused { index, what } => Event::CompactionRefused { index, what },
+            InboxItem::EntriesRead { request, result } => Event::EntriesRead { request, result },
+            InboxItem::Applied(index) => Event::Applied { index },
+            InboxItem::Flushed(index) => Event::Flushed { index },
+            InboxItem::Installed(anchor) => Event::Installed { anchor },
+            InboxItem::Read(..) | InboxItem::Shutdown | InboxItem::Failed(_) => unreachable!("the turn takes these itself"),
         };
         self.replica.step(event);
     }
@@ -494,14 +494,14 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
                 self.answer_reads(ticket, Err(error));
             }
             Effect::RoleChanged(role) => self.change_role(role),
-            Effect::ChangeAnswered(ChangeAnswer { ticket, outcome }) => {
+            Effect::ChangeAnswered(ChangeResponse { ticket, outcome }) => {
                 if let Some(promise) = self.changes.remove(&ticket) {
                     // The caller may have dropped the future.
                     let _ = promise.send(outcome.map_err(ChangeError::Refused));
                 }
             }
             Effect::MembershipChanged(in_force) => {
-                let InForce { membership, index, standing } = &in_force;
+                let ActiveMembership { membership, index, standing } = &in_force;
                 let (voters, joint) = (membership.voters.len(), membership.is_joint());
                 let learners = membership.learners.len();
                 info!(index = index.0, ?standing, voters, learners, joint, "changed_membership");
@@ -522,7 +522,7 @@ impl<O: Send, G: AppendGate> Loop<O, G> {
         let carries_entries = !bodies.is_empty();
         let dispatch = self.outbox.send(to, self.shared.group, message, bodies);
         // Only lost entries need a report: the core repeats all other messages anyway.
-        if dispatch == Dispatch::Dropped && carries_entries {
+        if dispatch == SendOutcome::Dropped && carries_entries {
             self.replica.step(Event::Undelivered { to });
         }
     }

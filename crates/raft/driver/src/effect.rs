@@ -1,12 +1,12 @@
 //! The effects that a replica asks for.
 
-use blockraft_core::ready::{ChangeAnswer, InForce, ReadRefusal};
+use blockraft_core::ready::{ChangeResponse, ActiveMembership, ReadRefusal};
 use blockraft_core::{Alarm as CoreAlarm, ProposalTicket, ReadTicket};
 use blockraft_log::{Anchor, Batch, ReadError};
 use blockraft_types::{Entry, LogIndex, LostTail, Message, NodeId, Position};
 use bytes::Bytes;
 
-use crate::contradiction::Contradiction;
+use crate::contradiction::LogContradiction;
 use crate::proposal::NotProposed;
 use crate::status::RoleStatus;
 
@@ -86,9 +86,9 @@ pub enum Effect {
     /// Role, term or leader changed.
     RoleChanged(RoleStatus),
     /// The outcome of a requested membership change.
-    ChangeAnswered(ChangeAnswer),
+    ChangeAnswered(ChangeResponse),
     /// A new configuration is in force, or the present one was committed: connect to the members.
-    MembershipChanged(InForce),
+    MembershipChanged(ActiveMembership),
     /// Flush the state machine; answer [`Flushed`](crate::Event::Flushed).
     Flush,
     /// Compact the log, synced; answer [`Compacted`](crate::Event::Compacted) or
@@ -100,7 +100,7 @@ pub enum Effect {
     /// The log has regained the entries that were lost at its end.
     Recovered(LostTail),
     /// The local log contradicts another member's log: stop, and report the contradiction.
-    Contradicted(Contradiction),
+    Contradicted(LogContradiction),
     /// An operator should know.
     Alarm(Alarm),
 }

@@ -55,7 +55,7 @@ use thiserror::Error;
 
 /// The state of a group in the log and the state machine of one stopped member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Remnant {
+pub struct SurvivorState {
     /// The member.
     pub node: NodeId,
     /// The member's data directory.
@@ -80,16 +80,16 @@ pub struct Remnant {
 
 /// The result of planning a forced recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Plan {
+pub enum RecoveryPlan {
     /// The survivor already votes alone, and the members named as lost are removed.
     AlreadySo,
     /// The batch has to be appended.
-    Append(Box<Succession>),
+    Append(Box<RecoveryBatch>),
 }
 
 /// The batch that lets a survivor go on alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Succession {
+pub struct RecoveryBatch {
     /// The survivor's term and vote from then on.
     pub hard_state: HardState,
     /// The configuration of the survivor alone.
@@ -165,11 +165,11 @@ pub enum RecoveryRefusal {
     },
 }
 
-impl Remnant {
+impl SurvivorState {
     /// The state of the member `node`, with the log `log` and the state machine at `applied`.
     ///
     /// `membership` is the newest configuration that the state machine knows, from the entry `membership_index`, as for
-    /// [`Remains`](crate::Remains).
+    /// [`PersistedState`](crate::PersistedState).
     #[must_use]
     pub fn new(
         (node, incarnation): (NodeId, Incarnation),
@@ -225,7 +225,7 @@ impl Remnant {
     /// # Errors
     ///
     /// See [`RecoveryRefusal`].
-    pub fn plan(&self, lost: &BTreeSet<NodeId>) -> Result<Plan, RecoveryRefusal> {
+    pub fn plan(&self, lost: &BTreeSet<NodeId>) -> Result<RecoveryPlan, RecoveryRefusal> {
         let in_force = self.membership();
         match in_force.incarnation(self.node) {
             None => return Err(RecoveryRefusal::NotAMember { node: self.node }),
@@ -236,7 +236,7 @@ impl Remnant {
         }
         let removed_before = !lost.is_empty() && lost.iter().all(|node| in_force.is_removed(*node));
         if removed_before && self.lost_tail.is_none() && self.is_alone() {
-            return Ok(Plan::AlreadySo);
+            return Ok(RecoveryPlan::AlreadySo);
         }
         self.check_lost(lost)?;
         self.check_need(lost)?;
@@ -246,7 +246,7 @@ impl Remnant {
         let (membership, removed) = self.alone(lost);
         let kind = EntryKind::Membership(Box::new(membership));
         let head = EntryHead::chained(self.chain, position, kind, 0, BodyDigest::of(&[]));
-        Ok(Plan::Append(Box::new(Succession {
+        Ok(RecoveryPlan::Append(Box::new(RecoveryBatch {
             hard_state: HardState { term: position.term, voted_for: Some(self.node) },
             entry: Entry { head, body: Bytes::new() },
             removed,
@@ -328,8 +328,8 @@ impl Remnant {
 /// # Errors
 ///
 /// See [`PersistError`].
-pub fn append(store: &mut dyn LogStore, group: GroupId, succession: Succession) -> Result<(), PersistError> {
-    let Succession { hard_state, entry, .. } = succession;
+pub fn append(store: &mut dyn LogStore, group: GroupId, succession: RecoveryBatch) -> Result<(), PersistError> {
+    let RecoveryBatch { hard_state, entry, .. } = succession;
     let ticket = PersistTicket::new(group, PersistNumber(1));
     let batch = Batch { hard_state: Some(hard_state), entries: vec![entry], ..Batch::new(ticket) };
     store.persist(vec![batch]).map(drop)

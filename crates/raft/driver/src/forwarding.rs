@@ -12,7 +12,7 @@ use crate::status::RoleStatus;
 
 /// The destination of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Route {
+pub enum ForwardRoute {
     /// This node leads: the batch is proposed here, in this term or not at all.
     Here {
         /// The term of this node.
@@ -29,7 +29,7 @@ pub enum Route {
     Nowhere,
 }
 
-impl Route {
+impl ForwardRoute {
     /// The destination for a batch from `node` in the given role.
     #[must_use]
     pub fn of(node: NodeId, role: RoleStatus) -> Self {

@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
-use blockraft_core::Transit;
-use blockraft_core::ready::{ChangeOutcome, InForce};
+use blockraft_core::TransitProgress;
+use blockraft_core::ready::{ChangeOutcome, ActiveMembership};
 use blockraft_transport::{Incoming, Peer};
 use blockraft_types::frames::raft::{self, RaftMessage};
 use blockraft_types::{GroupId, LogIndex, MembershipChange, Message, NodeId, Term};
@@ -21,13 +21,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot, wat
 use tracing::{debug, warn};
 
 use crate::change::ChangeError;
-use crate::condition::{Condition, LeaderChoice};
+use crate::condition::{MemberCondition, LeadershipHints};
 use crate::gate::AppendGate;
-use crate::inbox::{Inbox, Item};
-use crate::outbox::Dispatch;
-use crate::proposal::{Committed, NotProposed, ProposeError, Unknown};
-use crate::proposals::{Promise, Proposals};
-use crate::read::{Following, ReadError};
+use crate::inbox::{Inbox, InboxItem};
+use crate::outbox::SendOutcome;
+use crate::proposal::{CommittedProposal, NotProposed, ProposeError, Unknown};
+use crate::proposals::{ProposalResponder, PendingProposals};
+use crate::read::{FollowerReadState, ReadError};
 use crate::state_machine::StateMachine;
 use crate::status::{DriverStatus, RoleStatus};
 use crate::stop::{StopReason, Stopped};
@@ -37,13 +37,13 @@ use crate::stop::{StopReason, Stopped};
 /// When the last handle and all futures of handles are dropped, the driver shuts down as with
 /// [`shutdown`](Self::shutdown).
 pub struct DriverHandle<SM: StateMachine, G: AppendGate> {
-    shared: Arc<Shared<SM::Output, G::Event>>,
-    lifeline: Arc<Lifeline<SM::Output, G::Event>>,
+    shared: Arc<DriverShared<SM::Output, G::Event>>,
+    lifeline: Arc<ShutdownOnDrop<SM::Output, G::Event>>,
 }
 
 impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
-    pub(crate) fn new(shared: Arc<Shared<SM::Output, G::Event>>) -> Self {
-        let lifeline = Arc::new(Lifeline { shared: Arc::clone(&shared) });
+    pub(crate) fn new(shared: Arc<DriverShared<SM::Output, G::Event>>) -> Self {
+        let lifeline = Arc::new(ShutdownOnDrop { shared: Arc::clone(&shared) });
         Self { shared, lifeline }
     }
 
@@ -74,7 +74,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     pub fn propose(
         &self,
         body: Bytes,
-    ) -> impl Future<Output = Result<Committed<SM::Output>, ProposeError>> + Send + use<SM, G> {
+    ) -> impl Future<Output = Result<CommittedProposal<SM::Output>, ProposeError>> + Send + use<SM, G> {
         self.clone().propose_when_there_is_room(None, body, None)
     }
 
@@ -90,13 +90,13 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         &self,
         term: Term,
         body: Bytes,
-    ) -> impl Future<Output = Result<Committed<SM::Output>, ProposeError>> + Send + use<SM, G> {
+    ) -> impl Future<Output = Result<CommittedProposal<SM::Output>, ProposeError>> + Send + use<SM, G> {
         self.clone().propose_when_there_is_room(Some(term), body, None)
     }
 
     /// Like [`propose_in`](Self::propose_in), but resolves at the commit, without waiting for the state machine.
     #[doc(hidden)]
-    pub async fn commit_in(&self, term: Term, body: Bytes) -> Result<Committed<()>, ProposeError>
+    pub async fn commit_in(&self, term: Term, body: Bytes) -> Result<CommittedProposal<()>, ProposeError>
     where
         SM: StateMachine<Output = ()>,
     {
@@ -108,7 +108,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         term: Option<Term>,
         body: Bytes,
         at_commit: Option<SM::Output>,
-    ) -> Result<Committed<SM::Output>, ProposeError> {
+    ) -> Result<CommittedProposal<SM::Output>, ProposeError> {
         let shared = &self.shared;
         shared.check_size(&body)?;
         let permits = shared.wait_for_room(body.len()).await?;
@@ -124,7 +124,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     pub fn try_propose(
         &self,
         body: Bytes,
-    ) -> Result<impl Future<Output = Result<Committed<SM::Output>, ProposeError>> + Send + use<SM, G>, ProposeError>
+    ) -> Result<impl Future<Output = Result<CommittedProposal<SM::Output>, ProposeError>> + Send + use<SM, G>, ProposeError>
     {
         self.shared.check_size(&body)?;
         let permits = self.shared.try_room(body.len())?;
@@ -152,7 +152,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         let handle = self.clone();
         async move {
             let (promise, answer) = oneshot::channel();
-            handle.shared.inbox.push(Item::Change { change, promise }).map_err(|_| ChangeError::Stopped)?;
+            handle.shared.inbox.push(InboxItem::Change { change, promise }).map_err(|_| ChangeError::Stopped)?;
             answer.await.unwrap_or(Err(ChangeError::Stopped))
         }
     }
@@ -168,7 +168,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     /// See [`ChangeError`].
     pub async fn set_voters(&self, voters: BTreeSet<NodeId>, based_on: LogIndex) -> Result<ChangeOutcome, ChangeError> {
         let (promise, answer) = oneshot::channel();
-        self.shared.inbox.push(Item::SetVoters { voters, based_on, promise }).map_err(|_| ChangeError::Stopped)?;
+        self.shared.inbox.push(InboxItem::SetVoters { voters, based_on, promise }).map_err(|_| ChangeError::Stopped)?;
         answer.await.unwrap_or(Err(ChangeError::Stopped))
     }
 
@@ -176,7 +176,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// Only the newest value is kept.
     #[must_use]
-    pub fn memberships(&self) -> watch::Receiver<InForce> {
+    pub fn memberships(&self) -> watch::Receiver<ActiveMembership> {
         self.shared.membership.subscribe()
     }
 
@@ -202,12 +202,12 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     /// See [`ReadError`].
     pub fn read_index_for(
         &self,
-        following: Option<Following>,
+        following: Option<FollowerReadState>,
     ) -> impl Future<Output = Result<LogIndex, ReadError>> + Send + use<SM, G> {
         let handle = self.clone();
         async move {
             let (sender, answer) = oneshot::channel();
-            handle.shared.inbox.push(Item::Read(following, sender)).map_err(|_| ReadError::Stopped)?;
+            handle.shared.inbox.push(InboxItem::Read(following, sender)).map_err(|_| ReadError::Stopped)?;
             answer.await.unwrap_or(Err(ReadError::Stopped))
         }
     }
@@ -221,7 +221,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         let handle = self.clone();
         async move {
             let mut applied = handle.shared.applied.subscribe();
-            let reached = |state: &Applying| index <= state.index() || matches!(state, Applying::Ended(_));
+            let reached = |state: &ApplyProgress| index <= state.index() || matches!(state, ApplyProgress::Ended(_));
             let state = applied.wait_for(reached).await.map_err(|_| Stopped)?;
             if state.index() < index { Err(Stopped) } else { Ok(state.index()) }
         }
@@ -242,7 +242,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// [`Stopped`].
     pub fn gate(&self, event: G::Event) -> Result<(), Stopped> {
-        self.shared.inbox.push(Item::Gate(event)).map_err(|_| Stopped)
+        self.shared.inbox.push(InboxItem::Gate(event)).map_err(|_| Stopped)
     }
 
     /// As [`gate`](Self::gate), for an event that can wait for the next event, [`wake`](Self::wake) or tick. The order
@@ -253,7 +253,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     /// [`Stopped`].
     #[doc(hidden)]
     pub fn gate_quietly(&self, event: G::Event) -> Result<(), Stopped> {
-        self.shared.inbox.push_quietly(Item::Gate(event)).map_err(|_| Stopped)
+        self.shared.inbox.push_quietly(InboxItem::Gate(event)).map_err(|_| Stopped)
     }
 
     /// Lets the gate handle the events of [`gate_quietly`](Self::gate_quietly) now.
@@ -265,8 +265,8 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     /// Sends a peer's message of `bytes` bytes to the gate.
     ///
     /// Never waits: when too many such messages wait already, the message is dropped, as by a network.
-    pub fn gate_message(&self, event: G::Event, bytes: usize) -> Dispatch {
-        if self.shared.inbox.push_gate_message(event, bytes) { Dispatch::Queued } else { Dispatch::Dropped }
+    pub fn gate_message(&self, event: G::Event, bytes: usize) -> SendOutcome {
+        if self.shared.inbox.push_gate_message(event, bytes) { SendOutcome::Queued } else { SendOutcome::Dropped }
     }
 
     /// Sends a peer's payload of `bytes` bytes to the gate, once there is room.
@@ -285,28 +285,28 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     /// Drops what comes from another incarnation than the configuration names: a node that lost its data must not vote.
     /// Takes only consensus messages of this group, so groups that share a transport each get a clone.
     ///
-    /// Never waits. Returns [`Dispatch::Queued`] if anything was taken.
-    pub fn deliver(&self, incoming: Incoming) -> Dispatch {
+    /// Never waits. Returns [`SendOutcome::Queued`] if anything was taken.
+    pub fn deliver(&self, incoming: Incoming) -> SendOutcome {
         let is_taken = match incoming {
             Incoming::Connected(peer) => self.shared.admits(peer) && self.peer_connected(peer.node).is_ok(),
             Incoming::Disconnected(node) => self.peer_disconnected(node).is_ok(),
             Incoming::Message { from, frame } => self.shared.admits(from) && self.shared.push_frame(from.node, frame),
         };
-        if is_taken { Dispatch::Queued } else { Dispatch::Dropped }
+        if is_taken { SendOutcome::Queued } else { SendOutcome::Dropped }
     }
 
     /// As [`deliver`](Self::deliver), for a decoded message of this group from a peer that has proved its identity.
-    pub fn receive_from(&self, from: Peer, message: Message, bodies: Vec<Bytes>) -> Dispatch {
+    pub fn receive_from(&self, from: Peer, message: Message, bodies: Vec<Bytes>) -> SendOutcome {
         let is_taken = self.shared.admits(from) && self.shared.inbox.push_message(from.node, message, bodies);
-        if is_taken { Dispatch::Queued } else { Dispatch::Dropped }
+        if is_taken { SendOutcome::Queued } else { SendOutcome::Dropped }
     }
 
     /// Reports that a large message of `term`, to or from `peer`, is progressing, which postpones election timeouts.
     ///
     /// Never waits: the report is dropped when too many messages are queued.
-    pub fn in_transit(&self, peer: Peer, term: Term, transit: Transit) {
+    pub fn in_transit(&self, peer: Peer, term: Term, transit: TransitProgress) {
         if self.shared.admits(peer) {
-            self.shared.inbox.push_from_peer(Item::InTransit { peer: peer.node, term, transit }, 0);
+            self.shared.inbox.push_from_peer(InboxItem::InTransit { peer: peer.node, term, transit }, 0);
         }
     }
 
@@ -314,7 +314,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// Send it to the leader twice a second and after each change, for [`take_condition`](Self::take_condition).
     #[must_use]
-    pub fn condition(&self) -> watch::Receiver<Condition> {
+    pub fn condition(&self) -> watch::Receiver<MemberCondition> {
         self.shared.condition.subscribe()
     }
 
@@ -322,9 +322,9 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// A leader whose state machine stays three seconds behind a voter's hands over to that voter. It avoids successors
     /// that lag or are obstructed, and refuses proposals while its quorum depends on a full log.
-    pub fn take_condition(&self, peer: Peer, condition: Condition) {
+    pub fn take_condition(&self, peer: Peer, condition: MemberCondition) {
         if self.shared.admits(peer) {
-            self.shared.inbox.push_from_peer(Item::Condition { from: peer.node, condition }, 0);
+            self.shared.inbox.push_from_peer(InboxItem::Condition { from: peer.node, condition }, 0);
         }
     }
 
@@ -341,7 +341,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// [`Stopped`].
     pub fn peer_connected(&self, peer: NodeId) -> Result<(), Stopped> {
-        self.shared.inbox.push(Item::PeerConnected(peer)).map_err(|_| Stopped)
+        self.shared.inbox.push(InboxItem::PeerConnected(peer)).map_err(|_| Stopped)
     }
 
     /// Reports that the transport lost the connection to `peer`.
@@ -350,7 +350,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// [`Stopped`].
     pub fn peer_disconnected(&self, peer: NodeId) -> Result<(), Stopped> {
-        self.shared.inbox.push(Item::PeerDisconnected(peer)).map_err(|_| Stopped)
+        self.shared.inbox.push(InboxItem::PeerDisconnected(peer)).map_err(|_| Stopped)
     }
 
     /// Asks a leader to hand leadership to the voter `to`.
@@ -361,7 +361,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     ///
     /// [`Stopped`].
     pub fn transfer_leadership(&self, to: NodeId) -> Result<(), Stopped> {
-        self.shared.inbox.push(Item::Transfer { to }).map_err(|_| Stopped)
+        self.shared.inbox.push(InboxItem::Transfer { to }).map_err(|_| Stopped)
     }
 
     /// The member's state, at most a tick old.
@@ -391,7 +391,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     /// Dropping the future doesn't cancel the shutdown.
     pub fn shutdown(&self) -> impl Future<Output = StopReason> + Send + use<SM, G> {
         // The driver may have ended already.
-        let _ = self.shared.inbox.push(Item::Shutdown);
+        let _ = self.shared.inbox.push(InboxItem::Shutdown);
         self.stopped()
     }
 
@@ -399,14 +399,14 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
     /// can't keep payloads must not go on leading.
     pub fn fail_gate(&self, source: Arc<dyn core::error::Error + Send + Sync>) {
         // The driver may have ended already.
-        let _ = self.shared.inbox.push(Item::Failed(StopReason::GateFailed { source }));
+        let _ = self.shared.inbox.push(InboxItem::Failed(StopReason::GateFailed { source }));
     }
 
     /// Stops the driver at once with [`StopReason::MemberUnfit`], without a handover, for a member that can't be
     /// trusted with a vote.
     pub fn fail_member(&self, source: Arc<dyn core::error::Error + Send + Sync>) {
         // The driver may have ended already.
-        let _ = self.shared.inbox.push(Item::Failed(StopReason::MemberUnfit { source }));
+        let _ = self.shared.inbox.push(InboxItem::Failed(StopReason::MemberUnfit { source }));
     }
 
     /// Resolves with the reason when the driver has stopped.
@@ -435,32 +435,32 @@ impl<SM: StateMachine, G: AppendGate> fmt::Debug for DriverHandle<SM, G> {
 }
 
 /// The state shared by the handles, the loop and the apply thread.
-pub(crate) struct Shared<O, E> {
+pub(crate) struct DriverShared<O, E> {
     pub(crate) node: NodeId,
     pub(crate) group: GroupId,
     pub(crate) inbox: Arc<Inbox<O, E>>,
     /// How often another incarnation of a member was refused.
     pub(crate) refusals: AtomicU64,
-    pub(crate) room: Room,
-    pub(crate) proposals: Mutex<Proposals<Promise<O>>>,
+    pub(crate) room: ProposalCapacity,
+    pub(crate) proposals: Mutex<PendingProposals<ProposalResponder<O>>>,
     pub(crate) status: watch::Sender<DriverStatus>,
     pub(crate) role: watch::Sender<RoleStatus>,
-    pub(crate) membership: watch::Sender<InForce>,
-    pub(crate) condition: watch::Sender<Condition>,
+    pub(crate) membership: watch::Sender<ActiveMembership>,
+    pub(crate) condition: watch::Sender<MemberCondition>,
     pub(crate) unfit: Mutex<Vec<NodeId>>,
-    pub(crate) choice: Mutex<LeaderChoice>,
-    pub(crate) applied: watch::Sender<Applying>,
+    pub(crate) choice: Mutex<LeadershipHints>,
+    pub(crate) applied: watch::Sender<ApplyProgress>,
     /// Set at the end of the loop: the time from which queued entries are left to the next start.
     pub(crate) apply_deadline: OnceLock<Instant>,
     pub(crate) stop: watch::Sender<Option<StopReason>>,
 }
 
 // Each change leaves the state whole, so it may be used after a panic.
-impl<O, E> RefUnwindSafe for Shared<O, E> {}
+impl<O, E> RefUnwindSafe for DriverShared<O, E> {}
 
 /// How much may be proposed and not yet applied.
 #[derive(Debug)]
-pub(crate) struct Room {
+pub(crate) struct ProposalCapacity {
     pub(crate) proposals: Arc<Semaphore>,
     pub(crate) bytes: Arc<Semaphore>,
     /// The largest body.
@@ -469,14 +469,14 @@ pub(crate) struct Room {
 
 /// How far the state machine is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Applying {
+pub(crate) enum ApplyProgress {
     /// The state machine has applied this entry and goes on.
     Running(LogIndex),
     /// The state machine has applied this entry and stopped.
     Ended(LogIndex),
 }
 
-impl Applying {
+impl ApplyProgress {
     pub(crate) const fn index(self) -> LogIndex {
         match self {
             Self::Running(index) | Self::Ended(index) => index,
@@ -484,7 +484,7 @@ impl Applying {
     }
 }
 
-impl<O, E> Shared<O, E> {
+impl<O, E> DriverShared<O, E> {
     /// A node outside the configuration is admitted: it may lead in a newer one, and its vote isn't counted.
     fn admits(&self, peer: Peer) -> bool {
         let named = self.membership.borrow().membership.incarnation(peer.node);
@@ -541,10 +541,10 @@ impl<O, E> Shared<O, E> {
         body: Bytes,
         permits: [OwnedSemaphorePermit; 2],
         at_commit: Option<O>,
-    ) -> Result<Answer<O>, ProposeError> {
+    ) -> Result<ProposalReceiver<O>, ProposeError> {
         let (sender, answer) = oneshot::channel();
-        let promise = Promise { answer: sender, permits: Some(permits), at_commit };
-        self.inbox.push(Item::Propose { term, body, promise }).map_err(|_| ProposeError::Stopped)?;
+        let promise = ProposalResponder { answer: sender, permits: Some(permits), at_commit };
+        self.inbox.push(InboxItem::Propose { term, body, promise }).map_err(|_| ProposeError::Stopped)?;
         Ok(answer)
     }
 
@@ -553,20 +553,20 @@ impl<O, E> Shared<O, E> {
     }
 }
 
-type Answer<O> = oneshot::Receiver<Result<Committed<O>, ProposeError>>;
+type ProposalReceiver<O> = oneshot::Receiver<Result<CommittedProposal<O>, ProposeError>>;
 
-async fn outcome<O>(answer: Answer<O>) -> Result<Committed<O>, ProposeError> {
+async fn outcome<O>(answer: ProposalReceiver<O>) -> Result<CommittedProposal<O>, ProposeError> {
     // Only a panic of the loop drops a promise without an answer, and the panic may have come at any moment.
     answer.await.unwrap_or(Err(ProposeError::Unknown { reason: Unknown::Stopped }))
 }
 
 /// Shuts the driver down when the last handle is gone.
-struct Lifeline<O, E> {
-    shared: Arc<Shared<O, E>>,
+struct ShutdownOnDrop<O, E> {
+    shared: Arc<DriverShared<O, E>>,
 }
 
-impl<O, E> Drop for Lifeline<O, E> {
+impl<O, E> Drop for ShutdownOnDrop<O, E> {
     fn drop(&mut self) {
-        let _ = self.shared.inbox.push(Item::Shutdown);
+        let _ = self.shared.inbox.push(InboxItem::Shutdown);
     }
 }

@@ -10,11 +10,11 @@ use blockraft_types::{NodeId, Term};
 
 #[derive(Debug, Default)]
 pub(crate) struct Handover {
-    last: Option<Attempt>,
+    last: Option<HandoverAttempt>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Attempt {
+struct HandoverAttempt {
     tick: u64,
     term: Term,
     to: NodeId,
@@ -44,7 +44,7 @@ impl Handover {
         let behind = self.last.filter(|last| last.term == term).map_or(status.id, |last| last.to);
         // In the order of ids, beginning after `behind`.
         let to = status.successors(silence_max).into_iter().filter(able).min_by_key(|node| (*node <= behind, *node))?;
-        self.last = Some(Attempt { tick, term, to });
+        self.last = Some(HandoverAttempt { tick, term, to });
         Some(to)
     }
 }

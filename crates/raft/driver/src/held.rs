@@ -10,7 +10,7 @@ use bytes::Bytes;
 /// no entry is held back.
 #[derive(Debug)]
 pub(crate) struct HeldAppends {
-    stream: Option<Stream>,
+    stream: Option<AppendStream>,
     queue: VecDeque<HeldAppend>,
     bytes: u64,
     bytes_max: u64,
@@ -27,7 +27,7 @@ pub(crate) struct HeldAppend {
 
 /// Appends of the same stream belong together. A follower may see streams only in the order of terms and epochs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Stream {
+struct AppendStream {
     term: Term,
     epoch: StreamEpoch,
     from: NodeId,
@@ -35,7 +35,7 @@ struct Stream {
 
 /// The action for an arriving append.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Arrival {
+pub(crate) enum AppendAction {
     /// No append is held: ask the gate.
     Enter,
     /// The append is of a newer stream, or overlaps the held appends: the held appends are void.
@@ -53,32 +53,32 @@ impl HeldAppends {
         Self { stream: None, queue: VecDeque::new(), bytes: 0, bytes_max, dropped: 0 }
     }
 
-    pub(crate) fn judge(&self, from: NodeId, append: &AppendEntries, bytes: u64) -> Arrival {
-        let (Some(held), Some(first)) = (self.stream, self.queue.front()) else { return Arrival::Enter };
+    pub(crate) fn judge(&self, from: NodeId, append: &AppendEntries, bytes: u64) -> AppendAction {
+        let (Some(held), Some(first)) = (self.stream, self.queue.front()) else { return AppendAction::Enter };
         if append.term != held.term {
-            return if append.term < held.term { Arrival::Bare } else { Arrival::Replace };
+            return if append.term < held.term { AppendAction::Bare } else { AppendAction::Replace };
         }
         // Honest members never have two leaders in one term: the core raises an alarm.
         if from != held.from {
-            return Arrival::Bare;
+            return AppendAction::Bare;
         }
         if append.stream != held.epoch {
-            return if append.stream < held.epoch { Arrival::Drop } else { Arrival::Replace };
+            return if append.stream < held.epoch { AppendAction::Drop } else { AppendAction::Replace };
         }
         if append.heads.is_empty() {
-            return if append.prev.index <= first.start.prev.index { Arrival::Bare } else { Arrival::Drop };
+            return if append.prev.index <= first.start.prev.index { AppendAction::Bare } else { AppendAction::Drop };
         }
         if append.prev.index < self.last_index() {
-            return Arrival::Replace;
+            return AppendAction::Replace;
         }
         let room = self.bytes.saturating_add(bytes) <= self.bytes_max;
-        if append.prev.index == self.last_index() && room { Arrival::Queue } else { Arrival::Drop }
+        if append.prev.index == self.last_index() && room { AppendAction::Queue } else { AppendAction::Drop }
     }
 
     /// Adds an append behind the others.
     pub(crate) fn push(&mut self, from: NodeId, append: HeldAppend) {
         assert!(!append.entries.is_empty(), "an append without entries has nothing to wait for");
-        self.stream = Some(Stream { term: append.start.term, epoch: append.start.stream, from });
+        self.stream = Some(AppendStream { term: append.start.term, epoch: append.start.stream, from });
         self.bytes += body_bytes(&append.entries);
         self.queue.push_back(append);
     }

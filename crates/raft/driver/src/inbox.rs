@@ -5,18 +5,18 @@ use core::task::Waker;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Instant;
 
-use blockraft_core::Transit;
+use blockraft_core::TransitProgress;
 use blockraft_log::Anchor;
 use blockraft_types::{LogIndex, MembershipChange, Message, NodeId, PersistReceipt, Term};
 use bytes::Bytes;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 
-use crate::change::ChangePromise;
-use crate::condition::Condition;
+use crate::change::ChangeResponder;
+use crate::condition::MemberCondition;
 use crate::effect::{RangeRead, RangeResult};
-use crate::proposals::Promise;
-use crate::read::{Following, ReadError};
+use crate::proposals::ProposalResponder;
+use crate::read::{FollowerReadState, ReadError};
 use crate::stop::StopReason;
 
 /// The loop's queue. Any thread may push; only the loop takes.
@@ -26,7 +26,7 @@ use crate::stop::StopReason;
 /// answer requests of the loop, or are bounded by the number of callers.
 #[derive(Debug)]
 pub(crate) struct Inbox<O, E> {
-    waiting: Mutex<Waiting<O, E>>,
+    waiting: Mutex<InboxQueue<O, E>>,
     arrived: Condvar,
     /// Told when payloads for the gate may find room again.
     freed: Notify,
@@ -35,11 +35,11 @@ pub(crate) struct Inbox<O, E> {
 }
 
 #[derive(Debug)]
-struct Waiting<O, E> {
-    items: VecDeque<Item<O, E>>,
-    messages: Load,
-    gate_messages: Load,
-    gate_payloads: Load,
+struct InboxQueue<O, E> {
+    items: VecDeque<InboxItem<O, E>>,
+    messages: InboxLoad,
+    gate_messages: InboxLoad,
+    gate_payloads: InboxLoad,
     messages_dropped: u64,
     /// Whether a loop that runs as a thread should take the items now, instead of at its next tick.
     is_urgent: bool,
@@ -51,21 +51,21 @@ struct Waiting<O, E> {
 
 /// Waiting items of one kind.
 #[derive(Clone, Copy, Debug, Default)]
-struct Load {
+struct InboxLoad {
     items: usize,
     bytes: usize,
 }
 
 /// An item for the loop.
 #[derive(Debug)]
-pub(crate) enum Item<O, E> {
+pub(crate) enum InboxItem<O, E> {
     Message { from: NodeId, message: Message, bodies: Vec<Bytes> },
-    InTransit { peer: NodeId, term: Term, transit: Transit },
-    Condition { from: NodeId, condition: Condition },
-    Propose { term: Option<Term>, body: Bytes, promise: Promise<O> },
-    Read(Option<Following>, oneshot::Sender<Result<LogIndex, ReadError>>),
-    Change { change: MembershipChange, promise: ChangePromise },
-    SetVoters { voters: BTreeSet<NodeId>, based_on: LogIndex, promise: ChangePromise },
+    InTransit { peer: NodeId, term: Term, transit: TransitProgress },
+    Condition { from: NodeId, condition: MemberCondition },
+    Propose { term: Option<Term>, body: Bytes, promise: ProposalResponder<O> },
+    Read(Option<FollowerReadState>, oneshot::Sender<Result<LogIndex, ReadError>>),
+    Change { change: MembershipChange, promise: ChangeResponder },
+    SetVoters { voters: BTreeSet<NodeId>, based_on: LogIndex, promise: ChangeResponder },
     Gate(E),
     Transfer { to: NodeId },
     PeerConnected(NodeId),
@@ -83,11 +83,11 @@ pub(crate) enum Item<O, E> {
 
 impl<O, E> Inbox<O, E> {
     pub(crate) fn new(messages_max: usize, message_bytes_max: usize) -> Self {
-        let waiting = Waiting {
+        let waiting = InboxQueue {
             items: VecDeque::new(),
-            messages: Load::default(),
-            gate_messages: Load::default(),
-            gate_payloads: Load::default(),
+            messages: InboxLoad::default(),
+            gate_messages: InboxLoad::default(),
+            gate_payloads: InboxLoad::default(),
             messages_dropped: 0,
             is_urgent: false,
             waker: None,
@@ -98,7 +98,7 @@ impl<O, E> Inbox<O, E> {
     }
 
     /// Queues `item`, or returns the item if the loop has ended.
-    pub(crate) fn push(&self, item: Item<O, E>) -> Result<(), Item<O, E>> {
+    pub(crate) fn push(&self, item: InboxItem<O, E>) -> Result<(), InboxItem<O, E>> {
         let waiting = self.waiting.lock();
         if waiting.ended {
             return Err(item);
@@ -109,7 +109,7 @@ impl<O, E> Inbox<O, E> {
 
     /// As [`push`](Self::push), but a sleeping thread takes the item only with a later one, after [`wake`](Self::wake) or
     /// at its next tick. A future is woken as usual, since that needs no change of threads.
-    pub(crate) fn push_quietly(&self, item: Item<O, E>) -> Result<(), Item<O, E>> {
+    pub(crate) fn push_quietly(&self, item: InboxItem<O, E>) -> Result<(), InboxItem<O, E>> {
         let mut waiting = self.waiting.lock();
         if waiting.ended {
             return Err(item);
@@ -129,11 +129,11 @@ impl<O, E> Inbox<O, E> {
     /// Queues a peer's message if there is room.
     pub(crate) fn push_message(&self, from: NodeId, message: Message, bodies: Vec<Bytes>) -> bool {
         let bytes: usize = bodies.iter().map(Bytes::len).sum();
-        self.push_from_peer(Item::Message { from, message, bodies }, bytes)
+        self.push_from_peer(InboxItem::Message { from, message, bodies }, bytes)
     }
 
     /// Queues an item within the limits for peers' messages.
-    pub(crate) fn push_from_peer(&self, item: Item<O, E>, bytes: usize) -> bool {
+    pub(crate) fn push_from_peer(&self, item: InboxItem<O, E>, bytes: usize) -> bool {
         let mut waiting = self.waiting.lock();
         if waiting.ended {
             return false;
@@ -156,7 +156,7 @@ impl<O, E> Inbox<O, E> {
             waiting.messages_dropped += 1;
             return false;
         }
-        self.append(waiting, Item::Gate(event));
+        self.append(waiting, InboxItem::Gate(event));
         true
     }
 
@@ -176,7 +176,7 @@ impl<O, E> Inbox<O, E> {
                 }
                 if self.admit(&mut waiting.gate_payloads, bytes) {
                     if let Some(event) = event.take() {
-                        self.append(waiting, Item::Gate(event));
+                        self.append(waiting, InboxItem::Gate(event));
                     }
                     return true;
                 }
@@ -186,7 +186,7 @@ impl<O, E> Inbox<O, E> {
     }
 
     /// Counts an item if there is room. A single item always fits, whatever its size.
-    const fn admit(&self, load: &mut Load, bytes: usize) -> bool {
+    const fn admit(&self, load: &mut InboxLoad, bytes: usize) -> bool {
         let fits = load.items < self.messages_max
             && (load.items == 0 || load.bytes.saturating_add(bytes) <= self.message_bytes_max);
         if fits {
@@ -196,12 +196,12 @@ impl<O, E> Inbox<O, E> {
         fits
     }
 
-    fn append(&self, mut waiting: MutexGuard<'_, Waiting<O, E>>, item: Item<O, E>) {
+    fn append(&self, mut waiting: MutexGuard<'_, InboxQueue<O, E>>, item: InboxItem<O, E>) {
         waiting.items.push_back(item);
         self.wake_with(waiting);
     }
 
-    fn wake_with(&self, mut waiting: MutexGuard<'_, Waiting<O, E>>) {
+    fn wake_with(&self, mut waiting: MutexGuard<'_, InboxQueue<O, E>>) {
         if waiting.items.is_empty() {
             return;
         }
@@ -216,14 +216,14 @@ impl<O, E> Inbox<O, E> {
     }
 
     /// Takes all waiting items into `items`; if none is urgent, waits for one that is until `deadline`.
-    pub(crate) fn take(&self, items: &mut VecDeque<Item<O, E>>, deadline: Instant) {
+    pub(crate) fn take(&self, items: &mut VecDeque<InboxItem<O, E>>, deadline: Instant) {
         let mut waiting = self.waiting.lock();
         self.arrived.wait_while_until(&mut waiting, |waiting| !waiting.is_urgent, deadline);
         self.hand_out(waiting, items);
     }
 
     /// Takes all waiting items into `items`, without a wait.
-    pub(crate) fn take_now(&self, items: &mut VecDeque<Item<O, E>>) {
+    pub(crate) fn take_now(&self, items: &mut VecDeque<InboxItem<O, E>>) {
         self.hand_out(self.waiting.lock(), items);
     }
 
@@ -234,11 +234,11 @@ impl<O, E> Inbox<O, E> {
         waiting.waker.is_some()
     }
 
-    fn hand_out(&self, mut waiting: MutexGuard<'_, Waiting<O, E>>, items: &mut VecDeque<Item<O, E>>) {
+    fn hand_out(&self, mut waiting: MutexGuard<'_, InboxQueue<O, E>>, items: &mut VecDeque<InboxItem<O, E>>) {
         waiting.waker = None;
         waiting.is_urgent = false;
-        waiting.messages = Load::default();
-        waiting.gate_messages = Load::default();
+        waiting.messages = InboxLoad::default();
+        waiting.gate_messages = InboxLoad::default();
         let payloads = core::mem::take(&mut waiting.gate_payloads);
         core::mem::swap(items, &mut waiting.items);
         drop(waiting);
@@ -248,7 +248,7 @@ impl<O, E> Inbox<O, E> {
     }
 
     /// Refuses all items from now on and returns the waiting items.
-    pub(crate) fn end(&self) -> VecDeque<Item<O, E>> {
+    pub(crate) fn end(&self) -> VecDeque<InboxItem<O, E>> {
         let mut waiting = self.waiting.lock();
         waiting.ended = true;
         waiting.waker = None;
@@ -273,23 +273,23 @@ pub(crate) trait LogClient: Send + Sync {
 impl<O: Send, E: Send> LogClient for Inbox<O, E> {
     // A loop that has ended needs no reports: a failed push is no error.
     fn persisted(&self, receipt: PersistReceipt) {
-        let _ = self.push(Item::Persisted(receipt));
+        let _ = self.push(InboxItem::Persisted(receipt));
     }
 
     fn compacted(&self, anchor: Anchor) {
-        let _ = self.push(Item::Compacted(anchor));
+        let _ = self.push(InboxItem::Compacted(anchor));
     }
 
     fn compaction_refused(&self, index: LogIndex, what: String) {
-        let _ = self.push(Item::CompactionRefused { index, what });
+        let _ = self.push(InboxItem::CompactionRefused { index, what });
     }
 
     fn entries_read(&self, request: RangeRead, result: RangeResult) {
-        let _ = self.push(Item::EntriesRead { request, result });
+        let _ = self.push(InboxItem::EntriesRead { request, result });
     }
 
     fn failed(&self, reason: StopReason) {
-        let _ = self.push(Item::Failed(reason));
+        let _ = self.push(InboxItem::Failed(reason));
     }
 }
 

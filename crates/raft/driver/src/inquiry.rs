@@ -3,67 +3,67 @@
 use blockraft_log::{Anchor, ReadError};
 use blockraft_types::{Entry, LogIndex};
 
-use crate::contradiction::{Contradiction, Finding};
+use crate::contradiction::{LogContradiction, LogCheckResult};
 use crate::effect::{RangeRead, RangeResult};
 
 /// The check of the local log.
 #[derive(Debug, Default)]
-pub(crate) struct Inquiry {
-    course: Option<Course>,
+pub(crate) struct LogVerification {
+    course: Option<VerificationState>,
     /// A contradiction of a log that was found sound. The contradiction counts once the leader repeats it: a leader
     /// with faulty memory fails to write its own log meanwhile, and stops.
-    suspected: Option<Contradiction>,
+    suspected: Option<LogContradiction>,
 }
 
 #[derive(Debug)]
-struct Course {
+struct VerificationState {
     request: RangeRead,
-    contradiction: Contradiction,
+    contradiction: LogContradiction,
     /// How far the log was hashed again.
     hashed: Anchor,
 }
 
 /// The next step of a check, or the result.
 #[derive(Debug)]
-pub(crate) enum Progress {
+pub(crate) enum VerificationStep {
     Read { request: RangeRead, first: LogIndex, last: LogIndex },
-    Over(Contradiction),
+    Over(LogContradiction),
 }
 
-impl Inquiry {
+impl LogVerification {
     /// Begins to check a log that is durable up to the contradiction and compacted up to `anchor`, unless a check is
     /// under way. `contradiction` assumes that the log is sound.
     pub(crate) fn begin(
         &mut self,
         request: RangeRead,
-        contradiction: Contradiction,
+        contradiction: LogContradiction,
         anchor: Anchor,
-    ) -> Option<Progress> {
+    ) -> Option<VerificationStep> {
         if self.course.is_some() {
             return None;
         }
         if self.suspected == Some(contradiction) {
-            return Some(Progress::Over(contradiction));
+            return Some(VerificationStep::Over(contradiction));
         }
-        self.go_on(Course { request, contradiction, hashed: anchor })
+        self.go_on(VerificationState { request, contradiction, hashed: anchor })
     }
 
     /// Entries were read, or couldn't be. `None` if the check ends without a result, or if the read was for another
     /// purpose.
-    pub(crate) fn read(&mut self, request: RangeRead, result: &RangeResult) -> Option<Progress> {
+    pub(crate) fn read(&mut self, request: RangeRead, result: &RangeResult) -> Option<VerificationStep> {
         let mut course = self.course.take_if(|course| course.request == request)?;
         match result {
             Ok(entries) => {
                 if let Some(index) = course.hash(entries) {
-                    return Some(course.finds(Finding::Damaged { index }));
+                    return Some(course.finds(LogCheckResult::Damaged { index }));
                 }
             }
             // The leader will repeat the contradicting append, and a new check begins.
             Err(ReadError::Compacted { .. }) => return None,
-            Err(ReadError::Damaged { index, .. }) => return Some(course.finds(Finding::Damaged { index: *index })),
+            Err(ReadError::Damaged { index, .. }) => return Some(course.finds(LogCheckResult::Damaged { index: *index })),
             Err(_) => {
                 let index = course.hashed.position.index.next();
-                return Some(course.finds(Finding::Damaged { index }));
+                return Some(course.finds(LogCheckResult::Damaged { index }));
             }
         }
         self.go_on(course)
@@ -74,23 +74,23 @@ impl Inquiry {
         *self = Self::default();
     }
 
-    fn go_on(&mut self, course: Course) -> Option<Progress> {
-        let Contradiction { position, ours, .. } = course.contradiction;
+    fn go_on(&mut self, course: VerificationState) -> Option<VerificationStep> {
+        let LogContradiction { position, ours, .. } = course.contradiction;
         let (request, first, last) = (course.request, course.hashed.position.index.next(), position.index);
         if first <= last {
             self.course = Some(course);
-            return Some(Progress::Read { request, first, last });
+            return Some(VerificationStep::Read { request, first, last });
         }
         // Compacted entries can't be hashed again.
         if course.hashed.chain == ours || course.hashed.position != position {
             self.suspected = Some(course.contradiction);
             return None;
         }
-        Some(course.finds(Finding::Misremembered))
+        Some(course.finds(LogCheckResult::Misremembered))
     }
 }
 
-impl Course {
+impl VerificationState {
     /// Hashes `entries` again, the next entries of the log. Returns the first wrong entry.
     fn hash(&mut self, entries: &[Entry]) -> Option<LogIndex> {
         let next = self.hashed.position.index.next();
@@ -107,7 +107,7 @@ impl Course {
         None
     }
 
-    const fn finds(&self, finding: Finding) -> Progress {
-        Progress::Over(Contradiction { finding, ..self.contradiction })
+    const fn finds(&self, finding: LogCheckResult) -> VerificationStep {
+        VerificationStep::Over(LogContradiction { finding, ..self.contradiction })
     }
 }

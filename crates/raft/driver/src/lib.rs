@@ -39,7 +39,7 @@
 //! use std::sync::Arc;
 //!
 //! use blockraft_driver::{
-//!     ApplyError, Dispatch, Driver, DriverConfig, DriverParts, FlushError, LogThread, OpenGate, Outbox, StateMachine,
+//!     ApplyError, SendOutcome, Driver, DriverConfig, DriverParts, FlushError, LogThread, OpenGate, Outbox, StateMachine,
 //! };
 //! use blockraft_log::{Anchor, LogStore, MemoryDisk};
 //! use blockraft_types::{
@@ -80,8 +80,8 @@
 //! struct Nobody;
 //!
 //! impl Outbox for Nobody {
-//!     fn send(&self, _: NodeId, _: GroupId, _: Message, _: Vec<Bytes>) -> Dispatch {
-//!         Dispatch::Dropped
+//!     fn send(&self, _: NodeId, _: GroupId, _: Message, _: Vec<Bytes>) -> SendOutcome {
+//!         SendOutcome::Dropped
 //!     }
 //! }
 //!
@@ -135,7 +135,7 @@
 //!
 //! # Errors
 //!
-//! A proposal returns [`Committed`], [`ProposeError::NotProposed`] (safe to retry) or [`ProposeError::Unknown`] (a
+//! A proposal returns [`CommittedProposal`], [`ProposeError::NotProposed`] (safe to retry) or [`ProposeError::Unknown`] (a
 //! retry may execute the command twice). A proposal that may have been committed is never reported as failed: an
 //! accepted entry is `NotProposed` only after another entry was applied at the same index, or an entry of a later term
 //! at an earlier index.
@@ -204,28 +204,28 @@ mod stuck;
 mod timed_log;
 mod writes;
 
-pub use blockraft_core::ready::{ChangeAnswer, ChangeOutcome, InForce, Standing};
-pub use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket, Snapshot, SnapshotOffer, Transit};
+pub use blockraft_core::ready::{ChangeResponse, ChangeOutcome, ActiveMembership, MembershipStatus};
+pub use blockraft_core::{ChangeTicket, ProposalTicket, ReadTicket, Snapshot, SnapshotOffer, TransitProgress};
 
 pub use change::ChangeError;
-pub use condition::Condition;
+pub use condition::MemberCondition;
 pub use config::{CompactionPolicy, DriverConfig, ReplicaOptions};
-pub use contradiction::{Contradiction, Finding};
+pub use contradiction::{LogContradiction, LogCheckResult};
 pub use driver::future::{ApplyMode, FutureOptions};
 pub use driver::{Driver, DriverParts, StartError};
 pub use effect::{Alarm, ApplyRange, Effect, RangeRead};
 pub use event::Event;
-pub use forced_recovery::{RecoveryRefusal, Remnant, Succession};
+pub use forced_recovery::{RecoveryRefusal, SurvivorState, RecoveryBatch};
 pub use gate::{Admission, AppendGate, GateChanges, GateRefusal, HeldChange, LogEvent, OpenGate, SnapshotSupport};
 pub use handle::DriverHandle;
 pub use log_thread::LogThread;
-pub use outbox::{Dispatch, Outbox, TransportOutbox};
-pub use proposal::{Committed, NotProposed, ProposeError, Unknown};
+pub use outbox::{SendOutcome, Outbox, TransportOutbox};
+pub use proposal::{CommittedProposal, NotProposed, ProposeError, Unknown};
 pub use raft_config::{RaftConfig, RaftConfigError};
 pub use raft_stats::RaftStats;
-pub use read::{Following, ReadError};
+pub use read::{FollowerReadState, ReadError};
 pub use replica::Replica;
-pub use restore::{ReconcileError, Reconciled, Remains, RestoreFailure, reconcile, restore};
+pub use restore::{ReconcileError, ReconciledState, PersistedState, RestoreFailure, reconcile, restore};
 pub use state_machine::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
 pub use status::{DriverStatus, RoleStatus};
 pub use stop::{StopReason, Stopped};

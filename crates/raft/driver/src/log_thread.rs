@@ -27,7 +27,7 @@ use crate::stop::StopReason;
 /// waits for the end.
 #[derive(Clone)]
 pub struct LogThread {
-    jobs: Jobs,
+    jobs: LogJobRunner,
     /// `None` if each driver's loop reads.
     reads: Option<Sender<ReadJob>>,
     reader: Arc<dyn LogReader>,
@@ -67,7 +67,7 @@ impl LogThread {
         Self::with_writer(store, |writer| {
             let (jobs, waiting_jobs) = mpsc::channel();
             let thread = Builder::new().name("log".into()).spawn(move || writer.run(&waiting_jobs))?;
-            Ok((Jobs::Queued(jobs), Some(thread)))
+            Ok((LogJobRunner::Queued(jobs), Some(thread)))
         })
     }
 
@@ -80,7 +80,7 @@ impl LogThread {
     ///
     /// See [`StartLogError`].
     pub fn start_in_loop(store: Box<dyn LogStore>) -> Result<Self, StartLogError> {
-        Self::with_writer(store, |writer| Ok((Jobs::InLoop(Arc::new(Mutex::new(writer))), None)))
+        Self::with_writer(store, |writer| Ok((LogJobRunner::InLoop(Arc::new(Mutex::new(writer))), None)))
     }
 
     /// As [`start`](Self::start), but for virtual time: the returned future writes, and awaits `delay` before each write.
@@ -96,7 +96,7 @@ impl LogThread {
         let ((jobs, mut waiting), mut writer) = (unbounded_channel(), None);
         let log = Self::with_writer(store, |made| {
             writer = Some(made);
-            Ok((Jobs::Polled(jobs), None))
+            Ok((LogJobRunner::Polled(jobs), None))
         })?;
         Ok((log, async move {
             let mut jobs = Vec::new();
@@ -111,7 +111,7 @@ impl LogThread {
 
     fn with_writer(
         store: Box<dyn LogStore>,
-        start: impl FnOnce(Writer) -> io::Result<(Jobs, Option<JoinHandle<()>>)>,
+        start: impl FnOnce(LogWriter) -> io::Result<(LogJobRunner, Option<JoinHandle<()>>)>,
     ) -> Result<Self, StartLogError> {
         let mut states = BTreeMap::new();
         for group in store.groups() {
@@ -120,11 +120,11 @@ impl LogThread {
         }
         let reader = store.reader();
         let spawned = |source| StartLogError::Spawn { source };
-        let (jobs, log) = start(Writer { store, clients: BTreeMap::new(), failure: None }).map_err(spawned)?;
+        let (jobs, log) = start(LogWriter { store, clients: BTreeMap::new(), failure: None }).map_err(spawned)?;
         let mut threads = Vec::from_iter(log);
         let reads = match jobs {
-            Jobs::InLoop(_) | Jobs::Polled(_) => None,
-            Jobs::Queued(_) => {
+            LogJobRunner::InLoop(_) | LogJobRunner::Polled(_) => None,
+            LogJobRunner::Queued(_) => {
                 let (reads, waiting) = mpsc::channel();
                 let source = Arc::clone(&reader);
                 let log_read = Builder::new().name("log-read".into()).spawn(move || read(&*source, &waiting));
@@ -163,27 +163,27 @@ impl LogThread {
     /// From now on `client` gets all reports for its group. If the log has failed already, the first report is the
     /// failure.
     pub(crate) fn register(&self, group: GroupId, client: Arc<dyn LogClient>) {
-        self.send(Job::Register { group, client });
+        self.send(LogJob::Register { group, client });
     }
 
     /// Removes the client of a driver that ends.
     pub(crate) fn unregister(&self, group: GroupId) {
-        self.send(Job::Unregister { group });
+        self.send(LogJob::Unregister { group });
     }
 
     /// Queues a batch; the group's client gets the receipt. The core bounds the number of batches under way.
     pub(crate) fn persist(&self, batch: Batch) {
-        self.send(Job::Persist(batch));
+        self.send(LogJob::Persist(batch));
     }
 
     /// Queues a reset of the log behind all earlier batches. The receipt of the next batch also confirms the reset.
     pub(crate) fn reset(&self, group: GroupId, anchor: Anchor) {
-        self.send(Job::Reset { group, anchor });
+        self.send(LogJob::Reset { group, anchor });
     }
 
     /// Queues a compaction; the group's client gets the new anchor. A driver has at most one compaction under way.
     pub(crate) fn compact(&self, group: GroupId, through: LogIndex) {
-        self.send(Job::Compact { group, through });
+        self.send(LogJob::Compact { group, through });
     }
 
     /// Queues a read of entries. A driver has at most one read under way for each follower, and one for a check of the
@@ -196,12 +196,12 @@ impl LogThread {
         }
     }
 
-    fn send(&self, job: Job) {
+    fn send(&self, job: LogJob) {
         match &self.jobs {
             // Sending fails only after a panic of the thread, which was reported to every driver.
-            Jobs::Queued(jobs) => drop(jobs.send(job)),
-            Jobs::Polled(jobs) => drop(jobs.send(job)),
-            Jobs::InLoop(writer) => Turn(writer.lock()).0.carry_out([job]),
+            LogJobRunner::Queued(jobs) => drop(jobs.send(job)),
+            LogJobRunner::Polled(jobs) => drop(jobs.send(job)),
+            LogJobRunner::InLoop(writer) => InlineWriteJob(writer.lock()).0.carry_out([job]),
         }
     }
 }
@@ -214,19 +214,19 @@ impl fmt::Debug for LogThread {
 
 /// Who carries out the jobs.
 #[derive(Clone)]
-enum Jobs {
+enum LogJobRunner {
     /// The thread `log`.
-    Queued(Sender<Job>),
+    Queued(Sender<LogJob>),
     /// A future.
-    Polled(UnboundedSender<Job>),
+    Polled(UnboundedSender<LogJob>),
     /// The thread that has the job.
-    InLoop(Arc<Mutex<Writer>>),
+    InLoop(Arc<Mutex<LogWriter>>),
 }
 
 /// A job of a writer without a thread of its own. After a panic, nobody writes with the store again.
-struct Turn<'a>(MutexGuard<'a, Writer>);
+struct InlineWriteJob<'a>(MutexGuard<'a, LogWriter>);
 
-impl Drop for Turn<'_> {
+impl Drop for InlineWriteJob<'_> {
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.0.fail(PANICKED);
@@ -234,7 +234,7 @@ impl Drop for Turn<'_> {
     }
 }
 
-enum Job {
+enum LogJob {
     Register { group: GroupId, client: Arc<dyn LogClient> },
     Unregister { group: GroupId },
     Persist(Batch),
@@ -252,33 +252,33 @@ pub(crate) struct ReadJob {
     pub(crate) client: Arc<dyn LogClient>,
 }
 
-struct Writer {
+struct LogWriter {
     store: Box<dyn LogStore>,
     clients: BTreeMap<GroupId, Arc<dyn LogClient>>,
     /// Set once, for good: a failed write is never tried again.
     failure: Option<StopReason>,
 }
 
-impl Writer {
-    fn run(mut self, jobs: &Receiver<Job>) {
+impl LogWriter {
+    fn run(mut self, jobs: &Receiver<LogJob>) {
         while let Ok(first) = jobs.recv() {
             self.carry_out(core::iter::once(first).chain(jobs.try_iter()));
         }
     }
 
     /// Carries out jobs with one sync for all batches up to a reset.
-    fn carry_out(&mut self, jobs: impl IntoIterator<Item = Job>) {
+    fn carry_out(&mut self, jobs: impl IntoIterator<Item = LogJob>) {
         let (mut batches, mut compactions) = (Vec::new(), Vec::new());
         for job in jobs {
             match job {
-                Job::Register { group, client } => self.register(group, client),
-                Job::Unregister { group } => drop(self.clients.remove(&group)),
-                Job::Persist(batch) => batches.push(batch),
-                Job::Reset { group, anchor } => {
+                LogJob::Register { group, client } => self.register(group, client),
+                LogJob::Unregister { group } => drop(self.clients.remove(&group)),
+                LogJob::Persist(batch) => batches.push(batch),
+                LogJob::Reset { group, anchor } => {
                     self.persist(core::mem::take(&mut batches));
                     self.reset(group, anchor);
                 }
-                Job::Compact { group, through } => compactions.push((group, through)),
+                LogJob::Compact { group, through } => compactions.push((group, through)),
             }
         }
         self.persist(batches);
@@ -349,7 +349,7 @@ impl Writer {
     }
 }
 
-impl Drop for Writer {
+impl Drop for LogWriter {
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.clients.values().for_each(|client| client.failed(PANICKED));
@@ -360,16 +360,16 @@ impl Drop for Writer {
 pub(crate) fn read(reader: &dyn LogReader, jobs: impl IntoIterator<Item = ReadJob>) {
     for job in jobs {
         let ReadJob { group, request, first, last, bytes_max, .. } = job;
-        let asker = Asker(job.client);
+        let asker = ReadRequester(job.client);
         asker.0.entries_read(request, reader.entries(group, first, last, bytes_max));
     }
 }
 
 /// The client that waits for entries, and gets a report if the read panics. Other clients get the report with their
 /// next read.
-struct Asker(Arc<dyn LogClient>);
+struct ReadRequester(Arc<dyn LogClient>);
 
-impl Drop for Asker {
+impl Drop for ReadRequester {
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.0.failed(READ_PANICKED);

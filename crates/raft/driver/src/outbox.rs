@@ -19,7 +19,7 @@ pub trait Outbox: Debug + Send + Sync + 'static {
     /// Sends `message` with the bodies of its entries, one for each head, or drops the message.
     ///
     /// Messages to one receiver keep their order.
-    fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> Dispatch;
+    fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> SendOutcome;
 
     /// The largest body of an entry that the outbox can send; without a limit by default. Read once, at the start.
     ///
@@ -31,7 +31,7 @@ pub trait Outbox: Debug + Send + Sync + 'static {
 
 /// Whether a message was accepted for sending.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Dispatch {
+pub enum SendOutcome {
     /// The message is on its way, and may still be lost.
     Queued,
     /// The message was dropped: no connection, or no room.
@@ -55,15 +55,15 @@ impl TransportOutbox {
 }
 
 impl Outbox for TransportOutbox {
-    fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> Dispatch {
+    fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> SendOutcome {
         let name = message.name();
         let mut message = RaftMessage { group, message, bodies };
         let error = loop {
             match raft::encode(core::slice::from_ref(&message)) {
                 Ok(frame) => {
                     return match self.transport.send(to, frame) {
-                        Ok(()) => Dispatch::Queued,
-                        Err(_) => Dispatch::Dropped,
+                        Ok(()) => SendOutcome::Queued,
+                        Err(_) => SendOutcome::Dropped,
                     };
                 }
                 Err(error) if !keep_first_half(&mut message) => break error,
@@ -71,7 +71,7 @@ impl Outbox for TransportOutbox {
             }
         };
         warn!(peer = to.0, message = name, error = &error as &dyn core::error::Error, "unencodable_message");
-        Dispatch::Dropped
+        SendOutcome::Dropped
     }
 
     fn body_bytes_max(&self) -> u32 {

@@ -5,11 +5,11 @@ use std::collections::VecDeque;
 use blockraft_types::{LogIndex, PersistNumber};
 
 #[derive(Debug, Default)]
-pub(crate) struct Persists {
+pub(crate) struct InFlightPersists {
     under_way: VecDeque<PersistNumber>,
     /// The tick since which the disk has worked on the oldest batch.
     oldest_since: u64,
-    stall: Stall,
+    stall: StallState,
     /// The most that another voter had stored when the oldest batch became late.
     others_had: Option<LogIndex>,
     /// The tick at which another voter had stored more than that.
@@ -18,7 +18,7 @@ pub(crate) struct Persists {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Stall {
+enum StallState {
     #[default]
     Untold,
     Told,
@@ -26,7 +26,7 @@ enum Stall {
     GivenUp,
 }
 
-impl Persists {
+impl InFlightPersists {
     pub(crate) fn issue(&mut self, number: PersistNumber, tick: u64) {
         if self.under_way.is_empty() {
             self.rewind(tick);
@@ -44,9 +44,9 @@ impl Persists {
     /// Whether the oldest batch has been under way for `patience` ticks. True once for each stall.
     pub(crate) fn stalls_now(&mut self, tick: u64, patience: u64) -> bool {
         let late = !self.under_way.is_empty() && self.oldest_since + patience <= tick;
-        let news = late && self.stall == Stall::Untold;
+        let news = late && self.stall == StallState::Untold;
         if news {
-            self.stall = Stall::Told;
+            self.stall = StallState::Told;
             self.stalls += 1;
         }
         news
@@ -61,7 +61,7 @@ impl Persists {
         timeout: u64,
         stored_by_voters: impl FnOnce() -> Option<LogIndex>,
     ) -> bool {
-        if self.under_way.is_empty() || tick < self.oldest_since + timeout / 2 || self.stall == Stall::GivenUp {
+        if self.under_way.is_empty() || tick < self.oldest_since + timeout / 2 || self.stall == StallState::GivenUp {
             return false;
         }
         let is_due = stored_by_voters().is_none_or(|stored| {
@@ -71,15 +71,15 @@ impl Persists {
             self.overtaken_at.is_some_and(|at| at + timeout <= tick)
                 || self.oldest_since + COMMON_STALL * timeout <= tick
         });
-        if is_due && self.stall == Stall::Told {
-            self.stall = Stall::GivenUp;
+        if is_due && self.stall == StallState::Told {
+            self.stall = StallState::GivenUp;
         }
-        self.stall == Stall::GivenUp
+        self.stall == StallState::GivenUp
     }
 
     /// Whether the oldest batch is late, and the core doesn't know yet.
     pub(crate) fn is_stalled(&self) -> bool {
-        self.stall == Stall::Told
+        self.stall == StallState::Told
     }
 
     pub(crate) fn is_long_stall(&self, tick: u64, timeout: u64) -> bool {
@@ -97,7 +97,7 @@ impl Persists {
 
     const fn rewind(&mut self, tick: u64) {
         self.oldest_since = tick;
-        self.stall = Stall::Untold;
+        self.stall = StallState::Untold;
         (self.others_had, self.overtaken_at) = (None, None);
     }
 }

@@ -12,12 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_core::Status;
 use blockraft_types::NodeId;
 
-use crate::condition::{Gap, Reports};
+use crate::condition::{LogGap, ConditionReports};
 
 #[derive(Debug, Default)]
-pub(crate) struct Preference {
+pub(crate) struct LeaderPreference {
     /// The voters that could take over from this leader.
-    candidates: BTreeMap<NodeId, Candidate>,
+    candidates: BTreeMap<NodeId, LeaderCandidate>,
     /// By member: the failed transfers and short tenures since its last long tenure.
     failures: BTreeMap<NodeId, u32>,
     /// The targets of the transfers since the leader changed. Each counts as failed until its target leads.
@@ -27,13 +27,13 @@ pub(crate) struct Preference {
 }
 
 #[derive(Debug)]
-struct Candidate {
+struct LeaderCandidate {
     fit_since: u64,
     /// A committed entry that the voter hasn't stored. Under load there always is one, so only its age matters.
-    unstored: Gap,
+    unstored: LogGap,
 }
 
-impl Preference {
+impl LeaderPreference {
     /// Notes that `leader` leads, which ends the tenure of another member. `probation` is the first one, in ticks.
     pub(crate) fn observe_leader(&mut self, now: u64, leader: NodeId, probation: u64) {
         if self.tenure.is_some_and(|(known, _)| known == leader) {
@@ -50,13 +50,13 @@ impl Preference {
     }
 
     /// Updates the candidates of the leader with this `status`, at each tick. A transfer fails after `timeout` ticks.
-    pub(crate) fn update(&mut self, now: u64, status: &Status, reports: &Reports, timeout: u32) {
+    pub(crate) fn update(&mut self, now: u64, status: &Status, reports: &ConditionReports, timeout: u32) {
         let live = status.successors(timeout);
         self.candidates.retain(|node, _| live.contains(node));
         self.failures.retain(|node, _| status.membership.incarnation(*node).is_some());
         for (node, progress) in status.progress.iter().filter(|(node, _)| live.contains(node)) {
             // It takes a timeout to see whether the voter is behind.
-            let new = Candidate { fit_since: now + u64::from(timeout), unstored: Gap::default() };
+            let new = LeaderCandidate { fit_since: now + u64::from(timeout), unstored: LogGap::default() };
             let candidate = self.candidates.entry(*node).or_insert(new);
             candidate.unstored.update(now, status.commit_index, progress.match_index);
             if u64::from(timeout) <= candidate.unstored.age(now) || !reports.is_ready(*node) {
@@ -78,7 +78,7 @@ impl Preference {
     ///
     /// A voter counts already when no more than a first probation is left. So a leader waits for the best voter instead
     /// of moving twice, but doesn't wait for one that keeps failing.
-    pub(crate) fn best(&self, now: u64, successors: &[NodeId], reports: &Reports, least: i32) -> Option<(NodeId, u64)> {
+    pub(crate) fn best(&self, now: u64, successors: &[NodeId], reports: &ConditionReports, least: i32) -> Option<(NodeId, u64)> {
         let better = successors.iter().filter(|node| reports.priority(**node) > least);
         better
             .filter_map(|node| Some((*node, self.near_end_of_probation(now, *node, reports)?)))
@@ -93,7 +93,7 @@ impl Preference {
         &self,
         now: u64,
         status: &Status,
-        reports: &Reports,
+        reports: &ConditionReports,
         timeout: u32,
         least: i32,
     ) -> Option<NodeId> {
@@ -112,7 +112,7 @@ impl Preference {
     }
 
     /// The tick at which the probation of `node` ends, if no more than a first probation is left.
-    fn near_end_of_probation(&self, now: u64, node: NodeId, reports: &Reports) -> Option<u64> {
+    fn near_end_of_probation(&self, now: u64, node: NodeId, reports: &ConditionReports) -> Option<u64> {
         let doublings = self.failures.get(&node).map_or(0, |count| DOUBLINGS_MAX.min(*count));
         Some(self.fit_since(now, node)? + (reports.tolerance << doublings))
             .filter(|end| *end <= now + reports.tolerance)

@@ -8,7 +8,7 @@ use crate::gate::GateRefusal;
 
 /// A proposal that is committed and applied on this member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Committed<O> {
+pub struct CommittedProposal<O> {
     /// The position in the log.
     pub position: Position,
     /// The output of the state machine.

@@ -3,23 +3,23 @@
 use blockraft_types::{LogIndex, NodeId, Position, Term};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use crate::ascending::Ascending;
-use crate::proposal::{Committed, NotProposed, ProposeError, Unknown};
+use crate::ascending::SortedQueueMap;
+use crate::proposal::{CommittedProposal, NotProposed, ProposeError, Unknown};
 
 /// The answer for a waiting caller, with the caller's share of the queue. The share is given back with the answer,
 /// whether or not the caller still listens.
 #[derive(Debug)]
-pub(crate) struct Promise<O> {
-    pub(crate) answer: oneshot::Sender<Result<Committed<O>, ProposeError>>,
+pub(crate) struct ProposalResponder<O> {
+    pub(crate) answer: oneshot::Sender<Result<CommittedProposal<O>, ProposeError>>,
     /// `None` once given back.
     pub(crate) permits: Option<[OwnedSemaphorePermit; 2]>,
     /// The output for a caller that waits only for the commit.
     pub(crate) at_commit: Option<O>,
 }
 
-impl<O> Promise<O> {
+impl<O> ProposalResponder<O> {
     /// Answers the caller, who may have dropped the future.
-    pub(crate) fn keep(self, result: Result<Committed<O>, ProposeError>) {
+    pub(crate) fn keep(self, result: Result<CommittedProposal<O>, ProposeError>) {
         drop(self.permits);
         let _ = self.answer.send(result);
     }
@@ -42,39 +42,39 @@ impl<O> Promise<O> {
 ///
 /// The owner bounds the number of proposals.
 #[derive(Debug)]
-pub struct Proposals<W> {
+pub struct PendingProposals<W> {
     /// An index may have proposals of several terms: an older leader's entry isn't lost before another entry is
     /// applied.
-    open: Ascending<(LogIndex, Term), Open<W>>,
+    open: SortedQueueMap<(LogIndex, Term), PendingProposal<W>>,
     applied_term: Term,
 }
 
 /// A caller and the answer.
-pub type Settled<W, O> = (W, Result<Committed<O>, ProposeError>);
+pub type SettledProposal<W, O> = (W, Result<CommittedProposal<O>, ProposeError>);
 
 #[derive(Debug)]
-struct Open<W> {
+struct PendingProposal<W> {
     waiter: W,
     position: Position,
     /// The tick at which the answer becomes `Unknown`; set when leadership is lost.
     deadline: Option<u64>,
 }
 
-impl<W> Proposals<W> {
+impl<W> PendingProposals<W> {
     /// An empty table.
     #[must_use]
     pub const fn new() -> Self {
-        Self { open: Ascending::new(), applied_term: Term(0) }
+        Self { open: SortedQueueMap::new(), applied_term: Term(0) }
     }
 
     /// The core put a proposal at `position`.
     pub fn accept(&mut self, position: Position, waiter: W) {
-        self.open.insert((position.index, position.term), Open { waiter, position, deadline: None });
+        self.open.insert((position.index, position.term), PendingProposal { waiter, position, deadline: None });
     }
 
     /// Entries were applied: returns the callers whose proposals are decided now.
     #[must_use = "whoever waits has to be answered"]
-    pub fn resolve<O>(&mut self, applied: Vec<(Position, O)>, leader: Option<NodeId>) -> Vec<Settled<W, O>> {
+    pub fn resolve<O>(&mut self, applied: Vec<(Position, O)>, leader: Option<NodeId>) -> Vec<SettledProposal<W, O>> {
         let mut settled = Vec::new();
         if self.open.len() == 0 {
             return settled;
@@ -89,8 +89,8 @@ impl<W> Proposals<W> {
         for (position, output) in applied {
             let open = self.open.remove((position.index, position.term));
             lose(self.overwrite(|index, _| index == position.index, position.index));
-            if let Some(Open { waiter, .. }) = open {
-                kept.push((waiter, Ok(Committed { position, output })));
+            if let Some(PendingProposal { waiter, .. }) = open {
+                kept.push((waiter, Ok(CommittedProposal { position, output })));
             }
         }
         // Terms never fall along a log: behind an applied entry no entry of an older term can ever be committed.
@@ -115,7 +115,7 @@ impl<W> Proposals<W> {
     /// Returns the callers whose deadline has come, with the answers.
     #[must_use = "whoever waits has to be answered"]
     pub fn expire(&mut self, now: u64) -> Vec<(W, ProposeError)> {
-        let due = |_, open: &Open<W>| open.deadline.is_some_and(|deadline| deadline <= now);
+        let due = |_, open: &PendingProposal<W>| open.deadline.is_some_and(|deadline| deadline <= now);
         let expired = self.open.extract((LogIndex(u64::MAX), Term(u64::MAX)), due).into_iter();
         expired.map(|open| (open.waiter, ProposeError::Unknown { reason: Unknown::LeadershipLost })).collect()
     }
@@ -142,21 +142,21 @@ impl<W> Proposals<W> {
     }
 }
 
-impl<O> Proposals<Promise<O>> {
+impl<O> PendingProposals<ProposalResponder<O>> {
     /// The entries up to `last` are committed: answers the callers that wait for no more than that.
     ///
     /// A proposal of an earlier term may have been overwritten, which only its apply tells.
     pub(crate) fn answer_committed(&mut self, last: Position) {
-        let is_due = |(_, term), open: &Open<Promise<O>>| term == last.term && open.waiter.at_commit.is_some();
-        for Open { mut waiter, position, .. } in self.open.extract((last.index, last.term), is_due) {
+        let is_due = |(_, term), open: &PendingProposal<ProposalResponder<O>>| term == last.term && open.waiter.at_commit.is_some();
+        for PendingProposal { mut waiter, position, .. } in self.open.extract((last.index, last.term), is_due) {
             if let Some(output) = waiter.at_commit.take() {
-                waiter.keep(Ok(Committed { position, output }));
+                waiter.keep(Ok(CommittedProposal { position, output }));
             }
         }
     }
 }
 
-impl<W> Default for Proposals<W> {
+impl<W> Default for PendingProposals<W> {
     fn default() -> Self {
         Self::new()
     }

@@ -50,10 +50,10 @@ pub struct RaftConfig {
 /// Why a [`RaftConfig`] can't be used. The text names the field to correct.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{0}")]
-pub struct RaftConfigError(Problem);
+pub struct RaftConfigError(ConfigProblem);
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-enum Problem {
+enum ConfigProblem {
     #[error("{0} must be a whole number of milliseconds from 1 ms to 24 hours, not {1:?}")]
     Duration(&'static str, Duration),
     #[error("election_timeout_min ({min:?}) must be more than twice the heartbeat_interval ({heartbeat:?})")]
@@ -154,7 +154,7 @@ impl RaftConfig {
         let mut config = DriverConfig::default();
         let (usual, finer) = (Options::default(), ticks(config.tick, tick));
         let core = self.core_config(tick, usual.commit_stall_ticks * finer);
-        config.replica.core = core.map_err(|error| RaftConfigError(Problem::Core(error)))?;
+        config.replica.core = core.map_err(|error| RaftConfigError(ConfigProblem::Core(error)))?;
         config.tick = tick;
 
         let election = self.election_timeout_max.max(Self::default().election_timeout_max);
@@ -191,7 +191,7 @@ impl RaftConfig {
         })
     }
 
-    fn check(&self) -> Result<(), Problem> {
+    fn check(&self) -> Result<(), ConfigProblem> {
         let (heartbeat, min, max) = (self.heartbeat_interval, self.election_timeout_min, self.election_timeout_max);
         for (field, time) in [
             ("heartbeat_interval", heartbeat),
@@ -200,25 +200,25 @@ impl RaftConfig {
             ("request_timeout", self.request_timeout),
         ] {
             if time.is_zero() || TIME_MAX < time || !time.as_nanos().is_multiple_of(MILLISECOND.as_nanos()) {
-                return Err(Problem::Duration(field, time));
+                return Err(ConfigProblem::Duration(field, time));
             }
         }
         if min <= heartbeat * 2 {
-            return Err(Problem::HeartbeatsTooRare { heartbeat, min });
+            return Err(ConfigProblem::HeartbeatsTooRare { heartbeat, min });
         }
         // Members with one fixed timeout can split every vote.
         if max <= min {
-            return Err(Problem::NoJitter { min, max });
+            return Err(ConfigProblem::NoJitter { min, max });
         }
         // A longer append fits no frame, and would never reach the follower.
         if !(1..=HEADS_MAX as u64).contains(&self.max_entries_per_append) {
-            return Err(Problem::AppendEntries(self.max_entries_per_append));
+            return Err(ConfigProblem::AppendEntries(self.max_entries_per_append));
         }
         if self.max_log_entries == 0 {
-            return Err(Problem::NoLogEntries);
+            return Err(ConfigProblem::NoLogEntries);
         }
         if self.max_log_bytes < LOG_BYTES_MIN {
-            return Err(Problem::LogBytes(self.max_log_bytes));
+            return Err(ConfigProblem::LogBytes(self.max_log_bytes));
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ use crate::effect::{RangeRead, RangeResult};
 
 /// Ranges that wait for entries of the log. At most one for each follower: the core orders appends one after the other.
 #[derive(Debug)]
-pub(crate) struct Ranges {
+pub(crate) struct PendingRanges {
     /// The log's compacted end, whose digest is in no entry any more.
     anchor: Anchor,
     /// Each range with the first entry of its read.
@@ -27,8 +27,8 @@ pub(crate) struct Ranges {
 
 /// The next step for a range.
 #[derive(Debug)]
-pub(crate) enum Plan {
-    Send(AppendRange, Filled),
+pub(crate) enum RangeStep {
+    Send(AppendRange, FilledAppend),
     Read {
         request: RangeRead,
         to: NodeId,
@@ -37,12 +37,12 @@ pub(crate) enum Plan {
         bytes_max: u64,
     },
     /// With the first entry that was read for the range.
-    Refuse(AppendRange, LogIndex, Unfilled),
+    Refuse(AppendRange, LogIndex, FillFailure),
 }
 
 /// A message exactly as the core meant.
 #[derive(Debug)]
-pub(crate) struct Filled {
+pub(crate) struct FilledAppend {
     pub(crate) message: AppendEntries,
     pub(crate) bodies: Vec<Bytes>,
     pub(crate) sent: AppendSent,
@@ -50,12 +50,12 @@ pub(crate) struct Filled {
 
 /// Why a range can't become a message.
 #[derive(Debug)]
-pub(crate) enum Unfilled {
+pub(crate) enum FillFailure {
     Unreadable(ReadError),
     Other(FillError),
 }
 
-impl Ranges {
+impl PendingRanges {
     pub(crate) const fn new(anchor: Anchor) -> Self {
         Self { anchor, reading: BTreeMap::new(), newest_read: RangeRead(0) }
     }
@@ -75,15 +75,15 @@ impl Ranges {
     }
 
     /// The core orders only entries that were handed out in a batch, so entries missing from `cache` are durable.
-    pub(crate) fn plan(&mut self, range: AppendRange, cache: &BodyCache, durable: LogIndex) -> Plan {
+    pub(crate) fn plan(&mut self, range: AppendRange, cache: &BodyCache, durable: LogIndex) -> RangeStep {
         let first = range.prev.index.next();
         let chain = self.prev_chain(&range, cache);
         let run =
             if range.last < first { Some(Iter::default()) } else { cache.run(first, range.last, range.bytes_max) };
         if let (Some(chain), Some(run)) = (chain, run) {
             return match fill(&range, chain, run.map(|entry| (entry.head.clone(), entry.body.clone()))) {
-                Ok(filled) => Plan::Send(range, filled),
-                Err(error) => Plan::Refuse(range, first, Unfilled::Other(error)),
+                Ok(filled) => RangeStep::Send(range, filled),
+                Err(error) => RangeStep::Refuse(range, first, FillFailure::Other(error)),
             };
         }
         // The digest at `prev` is in the entry there, so the read includes that entry.
@@ -93,7 +93,7 @@ impl Ranges {
         let bytes_max = range.bytes_max.saturating_add(entries.saturating_mul(ENTRY_OVERHEAD_BYTES));
         let to = range.to;
         self.reading.insert(request, (range, first));
-        Plan::Read { request, to, first, last, bytes_max }
+        RangeStep::Read { request, to, first, last, bytes_max }
     }
 
     /// Entries were read, or couldn't be. `None` for a read that no range waits for any more.
@@ -103,11 +103,11 @@ impl Ranges {
         result: RangeResult,
         cache: &BodyCache,
         durable: LogIndex,
-    ) -> Option<Plan> {
+    ) -> Option<RangeStep> {
         let (mut range, first) = self.reading.remove(&request)?;
         let mut entries = match result {
             Ok(entries) => entries,
-            Err(error) => return Some(Plan::Refuse(range, first, Unfilled::Unreadable(error))),
+            Err(error) => return Some(RangeStep::Refuse(range, first, FillFailure::Unreadable(error))),
         };
         let chain = match self.prev_chain(&range, cache) {
             Some(chain) => {
@@ -117,7 +117,7 @@ impl Ranges {
             None if entries.first().is_some_and(|entry| entry.head.position == range.prev) => {
                 entries.remove(0).head.chain
             }
-            None => return Some(Plan::Refuse(range, first, Unfilled::Other(FillError::Empty))),
+            None => return Some(RangeStep::Refuse(range, first, FillFailure::Other(FillError::Empty))),
         };
         let mut bytes = 0_u64;
         let fitting = entries.iter().take_while(|entry| {
@@ -131,8 +131,8 @@ impl Ranges {
             return Some(self.plan(range, cache, durable));
         }
         Some(match fill(&range, chain, entries.into_iter().map(|entry| (entry.head, entry.body))) {
-            Ok(filled) => Plan::Send(range, filled),
-            Err(error) => Plan::Refuse(range, first, Unfilled::Other(error)),
+            Ok(filled) => RangeStep::Send(range, filled),
+            Err(error) => RangeStep::Refuse(range, first, FillFailure::Other(error)),
         })
     }
 
@@ -161,8 +161,8 @@ fn fill(
     range: &AppendRange,
     chain: ChainDigest,
     entries: impl Iterator<Item = (EntryHead, Bytes)>,
-) -> Result<Filled, FillError> {
+) -> Result<FilledAppend, FillError> {
     let (heads, bodies) = entries.unzip();
     let (message, sent) = range.fill(chain, heads)?;
-    Ok(Filled { message, bodies, sent })
+    Ok(FilledAppend { message, bodies, sent })
 }

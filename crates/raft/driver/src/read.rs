@@ -5,7 +5,7 @@ use thiserror::Error;
 
 /// The state of a follower that asks for a read index, taken after the read began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Following {
+pub struct FollowerReadState {
     /// The follower.
     pub node: NodeId,
     /// The follower's term, not older than any vote that the follower has sent.

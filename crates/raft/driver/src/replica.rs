@@ -16,37 +16,37 @@ mod sending;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::vec::Drain;
 
-use blockraft_core::ready::Outgoing;
+use blockraft_core::ready::OutgoingMessage;
 use blockraft_core::{
-    BodyHead, ChangeTicket, Input, ProposalTicket, Raft, Ready, RestoreError, Restored, Sealed, Transit,
+    BodyHead, ChangeTicket, Input, ProposalTicket, Raft, Ready, RestoreError, RestoredState, SealedMessage, TransitProgress,
 };
 use blockraft_log::Anchor;
 use blockraft_types::message::AppendEntries;
 use blockraft_types::{BodyDigest, Entry, GroupId, LogIndex, Message, NodeId, PersistReceipt, Position, Role, Term};
 use bytes::Bytes;
 
-use crate::ascending::Ascending;
+use crate::ascending::SortedQueueMap;
 use crate::backlog::Backlog;
 use crate::body_cache::BodyCache;
 use crate::compaction::Compaction;
-use crate::condition::Reports;
+use crate::condition::ConditionReports;
 use crate::config::ReplicaOptions;
 use crate::damage::Damage;
 use crate::effect::{Alarm, Effect};
 use crate::event::Event;
 use crate::gate::{AppendGate, GateChanges, HeldChange, LogEvent};
 use crate::handover::Handover;
-use crate::held::{Arrival, HeldAppend, HeldAppends};
-use crate::inquiry::Inquiry;
-use crate::persists::Persists;
-use crate::preference::Preference;
+use crate::held::{AppendAction, HeldAppend, HeldAppends};
+use crate::inquiry::LogVerification;
+use crate::persists::InFlightPersists;
+use crate::preference::LeaderPreference;
 use crate::proposal::NotProposed;
-use crate::ranges::Ranges;
-use crate::read::Following;
+use crate::ranges::PendingRanges;
+use crate::read::FollowerReadState;
 use crate::retention::Retention;
 use crate::status::{DriverStatus, RoleStatus};
 use crate::stuck::StuckFollowers;
-use crate::writes::Writes;
+use crate::writes::LogWrites;
 
 /// A member of a group as a pure machine around the core.
 ///
@@ -63,30 +63,30 @@ pub struct Replica<G: AppendGate> {
     group: GroupId,
     cache: BodyCache,
     held: HeldAppends,
-    ranges: Ranges,
+    ranges: PendingRanges,
     damage: Damage,
     /// The last applied entry at the start, whose digest the core may lack.
     first_applied: Option<Anchor>,
     compaction: Compaction,
     retention: Retention,
     stuck: StuckFollowers,
-    inquiry: Inquiry,
+    inquiry: LogVerification,
     handover: Handover,
-    preference: Preference,
+    preference: LeaderPreference,
     /// The term for which an operator has chosen this member as the leader.
     chosen_term: Option<Term>,
-    reports: Reports,
+    reports: ConditionReports,
     backpressure: Backpressure,
     /// Proposals that wait for the gate.
     waiting: BTreeMap<ProposalTicket, Proposal>,
     /// Proposals that the core has not answered yet.
-    entering: Ascending<ProposalTicket, Body>,
+    entering: SortedQueueMap<ProposalTicket, ProposalBody>,
     /// Bodies of accepted proposals; their heads come with a later batch.
-    accepted: Ascending<LogIndex, Body>,
+    accepted: SortedQueueMap<LogIndex, ProposalBody>,
     /// Replies that wait for a batch, in the order of the batches.
-    sealed: VecDeque<Sealed>,
-    persists: Persists,
-    writes: Writes,
+    sealed: VecDeque<SealedMessage>,
+    persists: InFlightPersists,
+    writes: LogWrites,
     /// The last entry of the present log that was handed out in a batch, or was in the log at the start.
     handed: LogIndex,
     durable: LogIndex,
@@ -120,7 +120,7 @@ struct Backpressure {
 }
 
 #[derive(Debug)]
-struct Body {
+struct ProposalBody {
     ticket: ProposalTicket,
     digest: BodyDigest,
     bytes: Bytes,
@@ -134,7 +134,7 @@ impl<G: AppendGate> Replica<G> {
     /// # Errors
     ///
     /// When the parts of `restored` contradict each other.
-    pub fn new(options: ReplicaOptions, seed: u64, restored: Restored, gate: G) -> Result<Self, RestoreError> {
+    pub fn new(options: ReplicaOptions, seed: u64, restored: RestoredState, gate: G) -> Result<Self, RestoreError> {
         let anchor = Anchor { position: restored.anchor.position, chain: restored.anchor.chain };
         let (group, last) = (restored.group, restored.last.position.index);
         let role = RoleStatus { role: Role::Follower, term: restored.hard_state.term, leader: None };
@@ -151,23 +151,23 @@ impl<G: AppendGate> Replica<G> {
             group,
             cache: BodyCache::new(options.recent_bytes_max, options.recent_entries_max),
             held: HeldAppends::new(options.held_bytes_max),
-            ranges: Ranges::new(anchor),
+            ranges: PendingRanges::new(anchor),
             damage: Damage::default(),
             first_applied: None,
             compaction,
             stuck: StuckFollowers::default(),
-            inquiry: Inquiry::default(),
+            inquiry: LogVerification::default(),
             handover: Handover::default(),
-            preference: Preference::default(),
+            preference: LeaderPreference::default(),
             chosen_term: None,
-            reports: Reports::new(TOLERANCE_TICKS),
+            reports: ConditionReports::new(TOLERANCE_TICKS),
             backpressure: Backpressure::default(),
             waiting: BTreeMap::new(),
-            entering: Ascending::new(),
-            accepted: Ascending::new(),
+            entering: SortedQueueMap::new(),
+            accepted: SortedQueueMap::new(),
             sealed: VecDeque::new(),
-            persists: Persists::default(),
-            writes: Writes::default(),
+            persists: InFlightPersists::default(),
+            writes: LogWrites::default(),
             handed: last,
             durable: last,
             backlog: Backlog::new(applied, options.apply_bytes_max),
@@ -216,7 +216,7 @@ impl<G: AppendGate> Replica<G> {
         self.raft.set_voters(ticket, voters, based_on);
     }
 
-    pub(crate) fn in_transit(&mut self, peer: NodeId, term: Term, transit: Transit) {
+    pub(crate) fn in_transit(&mut self, peer: NodeId, term: Term, transit: TransitProgress) {
         self.raft.in_transit(peer, term, transit);
     }
 
@@ -268,7 +268,7 @@ impl<G: AppendGate> Replica<G> {
     /// `None` also if the follower hasn't applied the index. The round of [`Event::Read`] then reports the commit to the
     /// follower, which would otherwise wait for that news.
     #[must_use]
-    pub fn read_index_with(&self, following: Following) -> Option<LogIndex> {
+    pub fn read_index_with(&self, following: FollowerReadState) -> Option<LogIndex> {
         self.raft.read_index_with(following.node, following.term).filter(|index| *index <= following.applied)
     }
 
@@ -307,16 +307,16 @@ impl<G: AppendGate> Replica<G> {
     fn receive_append(&mut self, from: NodeId, append: AppendEntries, bodies: Vec<Bytes>) {
         let bytes = bodies.iter().map(|body| body.len() as u64).sum();
         let arrival = if append.heads.is_empty() && self.held.front().is_none() || append.term < self.role.term {
-            Arrival::Bare
+            AppendAction::Bare
         } else {
             self.held.judge(from, &append, bytes)
         };
         match arrival {
-            Arrival::Enter => {}
-            Arrival::Replace => self.drop_held(),
-            Arrival::Queue => {}
-            Arrival::Bare => return self.enter(from, AppendEntries { heads: Vec::new(), ..append }, Vec::new()),
-            Arrival::Drop => return self.held.count_dropped(),
+            AppendAction::Enter => {}
+            AppendAction::Replace => self.drop_held(),
+            AppendAction::Queue => {}
+            AppendAction::Bare => return self.enter(from, AppendEntries { heads: Vec::new(), ..append }, Vec::new()),
+            AppendAction::Drop => return self.held.count_dropped(),
         }
         let append = match HeldAppend::verified(append, bodies) {
             Ok(append) => append,
@@ -324,7 +324,7 @@ impl<G: AppendGate> Replica<G> {
                 return self.effects.push(Effect::Alarm(Alarm::ForeignBody { from, position: foreign.position }));
             }
         };
-        if arrival == Arrival::Queue {
+        if arrival == AppendAction::Queue {
             self.gate.observe(LogEvent::Held { entries: &append.entries });
             return self.held.push(from, append);
         }
@@ -402,7 +402,7 @@ impl<G: AppendGate> Replica<G> {
     /// Keeps the bodies of entries appended by the core.
     fn keep(&mut self, entries: Drain<'_, Entry>) {
         let Some(first) = entries.as_slice().first().map(|entry| entry.head.position.index) else { return };
-        for Body { ticket, .. } in self.accepted.drain_from(first) {
+        for ProposalBody { ticket, .. } in self.accepted.drain_from(first) {
             self.gate.observe(LogEvent::ProposalRefused { ticket });
         }
         for entry in entries {
@@ -491,7 +491,7 @@ impl<G: AppendGate> Replica<G> {
             recovered,
             alarms,
         } = ready;
-        // The new term precedes the batch that a vote waits for: see `Following`.
+        // The new term precedes the batch that a vote waits for: see `FollowerReadState`.
         if let Some(state) = state.take() {
             self.change_role(RoleStatus { role: state.role, term: state.term, leader: state.leader });
         }
@@ -523,7 +523,7 @@ impl<G: AppendGate> Replica<G> {
         if let Some(persist) = persist.take() {
             self.persist(persist);
         }
-        for Outgoing { to, message } in messages.drain(..) {
+        for OutgoingMessage { to, message } in messages.drain(..) {
             self.effects.push(Effect::Send { to, message, bodies: Vec::new() });
         }
         for range in appends.drain(..) {

@@ -1,13 +1,13 @@
 //! Restores a member from the state on disk.
 
-use blockraft_core::{LogPoint, RestoreError, Restored};
+use blockraft_core::{LogPoint, RestoreError, RestoredState};
 use blockraft_log::{Anchor, LoadError, LogReader, LogState, LogStore, ReadError, ResetError};
 use blockraft_types::{EntryHead, GroupId, HardState, LogIndex, Membership, NodeId, Position};
 use thiserror::Error;
 
 /// The state from which a member starts.
 #[derive(Debug)]
-pub struct Remains<'a> {
+pub struct PersistedState<'a> {
     /// The member.
     pub node: NodeId,
     /// The member's group.
@@ -82,7 +82,7 @@ pub enum RestoreFailure {
 
 /// The result of [`reconcile`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reconciled {
+pub enum ReconciledState {
     /// The log and the state machine match, or [`restore`] will report why not.
     AsFound,
     /// The log was reset to the state machine's position.
@@ -132,12 +132,12 @@ pub enum ReconcileError {
 /// # Errors
 ///
 /// See [`ReconcileError`].
-pub fn reconcile(store: &mut dyn LogStore, group: GroupId, applied: Anchor) -> Result<Reconciled, ReconcileError> {
+pub fn reconcile(store: &mut dyn LogStore, group: GroupId, applied: Anchor) -> Result<ReconciledState, ReconcileError> {
     let state = store.load(group).map_err(|source| ReconcileError::Load { group, source })?;
-    let Some(state) = state else { return Ok(Reconciled::AsFound) };
+    let Some(state) = state else { return Ok(ReconciledState::AsFound) };
     let (index, anchor) = (applied.position.index, state.anchor.position.index);
     if index <= anchor {
-        return Ok(Reconciled::AsFound);
+        return Ok(ReconciledState::AsFound);
     }
     if index <= state.last.position.index {
         let found = store.reader().entries(group, index, index, u64::MAX);
@@ -146,11 +146,11 @@ pub fn reconcile(store: &mut dyn LogStore, group: GroupId, applied: Anchor) -> R
             .first()
             .is_some_and(|entry| entry.head.position == applied.position && entry.head.chain == applied.chain)
         {
-            return Ok(Reconciled::AsFound);
+            return Ok(ReconciledState::AsFound);
         }
     }
     store.reset(group, applied).map_err(|source| ReconcileError::Reset { group, source })?;
-    Ok(Reconciled::Reset)
+    Ok(ReconciledState::Reset)
 }
 
 /// Reads the state that a member needs to continue, and checks that the log and the state machine belong together.
@@ -160,8 +160,8 @@ pub fn reconcile(store: &mut dyn LogStore, group: GroupId, applied: Anchor) -> R
 /// # Errors
 ///
 /// See [`RestoreFailure`].
-pub fn restore(remains: Remains<'_>) -> Result<Restored, RestoreFailure> {
-    let Remains { node, group, log, applied, membership, membership_index, reader } = remains;
+pub fn restore(remains: PersistedState<'_>) -> Result<RestoredState, RestoreFailure> {
+    let PersistedState { node, group, log, applied, membership, membership_index, reader } = remains;
     let (position, anchor, last) = (applied.position, log.anchor, log.last);
     if position.index < anchor.position.index {
         return Err(RestoreFailure::Gap { applied: position, anchor: anchor.position });
@@ -169,7 +169,7 @@ pub fn restore(remains: Remains<'_>) -> Result<Restored, RestoreFailure> {
     if last.position.index < position.index {
         return Err(RestoreFailure::AppliedBeyondLog { applied: position, last: last.position });
     }
-    let source = Source { group, reader };
+    let source = LogSource { group, reader };
     let here = if position.index == anchor.position.index { anchor } else { source.point(position.index)? };
     if here != applied {
         return Err(RestoreFailure::Conflict { applied: position });
@@ -188,7 +188,7 @@ pub fn restore(remains: Remains<'_>) -> Result<Restored, RestoreFailure> {
     } else {
         log.hard_state
     };
-    Ok(Restored {
+    Ok(RestoredState {
         id: node,
         group,
         hard_state,
@@ -204,12 +204,12 @@ pub fn restore(remains: Remains<'_>) -> Result<Restored, RestoreFailure> {
     })
 }
 
-struct Source<'a> {
+struct LogSource<'a> {
     group: GroupId,
     reader: &'a dyn LogReader,
 }
 
-impl Source<'_> {
+impl LogSource<'_> {
     fn point(&self, index: LogIndex) -> Result<Anchor, RestoreFailure> {
         let heads = self.heads(index, index)?;
         let head = heads.first().ok_or_else(|| self.missing(index))?;

@@ -18,7 +18,7 @@
 //! - The node led in the last term, and lacks only entries that some other member lacked too: the mark of a leader
 //!   stands still while a member is offline.
 //! - A copy passes the check beside the running node, and falls behind only afterwards: each peer is asked once.
-//!   The peers refuse such a copy instead (`HeardStarts` of `blockraft-peers`).
+//!   The peers refuse such a copy instead (`CloneDetector` of `blockraft-peers`).
 //! - A machine went back in time with its memory, as virtual machines do: the node doesn't start anew, and asks nobody.
 
 use std::collections::BTreeSet;

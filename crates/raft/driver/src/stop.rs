@@ -5,7 +5,7 @@ use std::sync::Arc;
 use blockraft_log::{CompactError, PersistError, ReadError, ResetError};
 use thiserror::Error;
 
-use crate::contradiction::Contradiction;
+use crate::contradiction::LogContradiction;
 use crate::state_machine::{ApplyError, FlushError, InstallError};
 
 /// Why a driver stopped.
@@ -72,7 +72,7 @@ pub enum StopReason {
     LogContradicted {
         /// The position, and the result of checking the local log.
         #[source]
-        source: Contradiction,
+        source: LogContradiction,
     },
     /// The gate can't keep the payloads of entries any more; see
     /// [`DriverHandle::fail_gate`](crate::DriverHandle::fail_gate).

@@ -10,23 +10,23 @@ use blockraft_log::{Anchor, Batch};
 use crate::effect::Effect;
 
 #[derive(Debug, Default)]
-pub(crate) struct Writes {
+pub(crate) struct LogWrites {
     /// Empty unless the first write is a reset whose installation is under way.
-    waiting: VecDeque<Write>,
+    waiting: VecDeque<LogWrite>,
 }
 
 #[derive(Debug)]
-enum Write {
+enum LogWrite {
     Reset(Anchor),
     Batch(Batch),
 }
 
-impl Writes {
+impl LogWrites {
     /// Queues a batch, behind the reset if one is given, and emits the effects that are possible now.
     pub(crate) fn push(&mut self, reset: Option<Anchor>, batch: Batch, effects: &mut Vec<Effect>) {
         let is_idle = self.waiting.is_empty();
-        self.waiting.extend(reset.map(Write::Reset));
-        self.waiting.push_back(Write::Batch(batch));
+        self.waiting.extend(reset.map(LogWrite::Reset));
+        self.waiting.push_back(LogWrite::Batch(batch));
         if is_idle {
             self.pump(effects);
         }
@@ -34,7 +34,7 @@ impl Writes {
 
     /// The state machine has the snapshot at `anchor`, durably.
     pub(crate) fn installed(&mut self, anchor: Anchor, effects: &mut Vec<Effect>) {
-        let is_next = |write: &mut Write| matches!(write, Write::Reset(awaited) if *awaited == anchor);
+        let is_next = |write: &mut LogWrite| matches!(write, LogWrite::Reset(awaited) if *awaited == anchor);
         if self.waiting.pop_front_if(is_next).is_some() {
             effects.push(Effect::Reset { anchor });
             self.pump(effects);
@@ -48,9 +48,9 @@ impl Writes {
     fn pump(&mut self, effects: &mut Vec<Effect>) {
         while let Some(write) = self.waiting.pop_front() {
             match write {
-                Write::Batch(batch) => effects.push(Effect::Persist(batch)),
-                Write::Reset(anchor) => {
-                    self.waiting.push_front(Write::Reset(anchor));
+                LogWrite::Batch(batch) => effects.push(Effect::Persist(batch)),
+                LogWrite::Reset(anchor) => {
+                    self.waiting.push_front(LogWrite::Reset(anchor));
                     return effects.push(Effect::Install { anchor });
                 }
             }

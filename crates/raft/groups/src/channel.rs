@@ -14,19 +14,19 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use crate::message::{ChannelId, Message, PREFIX_BYTES_MAX};
-use crate::window::Window;
+use crate::message::{ChannelId, HostMessage, PREFIX_BYTES_MAX};
+use crate::window::SendWindow;
 
 /// The sending side of a channel.
 #[derive(Debug)]
-pub(crate) struct Sender {
+pub(crate) struct ChannelSender {
     pub(crate) channel: ChannelId,
-    pub(crate) window: Arc<Window>,
-    transfers: Mutex<Transfers>,
+    pub(crate) window: Arc<SendWindow>,
+    transfers: Mutex<PendingTransfers>,
 }
 
 #[derive(Debug, Default)]
-struct Transfers {
+struct PendingTransfers {
     newest: u64,
     /// The callers that wait to hear whether the peer has taken their transfer.
     waiting: BTreeMap<u64, oneshot::Sender<bool>>,
@@ -34,10 +34,10 @@ struct Transfers {
 
 /// The receiving side of a channel. Dropping it closes the channel.
 #[derive(Debug)]
-pub(crate) struct Receiver {
+pub(crate) struct ChannelReceiver {
     /// The sending task owns the connection.
-    connection: Weak<Connection<Arc<Sender>>>,
-    pub(crate) sender: Arc<Sender>,
+    connection: Weak<Connection<Arc<ChannelSender>>>,
+    pub(crate) sender: Arc<ChannelSender>,
     budget: BulkBudget,
     /// The number and the first pieces of a frame.
     arriving: Option<(u32, Vec<u8>)>,
@@ -45,8 +45,8 @@ pub(crate) struct Receiver {
     long_header: Option<(u64, Bytes)>,
 }
 
-impl Sender {
-    pub(crate) fn new(channel: ChannelId, window: Arc<Window>) -> Self {
+impl ChannelSender {
+    pub(crate) fn new(channel: ChannelId, window: Arc<SendWindow>) -> Self {
         Self { channel, window, transfers: Mutex::default() }
     }
 
@@ -64,14 +64,14 @@ impl Sender {
             () = connection.ended() => {}
             () = sending => {}
         }
-        self.window.tell(&Message::Close { channel: self.channel });
+        self.window.tell(&HostMessage::Close { channel: self.channel });
     }
 
     async fn send_frame(&self, number: u32, frame: &[u8]) {
         let length = frame.len() as u32;
         let pieces = frame.chunks(PIECE_BYTES_MAX).chain(frame.is_empty().then_some(frame));
         for (offset, piece) in (0..).step_by(PIECE_BYTES_MAX).zip(pieces) {
-            let message = Message::Piece { channel: self.channel, frame: number, offset, length };
+            let message = HostMessage::Piece { channel: self.channel, frame: number, offset, length };
             self.window.send(message.encode(piece)).await;
         }
     }
@@ -81,9 +81,9 @@ impl Sender {
         let channel = self.channel;
         let (number, result) = self.transfers.lock().begin();
         let has_long_header = BULK_HEADER_BYTES_MAX < PREFIX_BYTES_MAX + header.len();
-        let message = Message::Transfer { channel, number, has_long_header };
+        let message = HostMessage::Transfer { channel, number, has_long_header };
         let header = if has_long_header {
-            self.send_to_host(peer, Message::LongHeader { channel, number }.encode(&[]), header).await?;
+            self.send_to_host(peer, HostMessage::LongHeader { channel, number }.encode(&[]), header).await?;
             message.encode(&[])
         } else {
             message.encode(&header)
@@ -110,7 +110,7 @@ impl Sender {
     }
 }
 
-impl Transfers {
+impl PendingTransfers {
     fn begin(&mut self) -> (u64, oneshot::Receiver<bool>) {
         let (caller, result) = oneshot::channel();
         self.newest += 1;
@@ -120,9 +120,9 @@ impl Transfers {
     }
 }
 
-impl Receiver {
+impl ChannelReceiver {
     /// Also starts the task that sends the frames of `connection`.
-    pub(crate) fn start(connection: Connection<Arc<Sender>>, sender: Arc<Sender>, budget: BulkBudget) -> Self {
+    pub(crate) fn start(connection: Connection<Arc<ChannelSender>>, sender: Arc<ChannelSender>, budget: BulkBudget) -> Self {
         let connection = Arc::new(connection);
         tokio::spawn(Arc::clone(&sender).send_frames(Arc::clone(&connection)));
         Self { connection: Arc::downgrade(&connection), sender, budget, arriving: None, long_header: None }
@@ -171,7 +171,7 @@ impl Receiver {
     }
 }
 
-impl Drop for Receiver {
+impl Drop for ChannelReceiver {
     fn drop(&mut self) {
         self.connection.upgrade().inspect(|connection| connection.close());
     }

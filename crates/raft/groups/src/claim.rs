@@ -20,12 +20,12 @@ pub(crate) struct SharedHost {
 
 /// The exclusive right to run, create or delete a group on a host.
 #[derive(Debug)]
-pub(crate) struct Claim {
+pub(crate) struct GroupClaim {
     pub(crate) host: Arc<SharedHost>,
     pub(crate) group: String,
 }
 
-impl Claim {
+impl GroupClaim {
     /// `None` while the group has another claim.
     pub(crate) fn take(host: &Arc<SharedHost>, group: &str) -> Option<Self> {
         let is_free = host.claimed.lock().insert(group.to_owned());
@@ -33,7 +33,7 @@ impl Claim {
     }
 }
 
-impl Drop for Claim {
+impl Drop for GroupClaim {
     fn drop(&mut self) {
         self.host.claimed.lock().remove(&self.group);
     }

@@ -10,7 +10,7 @@ use blockraft_transport::{Binding, Transport, TransportOpener};
 use blockraft_types::NodeId;
 use tracing::{Instrument, error_span};
 
-use crate::claim::Claim;
+use crate::claim::GroupClaim;
 use crate::member::MemberTransport;
 
 /// The place of a member on a [`Host`](crate::Host): its directory and its transport. It serves for one start.
@@ -19,7 +19,7 @@ use crate::member::MemberTransport;
 #[derive(Debug)]
 #[must_use]
 pub struct Group {
-    pub(crate) claim: Claim,
+    pub(crate) claim: GroupClaim,
     pub(crate) member: NodeId,
     pub(crate) directory: PathBuf,
     pub(crate) has_metrics: bool,

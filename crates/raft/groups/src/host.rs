@@ -12,12 +12,12 @@ use tokio::task::spawn_blocking;
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
-use crate::claim::{Claim, SharedHost};
+use crate::claim::{GroupClaim, SharedHost};
 use crate::error::Error;
 use crate::group::Group;
 use crate::registry::{Registry, check_name};
 use crate::router::Router;
-use crate::state::State;
+use crate::state::HostState;
 
 /// The id of a host, above 0. It is unrelated to the ids of the members that the host runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -66,7 +66,7 @@ impl Host {
     ) -> Result<Self, Error> {
         let own = Peer { node: NodeId(id.0), incarnation: HOST_INCARNATION, boot };
         let opened = transport.open(Binding::new(own, address.clone(), Arc::new(HostPolicy::default()))).await;
-        let state = State { own_address: address.to_string(), newest_channel: boot.0, ..State::default() };
+        let state = HostState { own_address: address.to_string(), newest_channel: boot.0, ..HostState::default() };
         let router = Arc::new(Router { transport: opened.map_err(Error::Transport)?, state: Mutex::new(state) });
         let stop = CancellationToken::new();
         let shared = SharedHost {
@@ -167,10 +167,10 @@ impl Host {
     async fn with_claim<T: Send + 'static>(
         &self,
         name: &str,
-        work: impl FnOnce(Claim) -> Result<T, Error> + Send + 'static,
+        work: impl FnOnce(GroupClaim) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Error> {
         check_name(name)?;
-        let claim = Claim::take(&self.shared, name).ok_or_else(|| Error::InUse { group: name.to_owned() })?;
+        let claim = GroupClaim::take(&self.shared, name).ok_or_else(|| Error::InUse { group: name.to_owned() })?;
         if self.has_threads { on_thread(|| work(claim)).await } else { work(claim) }
     }
 }

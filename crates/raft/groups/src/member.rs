@@ -14,25 +14,25 @@ use blockraft_types::NodeId;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::channel::Sender;
-use crate::claim::Claim;
+use crate::channel::ChannelSender;
+use crate::claim::GroupClaim;
 use crate::router::Router;
-use crate::state::{Dial, Member, Queues, State};
+use crate::state::{DialState, HostedMember, MemberQueues, HostState};
 
 #[derive(Debug)]
 pub(crate) struct MemberTransport {
     router: Arc<Router>,
-    queues: Arc<Queues>,
+    queues: Arc<MemberQueues>,
     /// `None` once closed. Another member of the group may then run on this host.
-    claim: Mutex<Option<Claim>>,
+    claim: Mutex<Option<GroupClaim>>,
 }
 
 impl MemberTransport {
-    pub(crate) fn open(claim: Claim, binding: &Binding) -> io::Result<Self> {
+    pub(crate) fn open(claim: GroupClaim, binding: &Binding) -> io::Result<Self> {
         let own = binding.peer();
         let connections = Connections::new(own.node, ConnectionLimits::default());
-        let queues = Arc::new(Queues { connections, bulks: BulkInbox::new(UNREAD_BULK_BYTES_MAX) });
-        let member = Member { own, policy: binding.policy(), queues: Arc::clone(&queues), dials: [].into() };
+        let queues = Arc::new(MemberQueues { connections, bulks: BulkInbox::new(UNREAD_BULK_BYTES_MAX) });
+        let member = HostedMember { own, policy: binding.policy(), queues: Arc::clone(&queues), dials: [].into() };
         let router = Arc::clone(&claim.host.router);
         let mut state = router.state.lock();
         if state.is_closed {
@@ -44,7 +44,7 @@ impl MemberTransport {
     }
 
     /// Calls `change` with the host's state and the group's name, unless this transport is closed.
-    fn with_state<T>(&self, change: impl FnOnce(&mut State, &str) -> Option<T>) -> Option<T> {
+    fn with_state<T>(&self, change: impl FnOnce(&mut HostState, &str) -> Option<T>) -> Option<T> {
         let claim = self.claim.lock();
         change(&mut self.router.state.lock(), &claim.as_ref()?.group)
     }
@@ -63,7 +63,7 @@ impl Transport for MemberTransport {
     }
 
     async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
-        let send = |sender: Arc<Sender>, transfer| async move { sender.send_transfer(to, transfer).await };
+        let send = |sender: Arc<ChannelSender>, transfer| async move { sender.send_transfer(to, transfer).await };
         self.queues.connections.carry_bulk(to, transfer, send).await
     }
 
@@ -81,7 +81,7 @@ impl Transport for MemberTransport {
             self.queues.connections.set_address(node, address.clone());
             let Some(address) = address else { return member.dials.remove(&node).map(drop) };
             if member.dials.get(&node).is_none_or(|dial| dial.address != address) {
-                member.dials.insert(node, Dial { address, pending: None, failure: None });
+                member.dials.insert(node, DialState { address, pending: None, failure: None });
                 state.dial(Some(group));
             }
             Some(())
@@ -90,7 +90,7 @@ impl Transport for MemberTransport {
 
     fn peers(&self) -> Vec<PeerStatus> {
         let hosts = self.router.transport.peers();
-        let path = |sender: Arc<Sender>| hosts.iter().find(|host| host.node == sender.window.host)?.path;
+        let path = |sender: Arc<ChannelSender>| hosts.iter().find(|host| host.node == sender.window.host)?.path;
         let peers = self.queues.connections.peers().into_iter();
         peers.map(|(status, sender)| PeerStatus { path: sender.and_then(path), ..status }).collect()
     }
@@ -113,7 +113,7 @@ impl Transport for MemberTransport {
     /// Knows the members that have a channel to this one.
     async fn probe(&self, address: &PeerAddress) -> Probe {
         let host = self.router.state.lock().hosts.get(address).copied();
-        let leads_there = |sender: &Option<Arc<Sender>>| sender.as_ref().is_some_and(|to| Some(to.window.host) == host);
+        let leads_there = |sender: &Option<Arc<ChannelSender>>| sender.as_ref().is_some_and(|to| Some(to.window.host) == host);
         let found = self.queues.connections.peers().into_iter().find(|(_, sender)| leads_there(sender));
         match found.and_then(|(status, _)| status.connected) {
             Some(Peer { node, incarnation, .. }) => Probe::Reached { node, incarnation },

@@ -1,6 +1,6 @@
 //! The messages between hosts.
 //!
-//! A control frame, or the header of a transfer, is a [`Message`] in postcard's encoding, followed by raw bytes. A host
+//! A control frame, or the header of a transfer, is a [`HostMessage`] in postcard's encoding, followed by raw bytes. A host
 //! ignores unknown messages, so a later release can add variants at the end.
 
 use blockraft_transport::{IdentityRefusal, Peer};
@@ -17,9 +17,9 @@ pub(crate) struct ChannelId(#[serde(with = "postcard::fixint::le")] pub(crate) u
 /// - A `Transfer` uses the bulk lane, and is followed by the group's header. If that doesn't fit, it is the body of a
 ///   `LongHeader`, which is sent before.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Message {
+pub(crate) enum HostMessage {
     Dial(DialRequest),
-    Reply { channel: ChannelId, group: String, verdict: Verdict },
+    Reply { channel: ChannelId, group: String, verdict: DialVerdict },
     Close { channel: ChannelId },
     Piece { channel: ChannelId, frame: u32, offset: u32, length: u32 },
     Mark { sent: u64, micros: u64 },
@@ -37,7 +37,7 @@ pub(crate) enum Message {
 pub(crate) struct DialRequest {
     pub(crate) channel: ChannelId,
     pub(crate) group: String,
-    pub(crate) from: Identity,
+    pub(crate) from: PeerIdentity,
     pub(crate) to: NodeId,
     pub(crate) from_address: String,
     pub(crate) to_address: String,
@@ -45,19 +45,19 @@ pub(crate) struct DialRequest {
 
 /// The response to a dial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Verdict {
-    Accepted(Identity),
+pub(crate) enum DialVerdict {
+    Accepted(PeerIdentity),
     /// No member of the group runs on the host.
     NotRunning,
     /// The host runs this other member of the group.
     OtherMember(NodeId),
-    Refused(Identity, #[serde(with = "RefusalFormat")] IdentityRefusal),
+    Refused(PeerIdentity, #[serde(with = "RefusalFormat")] IdentityRefusal),
     /// The host doesn't know the dialling host, or they disagree about the address of one of them.
     OtherAddress,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Identity(#[serde(with = "PeerFormat")] pub(crate) Peer);
+pub(crate) struct PeerIdentity(#[serde(with = "PeerFormat")] pub(crate) Peer);
 
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "Peer")]
@@ -75,7 +75,7 @@ enum RefusalFormat {
     Superseded,
 }
 
-impl Message {
+impl HostMessage {
     pub(crate) fn encode(&self, rest: &[u8]) -> Bytes {
         let mut bytes = Vec::with_capacity(PREFIX_BYTES_MAX + rest.len());
         postcard::to_extend(self, &mut bytes).expect("a message has only plain fields");

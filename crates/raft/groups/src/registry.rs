@@ -24,14 +24,14 @@ use crate::error::Error;
 #[derive(Debug)]
 pub(crate) struct Registry {
     root: PathBuf,
-    records: Mutex<BTreeMap<String, Record>>,
+    records: Mutex<BTreeMap<String, GroupRecord>>,
     _lock: File,
     _data: DataPath,
 }
 
 /// What a host knows about one group.
 #[derive(Clone, Copy, Debug, Default)]
-struct Record {
+struct GroupRecord {
     stored: Option<NodeId>,
     deleted: Option<NodeId>,
 }
@@ -52,7 +52,7 @@ impl Registry {
         })?;
         // A killed process may have left a rename that a power cut would still undo.
         sync_with_ancestors(&root)?;
-        let mut records = BTreeMap::<String, Record>::new();
+        let mut records = BTreeMap::<String, GroupRecord>::new();
         let paths = fs::read_dir(&root)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
         let mut found =
             Vec::from_iter(paths.iter().filter_map(|path| Some((parse(path.file_name()?.to_str()?)?, path))));
@@ -84,10 +84,10 @@ impl Registry {
     pub(crate) fn add(&self, group: &str, id: NodeId) -> Result<PathBuf, Error> {
         let path = self.path(group, MEMBER, id);
         match self.record(group) {
-            Record { deleted: Some(deleted), .. } if id <= deleted => {
+            GroupRecord { deleted: Some(deleted), .. } if id <= deleted => {
                 return Err(Error::Deleted { group: group.to_owned(), deleted });
             }
-            Record { stored: Some(stored), .. } if stored != id => {
+            GroupRecord { stored: Some(stored), .. } if stored != id => {
                 return Err(Error::OtherMember { group: group.to_owned(), stored });
             }
             _ => fs::create_dir_all(&path).map_err(|source| self.failed(source))?,
@@ -99,7 +99,7 @@ impl Registry {
 
     /// Deletes a member, or finishes its deletion. The caller has claimed the group.
     pub(crate) fn delete(&self, group: &str, id: NodeId) -> Result<(), Error> {
-        let Record { stored, deleted } = self.record(group);
+        let GroupRecord { stored, deleted } = self.record(group);
         let path = self.path(group, MEMBER, id);
         let tombstone = self.path(group, DELETED, id);
         match stored {
@@ -107,7 +107,7 @@ impl Registry {
             Some(stored) if stored == id && is_locked(&path) => return Err(Error::InUse { group: group.to_owned() }),
             Some(stored) if stored == id => {
                 fs::rename(path, &tombstone).map_err(|source| self.failed(source))?;
-                self.records.lock().insert(group.to_owned(), Record { stored: None, deleted: deleted.max(Some(id)) });
+                self.records.lock().insert(group.to_owned(), GroupRecord { stored: None, deleted: deleted.max(Some(id)) });
             }
             _ if deleted == Some(id) => {}
             _ if Some(id) < deleted => return Ok(()),
@@ -121,7 +121,7 @@ impl Registry {
         Ok(())
     }
 
-    fn record(&self, group: &str) -> Record {
+    fn record(&self, group: &str) -> GroupRecord {
         self.records.lock().get(group).copied().unwrap_or_default()
     }
 

@@ -11,14 +11,14 @@ use parking_lot::Mutex;
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::debug;
 
-use crate::message::Message;
-use crate::state::{Link, State};
-use crate::window::Window;
+use crate::message::HostMessage;
+use crate::state::{HostLink, HostState};
+use crate::window::SendWindow;
 
 #[derive(Debug)]
 pub(crate) struct Router {
     pub(crate) transport: Arc<dyn Transport>,
-    pub(crate) state: Mutex<State>,
+    pub(crate) state: Mutex<HostState>,
 }
 
 impl Router {
@@ -57,20 +57,20 @@ impl Router {
 
     /// Closes the transports of all members, and then the host's.
     pub(crate) async fn close(&self) {
-        *self.state.lock() = State { is_closed: true, ..State::default() };
+        *self.state.lock() = HostState { is_closed: true, ..HostState::default() };
         self.transport.close().await;
     }
 
     fn take_event(&self, incoming: Incoming) {
         match incoming {
             Incoming::Connected(host) => {
-                let window = Arc::new(Window::new(Arc::clone(&self.transport), host.node));
+                let window = Arc::new(SendWindow::new(Arc::clone(&self.transport), host.node));
                 let mut state = self.state.lock();
-                state.links.insert(host.node, Link { window, channels: BTreeMap::new(), is_confirmed: Arc::default() });
+                state.links.insert(host.node, HostLink { window, channels: BTreeMap::new(), is_confirmed: Arc::default() });
                 state.dial(None);
             }
             Incoming::Disconnected(host) => drop(self.state.lock().links.remove(&host)),
-            Incoming::Message { from, frame } => match Message::decode(&frame) {
+            Incoming::Message { from, frame } => match HostMessage::decode(&frame) {
                 Some((message, rest)) => drop(self.take_message(from.node, message, rest)),
                 None => debug!(host = from.node.0, "ignored_unknown_message"),
             },
@@ -78,38 +78,38 @@ impl Router {
     }
 
     /// `None` if the message is outdated.
-    fn take_message(&self, host: NodeId, message: Message, rest: Bytes) -> Option<()> {
+    fn take_message(&self, host: NodeId, message: HostMessage, rest: Bytes) -> Option<()> {
         let mut state = self.state.lock();
         let link = state.links.get_mut(&host)?;
         match message {
-            Message::Dial(request) => state.take_dial(host, request)?,
-            Message::Reply { channel, group, verdict } => state.take_reply(host, channel, &group, verdict)?,
-            Message::Close { channel } => drop(link.channels.remove(&channel)),
-            Message::Piece { channel, frame, offset, length } => match link.channels.get_mut(&channel) {
+            HostMessage::Dial(request) => state.take_dial(host, request)?,
+            HostMessage::Reply { channel, group, verdict } => state.take_reply(host, channel, &group, verdict)?,
+            HostMessage::Close { channel } => drop(link.channels.remove(&channel)),
+            HostMessage::Piece { channel, frame, offset, length } => match link.channels.get_mut(&channel) {
                 Some(receiver) => receiver.take_piece(frame, offset as usize, length as usize, rest),
-                None => link.window.tell(&Message::Close { channel }),
+                None => link.window.tell(&HostMessage::Close { channel }),
             },
-            Message::Mark { sent, micros } => link.window.tell(&Message::Receipt { sent, micros }),
-            Message::Receipt { sent, micros } => link.window.take_receipt(sent, micros),
-            Message::TransferResult { channel, number, is_taken } => {
+            HostMessage::Mark { sent, micros } => link.window.tell(&HostMessage::Receipt { sent, micros }),
+            HostMessage::Receipt { sent, micros } => link.window.take_receipt(sent, micros),
+            HostMessage::TransferResult { channel, number, is_taken } => {
                 link.channels.get(&channel)?.sender.take_result(number, is_taken);
             }
-            Message::Transfer { .. } | Message::LongHeader { .. } => return None,
+            HostMessage::Transfer { .. } | HostMessage::LongHeader { .. } => return None,
         }
         Some(())
     }
 
     /// `None` if the transfer is outdated or unknown.
     fn take_transfer(&self, host: NodeId, Bulk { header, body }: Bulk) -> Option<()> {
-        let (message, header) = Message::decode(&header)?;
+        let (message, header) = HostMessage::decode(&header)?;
         let mut state = self.state.lock();
         let link = state.links.get_mut(&host)?;
         match message {
-            Message::LongHeader { channel, number } => link.channels.get_mut(&channel)?.take_long_header(number, body),
-            Message::Transfer { channel, number, has_long_header } => {
+            HostMessage::LongHeader { channel, number } => link.channels.get_mut(&channel)?.take_long_header(number, body),
+            HostMessage::Transfer { channel, number, has_long_header } => {
                 let receiver = link.channels.get_mut(&channel);
                 let taken = receiver.and_then(|to| to.take_transfer(number, has_long_header, Bulk { header, body }));
-                link.window.tell(&Message::TransferResult { channel, number, is_taken: taken.is_some() });
+                link.window.tell(&HostMessage::TransferResult { channel, number, is_taken: taken.is_some() });
             }
             _ => return None,
         }

@@ -9,51 +9,51 @@ use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer, PeerAddress, Pr
 use blockraft_types::NodeId;
 use tokio::sync::Mutex;
 
-use crate::channel::{Receiver, Sender};
-use crate::message::{ChannelId, DialRequest, Identity, Message, Verdict};
-use crate::window::Window;
+use crate::channel::{ChannelReceiver, ChannelSender};
+use crate::message::{ChannelId, DialRequest, PeerIdentity, HostMessage, DialVerdict};
+use crate::window::SendWindow;
 
 #[derive(Debug, Default)]
-pub(crate) struct State {
+pub(crate) struct HostState {
     pub(crate) own_address: String,
     /// The ids of the other hosts.
     pub(crate) hosts: BTreeMap<PeerAddress, NodeId>,
     /// The hosts that this process has ever dialled. Any other host is connected because it has dialled this one.
     pub(crate) dialled: BTreeSet<NodeId>,
     /// The connected hosts.
-    pub(crate) links: BTreeMap<NodeId, Link>,
+    pub(crate) links: BTreeMap<NodeId, HostLink>,
     /// The running members, by the name of their group.
-    pub(crate) members: BTreeMap<String, Member>,
+    pub(crate) members: BTreeMap<String, HostedMember>,
     pub(crate) newest_channel: u64,
     pub(crate) is_closed: bool,
 }
 
 #[derive(Debug)]
-pub(crate) struct Link {
-    pub(crate) window: Arc<Window>,
-    pub(crate) channels: BTreeMap<ChannelId, Receiver>,
+pub(crate) struct HostLink {
+    pub(crate) window: Arc<SendWindow>,
+    pub(crate) channels: BTreeMap<ChannelId, ChannelReceiver>,
     /// Whether the host has responded at its address during this connection. Locked during a probe.
     pub(crate) is_confirmed: Arc<Mutex<bool>>,
 }
 
 /// Dropping a member closes its transport.
 #[derive(Debug)]
-pub(crate) struct Member {
+pub(crate) struct HostedMember {
     pub(crate) own: Peer,
     pub(crate) policy: Arc<dyn IdentityPolicy>,
-    pub(crate) queues: Arc<Queues>,
+    pub(crate) queues: Arc<MemberQueues>,
     /// The peers to which the member wants a channel.
-    pub(crate) dials: BTreeMap<NodeId, Dial>,
+    pub(crate) dials: BTreeMap<NodeId, DialState>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Queues {
-    pub(crate) connections: Connections<Arc<Sender>>,
+pub(crate) struct MemberQueues {
+    pub(crate) connections: Connections<Arc<ChannelSender>>,
     pub(crate) bulks: BulkInbox,
 }
 
 #[derive(Debug)]
-pub(crate) struct Dial {
+pub(crate) struct DialState {
     pub(crate) address: PeerAddress,
     /// The host and the channel of a dial without a reply.
     pub(crate) pending: Option<(NodeId, ChannelId)>,
@@ -61,7 +61,7 @@ pub(crate) struct Dial {
     pub(crate) failure: Option<String>,
 }
 
-impl State {
+impl HostState {
     /// Dials the peers that have an address and no channel: those of one group, or of all.
     pub(crate) fn dial(&mut self, only: Option<&str>) {
         for (group, member) in self.members.iter_mut().filter(|(group, _)| only.is_none_or(|only| only == *group)) {
@@ -74,10 +74,10 @@ impl State {
                     self.newest_channel = self.newest_channel.wrapping_add(1);
                     (link.window.host, ChannelId(self.newest_channel))
                 });
-                link.window.tell(&Message::Dial(DialRequest {
+                link.window.tell(&HostMessage::Dial(DialRequest {
                     channel,
                     group: group.clone(),
-                    from: Identity(member.own),
+                    from: PeerIdentity(member.own),
                     to: *to,
                     from_address: self.own_address.clone(),
                     to_address: dial.address.to_string(),
@@ -87,7 +87,7 @@ impl State {
     }
 
     pub(crate) fn take_dial(&mut self, host: NodeId, request: DialRequest) -> Option<()> {
-        let DialRequest { mut channel, group, from: Identity(from), to, from_address, to_address } = request;
+        let DialRequest { mut channel, group, from: PeerIdentity(from), to, from_address, to_address } = request;
         let link = self.links.get_mut(&host)?;
         let is_known = self.hosts.iter().any(|(address, id)| *id == host && address.as_str() == from_address);
         let is_meant = to_address == self.own_address;
@@ -95,43 +95,43 @@ impl State {
         // A recovered copy of a host dials the real ones from another address, and must not fence them.
         let may_be_copy = !is_meant && self.dialled.contains(&host);
         let verdict = match self.members.get_mut(&group) {
-            _ if may_be_copy => Verdict::OtherAddress,
+            _ if may_be_copy => DialVerdict::OtherAddress,
             // After a forced recovery, only this reply keeps the removed members from acknowledging writes.
             Some(member) if (!is_agreed || member.own.node != to) && member.has_removed(from) => {
-                Verdict::Refused(Identity(member.own), IdentityRefusal::Removed)
+                DialVerdict::Refused(PeerIdentity(member.own), IdentityRefusal::Removed)
             }
-            _ if !is_agreed => Verdict::OtherAddress,
-            None => Verdict::NotRunning,
-            Some(member) if member.own.node != to => Verdict::OtherMember(member.own.node),
-            Some(member) if link.channels.contains_key(&channel) => Verdict::Accepted(Identity(member.own)),
+            _ if !is_agreed => DialVerdict::OtherAddress,
+            None => DialVerdict::NotRunning,
+            Some(member) if member.own.node != to => DialVerdict::OtherMember(member.own.node),
+            Some(member) if link.channels.contains_key(&channel) => DialVerdict::Accepted(PeerIdentity(member.own)),
             Some(member) => match member.policy.admit(from) {
-                Err(reason) => Verdict::Refused(Identity(member.own), reason),
+                Err(reason) => DialVerdict::Refused(PeerIdentity(member.own), reason),
                 Ok(()) => {
                     if member.open(link, channel, from, from.node).is_err() {
                         // An earlier channel stays. If the dialler has lost that one, this reply makes it say so.
                         channel = member.queues.connections.route(from.node)?.channel;
                     }
-                    Verdict::Accepted(Identity(member.own))
+                    DialVerdict::Accepted(PeerIdentity(member.own))
                 }
             },
         };
-        link.window.tell(&Message::Reply { channel, group, verdict });
+        link.window.tell(&HostMessage::Reply { channel, group, verdict });
         Some(())
     }
 
-    pub(crate) fn take_reply(&mut self, host: NodeId, channel: ChannelId, group: &str, verdict: Verdict) -> Option<()> {
+    pub(crate) fn take_reply(&mut self, host: NodeId, channel: ChannelId, group: &str, verdict: DialVerdict) -> Option<()> {
         let link = self.links.get_mut(&host)?;
         if let Some(member) = self.members.get_mut(group) {
             member.take_reply(link, channel, verdict);
         }
-        if matches!(verdict, Verdict::Accepted(_)) && !link.channels.contains_key(&channel) {
-            link.window.tell(&Message::Close { channel });
+        if matches!(verdict, DialVerdict::Accepted(_)) && !link.channels.contains_key(&channel) {
+            link.window.tell(&HostMessage::Close { channel });
         }
         Some(())
     }
 }
 
-impl Link {
+impl HostLink {
     /// Starts a probe unless the address is confirmed. Until then, the connection may lead to a copy of the host.
     fn confirm_address(&self, address: PeerAddress) -> bool {
         let Ok(mut is_confirmed) = Arc::clone(&self.is_confirmed).try_lock_owned() else { return false };
@@ -148,25 +148,25 @@ impl Link {
     }
 }
 
-impl Member {
+impl HostedMember {
     fn has_removed(&self, peer: Peer) -> bool {
         self.policy.admit(peer) == Err(IdentityRefusal::Removed)
     }
 
     /// Does nothing unless the reply is for a pending dial.
-    fn take_reply(&mut self, link: &mut Link, channel: ChannelId, verdict: Verdict) {
+    fn take_reply(&mut self, link: &mut HostLink, channel: ChannelId, verdict: DialVerdict) {
         let pending = Some((link.window.host, channel));
         let Some((&to, dial)) = self.dials.iter().find(|(_, dial)| dial.pending == pending) else { return };
         let failure = match verdict {
-            Verdict::Accepted(Identity(peer)) if peer.node == to && self.policy.admit(peer).is_ok() => {
+            DialVerdict::Accepted(PeerIdentity(peer)) if peer.node == to && self.policy.admit(peer).is_ok() => {
                 let _another_channel_may_stay = self.open(link, channel, peer, self.own.node);
                 None
             }
-            Verdict::Accepted(_) => Some("this node doesn't accept its process as that member".to_owned()),
-            Verdict::OtherAddress => Some(OTHER_ADDRESS.to_owned()),
-            Verdict::NotRunning => Some("its host hasn't started this group, or has deleted it".to_owned()),
-            Verdict::OtherMember(other) => Some(format!("its host runs member {other} of this group")),
-            Verdict::Refused(Identity(by), reason) => {
+            DialVerdict::Accepted(_) => Some("this node doesn't accept its process as that member".to_owned()),
+            DialVerdict::OtherAddress => Some(OTHER_ADDRESS.to_owned()),
+            DialVerdict::NotRunning => Some("its host hasn't started this group, or has deleted it".to_owned()),
+            DialVerdict::OtherMember(other) => Some(format!("its host runs member {other} of this group")),
+            DialVerdict::Refused(PeerIdentity(by), reason) => {
                 // Every dial repeats the refusal.
                 if reason != IdentityRefusal::Removed || link.confirm_address(dial.address.clone()) {
                     self.report_refusal(by, reason);
@@ -189,16 +189,16 @@ impl Member {
     }
 
     /// Connects `peer` in the place of any earlier process.
-    fn open(&mut self, link: &mut Link, channel: ChannelId, peer: Peer, dialler: NodeId) -> Result<(), OpenError> {
-        let sender = Arc::new(Sender::new(channel, Arc::clone(&link.window)));
+    fn open(&mut self, link: &mut HostLink, channel: ChannelId, peer: Peer, dialler: NodeId) -> Result<(), OpenError> {
+        let sender = Arc::new(ChannelSender::new(channel, Arc::clone(&link.window)));
         let connection = self.queues.connections.open(peer, dialler, Arc::clone(&sender))?;
-        link.channels.insert(channel, Receiver::start(connection, sender, self.queues.bulks.budget(peer)));
+        link.channels.insert(channel, ChannelReceiver::start(connection, sender, self.queues.bulks.budget(peer)));
         self.dials.entry(peer.node).and_modify(|dial| dial.failure = None);
         Ok(())
     }
 }
 
-impl Drop for Member {
+impl Drop for HostedMember {
     fn drop(&mut self) {
         self.queues.connections.close();
         self.queues.bulks.close();

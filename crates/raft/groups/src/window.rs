@@ -14,22 +14,22 @@ use parking_lot::Mutex;
 use tokio::sync::{Mutex as FairMutex, Notify};
 use tokio::time::{Instant, sleep};
 
-use crate::message::Message;
+use crate::message::HostMessage;
 
 /// The sending side of one connection to a host.
 #[derive(Debug)]
-pub(crate) struct Window {
+pub(crate) struct SendWindow {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) host: NodeId,
     began: Instant,
     turn: FairMutex<()>,
     confirmed: Notify,
-    flow: Mutex<Flow>,
+    flow: Mutex<FlowState>,
 }
 
 /// Positions are totals of bytes since the connection began.
 #[derive(Debug)]
-struct Flow {
+struct FlowState {
     sent: u64,
     marked: u64,
     confirmed: u64,
@@ -38,9 +38,9 @@ struct Flow {
     base_round_trip: Duration,
 }
 
-impl Window {
+impl SendWindow {
     pub(crate) fn new(transport: Arc<dyn Transport>, host: NodeId) -> Self {
-        let flow = Flow { sent: 0, marked: 0, confirmed: 0, limit: LIMIT_MIN, base_round_trip: Duration::MAX };
+        let flow = FlowState { sent: 0, marked: 0, confirmed: 0, limit: LIMIT_MIN, base_round_trip: Duration::MAX };
         Self {
             transport,
             host,
@@ -52,7 +52,7 @@ impl Window {
     }
 
     /// Sends a small message at once. It may be lost.
-    pub(crate) fn tell(&self, message: &Message) {
+    pub(crate) fn tell(&self, message: &HostMessage) {
         let _may_be_lost = self.transport.send(self.host, message.encode(&[]));
     }
 
@@ -86,13 +86,13 @@ impl Window {
         self.confirmed.notify_one();
     }
 
-    fn mark(&self, flow: &mut Flow) {
+    fn mark(&self, flow: &mut FlowState) {
         flow.marked = flow.sent;
-        self.tell(&Message::Mark { sent: flow.sent, micros: self.began.elapsed().as_micros() as u64 });
+        self.tell(&HostMessage::Mark { sent: flow.sent, micros: self.began.elapsed().as_micros() as u64 });
     }
 }
 
-impl Flow {
+impl FlowState {
     const fn is_full(&self) -> bool {
         self.limit <= self.sent - self.confirmed
     }

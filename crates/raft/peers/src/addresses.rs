@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use blockraft_driver::{InForce, Standing};
+use blockraft_driver::{ActiveMembership, MembershipStatus};
 use blockraft_transport::{PeerAddress, Transport};
 use blockraft_types::{Membership, NodeId};
 use tokio::sync::watch;
@@ -16,17 +16,17 @@ use tracing::{info, warn};
 /// The owner sets the addresses of the `fixed` nodes, and those that no configuration names.
 pub async fn keep_addresses(
     ourselves: NodeId,
-    mut memberships: watch::Receiver<InForce>,
+    mut memberships: watch::Receiver<ActiveMembership>,
     transport: Arc<dyn Transport>,
     fixed: BTreeSet<NodeId>,
 ) {
     let mut known = BTreeSet::new();
     let mut farewells = BTreeMap::new();
     loop {
-        let InForce { membership, standing, .. } = memberships.borrow_and_update().clone();
+        let ActiveMembership { membership, standing, .. } = memberships.borrow_and_update().clone();
         set_addresses(ourselves, &membership, transport.as_ref(), &fixed);
         known.extend(membership.members().map(|(node, _)| node));
-        if standing == Standing::Committed {
+        if standing == MembershipStatus::Committed {
             let peers = transport.peers().into_iter().map(|peer| peer.node).chain(known.iter().copied());
             let removed: BTreeSet<NodeId> = peers.filter(|node| membership.is_removed(*node)).collect();
             for node in removed {

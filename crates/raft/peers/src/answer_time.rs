@@ -5,11 +5,11 @@ use core::time::Duration;
 
 /// A slower answer counts at once; a faster answer lowers the value by an eighth at most.
 #[derive(Debug, Default)]
-pub(crate) struct AnswerTime {
+pub(crate) struct ResponseTime {
     micros: AtomicU64,
 }
 
-impl AnswerTime {
+impl ResponseTime {
     /// An answer took `time`.
     pub(crate) fn observe(&self, time: Duration) {
         let seen = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
@@ -30,11 +30,11 @@ const FADING: u64 = 8;
 mod tests {
     use core::time::Duration;
 
-    use super::AnswerTime;
+    use super::ResponseTime;
 
     #[test]
     fn patience_follows_slow_answers_at_once_and_fast_ones_slowly() {
-        let times = AnswerTime::default();
+        let times = ResponseTime::default();
         assert_eq!(times.patience(), Duration::ZERO);
         times.observe(Duration::from_millis(300));
         assert_eq!(times.patience(), Duration::from_millis(600));

@@ -8,21 +8,21 @@
 
 use core::time::Duration;
 
-use blockraft_driver::{AppendGate, Condition, RoleStatus, StateMachine};
+use blockraft_driver::{AppendGate, MemberCondition, RoleStatus, StateMachine};
 use blockraft_types::{GroupId, LogIndex, NodeId};
 use bytes::{Buf, BufMut, Bytes};
 use tokio::time::sleep;
 
-use crate::requests::Requests;
+use crate::requests::PeerRequests;
 
-/// Sends this member's [`Condition`] to the leader, twice a second and after each change. Never returns.
-pub async fn report_condition<SM: StateMachine, G: AppendGate>(requests: Requests<SM, G>) {
+/// Sends this member's [`MemberCondition`] to the leader, twice a second and after each change. Never returns.
+pub async fn report_condition<SM: StateMachine, G: AppendGate>(requests: PeerRequests<SM, G>) {
     report_condition_with(requests, || false).await;
 }
 
 /// As [`report_condition`]. While `declines_leadership` holds, this member's priority doesn't attract the leadership.
 pub async fn report_condition_with<SM: StateMachine, G: AppendGate>(
-    requests: Requests<SM, G>,
+    requests: PeerRequests<SM, G>,
     declines_leadership: impl Fn() -> bool,
 ) {
     let shared = &requests.shared;
@@ -45,7 +45,7 @@ pub async fn report_condition_with<SM: StateMachine, G: AppendGate>(
 }
 
 /// Tells `to`, ahead of an explicit transfer, to keep the leadership. A later report is lost if its sender stops at once.
-pub(crate) fn announce_choice<SM: StateMachine, G: AppendGate>(requests: &Requests<SM, G>, to: NodeId) {
+pub(crate) fn announce_choice<SM: StateMachine, G: AppendGate>(requests: &PeerRequests<SM, G>, to: NodeId) {
     let shared = &requests.shared;
     if shared.driver.priorities_differ() {
         let mut condition = *shared.driver.condition().borrow();
@@ -54,7 +54,7 @@ pub(crate) fn announce_choice<SM: StateMachine, G: AppendGate>(requests: &Reques
     }
 }
 
-fn encode(group: GroupId, condition: Condition) -> Bytes {
+fn encode(group: GroupId, condition: MemberCondition) -> Bytes {
     let mut frame = PREFIX.to_vec();
     frame.put_u32_le(group.0);
     frame.put_u64_le(condition.applied.0);
@@ -73,11 +73,11 @@ fn encode(group: GroupId, condition: Condition) -> Bytes {
 }
 
 /// `None` unless `frame` is a report about `group`.
-pub(crate) fn decode(group: GroupId, frame: &[u8]) -> Option<Condition> {
+pub(crate) fn decode(group: GroupId, frame: &[u8]) -> Option<MemberCondition> {
     let mut frame = frame.strip_prefix(PREFIX)?;
     frame.try_get_u32_le().ok().filter(|found| *found == group.0)?;
     let (mut condition, applied, flags) =
-        (Condition::default(), frame.try_get_u64_le().ok()?, frame.try_get_u8().ok()?);
+        (MemberCondition::default(), frame.try_get_u64_le().ok()?, frame.try_get_u8().ok()?);
     condition.applied = LogIndex(applied);
     condition.is_log_full = flags & LOG_FULL != 0;
     condition.is_obstructed = flags & OBSTRUCTED != 0;
@@ -100,11 +100,11 @@ const INTERVAL: Duration = Duration::from_millis(500);
 
 #[cfg(test)]
 mod tests {
-    use super::{Condition, GroupId, LogIndex, decode, encode};
+    use super::{MemberCondition, GroupId, LogIndex, decode, encode};
 
     #[test]
     fn a_report_has_a_fixed_format_that_later_releases_can_extend() {
-        let mut condition = Condition::default();
+        let mut condition = MemberCondition::default();
         (condition.applied, condition.is_obstructed) = (LogIndex(258), true);
         let frame = encode(GroupId(7), condition);
         assert_eq!(&frame[..], b"bP\x04\x07\0\0\0\x02\x01\0\0\0\0\0\0\x02");
@@ -116,7 +116,7 @@ mod tests {
     #[test]
     fn a_priority_follows_the_fields_of_the_first_format() {
         for (declines, has_chosen, flags) in [(false, false, 0x10), (true, false, 0x14), (false, true, 0x18)] {
-            let mut condition = Condition::default();
+            let mut condition = MemberCondition::default();
             condition.priority = -2;
             condition.declines_leadership = declines;
             condition.has_chosen_leader = has_chosen;

@@ -8,25 +8,25 @@ use tokio::sync::oneshot;
 
 /// Waiting callers by key.
 #[derive(Debug)]
-pub struct Desk<K, V> {
-    askers: Mutex<HashMap<K, Askers<V>>>,
+pub struct PendingRequests<K, V> {
+    askers: Mutex<HashMap<K, Requesters<V>>>,
 }
 
 /// The callers of one key, in order of arrival. Most keys have one, which needs no allocation.
 #[derive(Debug)]
-struct Askers<V> {
+struct Requesters<V> {
     earlier: Vec<oneshot::Sender<V>>,
     latest: Option<oneshot::Sender<V>>,
 }
 
-impl<K: Eq + Hash + Clone, V: Clone> Desk<K, V> {
+impl<K: Eq + Hash + Clone, V: Clone> PendingRequests<K, V> {
     /// Waits for an answer to `key`. Take the place before the question leaves.
-    pub fn wait(&self, key: K) -> Place<'_, K, V> {
+    pub fn wait(&self, key: K) -> PendingRequest<'_, K, V> {
         let (sender, answer) = oneshot::channel();
         let mut by_key = self.lock();
-        let askers = by_key.entry(key.clone()).or_insert(Askers { earlier: Vec::new(), latest: None });
+        let askers = by_key.entry(key.clone()).or_insert(Requesters { earlier: Vec::new(), latest: None });
         askers.earlier.extend(askers.latest.replace(sender));
-        Place { desk: self, key, answer }
+        PendingRequest { desk: self, key, answer }
     }
 
     /// Answers the callers for `key`, if any still wait.
@@ -50,13 +50,13 @@ impl<K: Eq + Hash + Clone, V: Clone> Desk<K, V> {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<K, Askers<V>>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<K, Requesters<V>>> {
         // No statement under the lock can panic.
         self.askers.lock()
     }
 }
 
-impl<K, V> Default for Desk<K, V> {
+impl<K, V> Default for PendingRequests<K, V> {
     fn default() -> Self {
         Self { askers: Mutex::default() }
     }
@@ -64,20 +64,20 @@ impl<K, V> Default for Desk<K, V> {
 
 /// A caller's place at a desk. Dropping the place, also by cancellation, withdraws the request.
 #[derive(Debug)]
-pub struct Place<'a, K: Eq + Hash + Clone, V: Clone> {
-    desk: &'a Desk<K, V>,
+pub struct PendingRequest<'a, K: Eq + Hash + Clone, V: Clone> {
+    desk: &'a PendingRequests<K, V>,
     key: K,
     answer: oneshot::Receiver<V>,
 }
 
-impl<K: Eq + Hash + Clone, V: Clone> Place<'_, K, V> {
+impl<K: Eq + Hash + Clone, V: Clone> PendingRequest<'_, K, V> {
     /// The answer, or `None` when the desk was closed.
     pub async fn answer(&mut self) -> Option<V> {
         (&mut self.answer).await.ok()
     }
 }
 
-impl<K: Eq + Hash + Clone, V: Clone> Drop for Place<'_, K, V> {
+impl<K: Eq + Hash + Clone, V: Clone> Drop for PendingRequest<'_, K, V> {
     fn drop(&mut self) {
         self.answer.close();
         let mut askers = self.desk.lock();

@@ -23,12 +23,12 @@ pub(crate) struct ForwardedBodies {
     /// This member's forwards, by the counters of their tickets.
     sent: Mutex<BTreeMap<u64, (BodyDigest, Bytes)>>,
     /// The forwards of other members that no append to their senders has contained yet.
-    received: Mutex<BTreeSet<Origin>>,
+    received: Mutex<BTreeSet<BodyOrigin>>,
 }
 
 /// The sender of a body, and the body's place in memory, which an entry keeps until the log is read from disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Origin {
+struct BodyOrigin {
     sender: NodeId,
     address: usize,
     length: usize,
@@ -36,14 +36,14 @@ struct Origin {
 
 /// While it exists, this member can fill in a body.
 #[derive(Debug)]
-pub(crate) struct Sent<'a> {
+pub(crate) struct SentBodyGuard<'a> {
     bodies: &'a ForwardedBodies,
     counter: u64,
 }
 
 /// While it exists, the leader may omit a body.
 #[derive(Debug)]
-pub(crate) struct Received {
+pub(crate) struct ReceivedBodyGuard {
     bodies: Arc<ForwardedBodies>,
     sender: NodeId,
     /// Keeps other bytes from getting the same address.
@@ -52,19 +52,19 @@ pub(crate) struct Received {
 
 impl ForwardedBodies {
     /// Records a batch that this member is about to forward, unless it is small.
-    pub(crate) fn sent(&self, counter: u64, body: &Bytes) -> Option<Sent<'_>> {
+    pub(crate) fn sent(&self, counter: u64, body: &Bytes) -> Option<SentBodyGuard<'_>> {
         (OMITTED_BYTES_MIN <= body.len()).then(|| {
             let digest = BodyDigest::of(body);
             self.sent.lock().insert(counter, (digest, body.clone()));
-            Sent { bodies: self, counter }
+            SentBodyGuard { bodies: self, counter }
         })
     }
 
     /// Records a batch that `sender` has forwarded, unless it is small.
-    pub(crate) fn received(self: &Arc<Self>, sender: NodeId, body: &Bytes) -> Option<Received> {
+    pub(crate) fn received(self: &Arc<Self>, sender: NodeId, body: &Bytes) -> Option<ReceivedBodyGuard> {
         (OMITTED_BYTES_MIN <= body.len()).then(|| {
-            self.received.lock().insert(Origin::of(sender, body));
-            Received { bodies: Arc::clone(self), sender, body: body.clone() }
+            self.received.lock().insert(BodyOrigin::of(sender, body));
+            ReceivedBodyGuard { bodies: Arc::clone(self), sender, body: body.clone() }
         })
     }
 
@@ -72,7 +72,7 @@ impl ForwardedBodies {
     pub(crate) fn omit(&self, to: NodeId, message: &mut RaftMessage) {
         let Message::AppendEntries(append) = &mut message.message else { return };
         for (head, body) in append.heads.iter_mut().zip(&mut message.bodies) {
-            let is_forwarded = OMITTED_BYTES_MIN <= body.len() && self.received.lock().remove(&Origin::of(to, body));
+            let is_forwarded = OMITTED_BYTES_MIN <= body.len() && self.received.lock().remove(&BodyOrigin::of(to, body));
             if is_forwarded {
                 head.body_bytes = 0;
                 body.clear();
@@ -103,21 +103,21 @@ fn is_omitted(head: &EntryHead) -> bool {
     head.body_bytes == 0 && head.kind == EntryKind::Command && head.body_digest != BodyDigest::of(&[])
 }
 
-impl Origin {
+impl BodyOrigin {
     fn of(sender: NodeId, body: &Bytes) -> Self {
         Self { sender, address: body.as_ptr().addr(), length: body.len() }
     }
 }
 
-impl Drop for Sent<'_> {
+impl Drop for SentBodyGuard<'_> {
     fn drop(&mut self) {
         self.bodies.sent.lock().remove(&self.counter);
     }
 }
 
-impl Drop for Received {
+impl Drop for ReceivedBodyGuard {
     fn drop(&mut self) {
-        self.bodies.received.lock().remove(&Origin::of(self.sender, &self.body));
+        self.bodies.received.lock().remove(&BodyOrigin::of(self.sender, &self.body));
     }
 }
 

@@ -9,7 +9,7 @@ use blockraft_types::Incarnation;
 
 /// The state of an empty member. `K` names a member in the list.
 #[derive(Debug)]
-pub struct Founding<K> {
+pub struct Bootstrap<K> {
     own: K,
     incarnation: Incarnation,
     listed: BTreeSet<K>,
@@ -19,7 +19,7 @@ pub struct Founding<K> {
 
 /// The answer of another member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Found {
+pub enum BootstrapResponse {
     /// The member is empty, and has the same list.
     Empty(Incarnation),
     /// The member belongs to a cluster.
@@ -31,7 +31,7 @@ pub enum Found {
 
 /// The next step of an empty member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict<K> {
+pub enum BootstrapDecision<K> {
     /// Take the identity from the answer of this member.
     Join(K),
     /// Store this first configuration, and answer as a running member afterwards.
@@ -45,7 +45,7 @@ pub enum Verdict<K> {
     },
 }
 
-impl<K: Ord + Clone> Founding<K> {
+impl<K: Ord + Clone> Bootstrap<K> {
     /// A member that has asked nobody yet. It founds nothing unless `listed` begins with `own`.
     #[must_use]
     pub const fn new(own: K, incarnation: Incarnation, listed: BTreeSet<K>) -> Self {
@@ -53,20 +53,20 @@ impl<K: Ord + Clone> Founding<K> {
     }
 
     /// Takes the usable answers of a round, which must have begun after the end of the previous round.
-    pub fn decide(&mut self, round: &BTreeMap<K, Found>) -> Verdict<K> {
+    pub fn decide(&mut self, round: &BTreeMap<K, BootstrapResponse>) -> BootstrapDecision<K> {
         let before = self.all_empty.take();
-        if let Some((member, _)) = round.iter().find(|(_, found)| matches!(found, Found::Running { names_us: true })) {
-            return Verdict::Join(member.clone());
+        if let Some((member, _)) = round.iter().find(|(_, found)| matches!(found, BootstrapResponse::Running { names_us: true })) {
+            return BootstrapDecision::Join(member.clone());
         }
-        if round.values().any(|found| matches!(found, Found::Running { .. })) {
-            return Verdict::AwaitAdmission;
+        if round.values().any(|found| matches!(found, BootstrapResponse::Running { .. })) {
+            return BootstrapDecision::AwaitAdmission;
         }
         let (mut empty, mut copies) = (BTreeMap::new(), Vec::new());
         for member in &self.listed {
             let incarnation = match round.get(member) {
                 _ if *member == self.own => self.incarnation,
-                Some(Found::Empty(incarnation)) => *incarnation,
-                Some(Found::Running { .. }) | None => continue,
+                Some(BootstrapResponse::Empty(incarnation)) => *incarnation,
+                Some(BootstrapResponse::Running { .. }) | None => continue,
             };
             if empty.values().any(|other| *other == incarnation) {
                 copies.push(member.clone());
@@ -77,10 +77,10 @@ impl<K: Ord + Clone> Founding<K> {
         // The answers of one round come at different times, and a volume may be formatted or wiped in between. Two equal
         // rounds show a moment at which all volumes were empty.
         if self.listed.first() == Some(&self.own) && before.as_ref() == Some(&empty) {
-            return Verdict::Found(empty);
+            return BootstrapDecision::Found(empty);
         }
         self.all_empty = (empty.len() == self.listed.len()).then_some(empty);
-        Verdict::AwaitMembers { copies }
+        BootstrapDecision::AwaitMembers { copies }
     }
 }
 

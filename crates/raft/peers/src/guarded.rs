@@ -28,19 +28,19 @@ use tracing::error;
 
 /// A transport that shows only admitted peers.
 #[derive(Debug)]
-pub struct Guarded {
+pub struct GuardedTransport {
     inner: Arc<dyn Transport>,
     policy: Option<Arc<dyn IdentityPolicy>>,
     versions: RangeInclusive<u16>,
-    links: Mutex<BTreeMap<NodeId, Link>>,
+    links: Mutex<BTreeMap<NodeId, GuardedConnection>>,
     /// The peers whose next connection may come from a dial of this node.
     dialled: Mutex<BTreeSet<NodeId>>,
-    takeovers: Mutex<BTreeMap<NodeId, Takeover>>,
+    takeovers: Mutex<BTreeMap<NodeId, ConnectionTakeover>>,
 }
 
 /// A process has taken the connection of another process of its node.
 #[derive(Clone, Copy, Debug)]
-struct Takeover {
+struct ConnectionTakeover {
     displaced: Peer,
     newcomer: Peer,
     /// Whether the newcomer's `Connected` event has arrived. Earlier events may be older than the newcomer.
@@ -50,29 +50,29 @@ struct Takeover {
 
 /// A connection of the inner transport.
 #[derive(Clone, Copy, Debug)]
-struct Link {
+struct GuardedConnection {
     peer: Peer,
-    greeting: Greeting,
+    greeting: VersionHandshake,
     notified: Instant,
     /// The kind of the last notice from the peer.
     heard: Option<u8>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Greeting {
+enum VersionHandshake {
     Awaited,
     /// Both ends have greeted, and this is their newest common version.
     Accepted(u16),
     TooOld,
 }
 
-impl Link {
+impl GuardedConnection {
     fn next_repeat(&self) -> Option<Instant> {
-        if self.greeting == Greeting::Awaited { self.notified.checked_add(REPEAT_INTERVAL) } else { None }
+        if self.greeting == VersionHandshake::Awaited { self.notified.checked_add(REPEAT_INTERVAL) } else { None }
     }
 }
 
-impl Guarded {
+impl GuardedTransport {
     /// Shows the peers that `policy` admits, once they have greeted with at least the oldest of `versions`.
     ///
     /// Notices are handled only while somebody receives.
@@ -105,7 +105,7 @@ impl Guarded {
     /// As [`Transport::receive`], without a second boxed future. No timer runs once all peers have greeted.
     pub async fn next(&self) -> Option<Incoming> {
         loop {
-            let next_repeat = self.links.lock().values().filter_map(Link::next_repeat).min();
+            let next_repeat = self.links.lock().values().filter_map(GuardedConnection::next_repeat).min();
             let incoming = match next_repeat {
                 None => self.inner.receive().await,
                 // Before the next frame, or a stream of frames would hold the notices up.
@@ -133,10 +133,10 @@ impl Guarded {
     }
 
     fn version(&self, node: NodeId) -> Option<u16> {
-        if let Some(Greeting::Accepted(version)) = self.greeting(node) { Some(version) } else { None }
+        if let Some(VersionHandshake::Accepted(version)) = self.greeting(node) { Some(version) } else { None }
     }
 
-    fn greeting(&self, node: NodeId) -> Option<Greeting> {
+    fn greeting(&self, node: NodeId) -> Option<VersionHandshake> {
         Some(self.links.lock().get(&node)?.greeting)
     }
 
@@ -165,7 +165,7 @@ impl Guarded {
     }
 
     /// The takeover of the connection to `node`, while the displaced process has time to reconnect.
-    fn takeover(&self, node: NodeId) -> Option<Takeover> {
+    fn takeover(&self, node: NodeId) -> Option<ConnectionTakeover> {
         self.takeovers.lock().get(&node).copied().filter(|takeover| takeover.at.elapsed() < RECONNECT_TIME)
     }
 
@@ -182,7 +182,7 @@ impl Guarded {
     /// Records a takeover if the connection to `displaced` ended because another process of its node connected.
     fn note_takeover(&self, displaced: Peer) {
         if let Some(newcomer) = self.successor_of(displaced).filter(|peer| peer.incarnation == displaced.incarnation) {
-            let takeover = Takeover { displaced, newcomer, is_announced: false, at: Instant::now() };
+            let takeover = ConnectionTakeover { displaced, newcomer, is_announced: false, at: Instant::now() };
             self.takeovers.lock().insert(displaced.node, takeover);
         }
     }
@@ -191,7 +191,7 @@ impl Guarded {
     fn note_connection(&self, peer: Peer) {
         let (Some(policy), Some(takeover)) = (&self.policy, self.takeover(peer.node)) else { return };
         if peer == takeover.newcomer {
-            self.takeovers.lock().insert(peer.node, Takeover { is_announced: true, ..takeover });
+            self.takeovers.lock().insert(peer.node, ConnectionTakeover { is_announced: true, ..takeover });
         } else if peer == takeover.displaced && takeover.is_announced {
             let _repeated_by_admit = policy.admit_beside(takeover.newcomer, peer);
         }
@@ -213,7 +213,7 @@ impl Guarded {
         match &incoming {
             Incoming::Connected(peer) => {
                 self.note_connection(*peer);
-                let link = Link { peer: *peer, greeting: Greeting::Awaited, notified: Instant::now(), heard: None };
+                let link = GuardedConnection { peer: *peer, greeting: VersionHandshake::Awaited, notified: Instant::now(), heard: None };
                 self.links.lock().insert(peer.node, link);
                 let version = self.inner.wire_version(peer.node);
                 // Without a policy, a greeting only tells the version, which the inner transport may know already.
@@ -227,7 +227,7 @@ impl Guarded {
                 let was_shown = self.shows(*node);
                 let link = self.links.lock().remove(node);
                 // Also during its greeting, an admitted process has the earlier claim.
-                let had_claim = |link: &Link| was_shown || !self.must_wait(link.peer) && self.admit(link.peer).is_ok();
+                let had_claim = |link: &GuardedConnection| was_shown || !self.must_wait(link.peer) && self.admit(link.peer).is_ok();
                 if let Some(link) = link.filter(|link| self.policy.is_some() && had_claim(link)) {
                     self.note_takeover(link.peer);
                 }
@@ -265,20 +265,20 @@ impl Guarded {
     /// Ends the greeting of an admitted peer whose newest version is `version`.
     fn check_version(&self, peer: Peer, version: u16) -> Option<Incoming> {
         let mut links = self.links.lock();
-        let link = links.get_mut(&peer.node).filter(|link| link.greeting == Greeting::Awaited)?;
+        let link = links.get_mut(&peer.node).filter(|link| link.greeting == VersionHandshake::Awaited)?;
         if version < *self.versions.start() {
-            link.greeting = Greeting::TooOld;
+            link.greeting = VersionHandshake::TooOld;
             drop(links);
             error!(peer = peer.node.0, version, cause = TOO_OLD, "refused_old_member");
             return None;
         }
-        link.greeting = Greeting::Accepted(version.min(*self.versions.end()));
+        link.greeting = VersionHandshake::Accepted(version.min(*self.versions.end()));
         Some(Incoming::Connected(peer))
     }
 }
 
 #[async_trait]
-impl Transport for Guarded {
+impl Transport for GuardedTransport {
     fn send(&self, to: NodeId, frame: Bytes) -> Result<(), SendError> {
         if self.shows(to) { self.inner.send(to, frame) } else { Err(SendError::NotConnected { peer: to }) }
     }
@@ -294,7 +294,7 @@ impl Transport for Guarded {
     async fn receive_bulk(&self) -> Option<(Peer, Bulk)> {
         loop {
             let (from, transfer) = self.inner.receive_bulk().await?;
-            if self.admit(from).is_ok() && self.greeting(from.node) != Some(Greeting::TooOld) {
+            if self.admit(from).is_ok() && self.greeting(from.node) != Some(VersionHandshake::TooOld) {
                 return Some((from, transfer));
             }
         }
@@ -342,7 +342,7 @@ impl Transport for Guarded {
             Some(OTHER_INCARNATION) => IdentityRefusal::OtherIncarnation.connect_failure(),
             Some(REMOVED) => IdentityRefusal::Removed.connect_failure(),
             Some(SUPERSEDED) => IdentityRefusal::Superseded.connect_failure(),
-            _ if link.greeting == Greeting::TooOld => TOO_OLD,
+            _ if link.greeting == VersionHandshake::TooOld => TOO_OLD,
             Some(_) => "this node doesn't accept its process as that member",
             None => "it is connected, but sends no greeting",
         };

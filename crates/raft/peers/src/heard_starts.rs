@@ -17,7 +17,7 @@ use parking_lot::{Mutex, MutexGuard};
 ///
 /// A clone doesn't get that far: it is superseded when it connects while the member [still responds](Self::met_beside).
 #[derive(Debug, Default)]
-pub struct HeardStarts {
+pub struct CloneDetector {
     /// The newest first.
     starts: Mutex<BTreeMap<NodeId, VecDeque<BootNonce>>>,
     /// Processes that have asked for their marks and not yet taken part, the newest first.
@@ -26,7 +26,7 @@ pub struct HeardStarts {
     copies: Mutex<VecDeque<Peer>>,
 }
 
-impl HeardStarts {
+impl CloneDetector {
     /// Records the sender of a consensus message.
     ///
     /// For members only: they are few, and every one is remembered for ever.
@@ -111,7 +111,7 @@ mod tests {
     use blockraft_transport::Peer;
     use blockraft_types::{BootNonce, Incarnation, NodeId};
 
-    use super::HeardStarts;
+    use super::CloneDetector;
 
     fn start(boot: u64) -> Peer {
         Peer { node: NodeId(2), incarnation: Incarnation::from_bytes([2; 16]), boot: BootNonce(boot) }
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn of_two_processes_that_take_part_the_earlier_is_superseded() {
-        let starts = HeardStarts::default();
+        let starts = CloneDetector::default();
         // The process is killed and started again; its last messages may arrive late.
         for boot in [1, 1, 2, 1, 2] {
             starts.heard(start(boot));
@@ -140,7 +140,7 @@ mod tests {
             (&[1, 2], false, [true, false]),
             (&[1, 3], false, [true, false]),
         ] {
-            let starts = HeardStarts::default();
+            let starts = CloneDetector::default();
             heard.iter().for_each(|boot| starts.heard(start(*boot)));
             assert_eq!(starts.met_beside(start(2), start(1)), gives_way, "{heard:?}");
             assert_eq!([1, 2].map(|boot| starts.is_superseded(start(boot))), superseded, "{heard:?}");
@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn a_process_that_only_connects_supersedes_nobody() {
-        let starts = HeardStarts::default();
+        let starts = CloneDetector::default();
         starts.heard(start(1));
         assert!(!starts.is_superseded(start(2)), "it runs on an old copy, and will find out");
         assert!(!starts.is_superseded(start(1)));

@@ -5,24 +5,24 @@ use std::sync::Arc;
 use blockraft_driver::{AppendGate, StateMachine};
 use blockraft_transport::{Incoming, Peer};
 use blockraft_types::frames::node::{
-    self, AskerState, ChangeMembersResult, ForwardResult, NodeMessage, ReadIndexResult,
+    self, RequesterState, ChangeMembersResult, ForwardResult, NodeMessage, ReadIndexResult,
 };
-use blockraft_types::frames::{Kind, frame, raft};
+use blockraft_types::frames::{FrameKind, frame, raft};
 use blockraft_types::{Message, NodeId};
 use bytes::Bytes;
 use tracing::{debug, info, warn};
 
 use crate::conditions;
-use crate::parts::{self, Arrival};
-use crate::requests::Requests;
-use crate::serving::Work;
+use crate::parts::{self, PartOutcome};
+use crate::requests::PeerRequests;
+use crate::serving::IncomingWork;
 
-impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
+impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// Takes what the transport received, without waiting, and returns what remains to be done.
     ///
     /// `before_raft` sees each message of consensus, with its bodies, just before the driver gets it.
     #[must_use]
-    pub fn take(&self, incoming: Incoming, before_raft: impl Fn(NodeId, &Message, &[Bytes])) -> Option<Work> {
+    pub fn take(&self, incoming: Incoming, before_raft: impl Fn(NodeId, &Message, &[Bytes])) -> Option<IncomingWork> {
         match incoming {
             Incoming::Connected(peer) => {
                 info!(peer = peer.node.0, incarnation = %peer.incarnation, "peer_connected");
@@ -65,7 +65,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
             return None;
         }
         let guard = &self.shared.rollback_guard;
-        let Some(Arrival { progress, frame }) = guard.parts.receive(from.node, part) else {
+        let Some(PartOutcome { progress, frame }) = guard.parts.receive(from.node, part) else {
             debug!(peer = from.node.0, "ignored_part");
             return None;
         };
@@ -75,15 +75,15 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         frame
     }
 
-    fn message(&self, from: Peer, bytes: Bytes, before_raft: impl Fn(NodeId, &Message, &[Bytes])) -> Option<Work> {
+    fn message(&self, from: Peer, bytes: Bytes, before_raft: impl Fn(NodeId, &Message, &[Bytes])) -> Option<IncomingWork> {
         let node = from.node;
         let read = match frame::kind(&bytes) {
-            Ok(Kind::Raft) => self.raft(from, bytes, before_raft).map(|()| None),
-            Ok(Kind::Node) => {
+            Ok(FrameKind::Raft) => self.raft(from, bytes, before_raft).map(|()| None),
+            Ok(FrameKind::Node) => {
                 node::decode_with_state(bytes).map(|(message, state)| self.node_message(from, message, state))
             }
-            Ok(Kind::Exchange) => Ok(Some(Work::Other { from, frame: bytes })),
-            Ok(kind @ (Kind::ClientRequest | Kind::ClientResponse)) => {
+            Ok(FrameKind::Exchange) => Ok(Some(IncomingWork::Other { from, frame: bytes })),
+            Ok(kind @ (FrameKind::ClientRequest | FrameKind::ClientResponse)) => {
                 warn!(peer = node.0, %kind, "refused_frame");
                 Ok(None)
             }
@@ -118,7 +118,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         Ok(())
     }
 
-    fn node_message(&self, from: Peer, message: NodeMessage, state: Option<AskerState>) -> Option<Work> {
+    fn node_message(&self, from: Peer, message: NodeMessage, state: Option<RequesterState>) -> Option<IncomingWork> {
         match message {
             NodeMessage::Forward(forward) if forward.group == self.shared.group => {
                 return self.serve_forward(from.node, forward);

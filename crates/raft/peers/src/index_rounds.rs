@@ -4,17 +4,17 @@ use blockraft_driver::{AppendGate, StateMachine};
 use blockraft_types::LogIndex;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::requests::{ReadIndexFailure, Requests};
+use crate::requests::{ReadIndexFailure, PeerRequests};
 
 /// A caller waiting for the next read index.
-pub type ReadIndexAsker = oneshot::Sender<Result<LogIndex, ReadIndexFailure>>;
+pub type ReadIndexRequester = oneshot::Sender<Result<LogIndex, ReadIndexFailure>>;
 
 /// Serves requests for a read index.
 ///
 /// All waiting callers share the next round, which begins after the last of them asked.
 pub async fn confirm_rounds<SM: StateMachine, G: AppendGate>(
-    mut askers: mpsc::Receiver<ReadIndexAsker>,
-    requests: Requests<SM, G>,
+    mut askers: mpsc::Receiver<ReadIndexRequester>,
+    requests: PeerRequests<SM, G>,
 ) {
     let mut round = Vec::new();
     while askers.recv_many(&mut round, ROUND_ASKERS_MAX).await != 0 {
@@ -25,7 +25,7 @@ pub async fn confirm_rounds<SM: StateMachine, G: AppendGate>(
 }
 
 async fn answer_round(
-    askers: Vec<ReadIndexAsker>,
+    askers: Vec<ReadIndexRequester>,
     confirmed: impl Future<Output = Result<LogIndex, ReadIndexFailure>>,
 ) {
     let confirmed = confirmed.await;

@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
-use blockraft_driver::{InForce, RoleStatus, Standing};
+use blockraft_driver::{ActiveMembership, RoleStatus, MembershipStatus};
 use blockraft_log::LogState;
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer};
 use blockraft_types::{Incarnation, LogIndex, Membership, NodeId};
@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use crate::heard_starts::HeardStarts;
+use crate::heard_starts::CloneDetector;
 use crate::removal_fence::RemovalFence;
 
 /// Judges peers by the membership in force and by the committed removals.
@@ -26,18 +26,18 @@ use crate::removal_fence::RemovalFence;
 /// Unknown ids are admitted: the handshake proves identity, and only the membership decides who is counted.
 #[derive(Debug)]
 pub struct KnownMembers {
-    known: RwLock<Known>,
-    starts: OnceLock<Arc<HeardStarts>>,
+    known: RwLock<KnownMemberships>,
+    starts: OnceLock<Arc<CloneDetector>>,
     fence: OnceLock<Arc<RemovalFence>>,
     /// The refusals of this node by other nodes.
-    judgements: watch::Sender<Judgements>,
+    judgements: watch::Sender<RefusalTimes>,
 }
 
 /// The time of the latest refusal, by refusing node and reason.
-type Judgements = BTreeMap<(NodeId, IdentityRefusal), Instant>;
+type RefusalTimes = BTreeMap<(NodeId, IdentityRefusal), Instant>;
 
 #[derive(Debug)]
-struct Known {
+struct KnownMemberships {
     in_force: Membership,
     /// The newest membership that can't be rolled back.
     committed: Membership,
@@ -47,7 +47,7 @@ impl KnownMembers {
     /// Starts from a committed membership. An empty one, as before formation, admits all peers.
     #[must_use]
     pub fn new(membership: Membership) -> Self {
-        let known = Known { in_force: membership.clone(), committed: membership };
+        let known = KnownMemberships { in_force: membership.clone(), committed: membership };
         Self {
             known: RwLock::new(known),
             starts: OnceLock::new(),
@@ -61,13 +61,13 @@ impl KnownMembers {
     /// Of two processes of one node at most one may run, so a single report of a later process is enough. A report of a
     /// removal [fences](RemovalFence) the node, and ends it only if it has no leader and the voters that don't report the
     /// removal can't elect one. A majority that a mistaken recovery has removed therefore keeps running.
-    pub async fn disowned(&self, mut roles: watch::Receiver<RoleStatus>) -> Disowned {
+    pub async fn disowned(&self, mut roles: watch::Receiver<RoleStatus>) -> ExitReason {
         let mut judgements = self.judgements.subscribe();
         let mut stranded_since = None;
         loop {
             let latest = judgements.borrow_and_update().clone();
             if let Some((by, _)) = latest.keys().copied().find(|(_, why)| *why == IdentityRefusal::Superseded) {
-                return Disowned::Superseded { by };
+                return ExitReason::Superseded { by };
             }
             let undone = self.fence.get().map(|fence| fence.undone_recoveries()).unwrap_or_default();
             let removed_by = &removal_reporters(&latest) - &undone;
@@ -75,7 +75,7 @@ impl KnownMembers {
             let verdict = if is_led { None } else { self.judge_removal(&removed_by) };
             stranded_since = verdict.map(|_| stranded_since.unwrap_or_else(Instant::now));
             let has_waited = stranded_since.is_some_and(|since| LEADERLESS <= since.elapsed());
-            if let Some(verdict) = verdict.filter(|verdict| has_waited || matches!(verdict, Disowned::Removed { .. }))
+            if let Some(verdict) = verdict.filter(|verdict| has_waited || matches!(verdict, ExitReason::Removed { .. }))
                 && self.store_fence(&removed_by)
             {
                 return verdict;
@@ -123,16 +123,16 @@ impl KnownMembers {
     }
 
     /// What the reports of a removal mean for a node without a leader; `None` if it could be part of a quorum without them.
-    fn judge_removal(&self, removed_by: &BTreeSet<NodeId>) -> Option<Disowned> {
+    fn judge_removal(&self, removed_by: &BTreeSet<NodeId>) -> Option<ExitReason> {
         let by = *removed_by.first()?;
         // Before the lock: a transport may call the policy while it holds its own.
         let reachable = self.fence.get().map(|fence| fence.reachable()).unwrap_or_default();
         let in_force = &self.known.read().in_force;
         if !in_force.voters.is_empty() && !is_quorum(in_force, |voter| !removed_by.contains(voter)) {
-            return Some(Disowned::Removed { by });
+            return Some(ExitReason::Removed { by });
         }
         let is_available = |voter: &NodeId| reachable.contains(voter) && !removed_by.contains(voter);
-        (!is_quorum(in_force, is_available)).then_some(Disowned::PerhapsRemoved { by })
+        (!is_quorum(in_force, is_available)).then_some(ExitReason::PerhapsRemoved { by })
     }
 
     /// Passes the reports of this node's removal to its fence, including those that arrived during the start.
@@ -145,16 +145,16 @@ impl KnownMembers {
     }
 
     /// From now on, refuses a process if a later process of the same node has taken part in consensus.
-    pub fn judge_starts_by(&self, starts: Arc<HeardStarts>) {
+    pub fn judge_starts_by(&self, starts: Arc<CloneDetector>) {
         // A node is assembled once.
         let _first = self.starts.set(starts);
     }
 
     /// Adopts a configuration that came into force or was committed. Only new connections are judged by it.
-    pub fn learn(&self, in_force: &InForce) {
+    pub fn learn(&self, in_force: &ActiveMembership) {
         let mut known = self.known.write();
         known.in_force.clone_from(&in_force.membership);
-        if in_force.standing == Standing::Committed {
+        if in_force.standing == MembershipStatus::Committed {
             known.committed.clone_from(&in_force.membership);
         }
     }
@@ -223,7 +223,7 @@ pub fn membership_at_start(own: NodeId, applied: (LogIndex, Membership), log: Lo
 }
 
 /// The nodes that still report this node's removal.
-fn removal_reporters(judgements: &Judgements) -> BTreeSet<NodeId> {
+fn removal_reporters(judgements: &RefusalTimes) -> BTreeSet<NodeId> {
     let reports = judgements.iter().filter(|((_, why), _)| *why == IdentityRefusal::Removed);
     reports.filter(|(_, at)| at.elapsed() < REPORT_IS_CURRENT).map(|((by, _), _)| *by).collect()
 }
@@ -237,7 +237,7 @@ fn is_quorum(membership: &Membership, counts: impl Fn(&NodeId) -> bool) -> bool 
 
 /// Why this process must end, as reported by other nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum Disowned {
+pub enum ExitReason {
     /// The node was removed: the voters that don't report the removal are no majority.
     #[error(
         "node {by} says that this node was removed from the cluster; to return, add it under a new id, with an empty \

@@ -9,9 +9,9 @@ use blockraft_types::{NodeId, Term};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::conditions::announce_choice;
-use crate::requests::Requests;
+use crate::requests::PeerRequests;
 
-/// What the caller of [`Requests::transfer_leadership`] decides.
+/// What the caller of [`PeerRequests::transfer_leadership`] decides.
 pub trait TransferPlan {
     /// Why the transfer failed, in the caller's terms.
     type Error;
@@ -32,11 +32,11 @@ pub trait TransferPlan {
     /// The error when `to` was asked to take over, and didn't in time.
     fn not_elected(to: NodeId) -> Self::Error;
 
-    /// Asks another member to call [`Requests::hand_over`]. By default, only the leader can transfer leadership.
+    /// Asks another member to call [`PeerRequests::hand_over`]. By default, only the leader can transfer leadership.
     fn send(&self, _leader: NodeId, _term: Term, _to: NodeId) {}
 }
 
-impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
+impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// Waits until `deadline` for the plan's target to be ready, hands over to it, and returns it once it leads.
     ///
     /// For the rest of that term, the target doesn't hand over to a member of higher priority.

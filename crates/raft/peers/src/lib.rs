@@ -6,7 +6,7 @@
 //!
 //! 1. Call [`set_addresses`], [`RemovalFence::restore`], [`RemovalFence::restore_undone`] and [`RollbackGuard::ask_all`]
 //!    before the driver starts, and give the driver a [`GuardedOutbox`].
-//! 2. Pass everything from the transport's control lane to [`Requests::take`], and perform the returned [`Work`].
+//! 2. Pass everything from the transport's control lane to [`PeerRequests::take`], and perform the returned [`IncomingWork`].
 //! 3. Run [`keep_addresses`], [`report_condition`] and [`RemovalFence::maintain`] alongside the driver, and
 //!    [`log_outages`] or your own loop around [`Outages`].
 //! 4. Store the [marks](RollbackGuard::marks) when they change, and pass them to the next start.
@@ -40,14 +40,14 @@ mod voter_changes;
 
 pub use addresses::{keep_addresses, set_addresses};
 pub use conditions::{report_condition, report_condition_with};
-pub use desk::{Desk, Place};
-pub use heard_starts::HeardStarts;
-pub use index_rounds::{ReadIndexAsker, confirm_rounds};
+pub use desk::{PendingRequests, PendingRequest};
+pub use heard_starts::CloneDetector;
+pub use index_rounds::{ReadIndexRequester, confirm_rounds};
 pub use leader_transfer::TransferPlan;
 pub use member_changes::{MembersError, MembersObstacle, MembersOutcome};
 pub use outages::{Outages, log_outages};
 pub use removal_fence::RemovalFence;
-pub use requests::{ReadIndexFailure, Repeat, Requests};
+pub use requests::{ReadIndexFailure, RetrySafety, PeerRequests};
 pub use rollback_guard::{GuardedOutbox, RollbackGuard};
-pub use serving::{Forwarded, Work};
+pub use serving::{Forwarded, IncomingWork};
 pub use voter_changes::{VoterGoal, VoterLink, VotersError};

@@ -6,13 +6,13 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
-use blockraft_driver::{AppendGate, InForce, Standing, StateMachine};
+use blockraft_driver::{AppendGate, ActiveMembership, MembershipStatus, StateMachine};
 use blockraft_types::frames::node::ChangeMembersResult;
 use blockraft_types::{ChangeRefusal, MembershipChange, NodeId};
 use thiserror::Error;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::requests::Requests;
+use crate::requests::PeerRequests;
 
 /// Success: the members are as requested, and the configuration is committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +72,7 @@ pub enum MembersObstacle {
     },
 }
 
-impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
+impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// Requests `change` until the leader reports the wanted state, or `within` has passed.
     ///
     /// A request to revert resolves when no change is under way. Dropping the future leaves the outcome open.
@@ -133,9 +133,9 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     /// ask the leader.
     fn left_after(&self, change: &MembershipChange) -> bool {
         let memberships = self.driver().memberships();
-        let InForce { membership, standing, .. } = &*memberships.borrow();
+        let ActiveMembership { membership, standing, .. } = &*memberships.borrow();
         let MembershipChange::Reconfigure { promote, remove } = change else { return false };
-        *standing == Standing::Committed
+        *standing == MembershipStatus::Committed
             && !membership.is_joint()
             && membership.is_removed(self.shared.own.node)
             && promote.iter().all(|node| membership.is_voter(*node))

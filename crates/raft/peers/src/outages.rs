@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_driver::InForce;
+use blockraft_driver::ActiveMembership;
 use blockraft_transport::{PeerAddress, Transport};
 use blockraft_types::NodeId;
 use tokio::sync::watch;
@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
 /// Logs the outages of members that have no connection, until the driver stops.
-pub async fn log_outages(ourselves: NodeId, mut memberships: watch::Receiver<InForce>, transport: Arc<dyn Transport>) {
+pub async fn log_outages(ourselves: NodeId, mut memberships: watch::Receiver<ActiveMembership>, transport: Arc<dyn Transport>) {
     let mut outages = Outages::default();
     while !matches!(timeout(CHECK_INTERVAL, memberships.changed()).await, Ok(Err(_))) {
         let others: Vec<_> = memberships.borrow().membership.members().map(|(node, _)| node).collect();

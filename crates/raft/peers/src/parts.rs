@@ -15,7 +15,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_driver::Transit;
+use blockraft_driver::TransitProgress;
 use blockraft_transport::{SendError, Transport};
 use blockraft_types::frames::Frame;
 use blockraft_types::frames::kind::CONTROL_FRAME_BYTES_MAX;
@@ -25,17 +25,17 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 #[derive(Debug)]
-pub(crate) struct Parts {
+pub(crate) struct PartTransfers {
     transport: Arc<dyn Transport>,
     group: GroupId,
     /// The number of the last frame. Locked while a frame is queued, so that the parts of two frames don't interleave.
     number: Mutex<u32>,
-    links: Mutex<BTreeMap<NodeId, Link>>,
+    links: Mutex<BTreeMap<NodeId, PeerTransferState>>,
 }
 
 #[derive(Debug, Default)]
-struct Link {
-    arriving: Option<Arriving>,
+struct PeerTransferState {
+    arriving: Option<PartialMessage>,
     /// When a slow frame last progressed, in either direction.
     progressed: Option<Instant>,
     /// When the peer's last receipt arrived.
@@ -47,17 +47,17 @@ struct Link {
 }
 
 #[derive(Debug)]
-struct Arriving {
+struct PartialMessage {
     /// The header of the next part.
-    next: Header,
+    next: PartHeader,
     bytes: Vec<u8>,
     reported: Instant,
 }
 
 /// The result of a part or a receipt.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Arrival {
-    pub(crate) progress: Option<(Term, Transit)>,
+pub(crate) struct PartOutcome {
+    pub(crate) progress: Option<(Term, TransitProgress)>,
     pub(crate) frame: Option<Bytes>,
 }
 
@@ -69,7 +69,7 @@ pub(crate) enum PartKind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Header {
+struct PartHeader {
     kind: PartKind,
     group: GroupId,
     term: Term,
@@ -78,7 +78,7 @@ struct Header {
     length: u32,
 }
 
-impl Parts {
+impl PartTransfers {
     pub(crate) fn new(transport: Arc<dyn Transport>, group: GroupId) -> Self {
         Self { transport, group, number: Mutex::default(), links: Mutex::default() }
     }
@@ -98,7 +98,7 @@ impl Parts {
         };
         let mut number = self.number.lock();
         *number = number.wrapping_add(1);
-        let header = Header { kind, group: self.group, term, number: *number, offset: 0, length: length as u32 };
+        let header = PartHeader { kind, group: self.group, term, number: *number, offset: 0, length: length as u32 };
         let sent = header
             .split(&frame, size)
             .try_for_each(|(offset, part)| self.transport.send(to, part).map_err(|error| (offset, error)));
@@ -110,22 +110,22 @@ impl Parts {
     }
 
     /// Takes a part or a receipt, without its [`MAGIC`]. `None` if it is malformed or doesn't continue a frame.
-    pub(crate) fn receive(&self, from: NodeId, mut part: &[u8]) -> Option<Arrival> {
-        let header = Header::decode(&mut part).filter(|header| header.group == self.group)?;
+    pub(crate) fn receive(&self, from: NodeId, mut part: &[u8]) -> Option<PartOutcome> {
+        let header = PartHeader::decode(&mut part).filter(|header| header.group == self.group)?;
         let (now, mut links) = (Instant::now(), self.links.lock());
         let link = links.entry(from).or_default();
         let transit = match header.kind {
-            PartKind::Append => Transit::AppendArriving,
-            PartKind::Forward => Transit::RequestArriving,
+            PartKind::Append => TransitProgress::AppendArriving,
+            PartKind::Forward => TransitProgress::RequestArriving,
             PartKind::Receipt => {
                 (link.progressed, link.confirmed) = (Some(now), Some(now));
-                return Some(Arrival { progress: Some((header.term, Transit::Confirmed)), frame: None });
+                return Some(PartOutcome { progress: Some((header.term, TransitProgress::Confirmed)), frame: None });
             }
         };
         let end = header.offset.checked_add(part.len().try_into().ok()?).filter(|end| *end <= header.length)?;
         if header.offset == 0 {
             let bytes = Vec::with_capacity(header.length as usize);
-            link.arriving = Some(Arriving { next: header, bytes, reported: now });
+            link.arriving = Some(PartialMessage { next: header, bytes, reported: now });
         }
         let arriving = link.arriving.as_mut().filter(|arriving| arriving.next == header)?;
         arriving.bytes.extend_from_slice(part);
@@ -138,9 +138,9 @@ impl Parts {
         drop(links);
         if is_slow {
             let _more_follow =
-                self.transport.send(from, Header { kind: PartKind::Receipt, ..header }.with_capacity(0).into());
+                self.transport.send(from, PartHeader { kind: PartKind::Receipt, ..header }.with_capacity(0).into());
         }
-        Some(Arrival { progress: is_slow.then_some((header.term, transit)), frame })
+        Some(PartOutcome { progress: is_slow.then_some((header.term, transit)), frame })
     }
 
     pub(crate) fn disconnected(&self, peer: NodeId) {
@@ -158,7 +158,7 @@ impl Parts {
     }
 }
 
-impl Link {
+impl PeerTransferState {
     fn is_draining(&self) -> bool {
         self.overflowed.is_some() && self.confirmed.is_some_and(|at| at.elapsed() < DRAINED_AFTER)
     }
@@ -176,7 +176,7 @@ impl Link {
     }
 }
 
-impl Header {
+impl PartHeader {
     /// The encoded parts of `frame` with their offsets. Each but the last has `size` bytes of the frame.
     fn split(self, frame: &Frame, size: usize) -> impl Iterator<Item = (u32, Bytes)> {
         let mut bodies = frame.bodies.iter();

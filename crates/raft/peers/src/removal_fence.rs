@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Weak};
 
-use blockraft_driver::InForce;
+use blockraft_driver::ActiveMembership;
 use blockraft_transport::Transport;
 use blockraft_types::{Membership, NodeId};
 use parking_lot::Mutex;
@@ -44,15 +44,15 @@ pub struct RemovalFence {
     own: NodeId,
     /// Weak, because the transport's policy holds the fence.
     transport: Weak<dyn Transport>,
-    state: Mutex<State>,
+    state: Mutex<FenceState>,
     superseded_by: watch::Sender<Option<NodeId>>,
     /// The writer of the file, until it has succeeded.
-    unwritten: Mutex<Option<Unwritten>>,
+    unwritten: Mutex<Option<PendingFileWrite>>,
     undone_writer: Mutex<Option<UndoneWriter>>,
 }
 
 #[derive(Debug)]
-struct State {
+struct FenceState {
     in_force: Membership,
     /// When this node last refused each removed peer.
     refusals: BTreeMap<NodeId, Instant>,
@@ -60,14 +60,14 @@ struct State {
     undone: BTreeSet<NodeId>,
 }
 
-struct Unwritten {
+struct PendingFileWrite {
     write: Box<WriteFile>,
     has_failed: bool,
 }
 
 type WriteFile = dyn Fn(&[u8]) -> io::Result<()> + Send;
 
-impl fmt::Debug for Unwritten {
+impl fmt::Debug for PendingFileWrite {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Unwritten").field("has_failed", &self.has_failed).finish_non_exhaustive()
     }
@@ -86,7 +86,7 @@ impl RemovalFence {
         Self {
             own,
             transport: Arc::downgrade(transport),
-            state: Mutex::new(State { in_force, refusals: BTreeMap::new(), undone: BTreeSet::new() }),
+            state: Mutex::new(FenceState { in_force, refusals: BTreeMap::new(), undone: BTreeSet::new() }),
             superseded_by: watch::Sender::new(None),
             unwritten: Mutex::default(),
             undone_writer: Mutex::default(),
@@ -102,7 +102,7 @@ impl RemovalFence {
             self.raise(by);
             warn!(node = self.own.0, peer = by.0, "fenced_as_removed");
         } else {
-            *self.unwritten.lock() = Some(Unwritten { write: Box::new(write), has_failed: false });
+            *self.unwritten.lock() = Some(PendingFileWrite { write: Box::new(write), has_failed: false });
         }
     }
 
@@ -153,7 +153,7 @@ impl RemovalFence {
     }
 
     /// Follows the configuration, and repeats a failed write of the fence, until the driver stops.
-    pub async fn maintain(&self, mut memberships: watch::Receiver<InForce>) {
+    pub async fn maintain(&self, mut memberships: watch::Receiver<ActiveMembership>) {
         // The reporter may be down by the time that the disk works again.
         let mut retries = pin!(async {
             self.until(true).await;

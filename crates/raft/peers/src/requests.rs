@@ -13,11 +13,11 @@ use std::sync::Arc;
 use blockraft_driver::change::ChangeError;
 use blockraft_driver::read::ReadError as DriverReadError;
 use blockraft_driver::status::RoleStatus;
-use blockraft_driver::{AppendGate, ChangeOutcome, DriverHandle, InForce, StateMachine};
+use blockraft_driver::{AppendGate, ChangeOutcome, DriverHandle, ActiveMembership, StateMachine};
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::frames::frame::EncodeError;
 use blockraft_types::frames::node::{
-    self, AskerState, ChangeMembers, ChangeMembersResult, Forward, ForwardResult, NodeMessage, NotProposed, ReadIndex,
+    self, RequesterState, ChangeMembers, ChangeMembersResult, Forward, ForwardResult, NodeMessage, NotProposed, ReadIndex,
     ReadIndexResult,
 };
 use blockraft_types::{ChangeRefusal, GroupId, LogIndex, MembershipChange, NodeId, RemoteTicket, Role, Term};
@@ -26,62 +26,62 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
-use crate::answer_time::AnswerTime;
-use crate::desk::Desk;
+use crate::answer_time::ResponseTime;
+use crate::desk::PendingRequests;
 use crate::parts::PartKind;
 use crate::removal_fence::RemovalFence;
 use crate::rollback_guard::RollbackGuard;
 
 /// Sends requests to the leader, and [answers](Self::take) those of other nodes.
-pub struct Requests<SM: StateMachine, G: AppendGate> {
-    pub(crate) shared: Arc<Shared<SM, G>>,
+pub struct PeerRequests<SM: StateMachine, G: AppendGate> {
+    pub(crate) shared: Arc<RequestsShared<SM, G>>,
 }
 
-pub(crate) struct Shared<SM: StateMachine, G: AppendGate> {
+pub(crate) struct RequestsShared<SM: StateMachine, G: AppendGate> {
     pub(crate) own: Peer,
     pub(crate) group: GroupId,
     pub(crate) driver: DriverHandle<SM, G>,
-    pub(crate) memberships: watch::Receiver<InForce>,
+    pub(crate) memberships: watch::Receiver<ActiveMembership>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) rollback_guard: Arc<RollbackGuard>,
     /// Open requests, by their counter and the node asked.
-    pub(crate) forwards: Desk<(u64, NodeId), ForwardResult>,
-    pub(crate) read_indexes: Desk<(u64, NodeId), ReadIndexResult>,
-    pub(crate) changes: Desk<(u64, NodeId), ChangeMembersResult>,
-    pub(crate) voter_changes: Desk<(u64, NodeId), Option<ChangeRefusal>>,
+    pub(crate) forwards: PendingRequests<(u64, NodeId), ForwardResult>,
+    pub(crate) read_indexes: PendingRequests<(u64, NodeId), ReadIndexResult>,
+    pub(crate) changes: PendingRequests<(u64, NodeId), ChangeMembersResult>,
+    pub(crate) voter_changes: PendingRequests<(u64, NodeId), Option<ChangeRefusal>>,
     /// Limits the read indexes and membership changes being served for peers.
     pub(crate) serving: Arc<Semaphore>,
     /// Limits the forwards being served. They wait for the state machine, and must not starve the other requests.
     pub(crate) serving_forwards: Arc<Semaphore>,
     pub(crate) request_timeout: Duration,
     counter: AtomicU64,
-    answer_time: AnswerTime,
+    answer_time: ResponseTime,
     /// The requests for a read index that have timed out since the last response.
     timeouts: AtomicU32,
 }
 
-impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
+impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// Requests over the guard's transport.
     ///
     /// A forward waits for `request_timeout` at most.
     #[must_use]
     pub fn new(driver: DriverHandle<SM, G>, rollback_guard: Arc<RollbackGuard>, request_timeout: Duration) -> Self {
-        let shared = Shared {
+        let shared = RequestsShared {
             own: rollback_guard.own,
             group: rollback_guard.group,
             memberships: driver.memberships(),
             driver,
             transport: Arc::clone(&rollback_guard.transport),
             rollback_guard,
-            forwards: Desk::default(),
-            read_indexes: Desk::default(),
-            changes: Desk::default(),
-            voter_changes: Desk::default(),
+            forwards: PendingRequests::default(),
+            read_indexes: PendingRequests::default(),
+            changes: PendingRequests::default(),
+            voter_changes: PendingRequests::default(),
             serving: Arc::new(Semaphore::new(SERVING_MAX)),
             serving_forwards: Arc::new(Semaphore::new(SERVING_MAX)),
             request_timeout,
             counter: AtomicU64::new(1),
-            answer_time: AnswerTime::default(),
+            answer_time: ResponseTime::default(),
             timeouts: AtomicU32::new(0),
         };
         Self { shared: Arc::new(shared) }
@@ -104,7 +104,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     /// Waits for the answers to accepted ones, for `patience` at most.
     pub async fn finish(&self, patience: Duration) {
         let all = u32::try_from(SERVING_MAX).unwrap_or(u32::MAX);
-        let Shared { serving, serving_forwards, .. } = &*self.shared;
+        let RequestsShared { serving, serving_forwards, .. } = &*self.shared;
         let answered = async { tokio::join!(serving.acquire_many(all), serving_forwards.acquire_many(all)) };
         let _answered_or_late = timeout(patience, answered).await;
         serving.close();
@@ -128,7 +128,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         leader: NodeId,
         term: Term,
         commands: Bytes,
-        repeat: Repeat,
+        repeat: RetrySafety,
         place: impl Send,
     ) -> Result<ForwardResult, &'static str> {
         if self.removal_fence().is_up() {
@@ -148,7 +148,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         let answered = tokio::select! {
             biased;
             answered = timeout(shared.request_timeout, asked.answer()) => answered,
-            () = self.superseded(term), if repeat == Repeat::Safe => {
+            () = self.superseded(term), if repeat == RetrySafety::Safe => {
                 return Err("another leader was elected");
             }
             () = self.silenced(leader, term, place) => {
@@ -286,7 +286,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         let is_running = pin!(shared.driver.stopped()).poll(&mut Context::from_waker(Waker::noop())).is_pending();
         let frame = if is_running {
             let term = shared.driver.roles().borrow().term;
-            node::encode_with_state(question, AskerState { term, applied: shared.driver.applied_index() })
+            node::encode_with_state(question, RequesterState { term, applied: shared.driver.applied_index() })
         } else {
             node::encode(&NodeMessage::ReadIndex(question))
         };
@@ -340,13 +340,13 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
     }
 }
 
-impl<SM: StateMachine, G: AppendGate> Clone for Requests<SM, G> {
+impl<SM: StateMachine, G: AppendGate> Clone for PeerRequests<SM, G> {
     fn clone(&self) -> Self {
         Self { shared: Arc::clone(&self.shared) }
     }
 }
 
-impl<SM: StateMachine, G: AppendGate> fmt::Debug for Requests<SM, G> {
+impl<SM: StateMachine, G: AppendGate> fmt::Debug for PeerRequests<SM, G> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Requests").field("driver", self.driver()).finish_non_exhaustive()
     }
@@ -354,7 +354,7 @@ impl<SM: StateMachine, G: AppendGate> fmt::Debug for Requests<SM, G> {
 
 /// Whether the commands of a batch may be submitted again after an unknown fate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Repeat {
+pub enum RetrySafety {
     /// Every command has a turn in a session. The batch doesn't wait for the answer of a deposed leader.
     Safe,
     /// A repeated command might take effect twice.

@@ -11,12 +11,12 @@ use std::sync::Arc;
 
 use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_driver::rollback_check::{RollbackCheck, RolledBack};
-use blockraft_driver::{Dispatch, Outbox, TransportOutbox};
+use blockraft_driver::{SendOutcome, Outbox, TransportOutbox};
 use blockraft_log::LogState;
 use blockraft_transport::{Incoming, Peer, Transport};
-use blockraft_types::frames::node::{self, NodeMessage, Recall, RecallReply};
+use blockraft_types::frames::node::{self, NodeMessage, HighWaterQuery, HighWaterReply};
 use blockraft_types::frames::raft::{self, RaftMessage};
-use blockraft_types::frames::{Kind, frame};
+use blockraft_types::frames::{FrameKind, frame};
 use blockraft_types::message::{Ballot, RequestVote, RequestVoteReply};
 use blockraft_types::{GroupId, Membership, Message, NodeId, RemoteTicket};
 use bytes::Bytes;
@@ -25,8 +25,8 @@ use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
 use crate::forwarded_bodies::ForwardedBodies;
-use crate::heard_starts::HeardStarts;
-use crate::parts::{PART_BYTES, PartKind, Parts};
+use crate::heard_starts::CloneDetector;
+use crate::parts::{PART_BYTES, PartKind, PartTransfers};
 use crate::removal_fence::RemovalFence;
 
 /// Asks other members for their marks of this node, and answers their questions.
@@ -35,13 +35,13 @@ pub struct RollbackGuard {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) own: Peer,
     pub(crate) group: GroupId,
-    pub(crate) parts: Parts,
+    pub(crate) parts: PartTransfers,
     /// `None` sends every entry with its body.
     pub(crate) forwarded: Option<Arc<ForwardedBodies>>,
     pub(crate) fence: Arc<RemovalFence>,
     check: Mutex<RollbackCheck>,
     marks: Mutex<HighWaterMarks>,
-    starts: Arc<HeardStarts>,
+    starts: Arc<CloneDetector>,
 }
 
 impl RollbackGuard {
@@ -59,7 +59,7 @@ impl RollbackGuard {
     ) -> Self {
         let others = in_force.members().map(|(node, _)| node).filter(|node| *node != own.node).collect();
         let check = Mutex::new(RollbackCheck::new(own.node, HighWaterMark::of_log(log), others));
-        let parts = Parts::new(Arc::clone(&transport), group);
+        let parts = PartTransfers::new(Arc::clone(&transport), group);
         let fence = Arc::new(RemovalFence::new(own.node, in_force.clone(), &transport));
         let marks = Mutex::new(marks);
         Self { transport, own, group, parts, forwarded: None, fence, check, marks, starts: Arc::default() }
@@ -108,7 +108,7 @@ impl RollbackGuard {
     }
 
     fn hear(&self, from: Peer, frame: Bytes) -> Result<(), RolledBack> {
-        if !matches!(frame::kind(&frame), Ok(Kind::Node)) {
+        if !matches!(frame::kind(&frame), Ok(FrameKind::Node)) {
             return Ok(());
         }
         match node::decode(frame) {
@@ -122,7 +122,7 @@ impl RollbackGuard {
 
     /// Asks `peer`. Without a connection the question is dropped; connecting repeats it.
     fn ask(&self, peer: NodeId) {
-        self.send(peer, &NodeMessage::Recall(Recall { group: self.group, ticket: self.ticket() }));
+        self.send(peer, &NodeMessage::Recall(HighWaterQuery { group: self.group, ticket: self.ticket() }));
     }
 
     /// Whether consensus messages may pass between this node and `peer`: it has answered, and this node isn't fenced.
@@ -139,11 +139,11 @@ impl RollbackGuard {
     ///
     /// # Errors
     /// This node must no longer take part.
-    pub(crate) fn answered(&self, by: Peer, reply: RecallReply) -> Result<(), RolledBack> {
+    pub(crate) fn answered(&self, by: Peer, reply: HighWaterReply) -> Result<(), RolledBack> {
         if reply.group != self.group || reply.ticket != self.ticket() {
             return Ok(());
         }
-        let RecallReply { term, voted_for, index, .. } = reply;
+        let HighWaterReply { term, voted_for, index, .. } = reply;
         self.check().answer(by.node, HighWaterMark { term, voted_for, index })
     }
 
@@ -154,7 +154,7 @@ impl RollbackGuard {
         // If the reply is lost, the node asks again.
         self.send(
             from.node,
-            &NodeMessage::RecallReply(RecallReply { group: self.group, ticket, term, voted_for, index }),
+            &NodeMessage::RecallReply(HighWaterReply { group: self.group, ticket, term, voted_for, index }),
         );
     }
 
@@ -179,7 +179,7 @@ impl RollbackGuard {
 
     /// The processes of the other members that took part in consensus.
     #[must_use]
-    pub fn starts(&self) -> Arc<HeardStarts> {
+    pub fn starts(&self) -> Arc<CloneDetector> {
         Arc::clone(&self.starts)
     }
 
@@ -229,9 +229,9 @@ impl GuardedOutbox {
 }
 
 impl Outbox for GuardedOutbox {
-    fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> Dispatch {
+    fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> SendOutcome {
         if !self.rollback_guard.may_talk(to) {
-            return Dispatch::Dropped;
+            return SendOutcome::Dropped;
         }
         let mut whole = RaftMessage { group, message, bodies };
         if let Some(forwarded) = &self.rollback_guard.forwarded {
@@ -242,7 +242,7 @@ impl Outbox for GuardedOutbox {
             && let Ok(frame) = raft::encode_frame(core::slice::from_ref(&whole))
         {
             let sent = self.rollback_guard.parts.send(to, PartKind::Append, whole.message.term(), frame);
-            return sent.map_or(Dispatch::Dropped, |()| Dispatch::Queued);
+            return sent.map_or(SendOutcome::Dropped, |()| SendOutcome::Queued);
         }
         self.outbox.send(to, group, whole.message, whole.bodies)
     }

@@ -4,10 +4,10 @@ use core::fmt;
 use core::pin::{Pin, pin};
 use std::sync::Arc;
 
-use blockraft_driver::{AppendGate, Following, ReadError, StateMachine};
+use blockraft_driver::{AppendGate, FollowerReadState, ReadError, StateMachine};
 use blockraft_transport::{Peer, Transport};
 use blockraft_types::frames::node::{
-    self, AskerState, ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult,
+    self, RequesterState, ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult,
     NodeMessage, NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult,
 };
 use blockraft_types::{ChangeRefusal, GroupId, NodeId, Position, RemoteTicket, Term};
@@ -15,17 +15,17 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use crate::forwarded_bodies::Received;
+use crate::forwarded_bodies::ReceivedBodyGuard;
 use crate::removal_fence::RemovalFence;
-use crate::requests::{FENCED, READ_INDEX_TIMEOUT, Requests, begin_change, send_frame};
+use crate::requests::{FENCED, READ_INDEX_TIMEOUT, PeerRequests, begin_change, send_frame};
 
-/// What a peer's message leaves to the caller of [`Requests::take`].
-pub enum Work {
+/// What a peer's message leaves to the caller of [`PeerRequests::take`].
+pub enum IncomingWork {
     /// Answers a request. Run the future beside the reading of further messages.
     Serve(Pin<Box<dyn Future<Output = ()> + Send>>),
     /// Commands to propose.
     Forward(Forwarded),
-    /// A frame of the kind [`Exchange`](blockraft_types::frames::Kind::Exchange).
+    /// A frame of the kind [`Exchange`](blockraft_types::frames::FrameKind::Exchange).
     Other {
         /// The sender.
         from: Peer,
@@ -34,7 +34,7 @@ pub enum Work {
     },
 }
 
-impl fmt::Debug for Work {
+impl fmt::Debug for IncomingWork {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Serve(_) => f.write_str("Serve"),
@@ -56,7 +56,7 @@ pub struct Forwarded {
     ticket: RemoteTicket,
     transport: Arc<dyn Transport>,
     fence: Arc<RemovalFence>,
-    received: Option<Received>,
+    received: Option<ReceivedBodyGuard>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -72,8 +72,8 @@ impl Forwarded {
     }
 }
 
-impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
-    pub(crate) fn serve_forward(&self, from: NodeId, forward: Forward) -> Option<Work> {
+impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
+    pub(crate) fn serve_forward(&self, from: NodeId, forward: Forward) -> Option<IncomingWork> {
         let Forward { group, ticket, term, commands } = forward;
         let fence = Arc::clone(self.removal_fence());
         if fence.is_up() {
@@ -87,21 +87,21 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         let received =
             self.shared.rollback_guard.forwarded.as_ref().and_then(|bodies| bodies.received(from, &commands));
         let forwarded = Forwarded { term, commands, from, group, ticket, transport, fence, received, _permit: permit };
-        Some(Work::Forward(forwarded))
+        Some(IncomingWork::Forward(forwarded))
     }
 
     pub(crate) fn serve_read_index(
         &self,
         from: NodeId,
         question: ReadIndex,
-        state: Option<AskerState>,
-    ) -> Option<Work> {
+        state: Option<RequesterState>,
+    ) -> Option<IncomingWork> {
         let ReadIndex { group, ticket } = question;
         let reply = move |result| NodeMessage::ReadIndexReply(ReadIndexReply { group, ticket, result });
         let permit = self.admit(&self.shared.serving, from, &reply(ReadIndexResult::Overloaded))?;
-        let following = state.map(|AskerState { term, applied }| Following { node: from, term, applied });
+        let following = state.map(|RequesterState { term, applied }| FollowerReadState { node: from, term, applied });
         let requests = self.clone();
-        Some(Work::Serve(Box::pin(async move {
+        Some(IncomingWork::Serve(Box::pin(async move {
             let mut confirmation = pin!(requests.driver().read_index_for(following));
             let mut confirmed = requests.response_within(from, READ_INDEX_TIMEOUT, &mut confirmation).await;
             if confirmed.is_none() {
@@ -124,12 +124,12 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         })))
     }
 
-    pub(crate) fn serve_change(&self, from: NodeId, question: ChangeMembers) -> Option<Work> {
+    pub(crate) fn serve_change(&self, from: NodeId, question: ChangeMembers) -> Option<IncomingWork> {
         let ChangeMembers { group, ticket, change } = question;
         let reply = move |result| NodeMessage::ChangeMembersReply(ChangeMembersReply { group, ticket, result });
         let permit = self.admit(&self.shared.serving, from, &reply(ChangeMembersResult::Unknown))?;
         let requests = self.clone();
-        Some(Work::Serve(Box::pin(async move {
+        Some(IncomingWork::Serve(Box::pin(async move {
             let result = if requests.removal_fence().is_up() {
                 ChangeMembersResult::Refused(ChangeRefusal::NotLeader { leader: None })
             } else {

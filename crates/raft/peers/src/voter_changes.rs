@@ -8,13 +8,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_driver::change::ChangeError;
-use blockraft_driver::{AppendGate, InForce, Standing, StateMachine};
+use blockraft_driver::{AppendGate, ActiveMembership, MembershipStatus, StateMachine};
 use blockraft_types::{ChangeRefusal, LogIndex, Membership, NodeId};
 use thiserror::Error;
 use tokio::time::{Instant, timeout};
 
 use crate::member_changes::{MembersError, MembersObstacle};
-use crate::requests::Requests;
+use crate::requests::PeerRequests;
 
 /// The voters that a caller asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,8 +67,8 @@ pub enum VotersError {
 
 /// Carries a voter change to the leader, in a message of the caller's own format.
 ///
-/// The leader passes the request to [`Requests::serve_voters`], and the response returns through
-/// [`Requests::take_voters_response`].
+/// The leader passes the request to [`PeerRequests::serve_voters`], and the response returns through
+/// [`PeerRequests::take_voters_response`].
 pub trait VoterLink {
     /// Whether `node` is up. A change waits for as long as a lagging learner is.
     fn is_up(&self, node: NodeId) -> bool;
@@ -77,7 +77,7 @@ pub trait VoterLink {
     fn send(&self, leader: NodeId, token: u64, voters: BTreeSet<NodeId>, based_on: LogIndex);
 }
 
-impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
+impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// Returns once a committed configuration meets `goal`. This member's commit index must have reached a fresh read
     /// index.
     ///
@@ -91,9 +91,9 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         // The configuration from which the leader may have begun the change.
         let mut begun_from = None;
         loop {
-            let InForce { membership, index, standing } = memberships.borrow_and_update().clone();
+            let ActiveMembership { membership, index, standing } = memberships.borrow_and_update().clone();
             let mut reason = MembersObstacle::UnderWay;
-            if standing == Standing::Committed && !membership.is_joint() {
+            if standing == MembershipStatus::Committed && !membership.is_joint() {
                 let voters = goal.voters(&membership)?;
                 if membership.voters.keys().eq(&voters) {
                     return Ok(());
@@ -106,12 +106,12 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
                     return Err(VotersError::Overtaken);
                 }
                 match self.ask_for_voters(voters, index, link).await {
-                    Attempt::NoLeader => reason = MembersObstacle::NoLeader,
-                    Attempt::MaybeBegun => begun_from = Some(index),
-                    Attempt::Refused(refusal @ (ChangeRefusal::NoVoters | ChangeRefusal::NotAMember { .. })) => {
+                    AttemptOutcome::NoLeader => reason = MembersObstacle::NoLeader,
+                    AttemptOutcome::MaybeBegun => begun_from = Some(index),
+                    AttemptOutcome::Refused(refusal @ (ChangeRefusal::NoVoters | ChangeRefusal::NotAMember { .. })) => {
                         return Err(MembersError::Refused(refusal).into());
                     }
-                    Attempt::Refused(refusal) => {
+                    AttemptOutcome::Refused(refusal) => {
                         reason = MembersObstacle::Leader(refusal);
                         if matches!(refusal, ChangeRefusal::NotCaughtUp { node, .. } if link.is_up(node)) {
                             deadline = Instant::now() + within;
@@ -154,7 +154,7 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
         voters: BTreeSet<NodeId>,
         based_on: LogIndex,
         link: &(impl VoterLink + Sync),
-    ) -> Attempt {
+    ) -> AttemptOutcome {
         let (shared, leader) = (&self.shared, self.driver().roles().borrow().leader);
         let response = match leader {
             Some(leader) if leader == shared.own.node => self.begin_voter_change(voters, based_on).await,
@@ -167,13 +167,13 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
                 link.send(leader, token, voters, based_on);
                 self.response_within(leader, RESPONSE_TIMEOUT, place.answer()).await.flatten()
             }
-            Some(_) | None => return Attempt::NoLeader,
+            Some(_) | None => return AttemptOutcome::NoLeader,
         };
-        response.flatten().map_or(Attempt::MaybeBegun, Attempt::Refused)
+        response.flatten().map_or(AttemptOutcome::MaybeBegun, AttemptOutcome::Refused)
     }
 
     /// The response of this member's driver, unless it has stopped.
-    async fn begin_voter_change(&self, voters: BTreeSet<NodeId>, based_on: LogIndex) -> Option<Response> {
+    async fn begin_voter_change(&self, voters: BTreeSet<NodeId>, based_on: LogIndex) -> Option<VoterChangeResponse> {
         match self.driver().set_voters(voters, based_on).await {
             Ok(_) => Some(None),
             Err(ChangeError::Refused(refusal)) => Some(Some(refusal)),
@@ -183,9 +183,9 @@ impl<SM: StateMachine, G: AppendGate> Requests<SM, G> {
 }
 
 /// Why the leader refused, if it did.
-type Response = Option<ChangeRefusal>;
+type VoterChangeResponse = Option<ChangeRefusal>;
 
-enum Attempt {
+enum AttemptOutcome {
     NoLeader,
     MaybeBegun,
     Refused(ChangeRefusal),

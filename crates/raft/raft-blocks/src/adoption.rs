@@ -19,25 +19,25 @@ use cid::Cid;
 use futures::stream::{self, StreamExt};
 use tokio::task::yield_now;
 
-use crate::adoption::outcome::{Adopted, Skipped};
+use crate::adoption::outcome::{Adopted, SkippedBlocks};
 use crate::backend::is_refusal;
 use crate::block_app::BlockApp;
 use crate::cid_blocks::{CidBackend, CidBlocks, key};
 use crate::cid_command::{CidCommand, RAW, check_hash_function};
 use crate::error::BlockError;
 use crate::exchange::BLOCK_BYTES_MAX;
-use crate::list::Rules;
+use crate::list::ListRules;
 use crate::log_entries::{append, in_entries};
 use crate::recent_deletes::RecentDeletes;
 use crate::replica::Replica;
-use crate::rows::Set;
+use crate::rows::KeySet;
 use crate::threads::stopped;
 
 pub(crate) async fn adopt<A: BlockApp>(
     node: &RaftNode<A>,
     listing: impl Iterator<Item = io::Result<Cid>> + Send,
 ) -> Result<Adopted, BlockError> {
-    let skipped = Skipped::default();
+    let skipped = SkippedBlocks::default();
     let added = Adoption::begin(node, &skipped).await?.list_all(listing).await?;
     if let Err(error) = node.until_blocks_are_replicated().await {
         let cause = node.read_stale(|app| read_error(app.cid_blocks())).await.ok().flatten();
@@ -53,12 +53,12 @@ struct Adoption<'a, A: BlockApp> {
     /// Weak, so that a call that nobody polls doesn't keep the store of a stopped member open.
     replica: Weak<Replica<CidBackend<A::Store>>>,
     adoptions: Arc<AtomicUsize>,
-    skipped: &'a Skipped,
+    skipped: &'a SkippedBlocks,
 }
 
 /// What the list says about a block in the store.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Standing {
+enum ListStatus {
     New,
     /// `BlockNode` holds it already, or it was deleted.
     Settled,
@@ -70,13 +70,13 @@ enum Standing {
 
 /// Which CIDs find an adopted block.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Scope {
+enum AdoptionScope {
     Cid,
     Multihash,
 }
 
 impl<'a, A: BlockApp> Adoption<'a, A> {
-    async fn begin(node: &'a RaftNode<A>, skipped: &'a Skipped) -> Result<Self, BlockError> {
+    async fn begin(node: &'a RaftNode<A>, skipped: &'a SkippedBlocks) -> Result<Self, BlockError> {
         let parts = |app: &A| {
             let blocks = app.cid_blocks();
             check_durable(blocks).map(|()| (Arc::downgrade(&blocks.0.0), Arc::clone(&blocks.0.adoptions)))
@@ -131,7 +131,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
     async fn list(&self, cids: Vec<Cid>, start: u64) -> Result<usize, BlockError> {
         let (_, new) = self.unsettled(cids, start).await?;
         let check = |(cid, standing)| async move {
-            if standing == Standing::HeldAsRaw { Ok(cid) } else { self.check_block(cid).await }
+            if standing == ListStatus::HeldAsRaw { Ok(cid) } else { self.check_block(cid).await }
         };
         let checks = stream::iter(new).map(check);
         let results: Vec<io::Result<Cid>> = checks.buffered(READS_MAX).collect().await;
@@ -141,12 +141,12 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
         for _ in 0..ATTEMPTS_MAX {
             let (mark, new) = self.unsettled(cids, start).await?;
             let present = self.present(new).await?;
-            if present.iter().any(|(_, scope)| *scope == Scope::Multihash) {
+            if present.iter().any(|(_, scope)| *scope == AdoptionScope::Multihash) {
                 check_multihash_support(self.replica()?.copies.read().list().rules())?;
             }
             let commands = present.iter().map(|(cid, scope)| match scope {
-                Scope::Cid => CidCommand::adopt(*cid, Some(mark)),
-                Scope::Multihash => CidCommand::adopt_multihash(*cid, mark),
+                AdoptionScope::Cid => CidCommand::adopt(*cid, Some(mark)),
+                AdoptionScope::Multihash => CidCommand::adopt_multihash(*cid, mark),
             });
             let replies = append(self.node, commands.collect()).await?;
             added += replies.iter().filter(|is_added| **is_added).count();
@@ -163,12 +163,12 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
     }
 
     /// The blocks that aren't settled, and the mark for which that holds.
-    async fn unsettled(&self, cids: Vec<Cid>, start: u64) -> Result<(u64, Vec<(Cid, Standing)>), BlockError> {
+    async fn unsettled(&self, cids: Vec<Cid>, start: u64) -> Result<(u64, Vec<(Cid, ListStatus)>), BlockError> {
         let select = move |app: &A| {
             let blocks = app.cid_blocks();
             let standings = cids.into_iter().map(|cid| Ok((cid, standing(blocks, &cid, start)?)));
             let mut standings = standings.collect::<io::Result<Vec<_>>>()?;
-            standings.retain(|(_, standing)| *standing != Standing::Settled);
+            standings.retain(|(_, standing)| *standing != ListStatus::Settled);
             Ok::<_, io::Error>((mark(blocks), standings))
         };
         Ok(self.node.read_blocking(select).await??)
@@ -194,7 +194,7 @@ impl<'a, A: BlockApp> Adoption<'a, A> {
     }
 
     /// Keeps the blocks that have a file of their own in the store, and reports those that have none.
-    async fn present(&self, blocks: Vec<(Cid, Standing)>) -> io::Result<Vec<(Cid, Scope)>> {
+    async fn present(&self, blocks: Vec<(Cid, ListStatus)>) -> io::Result<Vec<(Cid, AdoptionScope)>> {
         let check = move |replica: &Replica<CidBackend<A::Store>>| {
             let found: Vec<_> = replica.wait(replica.store.has_each(blocks.iter().map(|(cid, _)| *cid)).collect());
             let each = blocks.into_iter().zip(found);
@@ -225,15 +225,15 @@ fn mark<S: CidStore>(blocks: &CidBlocks<S>) -> u64 {
 }
 
 /// Members of release 0.7.0 can't decode an adoption by multihash, and with any other, only the raw CID would find the block.
-pub(crate) fn check_multihash_support(rules: &Rules) -> io::Result<()> {
+pub(crate) fn check_multihash_support(rules: &ListRules) -> io::Result<()> {
     let text = "this store doesn't record codecs, and a member may still run release 0.7.0: upgrade and start all members, and \
                 repeat the call; or call `ignore_codecs` first";
     rules.holds.map(drop).ok_or_else(|| io::Error::new(io::ErrorKind::Unsupported, text))
 }
 
-fn standing<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io::Result<Standing> {
+fn standing<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io::Result<ListStatus> {
     if blocks.is_inline(cid) {
-        return Ok(Standing::Settled);
+        return Ok(ListStatus::Settled);
     }
     let key = key(cid);
     let copies = blocks.0.copies.read();
@@ -242,48 +242,48 @@ fn standing<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io::Re
     let related = list.related(&key)?;
     // A store that is keyed by multihash lists all its files under raw CIDs. Any other CID is a name that the caller wants.
     let is_raw = cid.codec() == RAW;
-    let is_deleted = !list.has(&key)? && list.rows.contains(Set::Deleted, &key)?;
+    let is_deleted = !list.has(&key)? && list.rows.contains(KeySet::Deleted, &key)?;
     let is_overtaken = rules.recent_deletes.as_ref().is_some_and(|deletes| deletes.has_since(start, &key));
     if is_deleted || is_overtaken || is_raw && related.iter().any(|(_, holds)| holds.by_multihash) {
-        return Ok(Standing::Settled);
+        return Ok(ListStatus::Settled);
     }
     if related.iter().any(|(listed, holds)| holds.by_cid && (*listed == key || rules.ignores_codecs)) {
         let may_gain_cids = is_raw && rules.holds.is_some() && !rules.ignores_codecs;
-        return Ok(if may_gain_cids { Standing::HeldAsRaw } else { Standing::Settled });
+        return Ok(if may_gain_cids { ListStatus::HeldAsRaw } else { ListStatus::Settled });
     }
-    let is_aliased = match list.first_alias(Set::Listed, &key)? {
+    let is_aliased = match list.first_alias(KeySet::Listed, &key)? {
         Some(_) => is_raw && rules.holds.is_none(),
-        None => list.first_alias(Set::Deleted, &key)?.is_some(),
+        None => list.first_alias(KeySet::Deleted, &key)?.is_some(),
     };
-    Ok(if is_aliased { Standing::Aliased } else { Standing::New })
+    Ok(if is_aliased { ListStatus::Aliased } else { ListStatus::New })
 }
 
 /// `None` for a block that is settled after all.
 fn check_present<S: CidStore>(
     replica: &Replica<CidBackend<S>>,
     cid: Cid,
-    standing: Standing,
+    standing: ListStatus,
     found: io::Result<bool>,
-) -> io::Result<Option<(Cid, Scope)>> {
+) -> io::Result<Option<(Cid, AdoptionScope)>> {
     if !found.map_err(|error| about(&cid, &error))? {
         // The file of a deleted block may have gone since it was listed.
         let copies = replica.copies.read();
         let deletes = copies.list().rules().recent_deletes.as_ref();
-        if standing == Standing::HeldAsRaw || deletes.is_some_and(|deletes| deletes.has_since(0, &key(&cid))) {
+        if standing == ListStatus::HeldAsRaw || deletes.is_some_and(|deletes| deletes.has_since(0, &key(&cid))) {
             return Ok(None);
         }
         return Err(invalid(format!("this member's store lacks block {cid}: adopt it at the member that has it")));
     }
     let may_lack_codec = cid.codec() == RAW && !replica.copies.read().list().rules().ignores_codecs;
-    if standing == Standing::New && !may_lack_codec {
-        return Ok(Some((cid, Scope::Cid)));
+    if standing == ListStatus::New && !may_lack_codec {
+        return Ok(Some((cid, AdoptionScope::Cid)));
     }
     let probe = replica.store.has_each([Cid::new_v1(UNUSED_CODEC, *cid.hash())].into_iter());
     let is_shared = replica.wait(core::pin::pin!(probe).next()).transpose().map_err(|error| about(&cid, &error))?;
     let scope = match (standing, is_shared == Some(true)) {
-        (Standing::New | Standing::HeldAsRaw, true) => Some(Scope::Multihash),
-        (Standing::New | Standing::Aliased, false) => Some(Scope::Cid),
-        (Standing::Aliased, true) | (Standing::HeldAsRaw, false) | (Standing::Settled, _) => None,
+        (ListStatus::New | ListStatus::HeldAsRaw, true) => Some(AdoptionScope::Multihash),
+        (ListStatus::New | ListStatus::Aliased, false) => Some(AdoptionScope::Cid),
+        (ListStatus::Aliased, true) | (ListStatus::HeldAsRaw, false) | (ListStatus::Settled, _) => None,
     };
     Ok(scope.map(|scope| (cid, scope)))
 }

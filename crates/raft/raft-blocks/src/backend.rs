@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use crate::key::Key;
 
 /// What a command does to a block.
-pub(crate) enum Effect<Block> {
+pub(crate) enum BlockEffect<Block> {
     Put(Block),
     Delete,
     /// Lists a block that members find in their stores, or fetch. It is void if the block was deleted since the `mark` of the
@@ -31,7 +31,7 @@ pub(crate) enum Effect<Block> {
 
 /// The fetched blocks that the store had already, and then failed to read, by their place in the batch. Their copies may be
 /// intact or not, so they are neither deleted nor counted.
-pub(crate) type Unreadable = BTreeMap<usize, io::Error>;
+pub(crate) type UnreadableBlocks = BTreeMap<usize, io::Error>;
 
 /// A user's store, with the types and formats of its API.
 pub(crate) trait Backend: Send + Sync + 'static {
@@ -58,7 +58,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// `block` was read with [`get`](Self::get).
     fn put_command(block: Self::Block) -> Self::Command;
     fn delete_command(id: Self::Id) -> Self::Command;
-    fn split(command: Self::Command) -> (Key, Effect<Self::Block>);
+    fn split(command: Self::Command) -> (Key, BlockEffect<Self::Block>);
     fn adds_blocks(command: &Self::Command) -> bool;
     /// Whether every member can decode the command.
     fn is_decodable(command: &Self::Command) -> bool;
@@ -73,7 +73,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// Stores verified blocks that the log or a snapshot keeps until they are flushed, so any doubtful copy may be replaced.
     fn put_logged(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<()>>;
     /// Stores verified blocks from a peer. The store's copy may be this member's only one, so it is deleted only if it is wrong.
-    fn put_fetched(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<Unreadable>>;
+    fn put_fetched(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<UnreadableBlocks>>;
     fn delete_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<()>>;
     fn flush(&self) -> impl Future<Output = io::Result<()>>;
     /// Whether the store has any block; `None` if it can't tell.

@@ -10,12 +10,12 @@ use blockraft_raft::{App, Database, ExternalData, LogIndex, Repairer, Snapshot, 
 use blockraft_table::Table;
 use bytes::Bytes;
 
-use crate::backend::{Backend, Effect, Unreadable, store_failed};
+use crate::backend::{Backend, BlockEffect, UnreadableBlocks, store_failed};
 use crate::command::{Command, parse_put};
-use crate::database::Handle;
+use crate::database::DatabaseHandle;
 use crate::key::Key;
 use crate::replica::{Replica, needs_restart};
-use crate::rows::Set;
+use crate::rows::KeySet;
 
 /// The [`App`] that replicates a [`BlockStore`]. For a store that is keyed by CID, use [`CidBlocks`](crate::CidBlocks).
 ///
@@ -29,7 +29,7 @@ use crate::rows::Set;
 /// A direct call of `apply` panics if the store refuses a write. The member also panics instead of deadlocking if the
 /// store has to wait while an `in_memory` member runs on a current-thread runtime.
 #[doc(alias = "ReplicatedBlockStore")]
-pub struct Blocks(pub(crate) Handle<Arc<dyn BlockStore>>);
+pub struct Blocks(pub(crate) DatabaseHandle<Arc<dyn BlockStore>>);
 
 impl Blocks {
     /// Replicates a store that may lose its blocks, like [`CidBlocks::volatile`](crate::CidBlocks::volatile).
@@ -41,7 +41,7 @@ impl Blocks {
     /// As [`new`](Self::new), for a caller that keeps a handle, for example to close the store after the shutdown.
     #[must_use]
     pub fn shared(store: Arc<dyn BlockStore>) -> Self {
-        Self(Handle(Replica::new(store, false)))
+        Self(DatabaseHandle(Replica::new(store, false)))
     }
 
     /// Replicates a store on disk without a second copy, like [`CidBlocks::durable`](crate::CidBlocks::durable).
@@ -49,7 +49,7 @@ impl Blocks {
     /// An existing member can switch from [`new`](Self::new) at a restart.
     #[must_use]
     pub fn durable(store: Arc<dyn BlockStore>) -> Self {
-        Self(Handle(Replica::new(store, true)))
+        Self(DatabaseHandle(Replica::new(store, true)))
     }
 
     /// As [`durable`](Self::durable), with the block list in `table`, like [`CidBlocks::on_disk`](crate::CidBlocks::on_disk).
@@ -57,7 +57,7 @@ impl Blocks {
     /// # Errors
     /// The table failed, or holds other data.
     pub fn on_disk(store: Arc<dyn BlockStore>, table: impl Table) -> io::Result<Self> {
-        Ok(Self(Handle(Replica::open(store, Arc::new(table))?)))
+        Ok(Self(DatabaseHandle(Replica::open(store, Arc::new(table))?)))
     }
 
     /// Reads and verifies this member's copy of a replicated block. It waits for the store, so call it in
@@ -94,7 +94,7 @@ impl Blocks {
 
     /// The replicated blocks in the order of their multihashes, beginning behind `after`.
     pub fn list(&self, after: Option<Multihash>) -> impl Iterator<Item = Multihash> {
-        self.0.list(Set::Listed, after.as_ref().map(key))
+        self.0.list(KeySet::Listed, after.as_ref().map(key))
     }
 
     /// See [`CidBlocks::missing_blocks`](crate::CidBlocks::missing_blocks).
@@ -105,7 +105,7 @@ impl Blocks {
 
     /// See [`CidBlocks::list_missing`](crate::CidBlocks::list_missing).
     pub fn list_missing(&self, after: Option<Multihash>) -> impl Iterator<Item = Multihash> {
-        self.0.list(Set::Missing, after.as_ref().map(key))
+        self.0.list(KeySet::Missing, after.as_ref().map(key))
     }
 
     /// A page of the blocks in this member's store that aren't replicated. Even an empty page may have a next one.
@@ -120,7 +120,7 @@ impl Blocks {
         let mut page = self.0.wait(list).map_err(|error| store_failed(&error))?;
         let copies = self.0.copies.read();
         let is_tracked = |key: &Key| {
-            [Set::Listed, Set::Deleted].into_iter().any(|set| copies.list().rows.contains(set, key).unwrap_or(true))
+            [KeySet::Listed, KeySet::Deleted].into_iter().any(|set| copies.list().rows.contains(set, key).unwrap_or(true))
         };
         page.entries.retain(|listed| !is_tracked(&key(&listed.multihash)));
         copies.list().rows.check().map(|()| page)
@@ -242,10 +242,10 @@ impl Backend for Arc<dyn BlockStore> {
         Command::Delete(multihash)
     }
 
-    fn split(command: Command) -> (Key, Effect<Block>) {
+    fn split(command: Command) -> (Key, BlockEffect<Block>) {
         match command {
-            Command::Put(block) => (key(block.multihash()), Effect::Put(block)),
-            Command::Delete(multihash) => (key(&multihash), Effect::Delete),
+            Command::Put(block) => (key(block.multihash()), BlockEffect::Put(block)),
+            Command::Delete(multihash) => (key(&multihash), BlockEffect::Delete),
         }
     }
 
@@ -273,10 +273,10 @@ impl Backend for Arc<dyn BlockStore> {
     }
 
     /// Deletes nothing: a [`BlockStore`] rewrites a copy once a read has found it damaged.
-    async fn put_fetched(&self, blocks: &[Block]) -> io::Result<Unreadable> {
+    async fn put_fetched(&self, blocks: &[Block]) -> io::Result<UnreadableBlocks> {
         let outcomes = (**self).put_many(blocks).await.map_err(|error| store_failed(&error))?;
         let mut damaged = Vec::new();
-        let mut unreadable = Unreadable::new();
+        let mut unreadable = UnreadableBlocks::new();
         for (place, (block, outcome)) in blocks.iter().zip(outcomes).enumerate() {
             if outcome == PutOutcome::Created {
                 continue;

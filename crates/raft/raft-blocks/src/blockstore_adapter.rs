@@ -25,10 +25,10 @@ use cid::Cid;
 /// - They need a Tokio runtime, which must be multi-threaded.
 pub struct BlockstoreAdapter<B> {
     store: B,
-    flush: Flush<B>,
+    flush: FlushFn<B>,
 }
 
-enum Flush<B> {
+enum FlushFn<B> {
     Function(fn(&B) -> StoreResult<()>),
     Closure(Box<dyn Fn() -> StoreResult<()> + Send + Sync>),
 }
@@ -39,7 +39,7 @@ impl<B> BlockstoreAdapter<B> {
     /// Pass `|_| Ok(())` only for a store that is volatile or syncs every write, like `RedbBlockstore`. `SledBlockstore`
     /// needs [`with_flush`](Self::with_flush).
     pub const fn new(store: B, flush: fn(&B) -> StoreResult<()>) -> Self {
-        Self { store, flush: Flush::Function(flush) }
+        Self { store, flush: FlushFn::Function(flush) }
     }
 
     /// As [`new`](Self::new), with a closure that can capture your own handle to the database.
@@ -58,7 +58,7 @@ impl<B> BlockstoreAdapter<B> {
     /// }
     /// ```
     pub fn with_flush(store: B, flush: impl Fn() -> StoreResult<()> + Send + Sync + 'static) -> Self {
-        Self { store, flush: Flush::Closure(Box::new(flush)) }
+        Self { store, flush: FlushFn::Closure(Box::new(flush)) }
     }
 
     /// The wrapped store.
@@ -89,8 +89,8 @@ impl<B: Blockstore + Send + 'static> CidStore for BlockstoreAdapter<B> {
 
     async fn flush(&self) -> StoreResult<()> {
         match &self.flush {
-            Flush::Function(flush) => flush(&self.store),
-            Flush::Closure(flush) => flush(),
+            FlushFn::Function(flush) => flush(&self.store),
+            FlushFn::Closure(flush) => flush(),
         }
     }
 }

@@ -11,12 +11,12 @@ use bytes::Bytes;
 use cid::Cid;
 use futures::stream::{self, Stream, StreamExt, TryStreamExt};
 
-use crate::backend::{Backend, Effect, Unreadable, store_failed, with_causes};
+use crate::backend::{Backend, BlockEffect, UnreadableBlocks, store_failed, with_causes};
 use crate::cid_command::{Action, CidCommand, IDENTITY, parse_cid, parse_put, verify, verify_all, verify_each};
-use crate::database::Handle;
+use crate::database::DatabaseHandle;
 use crate::key::Key;
 use crate::replica::{Replica, needs_restart};
-use crate::rows::Set;
+use crate::rows::KeySet;
 
 /// The [`App`] that replicates a [`CidStore`]. [`BlockNode`](crate::BlockNode) has the calls of a member, and
 /// [`CidCommand`] the commands behind them.
@@ -31,7 +31,7 @@ use crate::rows::Set;
 /// A direct call of `apply` panics if the store refuses a write. The member also panics instead of deadlocking if the
 /// store has to wait while an `in_memory` member runs on a current-thread runtime.
 #[doc(alias = "ReplicatedBlockStore")]
-pub struct CidBlocks<S: CidStore>(pub(crate) Handle<CidBackend<S>>);
+pub struct CidBlocks<S: CidStore>(pub(crate) DatabaseHandle<CidBackend<S>>);
 
 impl<S: CidStore> CidBlocks<S> {
     /// Replicates a store that keeps its blocks across restarts, once they are [flushed](CidStore::flush). The list of CIDs is
@@ -44,14 +44,14 @@ impl<S: CidStore> CidBlocks<S> {
     /// # Errors
     /// The table failed, or holds other data.
     pub fn on_disk(store: S, table: impl Table) -> io::Result<Self> {
-        Ok(Self(Handle(Replica::open(CidBackend(store), Arc::new(table))?)))
+        Ok(Self(DatabaseHandle(Replica::open(CidBackend(store), Arc::new(table))?)))
     }
 
     /// As [`on_disk`](Self::on_disk), with the list of CIDs in memory. Each compaction of the log writes the whole list to the
     /// member's directory.
     #[must_use]
     pub fn durable(store: S) -> Self {
-        Self(Handle(Replica::new(CidBackend(store), true)))
+        Self(DatabaseHandle(Replica::new(CidBackend(store), true)))
     }
 
     /// Replicates a store that may lose its blocks, such as one in memory.
@@ -60,7 +60,7 @@ impl<S: CidStore> CidBlocks<S> {
     /// [`durable`](Self::durable) can't become volatile.
     #[must_use]
     pub fn volatile(store: S) -> Self {
-        Self(Handle(Replica::new(CidBackend(store), false)))
+        Self(DatabaseHandle(Replica::new(CidBackend(store), false)))
     }
 
     /// Reads and verifies a replicated block. A damaged or missing copy is first repaired from another member.
@@ -102,7 +102,7 @@ impl<S: CidStore> CidBlocks<S> {
 
     /// The replicated blocks in the order of their CIDs' bytes, beginning behind `after`.
     pub fn list(&self, after: Option<Cid>) -> impl Iterator<Item = Cid> {
-        self.0.list(Set::Listed, after.as_ref().map(key))
+        self.0.list(KeySet::Listed, after.as_ref().map(key))
     }
 
     /// The number of replicated blocks that this member has yet to store, or to verify, fetch and flush.
@@ -117,7 +117,7 @@ impl<S: CidStore> CidBlocks<S> {
     /// The blocks that this member has yet to verify or fetch, in the order of [`list`](Self::list). Those that stay here have no
     /// intact copy on any connected member: put them again, or delete them.
     pub fn list_missing(&self, after: Option<Cid>) -> impl Iterator<Item = Cid> {
-        self.0.list(Set::Missing, after.as_ref().map(key))
+        self.0.list(KeySet::Missing, after.as_ref().map(key))
     }
 
     /// Deletes blocks from this member's store, and skips those that are replicated. Call it in
@@ -229,14 +229,14 @@ impl<S: CidStore> CidBackend<S> {
 
     /// Reads the copies that the store has already. This must precede their put: many stores skip the put of a key that they
     /// have, even if a power cut has torn its bytes, and a write buffer would hide that afterwards.
-    async fn inspect(&self, blocks: &[(Cid, Bytes)]) -> Inspection {
+    async fn inspect(&self, blocks: &[(Cid, Bytes)]) -> CopyInspection {
         let is_damaged = |cid: Cid| async move {
             let may_be_present = self.0.has(&cid).await.unwrap_or(true);
             Ok(may_be_present && self.get(cid).await?.is_none())
         };
         let checks = stream::iter(blocks).map(|(cid, _)| is_damaged(*cid));
         let results: Vec<io::Result<bool>> = checks.buffered(CALLS_MAX).collect().await;
-        let mut inspection = Inspection::default();
+        let mut inspection = CopyInspection::default();
         for (place, result) in results.into_iter().enumerate() {
             match result {
                 Ok(false) => {}
@@ -261,9 +261,9 @@ impl<S: CidStore> CidBackend<S> {
 
 /// The store's copies that aren't known to be intact, by their place in a batch.
 #[derive(Default)]
-struct Inspection {
+struct CopyInspection {
     damaged: Vec<usize>,
-    unreadable: Unreadable,
+    unreadable: UnreadableBlocks,
 }
 
 impl<S: CidStore> Backend for CidBackend<S> {
@@ -314,13 +314,13 @@ impl<S: CidStore> Backend for CidBackend<S> {
         CidCommand::delete(cid)
     }
 
-    fn split(CidCommand { cid, action, .. }: CidCommand<S>) -> (Key, Effect<(Cid, Bytes)>) {
+    fn split(CidCommand { cid, action, .. }: CidCommand<S>) -> (Key, BlockEffect<(Cid, Bytes)>) {
         let effect = match action {
-            Action::Put(bytes) => Effect::Put((cid, bytes)),
-            Action::Delete => Effect::Delete,
-            Action::Adopt { mark } => Effect::Adopt { mark },
-            Action::AdoptMultihash { mark } => Effect::AdoptMultihash { mark },
-            Action::IgnoreCodecs => Effect::IgnoreCodecs,
+            Action::Put(bytes) => BlockEffect::Put((cid, bytes)),
+            Action::Delete => BlockEffect::Delete,
+            Action::Adopt { mark } => BlockEffect::Adopt { mark },
+            Action::AdoptMultihash { mark } => BlockEffect::AdoptMultihash { mark },
+            Action::IgnoreCodecs => BlockEffect::IgnoreCodecs,
         };
         (key(&cid), effect)
     }
@@ -347,19 +347,19 @@ impl<S: CidStore> Backend for CidBackend<S> {
     }
 
     async fn put_logged(&self, blocks: &[(Cid, Bytes)]) -> io::Result<()> {
-        let Inspection { damaged, unreadable } =
-            if S::PUTS_REPLACE_DAMAGED_COPIES { Inspection::default() } else { self.inspect(blocks).await };
+        let CopyInspection { damaged, unreadable } =
+            if S::PUTS_REPLACE_DAMAGED_COPIES { CopyInspection::default() } else { self.inspect(blocks).await };
         self.replace(blocks, damaged.into_iter().chain(unreadable.into_keys())).await
     }
 
-    async fn put_fetched(&self, blocks: &[(Cid, Bytes)]) -> io::Result<Unreadable> {
+    async fn put_fetched(&self, blocks: &[(Cid, Bytes)]) -> io::Result<UnreadableBlocks> {
         let before = self.inspect(blocks).await;
         self.replace(blocks, before.damaged.into_iter()).await?;
         if before.unreadable.is_empty() {
             return Ok(before.unreadable);
         }
         // The put may have replaced the unreadable copies, or the errors may be over. The next attempt deletes wrong bytes.
-        let Inspection { damaged, mut unreadable } = self.inspect(blocks).await;
+        let CopyInspection { damaged, mut unreadable } = self.inspect(blocks).await;
         unreadable.extend(damaged.into_iter().map(|place| (place, io::Error::other("the store kept a damaged copy"))));
         Ok(unreadable)
     }

@@ -1,7 +1,7 @@
 //! The state machine that decides what happens to a member's copies. The crate documentation has its states and invariants.
 //!
 //! It calls no store, peer or clock, and reads only its own [rows](crate::rows). Commands, and the results of the store's calls,
-//! are its inputs. Its output is the next [`Job`], which [`work`](crate::work) and [`task`](crate::task) carry out.
+//! are its inputs. Its output is the next [`StoreJob`], which [`work`](crate::work) and [`task`](crate::task) carry out.
 //!
 //! | module | decides |
 //! |---|---|
@@ -28,25 +28,25 @@ use std::io;
 
 use blockraft_raft::StoreReport;
 
-pub(crate) use self::queue::{REPAIR_KEYS_MAX, Waiter};
-pub(crate) use self::repairs::Absence;
+pub(crate) use self::queue::{REPAIR_KEYS_MAX, RepairWaiter};
+pub(crate) use self::repairs::AbsenceVerdict;
 #[cfg(test)]
 pub(crate) use self::saving::backpressure;
-pub(crate) use self::state::Copies;
-pub(crate) use self::state::ownership::{Record, group_of, is_taken_over};
-pub(crate) use self::state::schedule::Job;
+pub(crate) use self::state::BlockTracker;
+pub(crate) use self::state::ownership::{OwnershipRecord, group_of, is_taken_over};
+pub(crate) use self::state::schedule::StoreJob;
 
-use self::queue::Queue;
-use self::state::held::Held;
-use self::state::ownership::Ownership;
+use self::queue::RepairQueue;
+use self::state::held::PendingWrites;
+use self::state::ownership::StoreOwnership;
 use self::state::removals::Removals;
-use self::state::{Install, Stage, StoreError, Unflushed};
+use self::state::{RestorePhase, StartupPhase, StoreError, UnflushedWrites};
 use crate::backend::Backend;
 use crate::key::Key;
-use crate::list::List;
-use crate::rows::{Rows, Set};
+use crate::list::BlockList;
+use crate::rows::{Rows, KeySet};
 
-impl<B: Backend> Copies<B> {
+impl<B: Backend> BlockTracker<B> {
     /// For the parts of the saved state that say nothing about copies.
     pub(crate) const fn rows_mut(&mut self) -> &mut Rows {
         &mut self.list.rows
@@ -54,30 +54,30 @@ impl<B: Backend> Copies<B> {
 
     /// With an empty list in memory.
     pub(crate) fn new(is_durable: bool) -> Self {
-        Self::with_list(List::new(Rows::default()), is_durable)
+        Self::with_list(BlockList::new(Rows::default()), is_durable)
     }
 
     /// With the list and the held blocks that `rows` have saved.
     pub(crate) fn load(rows: Rows) -> io::Result<Self> {
-        let mut list = List::new(rows);
+        let mut list = BlockList::new(rows);
         list.load()?;
         let mut copies = Self::with_list(list, true);
         copies.load_held()?;
         Ok(copies)
     }
 
-    fn with_list(list: List, is_durable: bool) -> Self {
+    fn with_list(list: BlockList, is_durable: bool) -> Self {
         Self {
-            stage: Stage::Replaying { needs_check: 0 < list.count() },
+            stage: StartupPhase::Replaying { needs_check: 0 < list.count() },
             list,
             is_durable,
             has_saved_lists: false,
-            install: Install::Finished,
-            ownership: Ownership::default(),
-            held: Held::new(),
-            unflushed: Unflushed::default(),
+            install: RestorePhase::Finished,
+            ownership: StoreOwnership::default(),
+            held: PendingWrites::new(),
+            unflushed: UnflushedWrites::default(),
             removals: Removals::new(),
-            queue: Queue::new(),
+            queue: RepairQueue::new(),
             schedule: None,
             inquiry: 0,
             restores: 0,
@@ -88,16 +88,16 @@ impl<B: Backend> Copies<B> {
         }
     }
 
-    pub(crate) const fn list(&self) -> &List {
+    pub(crate) const fn list(&self) -> &BlockList {
         &self.list
     }
 
-    /// See [`List::set_entry`].
+    /// See [`BlockList::set_entry`].
     pub(crate) fn set_entry(&mut self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()> {
         self.list.set_entry(key, value)
     }
 
-    /// See [`List::freeze`].
+    /// See [`BlockList::freeze`].
     pub(crate) fn freeze(&mut self, needs_blocks: bool) -> u64 {
         self.list.freeze(needs_blocks)
     }
@@ -111,7 +111,7 @@ impl<B: Backend> Copies<B> {
     /// The member is complete if every block that the report counts as missing is lost.
     pub(crate) fn report(&self) -> StoreReport {
         let lost = self.list.rows.count(self.lost());
-        let can_be_fetched = lost < self.list.rows.count(Set::Missing);
+        let can_be_fetched = lost < self.list.rows.count(KeySet::Missing);
         // A held block is a durable copy, but a member that has no space for it shouldn't take on more.
         let refused = if self.held.is_refused() { self.held.count() } else { 0 };
         let mut report = StoreReport::default();
@@ -122,7 +122,7 @@ impl<B: Backend> Copies<B> {
         report.blocks = self.list.count();
         report.repaired = self.repaired;
         report.is_recognised = self.ownership.is_recognised();
-        report.unconfirmed_losses = self.list.rows.count(Set::Unconfirmed);
+        report.unconfirmed_losses = self.list.rows.count(KeySet::Unconfirmed);
         report.error = self.store_error().map(|error| error.to_string());
         report
     }
@@ -134,25 +134,25 @@ impl<B: Backend> Copies<B> {
 
     /// `None` while the store may lack blocks that nobody has looked for.
     fn without_durable_copy(&self) -> Option<u64> {
-        let is_known = self.is_checked() && self.install != Install::Listing && self.list.rows.check().is_ok();
-        is_known.then_some(self.list.rows.count(Set::Missing) + self.unflushed.repairs)
+        let is_known = self.is_checked() && self.install != RestorePhase::Listing && self.list.rows.check().is_ok();
+        is_known.then_some(self.list.rows.count(KeySet::Missing) + self.unflushed.repairs)
     }
 
     /// Whether every block that the store lacked at the start is among the missing ones, also in the saved state.
     fn is_checked(&self) -> bool {
-        matches!(self.stage, Stage::Replaying { needs_check: false } | Stage::Ready) && !self.ownership.is_joining()
+        matches!(self.stage, StartupPhase::Replaying { needs_check: false } | StartupPhase::Ready) && !self.ownership.is_joining()
     }
 
     pub(crate) const fn has_caught_up(&self) -> bool {
-        !matches!(self.stage, Stage::Replaying { .. })
+        !matches!(self.stage, StartupPhase::Replaying { .. })
     }
 
     /// The member has applied all entries that were committed before its start.
     pub(crate) fn caught_up(&mut self) {
         self.stage = match self.stage {
-            Stage::Replaying { needs_check: true } => Stage::Checking { after: None },
-            _ if self.ownership.is_joining() => Stage::Saving,
-            _ => Stage::Ready,
+            StartupPhase::Replaying { needs_check: true } => StartupPhase::Checking { after: None },
+            _ if self.ownership.is_joining() => StartupPhase::Saving,
+            _ => StartupPhase::Ready,
         };
         self.queue.request_pass();
     }

@@ -9,11 +9,11 @@ use blockraft_raft::{Database, RequestTable};
 
 use crate::backend::Backend;
 use crate::replica::{Replica, needs_restart};
-use crate::rows::map::Map;
+use crate::rows::map::RowRange;
 
-pub(crate) struct Handle<B: Backend>(pub(crate) Arc<Replica<B>>);
+pub(crate) struct DatabaseHandle<B: Backend>(pub(crate) Arc<Replica<B>>);
 
-impl<B: Backend> Handle<B> {
+impl<B: Backend> DatabaseHandle<B> {
     pub(crate) fn database(&mut self) -> Option<&mut dyn Database> {
         self.is_database.store(true, Ordering::Relaxed);
         let has_table = self.copies.read().list().rows.has_table();
@@ -21,7 +21,7 @@ impl<B: Backend> Handle<B> {
     }
 }
 
-impl<B: Backend> core::ops::Deref for Handle<B> {
+impl<B: Backend> core::ops::Deref for DatabaseHandle<B> {
     type Target = Arc<Replica<B>>;
 
     fn deref(&self) -> &Self::Target {
@@ -29,17 +29,17 @@ impl<B: Backend> core::ops::Deref for Handle<B> {
     }
 }
 
-impl<B: Backend> Drop for Handle<B> {
+impl<B: Backend> Drop for DatabaseHandle<B> {
     fn drop(&mut self) {
         self.0.close();
     }
 }
 
-impl<B: Backend> Database for Handle<B> {
+impl<B: Backend> Database for DatabaseHandle<B> {
     fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
         let copies = self.copies.read();
         let position = copies.list().rows.position();
-        let has_entries = !copies.list().rows.pairs(Map::Entries, &[], 1)?.pairs.is_empty();
+        let has_entries = !copies.list().rows.pairs(RowRange::Entries, &[], 1)?.pairs.is_empty();
         if position.is_none() && (0 < copies.list().count() || has_entries) {
             return Err(io::Error::other("the block list is left from another member: delete it, and keep the store"));
         }
@@ -74,9 +74,9 @@ impl<B: Backend> Database for Handle<B> {
     }
 }
 
-impl<B: Backend> RequestTable for Handle<B> {
+impl<B: Backend> RequestTable for DatabaseHandle<B> {
     fn load(&mut self) -> io::Result<Vec<(u64, Vec<u8>)>> {
-        let records = self.copies.read().list().rows.all_pairs(Map::Requests)?;
+        let records = self.copies.read().list().rows.all_pairs(RowRange::Requests)?;
         let numbered = |(number, record): (Vec<u8>, _)| Some((u64::from_be_bytes(number.try_into().ok()?), record));
         Ok(records.into_iter().filter_map(numbered).collect())
     }
@@ -85,8 +85,8 @@ impl<B: Backend> RequestTable for Handle<B> {
         let mut copies = self.copies.write();
         let rows = copies.rows_mut();
         rows.begin_change();
-        let Some(record) = record else { return rows.remove(Map::Requests, &key.to_be_bytes()) };
-        rows.insert(Map::Requests, &key.to_be_bytes(), record.to_vec());
+        let Some(record) = record else { return rows.remove(RowRange::Requests, &key.to_be_bytes()) };
+        rows.insert(RowRange::Requests, &key.to_be_bytes(), record.to_vec());
         Ok(())
     }
 }

@@ -5,7 +5,7 @@
 use blockraft_raft::EncodedCommand;
 use bytes::Bytes;
 
-use crate::backend::{Backend, Effect};
+use crate::backend::{Backend, BlockEffect};
 use crate::replica::Replica;
 
 impl<B: Backend> Replica<B> {
@@ -35,7 +35,7 @@ impl<B: Backend> Replica<B> {
     /// Separates a put from the caller's buffer.
     fn detach(&self, command: B::Command) -> Option<B::Command> {
         match B::split(command.clone()) {
-            (_, Effect::Put(block)) if !self.may_share(B::bytes(&block)) => B::copy(block).map(B::put_command),
+            (_, BlockEffect::Put(block)) if !self.may_share(B::bytes(&block)) => B::copy(block).map(B::put_command),
             _ => Some(command),
         }
     }

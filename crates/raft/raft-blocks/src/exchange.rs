@@ -13,33 +13,33 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use crate::backend::{Backend, is_refusal};
-use crate::copies::{Absence, REPAIR_KEYS_MAX};
+use crate::copies::{AbsenceVerdict, REPAIR_KEYS_MAX};
 use crate::key::{Key, Raw};
 use crate::replica::Replica;
 
 /// The result of a read of this member's own copy.
-pub(crate) enum Found<Block> {
+pub(crate) enum LocalRead<Block> {
     Block(Block),
-    Nothing(Absence),
+    Nothing(AbsenceVerdict),
     /// The store didn't respond in time.
     Hanging,
 }
 
 /// A peer's response, as far as it is valid.
-pub(crate) struct Response<Block> {
+pub(crate) struct FetchResponse<Block> {
     /// How many of the keys it covers.
     pub(crate) covered: usize,
     /// Verified.
     pub(crate) blocks: Vec<(Key, Block)>,
-    absences: Vec<(Key, Absence)>,
+    absences: Vec<(Key, AbsenceVerdict)>,
 }
 
 /// What a response has brought to the store.
 #[derive(Default)]
-pub(crate) struct Outcome {
+pub(crate) struct FetchOutcome {
     pub(crate) covered: usize,
     pub(crate) stored: usize,
-    pub(crate) absences: Vec<(Key, Absence)>,
+    pub(crate) absences: Vec<(Key, AbsenceVerdict)>,
     /// Blocks that arrived intact, but that the store can't read back or mustn't get yet. Another peer's copy wouldn't help.
     pub(crate) unstored: Vec<Key>,
     pub(crate) is_store_full: bool,
@@ -59,10 +59,10 @@ impl<B: Backend> Replica<B> {
         for key in postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default().iter().take(REPAIR_KEYS_MAX) {
             let mut block = None;
             match self.find(key) {
-                Found::Block(found) => block = Some(B::bytes(&found).clone()),
-                Found::Nothing(Absence::Confirmed) => denied.push(blocks.len()),
-                Found::Nothing(Absence::Unconfirmed) => unconfirmed.push(blocks.len()),
-                Found::Nothing(Absence::Unknown) | Found::Hanging => {}
+                LocalRead::Block(found) => block = Some(B::bytes(&found).clone()),
+                LocalRead::Nothing(AbsenceVerdict::Confirmed) => denied.push(blocks.len()),
+                LocalRead::Nothing(AbsenceVerdict::Unconfirmed) => unconfirmed.push(blocks.len()),
+                LocalRead::Nothing(AbsenceVerdict::Unknown) | LocalRead::Hanging => {}
             }
             let length = block.as_ref().map_or(0, Bytes::len);
             if BLOCK_BYTES_MAX < length {
@@ -88,33 +88,33 @@ impl<B: Backend> Replica<B> {
     }
 
     /// Reads and verifies this member's copy.
-    pub(crate) fn find(&self, key: &Key) -> Found<B::Block> {
+    pub(crate) fn find(&self, key: &Key) -> LocalRead<B::Block> {
         let mark = self.copies.read().read_mark();
         match self.wait_for_read(self.lookup(key)) {
-            Some(Ok(Some(block))) => Found::Block(block),
+            Some(Ok(Some(block))) => LocalRead::Block(block),
             Some(Ok(None)) => {
                 let absence = self.copies.read().absence(key, mark);
-                let is_doubtful = absence == Absence::Confirmed && !self.still_has_label();
-                Found::Nothing(if is_doubtful { Absence::Unknown } else { absence })
+                let is_doubtful = absence == AbsenceVerdict::Confirmed && !self.still_has_label();
+                LocalRead::Nothing(if is_doubtful { AbsenceVerdict::Unknown } else { absence })
             }
-            Some(Err(_)) => Found::Nothing(Absence::Unknown),
+            Some(Err(_)) => LocalRead::Nothing(AbsenceVerdict::Unknown),
             None => {
                 self.note_hanging_read(key);
-                Found::Hanging
+                LocalRead::Hanging
             }
         }
     }
 
-    pub(crate) fn read_response(&self, keys: &[Key], response: &Bytes) -> Response<B::Block> {
+    pub(crate) fn read_response(&self, keys: &[Key], response: &Bytes) -> FetchResponse<B::Block> {
         let (found, rest) = postcard::take_from_bytes::<Vec<Option<&[u8]>>>(response).unwrap_or_default();
         let (denied, rest) = postcard::take_from_bytes::<Vec<usize>>(rest).unwrap_or_default();
         let unconfirmed = postcard::from_bytes::<Vec<usize>>(rest).unwrap_or_default();
         let mut absences = Vec::new();
         for (place, key) in keys.iter().enumerate() {
             if unconfirmed.contains(&place) {
-                absences.push((key.clone(), Absence::Unconfirmed));
+                absences.push((key.clone(), AbsenceVerdict::Unconfirmed));
             } else if denied.contains(&place) {
-                absences.push((key.clone(), Absence::Confirmed));
+                absences.push((key.clone(), AbsenceVerdict::Confirmed));
             }
         }
         let covered = found.len().min(keys.len());
@@ -123,13 +123,13 @@ impl<B: Backend> Replica<B> {
         };
         let (keys, blocks): (Vec<Key>, Vec<_>) = keys.iter().zip(found).filter_map(extract).unzip();
         let verified = keys.into_iter().zip(B::verify_many(blocks));
-        Response { covered, blocks: verified.filter_map(|(key, block)| Some((key, block?))).collect(), absences }
+        FetchResponse { covered, blocks: verified.filter_map(|(key, block)| Some((key, block?))).collect(), absences }
     }
 
     /// Stores the intact blocks of a response.
-    pub(crate) fn store_response(&self, keys: &[Key], response: &Bytes) -> io::Result<Outcome> {
-        let Response { covered, mut blocks, absences } = self.read_response(keys, response);
-        let mut outcome = Outcome { covered, absences, ..Outcome::default() };
+    pub(crate) fn store_response(&self, keys: &[Key], response: &Bytes) -> io::Result<FetchOutcome> {
+        let FetchResponse { covered, mut blocks, absences } = self.read_response(keys, response);
+        let mut outcome = FetchOutcome { covered, absences, ..FetchOutcome::default() };
         if blocks.is_empty() {
             return Ok(outcome);
         }

@@ -12,21 +12,21 @@ use bytes::Bytes;
 
 use crate::backend::Backend;
 use crate::replica::{Replica, needs_restart};
-use crate::rows::space::Gauge;
-use crate::task::{Task, finish};
+use crate::rows::space::SpaceGauge;
+use crate::task::{StoreTask, finish};
 use crate::volume;
 
-pub(crate) struct External<B: Backend> {
+pub(crate) struct ExternalBlocks<B: Backend> {
     replica: Weak<Replica<B>>,
     list_failure: Arc<OnceLock<blockraft_raft::Error>>,
-    gauge: Arc<Gauge>,
+    gauge: Arc<SpaceGauge>,
 }
 
 impl<B: Backend> Replica<B> {
-    pub(crate) fn external(self: &Arc<Self>) -> Arc<External<B>> {
+    pub(crate) fn external(self: &Arc<Self>) -> Arc<ExternalBlocks<B>> {
         let list_failure = Arc::clone(&self.copies.read().list().rows.failure);
         let gauge = Arc::clone(&self.copies.read().list().rows.gauge);
-        Arc::new(External { replica: Arc::downgrade(self), list_failure, gauge })
+        Arc::new(ExternalBlocks { replica: Arc::downgrade(self), list_failure, gauge })
     }
 
     pub(crate) fn repairer(self: &Arc<Self>) -> Repairer {
@@ -35,13 +35,13 @@ impl<B: Backend> Replica<B> {
     }
 }
 
-impl<B: Backend> External<B> {
+impl<B: Backend> ExternalBlocks<B> {
     pub(crate) fn replica(&self) -> io::Result<Arc<Replica<B>>> {
         self.replica.upgrade().ok_or_else(|| io::Error::other("the application has dropped its block store"))
     }
 }
 
-impl<B: Backend> ExternalStore for External<B> {
+impl<B: Backend> ExternalStore for ExternalBlocks<B> {
     fn objection(&self, member: &NewMember) -> io::Result<Option<String>> {
         self.replica()?.objection(member)
     }
@@ -58,7 +58,7 @@ impl<B: Backend> ExternalStore for External<B> {
                      forward `database` if the wrapper has no state",
                 ));
             }
-            Ok((volume::watch(Arc::clone(&replica), Arc::clone(&peers)), Task::new(replica, peers)))
+            Ok((volume::watch(Arc::clone(&replica), Arc::clone(&peers)), StoreTask::new(replica, peers)))
         });
         match task {
             Ok((watch, task)) => Box::pin(async {
@@ -123,7 +123,7 @@ impl<B: Backend> ExternalStore for External<B> {
     }
 }
 
-impl<B: Backend> ExternalCommands<B::Command> for External<B> {
+impl<B: Backend> ExternalCommands<B::Command> for ExternalBlocks<B> {
     fn adds_blocks(&self, command: &B::Command) -> bool {
         B::adds_blocks(command)
     }

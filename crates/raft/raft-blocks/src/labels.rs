@@ -7,10 +7,10 @@ use blockraft_raft::{Attachment, NewMember};
 use tracing::{info, warn};
 
 use crate::backend::{Backend, is_refusal, parse_all};
-use crate::copies::{Record, group_of, is_taken_over};
+use crate::copies::{OwnershipRecord, group_of, is_taken_over};
 use crate::key::Key;
 use crate::replica::Replica;
-use crate::rows::Set;
+use crate::rows::KeySet;
 
 impl<B: Backend> Replica<B> {
     /// Why a member on an empty storage must not have this store. It writes nothing.
@@ -26,7 +26,7 @@ impl<B: Backend> Replica<B> {
 
     /// Refuses the store of another group, unless a new directory takes it over.
     pub(crate) fn attach(&self, member: Attachment) -> io::Result<()> {
-        let saved = Record::decode(member.saved_record.as_deref())?;
+        let saved = OwnershipRecord::decode(member.saved_record.as_deref())?;
         let label = if self.is_durable { self.wait(self.store.owner())? } else { None };
         let foreign = label.as_deref().filter(|label| is_foreign(label, &member.group));
         let refuse = |text| Err(io::Error::new(io::ErrorKind::InvalidInput, text));
@@ -44,10 +44,10 @@ impl<B: Backend> Replica<B> {
             _ => {}
         }
         let is_new = saved.is_none();
-        let record = saved.unwrap_or_else(|| Record {
+        let record = saved.unwrap_or_else(|| OwnershipRecord {
             is_joining: self.is_durable && !member.saves_blocks && !member.is_founder,
             may_delete_untracked: self.wait(self.store.has_any()) == Some(false),
-            ..Record::default()
+            ..OwnershipRecord::default()
         });
         let has_own_label = record.label == label && !record.has_run_unrecognised && foreign.is_none();
         let has_outdated_mark = label.as_deref().is_some_and(|label| is_taken_over(label) != member.takes_over_store);
@@ -58,7 +58,7 @@ impl<B: Backend> Replica<B> {
         }
         if self.copies.read().is_unrecognised() {
             warn!("block_store_not_recognised");
-            self.change_record(Record::note_unrecognised_store)?;
+            self.change_record(OwnershipRecord::note_unrecognised_store)?;
         } else if self.copies.read().record().label != label {
             // The saved states contain the blocks, so the member needs nothing from this store. Somebody else may.
             self.change_record(|record| record.may_delete_untracked = false)?;
@@ -87,10 +87,10 @@ impl<B: Backend> Replica<B> {
         let is_expected = |key: &Key| self.copies.read().expects_file(key).unwrap_or(true);
         // An empty store may find inline blocks, since it can read them from their CIDs.
         let keys = |set| self.keys(set, None).filter(|key| !key.as_ref().is_ok_and(Key::is_inline));
-        let expected = keys(Set::Listed).filter(|key| key.as_ref().map_or(true, is_expected));
+        let expected = keys(KeySet::Listed).filter(|key| key.as_ref().map_or(true, is_expected));
         let mut sample = expected.take(SAMPLE_BLOCKS).collect::<io::Result<Vec<Key>>>()?;
         if sample.is_empty() && !self.copies.read().record().is_joining {
-            sample = keys(Set::Missing).take(SAMPLE_BLOCKS).collect::<io::Result<_>>()?;
+            sample = keys(KeySet::Missing).take(SAMPLE_BLOCKS).collect::<io::Result<_>>()?;
         }
         let found = self.wait(self.store.has_many(&parse_all::<B>(&sample)?));
         if sample.is_empty() && self.wait(self.store.has_any()) == Some(true) {
@@ -119,7 +119,7 @@ impl<B: Backend> Replica<B> {
 
     fn disown(&self) -> io::Result<()> {
         warn!("block_store_not_recognised");
-        self.change_record(Record::note_unrecognised_store)?;
+        self.change_record(OwnershipRecord::note_unrecognised_store)?;
         self.copies.write().found_replaced();
         self.wake.notify_one();
         Ok(())
@@ -150,14 +150,14 @@ impl<B: Backend> Replica<B> {
         Ok(())
     }
 
-    pub(crate) fn change_record(&self, change: impl FnOnce(&mut Record)) -> io::Result<()> {
+    pub(crate) fn change_record(&self, change: impl FnOnce(&mut OwnershipRecord)) -> io::Result<()> {
         let _recording = self.recording.write();
         let mut record = self.copies.read().record().clone();
         change(&mut record);
         self.save_record(record)
     }
 
-    fn save_record(&self, record: Record) -> io::Result<()> {
+    fn save_record(&self, record: OwnershipRecord) -> io::Result<()> {
         if let Some(member) = self.member.get() {
             let is_first = member.saved_record.as_ref().is_some_and(Vec::is_empty);
             if is_first || *self.copies.read().record() != record {

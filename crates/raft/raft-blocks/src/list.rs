@@ -13,13 +13,13 @@ use serde::{Deserialize, Serialize};
 use crate::holds::HoldRules;
 use crate::key::Key;
 use crate::recent_deletes::RecentDeletes;
-use crate::rows::map::Map;
-use crate::rows::{BEYOND, Page, Rows, Set};
+use crate::rows::map::RowRange;
+use crate::rows::{BEYOND, KeyPage, Rows, KeySet};
 
-pub(crate) struct List {
+pub(crate) struct BlockList {
     /// Also has the sets that describe this member's copies, since they must be saved together with the list.
     pub(crate) rows: Rows,
-    rules: Rules,
+    rules: ListRules,
     has_unsealed_rules: bool,
     /// What precedes the multihash in the keys that were listed or deleted since the start.
     prefixes: BTreeSet<Vec<u8>>,
@@ -27,11 +27,11 @@ pub(crate) struct List {
     /// Saves a plain group the lookups of records.
     has_had_holds: bool,
     /// The frozen views by number.
-    views: BTreeMap<u64, View>,
+    views: BTreeMap<u64, ListView>,
     next_view: u64,
 }
 
-struct View {
+struct ListView {
     needs_blocks: bool,
     has_replaced_entries: bool,
     has_replaced_holds: bool,
@@ -39,7 +39,7 @@ struct View {
 
 /// The state beside the keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Rules {
+pub(crate) struct ListRules {
     /// Whether all keys with the same multihash name one block.
     pub(crate) ignores_codecs: bool,
     /// `None` until the first adoption.
@@ -49,7 +49,7 @@ pub(crate) struct Rules {
     pub(crate) holds: Option<HoldRules>,
 }
 
-impl Rules {
+impl ListRules {
     pub(crate) fn has_adopted_multihashes(&self) -> bool {
         self.holds.is_some_and(|rules| rules.has_adopted_multihashes)
     }
@@ -77,11 +77,11 @@ impl Rules {
     }
 }
 
-impl List {
+impl BlockList {
     pub(crate) fn new(rows: Rows) -> Self {
         Self {
             rows,
-            rules: Rules::default(),
+            rules: ListRules::default(),
             has_unsealed_rules: false,
             prefixes: BTreeSet::new(),
             has_had_entries: false,
@@ -93,12 +93,12 @@ impl List {
 
     /// Reads the rules of a stored list, and finds its prefixes with one lookup for each.
     pub(crate) fn load(&mut self) -> io::Result<()> {
-        if let Some(bytes) = self.rows.get(Map::Rules, &[])? {
-            self.rules = Rules::decode(&bytes)?;
+        if let Some(bytes) = self.rows.get(RowRange::Rules, &[])? {
+            self.rules = ListRules::decode(&bytes)?;
         }
-        self.has_had_holds = self.has_any(Map::Holds)?;
-        self.has_had_entries = !self.rows.pairs(Map::Entries, &[], 1)?.pairs.is_empty();
-        for set in [Set::Listed, Set::Deleted] {
+        self.has_had_holds = self.has_any(RowRange::Holds)?;
+        self.has_had_entries = !self.rows.pairs(RowRange::Entries, &[], 1)?.pairs.is_empty();
+        for set in [KeySet::Listed, KeySet::Deleted] {
             let mut after = None;
             while let Some(key) = self.rows.page(set, after.as_ref(), 1)?.keys.first() {
                 self.note_prefix(key);
@@ -109,22 +109,22 @@ impl List {
         Ok(())
     }
 
-    pub(crate) const fn rules(&self) -> &Rules {
+    pub(crate) const fn rules(&self) -> &ListRules {
         &self.rules
     }
 
-    pub(crate) const fn rules_mut(&mut self) -> &mut Rules {
+    pub(crate) const fn rules_mut(&mut self) -> &mut ListRules {
         self.has_unsealed_rules = true;
         &mut self.rules
     }
 
     pub(crate) fn count(&self) -> u64 {
-        self.rows.count(Set::Listed)
+        self.rows.count(KeySet::Listed)
     }
 
     /// Whether this very key is listed.
     pub(crate) fn has(&self, key: &Key) -> io::Result<bool> {
-        self.rows.contains(Set::Listed, key)
+        self.rows.contains(KeySet::Listed, key)
     }
 
     /// The listed key that a put of `key` refers to. Unlike [`find`](Self::find), it is never the adopted file of another CID.
@@ -132,7 +132,7 @@ impl List {
         if self.has(key)? {
             return Ok(Some(key.clone()));
         }
-        if self.rules.ignores_codecs { self.first_alias(Set::Listed, key) } else { Ok(None) }
+        if self.rules.ignores_codecs { self.first_alias(KeySet::Listed, key) } else { Ok(None) }
     }
 
     /// All keys with the multihash of `key` that may be in a set.
@@ -141,7 +141,7 @@ impl List {
     }
 
     /// The first key in `set` that has the multihash of `key`.
-    pub(crate) fn first_alias(&self, set: Set, key: &Key) -> io::Result<Option<Key>> {
+    pub(crate) fn first_alias(&self, set: KeySet, key: &Key) -> io::Result<Option<Key>> {
         for alias in self.aliases(key) {
             if self.rows.contains(set, &alias)? {
                 return Ok(Some(alias));
@@ -152,8 +152,8 @@ impl List {
 
     /// Whether the list, or a view that needs its blocks, has any key with the multihash of `key`.
     pub(crate) fn needs_multihash(&self, key: &Key) -> io::Result<bool> {
-        let views = self.views.iter().filter(|(_, view)| view.needs_blocks).map(|(view, _)| Set::Toggled(*view));
-        for set in [Set::Listed].into_iter().chain(views) {
+        let views = self.views.iter().filter(|(_, view)| view.needs_blocks).map(|(view, _)| KeySet::Toggled(*view));
+        for set in [KeySet::Listed].into_iter().chain(views) {
             if self.first_alias(set, key)?.is_some() {
                 return Ok(true);
             }
@@ -163,11 +163,11 @@ impl List {
 
     /// Adds a key that isn't listed, or removes one that is.
     pub(crate) fn toggle(&mut self, key: &Key, is_listed: bool) -> io::Result<()> {
-        for view in self.views.keys().copied().map(Set::Toggled) {
+        for view in self.views.keys().copied().map(KeySet::Toggled) {
             let was_toggled = self.rows.contains(view, key)?;
             self.rows.change(view, key.clone(), !was_toggled);
         }
-        self.rows.change(Set::Listed, key.clone(), is_listed);
+        self.rows.change(KeySet::Listed, key.clone(), is_listed);
         self.note_prefix(key);
         Ok(())
     }
@@ -183,29 +183,29 @@ impl List {
     pub(crate) fn freeze(&mut self, needs_blocks: bool) -> u64 {
         self.next_view += 1;
         self.views
-            .insert(self.next_view, View { needs_blocks, has_replaced_entries: false, has_replaced_holds: false });
+            .insert(self.next_view, ListView { needs_blocks, has_replaced_entries: false, has_replaced_holds: false });
         self.next_view
     }
 
     /// Returns whether the view needed its blocks.
     pub(crate) fn release(&mut self, view: u64) -> bool {
-        self.rows.drop_set(Set::Toggled(view));
+        self.rows.drop_set(KeySet::Toggled(view));
         let Some(released) = self.views.remove(&view) else { return false };
         if released.has_replaced_entries {
-            self.rows.drop_map(Map::Replaced(view));
+            self.rows.drop_map(RowRange::Replaced(view));
         }
         if released.has_replaced_holds {
-            self.rows.drop_map(Map::ReplacedHolds(view));
+            self.rows.drop_map(RowRange::ReplacedHolds(view));
         }
         released.needs_blocks
     }
 
-    pub(crate) fn frozen_page(&self, view: u64, after: Option<&Key>, limit: usize) -> io::Result<Page> {
-        let listed = self.rows.page(Set::Listed, after, limit)?;
-        let toggled = self.rows.page(Set::Toggled(view), after, limit)?;
+    pub(crate) fn frozen_page(&self, view: u64, after: Option<&Key>, limit: usize) -> io::Result<KeyPage> {
+        let listed = self.rows.page(KeySet::Listed, after, limit)?;
+        let toggled = self.rows.page(KeySet::Toggled(view), after, limit)?;
         let next = listed.next.into_iter().chain(toggled.next).min();
         let keys = &BTreeSet::from_iter(listed.keys) ^ &BTreeSet::from_iter(toggled.keys);
-        Ok(Page {
+        Ok(KeyPage {
             keys: keys.into_iter().take_while(|key| next.as_ref().is_none_or(|next| key <= next)).collect(),
             next,
         })
@@ -215,9 +215,9 @@ impl List {
     pub(crate) fn seal(&mut self) -> io::Result<()> {
         if self.rows.has_table() && core::mem::take(&mut self.has_unsealed_rules) {
             let rules = self.rules.encode()?;
-            self.rows.insert(Map::Rules, &[], rules);
+            self.rows.insert(RowRange::Rules, &[], rules);
         }
-        self.rows.seal(self.has_had_entries || self.rules != Rules::default());
+        self.rows.seal(self.has_had_entries || self.rules != ListRules::default());
         Ok(())
     }
 }

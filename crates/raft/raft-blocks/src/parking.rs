@@ -9,18 +9,18 @@ use parking_lot::Mutex;
 
 /// No value is dropped under the lock, since it may release the whole replica.
 #[derive(Default)]
-pub(crate) struct Parking(Mutex<Places>);
+pub(crate) struct ParkedValues(Mutex<ParkingSlots>);
 
 #[derive(Default)]
-struct Places {
+struct ParkingSlots {
     values: BTreeMap<u64, Box<dyn Any + Send>>,
     last_number: u64,
     is_closed: bool,
 }
 
-impl Parking {
+impl ParkedValues {
     /// Keeps `value` until the ticket is redeemed or dropped, or until [`close`](Self::close).
-    pub(crate) fn park<T: Send + 'static>(self: &Arc<Self>, value: T) -> Ticket<T> {
+    pub(crate) fn park<T: Send + 'static>(self: &Arc<Self>, value: T) -> ParkingTicket<T> {
         let value = Box::new(value);
         let mut places = self.0.lock();
         places.last_number += 1;
@@ -28,7 +28,7 @@ impl Parking {
         let refused = if places.is_closed { Some(value as _) } else { places.values.insert(number, value) };
         drop(places);
         drop(refused);
-        Ticket { parking: Arc::clone(self), number, value: PhantomData }
+        ParkingTicket { parking: Arc::clone(self), number, value: PhantomData }
     }
 
     /// Drops all present and future values.
@@ -45,20 +45,20 @@ impl Parking {
     }
 }
 
-pub(crate) struct Ticket<T> {
-    parking: Arc<Parking>,
+pub(crate) struct ParkingTicket<T> {
+    parking: Arc<ParkedValues>,
     number: u64,
     value: PhantomData<fn() -> T>,
 }
 
-impl<T: 'static> Ticket<T> {
-    /// `None` after [`Parking::close`].
+impl<T: 'static> ParkingTicket<T> {
+    /// `None` after [`ParkedValues::close`].
     pub(crate) fn redeem(self) -> Option<T> {
         self.parking.take(self.number)?.downcast().ok().map(|value| *value)
     }
 }
 
-impl<T> Drop for Ticket<T> {
+impl<T> Drop for ParkingTicket<T> {
     fn drop(&mut self) {
         drop(self.parking.take(self.number));
     }

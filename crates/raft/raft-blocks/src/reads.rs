@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::backend::{Backend, block_of, damaged, parse_all};
-use crate::copies::{Copies, REPAIR_KEYS_MAX, Waiter};
+use crate::copies::{BlockTracker, REPAIR_KEYS_MAX, RepairWaiter};
 use crate::key::Key;
 use crate::replica::Replica;
 
@@ -119,7 +119,7 @@ impl<B: Backend> Replica<B> {
         tokio::select! {
             biased;
             result = own => result,
-            Ok(bytes) = self.enqueue(key, Copies::await_relay) => block_of::<B>(key, bytes),
+            Ok(bytes) = self.enqueue(key, BlockTracker::await_relay) => block_of::<B>(key, bytes),
         }
     }
 
@@ -130,7 +130,7 @@ impl<B: Backend> Replica<B> {
             if !self.copies.read().list().has(key)? {
                 return Ok(None);
             }
-            if let Ok(bytes) = self.enqueue(key, Copies::await_repair).await {
+            if let Ok(bytes) = self.enqueue(key, BlockTracker::await_repair).await {
                 return block_of::<B>(key, bytes).map(Some);
             }
             if self.copies.read().is_missing(key)? {
@@ -141,7 +141,7 @@ impl<B: Backend> Replica<B> {
         result.map(Some)
     }
 
-    fn enqueue(&self, key: &Key, wait: fn(&mut Copies<B>, &Key, Waiter)) -> oneshot::Receiver<Bytes> {
+    fn enqueue(&self, key: &Key, wait: fn(&mut BlockTracker<B>, &Key, RepairWaiter)) -> oneshot::Receiver<Bytes> {
         let (sender, ended) = oneshot::channel();
         wait(&mut self.copies.write(), key, Box::new(|block| drop(sender.send(block))));
         self.wake.notify_one();

@@ -18,11 +18,11 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use crate::backend::{Backend, PAGE_KEYS, damaged, parse_all};
-use crate::copies::Absence;
-use crate::exchange::{Found, request};
+use crate::copies::AbsenceVerdict;
+use crate::exchange::{LocalRead, request};
 use crate::key::Key;
 use crate::replica::Replica;
-use crate::rows::Set;
+use crate::rows::KeySet;
 
 impl<B: Backend> Replica<B> {
     /// Looks for a page of blocks in the store without reading them.
@@ -35,17 +35,17 @@ impl<B: Backend> Replica<B> {
     }
 
     /// As [`verify_own`](Self::verify_own), but leaves out the read of a block that the store says it lacks.
-    fn verify_present(&self, keys: Vec<Key>) -> io::Result<Missing> {
+    fn verify_present(&self, keys: Vec<Key>) -> io::Result<MissingBlocks> {
         let ids = parse_all::<B>(&keys)?;
         let Some(stored) = self.wait_for_read(self.store.has_many(&ids)) else {
             if let Some(key) = keys.first() {
                 self.note_hanging_read(key);
             }
-            return Ok(keys.into_iter().map(|key| (key, Some(Absence::Unknown))).collect());
+            return Ok(keys.into_iter().map(|key| (key, Some(AbsenceVerdict::Unknown))).collect());
         };
         let mut stored = stored.unwrap_or_default().into_iter();
         let (present, absent): (Vec<Key>, Vec<Key>) = keys.into_iter().partition(|_| stored.next().unwrap_or(true));
-        let mut missing = Missing::from_iter(self.verify_own(present)?.into_iter().map(|(key, own)| (key, Some(own))));
+        let mut missing = MissingBlocks::from_iter(self.verify_own(present)?.into_iter().map(|(key, own)| (key, Some(own))));
         for key in absent {
             if self.copies.read().is_missing(&key)? {
                 missing.insert(key, None);
@@ -55,35 +55,35 @@ impl<B: Backend> Replica<B> {
     }
 
     /// Verifies the store's own copies. Returns the keys that are still missing, with what this member can say about each.
-    fn verify_own(&self, keys: Vec<Key>) -> io::Result<BTreeMap<Key, Absence>> {
+    fn verify_own(&self, keys: Vec<Key>) -> io::Result<BTreeMap<Key, AbsenceVerdict>> {
         let mut missing = BTreeMap::new();
         let mut is_hanging = false;
         for key in keys {
             if !self.copies.read().is_missing(&key)? {
                 continue;
             }
-            let found = if is_hanging { Found::Hanging } else { self.verify_copy(&key)? };
-            is_hanging = matches!(found, Found::Hanging);
+            let found = if is_hanging { LocalRead::Hanging } else { self.verify_copy(&key)? };
+            is_hanging = matches!(found, LocalRead::Hanging);
             match found {
-                Found::Block(_) => {}
-                Found::Nothing(absence) => drop(missing.insert(key, absence)),
-                Found::Hanging => drop(missing.insert(key, Absence::Unknown)),
+                LocalRead::Block(_) => {}
+                LocalRead::Nothing(absence) => drop(missing.insert(key, absence)),
+                LocalRead::Hanging => drop(missing.insert(key, AbsenceVerdict::Unknown)),
             }
         }
         self.copies.write().limit_rows(false).map(|()| missing)
     }
 
-    fn verify_copy(&self, key: &Key) -> io::Result<Found<B::Block>> {
+    fn verify_copy(&self, key: &Key) -> io::Result<LocalRead<B::Block>> {
         // The second read excludes the deletes that have spoilt the first one.
         let mut writing = None;
         loop {
             let mark = self.copies.read().read_mark();
             let found = self.find(key);
-            if !matches!(found, Found::Block(_)) || self.copies.write().verified(key, mark)? {
+            if !matches!(found, LocalRead::Block(_)) || self.copies.write().verified(key, mark)? {
                 return Ok(found);
             }
             if writing.is_some() {
-                return Ok(Found::Nothing(Absence::Unknown));
+                return Ok(LocalRead::Nothing(AbsenceVerdict::Unknown));
             }
             writing = Some(self.writes.lock());
         }
@@ -91,17 +91,17 @@ impl<B: Backend> Replica<B> {
 }
 
 /// Missing blocks, each with what this member can say about it; `None` until it has tried to read its own copy.
-type Missing = BTreeMap<Key, Option<Absence>>;
+type MissingBlocks = BTreeMap<Key, Option<AbsenceVerdict>>;
 
 /// The repairs of one task.
-pub(crate) struct Repairs<B: Backend> {
+pub(crate) struct RepairBatch<B: Backend> {
     replica: Arc<Replica<B>>,
     peers: Arc<Peers>,
     /// The blocks fetched since none was missing; `None` while none is.
     fetched: Mutex<Option<usize>>,
 }
 
-impl<B: Backend> Repairs<B> {
+impl<B: Backend> RepairBatch<B> {
     pub(crate) fn new(replica: Arc<Replica<B>>, peers: Arc<Peers>) -> Self {
         Self { replica, peers, fetched: Mutex::default() }
     }
@@ -141,10 +141,10 @@ impl<B: Backend> Repairs<B> {
     }
 
     /// Asks the peers for the blocks, and records what all members say about the rest. Returns the number of stored blocks.
-    async fn fetch(&self, missing: Missing, inquiry: u64) -> io::Result<usize> {
+    async fn fetch(&self, missing: MissingBlocks, inquiry: u64) -> io::Result<usize> {
         let mut unasked = self.peers.connected();
         let mut total = 0;
-        let mut absences = BTreeMap::<(Key, NodeId), Absence>::new();
+        let mut absences = BTreeMap::<(Key, NodeId), AbsenceVerdict>::new();
         let mut unstored = BTreeSet::new();
         while let Some(peer) = self.least_busy(&mut unasked) {
             let mut keys = Vec::from_iter(missing.keys().filter(|key| !unstored.contains(*key)).cloned());
@@ -168,9 +168,9 @@ impl<B: Backend> Repairs<B> {
         let read_late = self.replica.spawn(|replica| replica.verify_own(unread)).await?;
         let others = self.peers.others();
         for (key, own) in missing {
-            let own = own.or_else(|| read_late.get(&key).copied()).unwrap_or(Absence::Unknown);
-            let said_by = |peer: &NodeId| absences.get(&(key.clone(), *peer)).copied().unwrap_or(Absence::Unknown);
-            let absence = others.iter().map(said_by).fold(own, Absence::min);
+            let own = own.or_else(|| read_late.get(&key).copied()).unwrap_or(AbsenceVerdict::Unknown);
+            let said_by = |peer: &NodeId| absences.get(&(key.clone(), *peer)).copied().unwrap_or(AbsenceVerdict::Unknown);
+            let absence = others.iter().map(said_by).fold(own, AbsenceVerdict::min);
             self.replica.copies.write().conclude(&key, absence, inquiry)?;
         }
         Ok(total)
@@ -222,7 +222,7 @@ impl<B: Backend> Repairs<B> {
         if fetched.is_none() && has_found_damage {
             warn!(error = %copies.store_error().unwrap_or_else(|| damaged::<B>(key)), "repairing_block_store");
         } else if fetched.is_none() {
-            info!(blocks = copies.list().rows.count(Set::Missing), "fetching_blocks");
+            info!(blocks = copies.list().rows.count(KeySet::Missing), "fetching_blocks");
         }
         fetched.get_or_insert(0);
     }

@@ -18,17 +18,17 @@ use tokio::runtime::Handle;
 use tokio::sync::Notify;
 
 use crate::backend::{Backend, PAGE_KEYS, is_refusal};
-use crate::copies::Copies;
+use crate::copies::BlockTracker;
 use crate::key::Key;
-use crate::rows::{Page, Rows, Set};
-use crate::thread_pool::Threads;
+use crate::rows::{KeyPage, Rows, KeySet};
+use crate::thread_pool::StoreThreads;
 
 pub(crate) struct Replica<B: Backend> {
     pub(crate) store: B,
     /// Whether the store outlasts the process, so that snapshots can omit the blocks.
     pub(crate) is_durable: bool,
     /// Never locked during a call of the store.
-    pub(crate) copies: RwLock<Copies<B>>,
+    pub(crate) copies: RwLock<BlockTracker<B>>,
     /// Tells the task that a job may be due.
     pub(crate) wake: Notify,
     /// Locked before `copies`, from the decision on a write to its result, so that no write overtakes another.
@@ -41,7 +41,7 @@ pub(crate) struct Replica<B: Backend> {
     /// `None` if the state machine is called directly, or through a wrapper that forwards neither hook.
     pub(crate) member: OnceLock<Attachment>,
     pub(crate) runtime: Option<Handle>,
-    pub(crate) threads: Arc<Threads>,
+    pub(crate) threads: Arc<StoreThreads>,
     /// The first failed write or flush of a durable store. A later flush could report success for lost data.
     pub(crate) failure: OnceLock<blockraft_raft::Error>,
     /// Whether the member uses the list as its database.
@@ -54,14 +54,14 @@ pub(crate) struct Replica<B: Backend> {
 
 impl<B: Backend> Replica<B> {
     pub(crate) fn new(store: B, is_durable: bool) -> Arc<Self> {
-        Self::with_copies(store, is_durable, Copies::new(is_durable))
+        Self::with_copies(store, is_durable, BlockTracker::new(is_durable))
     }
 
     pub(crate) fn open(store: B, table: Arc<dyn Table>) -> io::Result<Arc<Self>> {
-        Ok(Self::with_copies(store, true, Copies::load(Rows::open(table, B::SNAPSHOT_FORMAT)?)?))
+        Ok(Self::with_copies(store, true, BlockTracker::load(Rows::open(table, B::SNAPSHOT_FORMAT)?)?))
     }
 
-    fn with_copies(store: B, is_durable: bool, copies: Copies<B>) -> Arc<Self> {
+    fn with_copies(store: B, is_durable: bool, copies: BlockTracker<B>) -> Arc<Self> {
         Arc::new(Self {
             store,
             is_durable,
@@ -89,7 +89,7 @@ impl<B: Backend> Replica<B> {
         self.copies.read().list().count() as usize
     }
 
-    pub(crate) fn list(&self, set: Set, after: Option<Key>) -> impl Iterator<Item = B::Id> {
+    pub(crate) fn list(&self, set: KeySet, after: Option<Key>) -> impl Iterator<Item = B::Id> {
         self.keys(set, after).map_while(|key| B::parse(&key.ok()?).ok())
     }
 
@@ -97,7 +97,7 @@ impl<B: Backend> Replica<B> {
         self.copies.read().missing_blocks().map(|count| count as usize)
     }
 
-    pub(crate) fn keys(&self, set: Set, after: Option<Key>) -> impl Iterator<Item = io::Result<Key>> {
+    pub(crate) fn keys(&self, set: KeySet, after: Option<Key>) -> impl Iterator<Item = io::Result<Key>> {
         paged(after, move |after| self.copies.read().list().rows.page(set, after, PAGE_KEYS))
     }
 
@@ -122,11 +122,11 @@ impl<B: Backend> Replica<B> {
 /// The keys behind `after`, which `read` supplies in pages. It ends at the first error.
 pub(crate) fn paged(
     after: Option<Key>,
-    read: impl Fn(Option<&Key>) -> io::Result<Page>,
+    read: impl Fn(Option<&Key>) -> io::Result<KeyPage>,
 ) -> impl Iterator<Item = io::Result<Key>> {
     let mut cursor = Some(after);
     let pages = core::iter::from_fn(move || {
-        Some(read(cursor.take()?.as_ref()).map(|Page { keys, next }| {
+        Some(read(cursor.take()?.as_ref()).map(|KeyPage { keys, next }| {
             cursor = next.map(Some);
             keys
         }))

@@ -7,45 +7,45 @@ use std::sync::Arc;
 
 use blockraft_raft::SnapshotReader;
 
-use crate::backend::{Backend, Effect, PAGE_KEYS};
-use crate::copies::Copies;
+use crate::backend::{Backend, BlockEffect, PAGE_KEYS};
+use crate::copies::BlockTracker;
 use crate::key::Key;
 use crate::replica::Replica;
-use crate::rows::Set;
-use crate::rows::map::Map;
-use crate::rows::records::{Pair, scan};
-use crate::snapshot::sections::Sections;
-use crate::snapshot::{Format, entries, holds};
+use crate::rows::KeySet;
+use crate::rows::map::RowRange;
+use crate::rows::records::{KeyValue, scan};
+use crate::snapshot::sections::SnapshotSections;
+use crate::snapshot::{SnapshotFormat, entries, holds};
 
 impl<B: Backend> Replica<B> {
     pub(crate) fn restore(self: &Arc<Self>, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
-        let (sections, mut start) = Sections::<B>::read(&mut snapshot)?;
+        let (sections, mut start) = SnapshotSections::<B>::read(&mut snapshot)?;
         if start == entries::START {
-            self.replace_pairs(Map::Entries, Copies::set_entry, entries::read(&mut snapshot))?;
+            self.replace_pairs(RowRange::Entries, BlockTracker::set_entry, entries::read(&mut snapshot))?;
             start = snapshot.item()?;
         } else {
-            self.replace_pairs(Map::Entries, Copies::set_entry, core::iter::empty())?;
+            self.replace_pairs(RowRange::Entries, BlockTracker::set_entry, core::iter::empty())?;
         }
         if start == holds::START {
-            self.replace_pairs(Map::Holds, Copies::restore_holds, holds::read(&mut snapshot))?;
+            self.replace_pairs(RowRange::Holds, BlockTracker::restore_holds, holds::read(&mut snapshot))?;
             start = snapshot.item()?;
         } else {
-            self.replace_pairs(Map::Holds, Copies::restore_holds, core::iter::empty())?;
+            self.replace_pairs(RowRange::Holds, BlockTracker::restore_holds, core::iter::empty())?;
         }
         let (format, count) = start;
-        let Some(format) = Format::of::<B>(format) else {
+        let Some(format) = SnapshotFormat::of::<B>(format) else {
             return Err(io::Error::other(
                 "the snapshot has an unknown format: run a later version of the program, and don't switch between \
                  `Blocks` and `CidBlocks`",
             ));
         };
-        if format != Format::Full && !self.is_durable {
+        if format != SnapshotFormat::Full && !self.is_durable {
             return Err(io::Error::other(
                 "this member's blocks are only in its durable store: start it with `durable`, or replace the member",
             ));
         }
-        let is_own = matches!(format, Format::Local | Format::LocalWithMissing);
-        if format == Format::Full && self.copies.read().is_undecided() {
+        let is_own = matches!(format, SnapshotFormat::Local | SnapshotFormat::LocalWithMissing);
+        if format == SnapshotFormat::Full && self.copies.read().is_undecided() {
             self.offload(Self::identify)?;
         }
         self.copies.write().begin_restore(sections.rules);
@@ -55,12 +55,12 @@ impl<B: Backend> Replica<B> {
         }
         self.copies.write().list_restored(is_own);
         self.restore_puts(sections.held)?;
-        if format == Format::Full {
+        if format == SnapshotFormat::Full {
             // Deletes come first, so that the store never needs space for both states.
             self.offload(Self::remove_all)?;
             self.restore_blocks(&mut snapshot)?;
         }
-        if format != Format::List {
+        if format != SnapshotFormat::List {
             self.copies.write().finish_restore();
         }
         self.keep_up(0)
@@ -69,9 +69,9 @@ impl<B: Backend> Replica<B> {
     /// Changes only the pairs of `map` that differ.
     fn replace_pairs(
         self: &Arc<Self>,
-        map: Map,
-        change: impl Fn(&mut Copies<B>, &[u8], Option<Vec<u8>>) -> io::Result<()>,
-        new: impl Iterator<Item = io::Result<Pair>>,
+        map: RowRange,
+        change: impl Fn(&mut BlockTracker<B>, &[u8], Option<Vec<u8>>) -> io::Result<()>,
+        new: impl Iterator<Item = io::Result<KeyValue>>,
     ) -> io::Result<()> {
         let set = |key: &[u8], value| {
             change(&mut self.copies.write(), key, value)?;
@@ -100,7 +100,7 @@ impl<B: Backend> Replica<B> {
             self.limit_rows()
         };
         // This reads ahead of the changes, so it never meets a new key.
-        let mut old = self.keys(Set::Listed, None).fuse().peekable();
+        let mut old = self.keys(KeySet::Listed, None).fuse().peekable();
         for key in new {
             let key = key?;
             while let Some(deleted) = old.next_if(|old| old.as_ref().map_or(true, |old| *old < key)) {
@@ -114,17 +114,17 @@ impl<B: Backend> Replica<B> {
         old.try_for_each(drop_key)
     }
 
-    fn restore_sets(&self, snapshot: &mut SnapshotReader<'_>, format: Format) -> io::Result<()> {
+    fn restore_sets(&self, snapshot: &mut SnapshotReader<'_>, format: SnapshotFormat) -> io::Result<()> {
         let count = snapshot.item()?;
         read_keys::<B>(snapshot, count).try_for_each(|key| self.copies.write().restore_deleted(&key?))?;
-        let count = if format == Format::LocalWithMissing { snapshot.item()? } else { 0 };
+        let count = if format == SnapshotFormat::LocalWithMissing { snapshot.item()? } else { 0 };
         read_keys::<B>(snapshot, count).try_for_each(|key| self.copies.write().set_missing(&key?))
     }
 
     fn restore_blocks(self: &Arc<Self>, snapshot: &mut SnapshotReader<'_>) -> io::Result<()> {
         let mut puts = Vec::new();
         let mut bytes = 0;
-        for key in self.keys(Set::Listed, None) {
+        for key in self.keys(KeySet::Listed, None) {
             let key = key?;
             let command = snapshot.item::<B::Command>()?;
             let (found, effect) = B::split(command.clone());
@@ -132,7 +132,7 @@ impl<B: Backend> Replica<B> {
                 let text = format!("the snapshot lacks {}", B::parse(&key)?);
                 return Err(io::Error::new(io::ErrorKind::InvalidData, text));
             }
-            let Effect::Put(block) = effect else { continue };
+            let BlockEffect::Put(block) = effect else { continue };
             let is_missing = self.copies.read().is_missing(&key)?;
             if is_missing || self.read_blocking(&key).is_err() {
                 bytes += B::bytes(&block).len();
@@ -151,7 +151,7 @@ impl<B: Backend> Replica<B> {
     fn restore_puts(&self, commands: Vec<B::Command>) -> io::Result<()> {
         B::verify_all(&commands)?;
         for (key, effect) in commands.into_iter().map(B::split) {
-            if let Effect::Put(block) = effect {
+            if let BlockEffect::Put(block) = effect {
                 self.copies.write().restore_block(&key, block)?;
             }
         }

@@ -8,10 +8,10 @@
 //!
 //! | tag | key continues with | value |
 //! |---|---|---|
-//! | 0 | nothing | the [`Header`] |
+//! | 0 | nothing | the [`TableHeader`] |
 //! | 4 | a number | a request record of `Deduplicated` |
 //! | 5 | a block's key | the bytes of a held block |
-//! | 6 | nothing | the [`Rules`](crate::list::Rules) |
+//! | 6 | nothing | the [`ListRules`](crate::list::ListRules) |
 //! | 7 | the application's key | its value |
 //! | `0xe0` | a number | a part of the [`journal`] |
 //! | 8 | a block's key | its [`Holds`](crate::holds::Holds) |
@@ -35,12 +35,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::failure::list_failed;
 use crate::key::Key;
-use crate::rows::gaps::{Gaps, behind};
-use crate::rows::map::{Map, TEMPORARY};
-use crate::rows::space::{Gauge, Unsaved};
+use crate::rows::gaps::{RowGaps, behind};
+use crate::rows::map::{RowRange, TEMPORARY};
+use crate::rows::space::{SpaceGauge, UnsavedSize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Set {
+pub(crate) enum KeySet {
     /// The replicated state.
     Listed,
     /// Listed blocks of which this member has no verified copy.
@@ -55,7 +55,7 @@ pub(crate) enum Set {
     Toggled(u64),
 }
 
-impl Set {
+impl KeySet {
     fn row(self, key: &[u8]) -> Vec<u8> {
         match self {
             Self::Listed => [&[1], key].concat(),
@@ -70,25 +70,25 @@ impl Set {
 
 /// Sorted keys. They are all that the set has up to `next`, or up to its end.
 #[derive(Default)]
-pub(crate) struct Page {
+pub(crate) struct KeyPage {
     pub(crate) keys: Vec<Key>,
     pub(crate) next: Option<Key>,
 }
 
 #[derive(Default)]
-struct Layer {
+struct WriteBuffer {
     /// `false` hides a key of an older layer.
-    sets: BTreeMap<Set, BTreeMap<Key, bool>>,
+    sets: BTreeMap<KeySet, BTreeMap<Key, bool>>,
     records: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
     record_bytes: usize,
     /// Ranges of rows, each with its first row and its end.
     dropped: Vec<(Vec<u8>, Vec<u8>)>,
     /// Of the state at which the layer was sealed.
-    header: Header,
+    header: TableHeader,
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
-struct Header {
+struct TableHeader {
     version: u8,
     /// The snapshot format, which tells `Blocks` from `CidBlocks`.
     kind: u8,
@@ -102,15 +102,15 @@ pub(crate) struct Rows {
     table: Option<Arc<dyn Table>>,
     /// Stays set after [`close`](Self::close), or the member would take its unsaved rows for a state that needs no sync.
     has_table: bool,
-    gaps: Gaps,
-    pub(crate) gauge: Arc<Gauge>,
+    gaps: RowGaps,
+    pub(crate) gauge: Arc<SpaceGauge>,
     /// About the bytes of the rows that were changed since the last measurement of the volume.
     unmeasured_bytes: usize,
     kind: u8,
-    recent: Layer,
+    recent: WriteBuffer,
     /// Oldest first.
-    sealed: Vec<Arc<Layer>>,
-    counts: BTreeMap<Set, u64>,
+    sealed: Vec<Arc<WriteBuffer>>,
+    counts: BTreeMap<KeySet, u64>,
     /// The position of the last commit.
     position: Option<Vec<u8>>,
     /// Whether commands have changed the rows since then.
@@ -125,11 +125,11 @@ impl Default for Rows {
         Self {
             table: None,
             has_table: false,
-            gaps: Gaps::default(),
+            gaps: RowGaps::default(),
             gauge: Arc::default(),
             unmeasured_bytes: 0,
             kind: 0,
-            recent: Layer::default(),
+            recent: WriteBuffer::default(),
             sealed: Vec::new(),
             counts: BTreeMap::new(),
             position: None,
@@ -142,7 +142,7 @@ impl Default for Rows {
 
 /// The layers that a flush writes. It doesn't keep the table open, since the flush of the store before it may hang.
 pub(crate) struct SealedRows {
-    layers: Vec<Arc<Layer>>,
+    layers: Vec<Arc<WriteBuffer>>,
     held: Vec<(Key, Option<Bytes>)>,
     /// Whether the table gets the header of version 2.
     pub(crate) is_extended: bool,
@@ -169,11 +169,11 @@ impl SealedRows {
             changes.extend(layer.records.iter().map(|(row, record)| change(row.clone(), record.clone())));
         }
         for (key, block) in &self.held {
-            changes.push(change(Map::Held.row(key.as_bytes()), block.as_deref().map(<[u8]>::to_vec)));
+            changes.push(change(RowRange::Held.row(key.as_bytes()), block.as_deref().map(<[u8]>::to_vec)));
         }
         if let Some(layer) = self.layers.last() {
             let version = if self.is_extended { EXTENDED_VERSION } else { VERSION };
-            let header = postcard::to_vec(&Header { version, ..layer.header.clone() });
+            let header = postcard::to_vec(&TableHeader { version, ..layer.header.clone() });
             changes.push(change(HEADER.to_vec(), Some(header.map_err(io::Error::other)?)));
         }
         // The sort is stable, so the newest change of a row comes last.
@@ -201,7 +201,7 @@ impl Rows {
             header = rows.checked(table.get(&HEADER))?;
         }
         if let Some(bytes) = header {
-            let header = postcard::from_bytes::<Header>(&bytes).ok();
+            let header = postcard::from_bytes::<TableHeader>(&bytes).ok();
             let header = header.filter(|header| matches!(header.version, VERSION | EXTENDED_VERSION));
             let header = header.ok_or_else(|| invalid("the block list is damaged, or a newer release wrote it"))?;
             if header.kind != kind {
@@ -232,11 +232,11 @@ impl Rows {
         self.check().map(|()| self.table.as_deref())
     }
 
-    pub(crate) fn count(&self, set: Set) -> u64 {
+    pub(crate) fn count(&self, set: KeySet) -> u64 {
         self.counts.get(&set).copied().unwrap_or(0)
     }
 
-    pub(crate) fn contains(&self, set: Set, key: &Key) -> io::Result<bool> {
+    pub(crate) fn contains(&self, set: KeySet, key: &Key) -> io::Result<bool> {
         let table = self.table()?;
         if self.count(set) == 0 {
             return Ok(false);
@@ -249,7 +249,7 @@ impl Rows {
     }
 
     /// Returns whether that changed the set.
-    pub(crate) fn set(&mut self, set: Set, key: &Key, is_present: bool) -> io::Result<bool> {
+    pub(crate) fn set(&mut self, set: KeySet, key: &Key, is_present: bool) -> io::Result<bool> {
         let is_change = self.contains(set, key)? != is_present;
         if is_change {
             self.change(set, key.clone(), is_present);
@@ -258,7 +258,7 @@ impl Rows {
     }
 
     /// As [`set`](Self::set), for a caller who knows that it is a change.
-    pub(crate) fn change(&mut self, set: Set, key: Key, is_present: bool) {
+    pub(crate) fn change(&mut self, set: KeySet, key: Key, is_present: bool) {
         if is_present {
             self.gaps.fill(|| set.row(key.as_bytes()));
         }
@@ -273,7 +273,7 @@ impl Rows {
     }
 
     /// Forgets a set that is never used again.
-    pub(crate) fn drop_set(&mut self, set: Set) {
+    pub(crate) fn drop_set(&mut self, set: KeySet) {
         self.recent.sets.remove(&set);
         if self.counts.remove(&set).is_some() && self.has_table() {
             self.recent.dropped.push((set.row(&[]), set.row(&BEYOND)));
@@ -281,16 +281,16 @@ impl Rows {
     }
 
     /// About `limit` keys behind `after`. Even an empty page may have a next one.
-    pub(crate) fn page(&self, set: Set, after: Option<&Key>, limit: usize) -> io::Result<Page> {
+    pub(crate) fn page(&self, set: KeySet, after: Option<&Key>, limit: usize) -> io::Result<KeyPage> {
         let table = self.table()?;
         if self.count(set) == 0 {
-            return Ok(Page::default());
+            return Ok(KeyPage::default());
         }
         let tag = set.row(&[]);
         let end = set.row(&BEYOND);
         let start = self.gaps.skip(after.map_or_else(|| tag.clone(), |key| behind(&set.row(key.as_bytes()))));
         let key_of = |row: &[u8]| row.strip_prefix(tag.as_slice()).map(Key::new);
-        let Some(first) = key_of(&start).filter(|_| start < end) else { return Ok(Page::default()) };
+        let Some(first) = key_of(&start).filter(|_| start < end) else { return Ok(KeyPage::default()) };
         let range = KeyRange { first: &start, end: &end };
         let stored = table.map(|table| self.checked(table.view().scan(range, limit))).transpose()?;
         let stored = stored.into_iter().flatten().filter_map(|(row, _)| Some((key_of(&row)?, true))).collect();
@@ -306,7 +306,7 @@ impl Rows {
         if let Some((last_removed, _)) = removed {
             self.gaps.add(start, behind(&set.row(last_removed.as_bytes())));
         }
-        Ok(Page { keys: merged.into_iter().filter_map(|(key, is_present)| is_present.then_some(key)).collect(), next })
+        Ok(KeyPage { keys: merged.into_iter().filter_map(|(key, is_present)| is_present.then_some(key)).collect(), next })
     }
 
     /// Begins a transaction, unless one is open.
@@ -333,8 +333,8 @@ impl Rows {
     /// Decides whether the state may grow, from the last measurement.
     pub(crate) fn judge_space(&self) {
         let add =
-            |sum: Unsaved, layer: Unsaved| Unsaved { rows: sum.rows + layer.rows, bytes: sum.bytes + layer.bytes };
-        self.gauge.judge(self.layers().map(Layer::size).fold(Unsaved::default(), add));
+            |sum: UnsavedSize, layer: UnsavedSize| UnsavedSize { rows: sum.rows + layer.rows, bytes: sum.bytes + layer.bytes };
+        self.gauge.judge(self.layers().map(WriteBuffer::size).fold(UnsavedSize::default(), add));
     }
 
     /// The work of measuring the volume, which needs no lock. Call [`judge_space`](Self::judge_space) afterwards.
@@ -360,7 +360,7 @@ impl Rows {
     /// Ends the recent layer, if there is a table for it.
     pub(crate) fn seal(&mut self, is_extended: bool) {
         if self.has_table() {
-            self.recent.header = Header {
+            self.recent.header = TableHeader {
                 version: if is_extended { EXTENDED_VERSION } else { VERSION },
                 kind: self.kind,
                 counts: STORED_SETS.map(|set| self.count(set)),
@@ -389,7 +389,7 @@ impl Rows {
             let batch = sealed.batch()?;
             let bytes: usize = batch.changes.iter().map(bytes_of).sum();
             rows.gauge.measure(table);
-            if rows.gauge.needs_steps(Unsaved { rows: batch.changes.len() as u64, bytes: bytes as u64 }) {
+            if rows.gauge.needs_steps(UnsavedSize { rows: batch.changes.len() as u64, bytes: bytes as u64 }) {
                 rows.checked(journal::begin(table, &HEADER, batch.changes).and_then(|()| journal::finish(table)))?;
             } else {
                 rows.checked(table.write(batch))?;
@@ -404,7 +404,7 @@ impl Rows {
     pub(crate) fn forget(&mut self, written: &SealedRows) {
         self.sealed.drain(..written.layers.len().min(self.sealed.len()));
         // There are no more gaps than unsaved rows.
-        self.gaps = Gaps::default();
+        self.gaps = RowGaps::default();
         self.judge_space();
     }
 
@@ -423,7 +423,7 @@ impl Rows {
     }
 
     /// Oldest first.
-    fn layers(&self) -> impl DoubleEndedIterator<Item = &Layer> {
+    fn layers(&self) -> impl DoubleEndedIterator<Item = &WriteBuffer> {
         self.sealed.iter().map(Arc::as_ref).chain([&self.recent])
     }
 }
@@ -437,10 +437,10 @@ fn bytes_of(change: &Change) -> usize {
     row_of(change).len() + if let Change::Set { value, .. } = change { value.len() } else { 0 }
 }
 
-impl Layer {
-    fn size(&self) -> Unsaved {
+impl WriteBuffer {
+    fn size(&self) -> UnsavedSize {
         let keys = self.rows() - self.records.len();
-        Unsaved { rows: self.rows() as u64, bytes: (keys * ROW_BYTES + self.record_bytes) as u64 }
+        UnsavedSize { rows: self.rows() as u64, bytes: (keys * ROW_BYTES + self.record_bytes) as u64 }
     }
 
     fn rows(&self) -> usize {
@@ -458,7 +458,7 @@ const UNMEASURED_BYTES_MAX: usize = 16 << 10;
 
 const VERSION: u8 = 1;
 const EXTENDED_VERSION: u8 = 2;
-const STORED_SETS: [Set; 3] = [Set::Listed, Set::Missing, Set::Deleted];
+const STORED_SETS: [KeySet; 3] = [KeySet::Listed, KeySet::Missing, KeySet::Deleted];
 const HEADER: [u8; 1] = [0];
 
 /// Sorts behind every key and every multihash, since no varint has so many bytes.

@@ -25,22 +25,22 @@ use blockraft_raft::{Snapshot, SnapshotPurpose};
 
 use crate::backend::{Backend, PAGE_KEYS};
 use crate::key::Key;
-use crate::list::Rules;
+use crate::list::ListRules;
 use crate::replica::{Replica, paged};
-use crate::rows::Set;
+use crate::rows::KeySet;
 use crate::rows::records::scan;
-use crate::snapshot::sections::Sections;
+use crate::snapshot::sections::SnapshotSections;
 
 /// The distance from [`Backend::SNAPSHOT_FORMAT`].
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Format {
+pub(crate) enum SnapshotFormat {
     Full = 0,
     Local = 1,
     List = 4,
     LocalWithMissing = 5,
 }
 
-impl Format {
+impl SnapshotFormat {
     pub(crate) fn of<B: Backend>(number: u8) -> Option<Self> {
         [Self::Full, Self::Local, Self::List, Self::LocalWithMissing].into_iter().find(|it| it.number::<B>() == number)
     }
@@ -53,7 +53,7 @@ impl Format {
 impl<B: Backend> Replica<B> {
     /// With `lost`, the snapshot omits and counts the blocks that no member has. Otherwise they fail it.
     pub(crate) fn snapshot(self: &Arc<Self>, lost: Option<Arc<AtomicU64>>) -> Snapshot {
-        let frozen = Frozen::new(self, true);
+        let frozen = FrozenList::new(self, true);
         let replica = Arc::clone(self);
         self.snapshot_until_closed(move |out| {
             let written = frozen.write_blocks(lost.as_deref(), out);
@@ -69,8 +69,8 @@ impl<B: Backend> Replica<B> {
             SnapshotPurpose::Backup(lost) => Some(self.snapshot(Some(lost))),
             SnapshotPurpose::BackupWithoutBlocks if self.is_durable => Some(self.backup_without_blocks()),
             SnapshotPurpose::CatchUp if self.is_durable => {
-                let frozen = Frozen::new(self, false);
-                Some(Snapshot::of_bytes(move |out| frozen.write_keys(Format::List, Vec::new(), out)))
+                let frozen = FrozenList::new(self, false);
+                Some(Snapshot::of_bytes(move |out| frozen.write_keys(SnapshotFormat::List, Vec::new(), out)))
             }
             _ => None,
         }
@@ -78,11 +78,11 @@ impl<B: Backend> Replica<B> {
 
     /// The list, once a copy of the store would complete it. It contains the blocks that a full store hasn't taken.
     fn backup_without_blocks(self: &Arc<Self>) -> Snapshot {
-        let frozen = Frozen::new(self, false);
+        let frozen = FrozenList::new(self, false);
         let copies = self.copies.read();
         let mark = copies.held_mark();
         let health = copies.report().health;
-        let is_complete = health.missing.is_some() && copies.list().rows.count(Set::Missing) <= health.lost;
+        let is_complete = health.missing.is_some() && copies.list().rows.count(KeySet::Missing) <= health.lost;
         Snapshot::of_bytes(move |out| {
             if !is_complete {
                 return Err(io::Error::other(
@@ -90,7 +90,7 @@ impl<B: Backend> Replica<B> {
                      later, or at another member",
                 ));
             }
-            frozen.write_keys(Format::List, frozen.replica.flush_held(mark)?, out)
+            frozen.write_keys(SnapshotFormat::List, frozen.replica.flush_held(mark)?, out)
         })
     }
 
@@ -105,19 +105,19 @@ impl<B: Backend> Replica<B> {
 
     pub(crate) fn local_snapshot(self: &Arc<Self>) -> Option<Snapshot> {
         let is_in_memory = !self.copies.read().list().rows.has_table();
-        let frozen = (self.is_durable && is_in_memory).then(|| Frozen::new(self, false))?;
+        let frozen = (self.is_durable && is_in_memory).then(|| FrozenList::new(self, false))?;
         let mark = self.copies.read().held_mark();
         // A removal or a repair may run beside this call. What it takes out of these sets is flushed below.
-        let deleted = self.keys(Set::Deleted, None).collect::<io::Result<Vec<Key>>>();
-        let missing = self.keys(Set::Missing, None).collect::<io::Result<Vec<Key>>>();
+        let deleted = self.keys(KeySet::Deleted, None).collect::<io::Result<Vec<Key>>>();
+        let missing = self.keys(KeySet::Missing, None).collect::<io::Result<Vec<Key>>>();
         Some(Snapshot::of_bytes(move |out| {
             // The log is compacted after this snapshot, and can then no longer replace a lost write.
             let held = frozen.replica.flush_held(mark)?;
             let missing = missing?;
-            let format = if missing.is_empty() { Format::Local } else { Format::LocalWithMissing };
+            let format = if missing.is_empty() { SnapshotFormat::Local } else { SnapshotFormat::LocalWithMissing };
             frozen.write_keys(format, held, out)?;
             write_set(deleted?, out)?;
-            if format == Format::LocalWithMissing { write_set(missing, out) } else { Ok(()) }
+            if format == SnapshotFormat::LocalWithMissing { write_set(missing, out) } else { Ok(()) }
         }))
     }
 }
@@ -128,14 +128,14 @@ fn write_set(keys: Vec<Key>, out: &mut dyn Write) -> io::Result<()> {
 }
 
 /// The list as it was when a snapshot was taken.
-struct Frozen<B: Backend> {
+struct FrozenList<B: Backend> {
     replica: Arc<Replica<B>>,
     view: u64,
     count: u64,
-    rules: Rules,
+    rules: ListRules,
 }
 
-impl<B: Backend> Frozen<B> {
+impl<B: Backend> FrozenList<B> {
     fn new(replica: &Arc<Replica<B>>, needs_blocks: bool) -> Self {
         let mut copies = replica.copies.write();
         let view = copies.freeze(needs_blocks);
@@ -148,8 +148,8 @@ impl<B: Backend> Frozen<B> {
         core::iter::repeat_with(page).take_while(|page| !page.as_ref().is_ok_and(Vec::is_empty))
     }
 
-    fn write_keys(&self, format: Format, held: Vec<B::Block>, out: &mut dyn Write) -> io::Result<()> {
-        Sections::<B> { rules: self.rules.clone(), held: held.into_iter().map(B::put_command).collect() }.write(out)?;
+    fn write_keys(&self, format: SnapshotFormat, held: Vec<B::Block>, out: &mut dyn Write) -> io::Result<()> {
+        SnapshotSections::<B> { rules: self.rules.clone(), held: held.into_iter().map(B::put_command).collect() }.write(out)?;
         let page = |first: &[u8], limit| self.replica.copies.read().list().frozen_entries(self.view, first, limit);
         entries::write(scan(Vec::new(), page), out)?;
         let page = |first: &[u8], limit| self.replica.copies.read().list().frozen_holds(self.view, first, limit);
@@ -172,7 +172,7 @@ impl<B: Backend> Frozen<B> {
     }
 
     fn write_blocks(&self, lost: Option<&AtomicU64>, out: &mut dyn Write) -> io::Result<()> {
-        self.write_keys(Format::Full, Vec::new(), out)?;
+        self.write_keys(SnapshotFormat::Full, Vec::new(), out)?;
         let replica = &self.replica;
         let mut pages = self.pages();
         let mut written = 0;
@@ -202,7 +202,7 @@ impl<B: Backend> Frozen<B> {
     }
 }
 
-impl<B: Backend> Drop for Frozen<B> {
+impl<B: Backend> Drop for FrozenList<B> {
     fn drop(&mut self) {
         self.replica.copies.write().release(self.view);
         self.replica.wake.notify_one();

@@ -1,4 +1,4 @@
-//! The background task of a member. It starts the jobs that [`Copies`](crate::copies::Copies) finds due, and reports their end.
+//! The background task of a member. It starts the jobs that [`BlockTracker`](crate::copies::BlockTracker) finds due, and reports their end.
 
 use core::time::Duration;
 use std::io;
@@ -11,21 +11,21 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{error, warn};
 
 use crate::backend::{Backend, is_refusal};
-use crate::copies::Job;
-use crate::repair::Repairs;
+use crate::copies::StoreJob;
+use crate::repair::RepairBatch;
 use crate::replica::{Replica, needs_restart};
-use crate::rows::Set;
+use crate::rows::KeySet;
 
-pub(crate) struct Task<B: Backend> {
+pub(crate) struct StoreTask<B: Backend> {
     replica: Arc<Replica<B>>,
     peers: Arc<Peers>,
-    repairs: Repairs<B>,
+    repairs: RepairBatch<B>,
 }
 
-impl<B: Backend> Task<B> {
+impl<B: Backend> StoreTask<B> {
     pub(crate) fn new(replica: Arc<Replica<B>>, peers: Arc<Peers>) -> Self {
         replica.copies.write().set_has_task(true);
-        Self { repairs: Repairs::new(Arc::clone(&replica), Arc::clone(&peers)), replica, peers }
+        Self { repairs: RepairBatch::new(Arc::clone(&replica), Arc::clone(&peers)), replica, peers }
     }
 
     /// Returns only if the store or the list has failed.
@@ -63,44 +63,44 @@ impl<B: Backend> Task<B> {
         needs_restart(error)
     }
 
-    fn due_jobs(&self, now: Instant) -> Vec<Job> {
+    fn due_jobs(&self, now: Instant) -> Vec<StoreJob> {
         let mut copies = self.replica.copies.write();
         core::iter::from_fn(|| copies.begin_job(now)).collect()
     }
 
-    async fn run_job(&self, job: Job) -> io::Result<()> {
+    async fn run_job(&self, job: StoreJob) -> io::Result<()> {
         let has_succeeded = self.attempt(job).await?;
         self.replica.copies.write().end_job(job, !has_succeeded, Instant::now());
         Ok(())
     }
 
     /// Returns false if the job should be repeated after a pause. An error stops the member.
-    async fn attempt(&self, job: Job) -> io::Result<bool> {
+    async fn attempt(&self, job: StoreJob) -> io::Result<bool> {
         let replica = &self.replica;
-        if matches!(job, Job::Store | Job::Remove | Job::Flush) {
+        if matches!(job, StoreJob::Store | StoreJob::Remove | StoreJob::Flush) {
             self.peers.simulated_delay().await;
         }
         match job {
-            Job::Store => {
+            StoreJob::Store => {
                 let mark = replica.copies.read().held_mark();
                 return replica.spawn(move |replica| replica.store_held(mark)).await;
             }
-            Job::Remove => replica.spawn(Replica::remove_some).await?,
-            Job::Flush => replica.spawn(Replica::flush).await?,
-            Job::Save => return Ok(save(replica, &self.peers).await),
-            Job::Identify => return Ok(is_recorded(replica.spawn(Replica::identify).await)),
-            Job::CatchUp => {
+            StoreJob::Remove => replica.spawn(Replica::remove_some).await?,
+            StoreJob::Flush => replica.spawn(Replica::flush).await?,
+            StoreJob::Save => return Ok(save(replica, &self.peers).await),
+            StoreJob::Identify => return Ok(is_recorded(replica.spawn(Replica::identify).await)),
+            StoreJob::CatchUp => {
                 self.peers.caught_up().await;
                 replica.copies.write().caught_up();
             }
-            Job::Check => replica.spawn(Replica::check_page).await?,
-            Job::Join => {
+            StoreJob::Check => replica.spawn(Replica::check_page).await?,
+            StoreJob::Join => {
                 let joined = replica.spawn(|replica| replica.change_record(|record| record.is_joining = false));
                 return Ok(is_recorded(joined.await));
             }
-            Job::Claim => return Ok(is_recorded(replica.spawn(Replica::claim).await)),
-            Job::Relay => self.repairs.relay().await?,
-            Job::Retry => {
+            StoreJob::Claim => return Ok(is_recorded(replica.spawn(Replica::claim).await)),
+            StoreJob::Relay => self.repairs.relay().await?,
+            StoreJob::Retry => {
                 self.warn_of_missing_blocks();
                 return Ok(false);
             }
@@ -109,9 +109,9 @@ impl<B: Backend> Task<B> {
     }
 
     fn warn_of_missing_blocks(&self) {
-        let Some(example) = self.replica.list(Set::Missing, None).next() else { return };
+        let Some(example) = self.replica.list(KeySet::Missing, None).next() else { return };
         let copies = self.replica.copies.read();
-        let blocks = copies.list().rows.count(Set::Missing);
+        let blocks = copies.list().rows.count(KeySet::Missing);
         let report = copies.report();
         drop(copies);
         warn!(blocks, lost = report.health.lost, %example, error = report.error.map(display), "block_store_incomplete");
@@ -121,7 +121,7 @@ impl<B: Backend> Task<B> {
     }
 }
 
-impl<B: Backend> Drop for Task<B> {
+impl<B: Backend> Drop for StoreTask<B> {
     fn drop(&mut self) {
         self.replica.copies.write().set_has_task(false);
         self.replica.requests.lock().clear();
@@ -130,7 +130,7 @@ impl<B: Backend> Drop for Task<B> {
 
 /// Deletes the files of the last deletes, before a shutdown. The member's last save then stores the held blocks.
 pub(crate) async fn finish<B: Backend>(replica: Arc<Replica<B>>, peers: Arc<Peers>) {
-    if 0 < replica.copies.read().list().rows.count(Set::Deleted) {
+    if 0 < replica.copies.read().list().rows.count(KeySet::Deleted) {
         if !replica.copies.read().has_caught_up() && timeout(LAST_CATCH_UP, peers.caught_up()).await.is_ok() {
             replica.copies.write().caught_up();
         }

@@ -7,27 +7,27 @@ use std::{io, thread};
 use parking_lot::{Condvar, Mutex};
 use tokio::runtime::Handle;
 
-use crate::parking::Parking;
+use crate::parking::ParkedValues;
 
 /// The threads that work on a member's store.
 #[derive(Default)]
-pub(crate) struct Threads {
-    idle: Mutex<Vec<mpsc::Sender<Order>>>,
+pub(crate) struct StoreThreads {
+    idle: Mutex<Vec<mpsc::Sender<ThreadJob>>>,
     pub(crate) running: Mutex<usize>,
     pub(crate) ended: Condvar,
     pub(crate) is_stopping: AtomicBool,
     pub(crate) is_given_up: AtomicBool,
     /// The reads and snapshots that no thread is working on.
-    pub(crate) parking: Arc<Parking>,
+    pub(crate) parking: Arc<ParkedValues>,
 }
 
 /// Work for a thread, with the sender that reaches it again. An idle thread ends when its sender is dropped.
-struct Order {
+struct ThreadJob {
     work: Box<dyn FnOnce() + Send>,
     sender: mpsc::Sender<Self>,
 }
 
-impl Threads {
+impl StoreThreads {
     /// Runs `work` in the caller's runtime context. Tokio's blocking pool won't do, since a runtime waits for it when it ends.
     pub(crate) fn run(self: &Arc<Self>, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
         let runtime = Handle::try_current().ok();
@@ -39,15 +39,15 @@ impl Threads {
         let sender = idle.map_or_else(|| self.start_thread(), Ok)?;
         sender
             .clone()
-            .send(Order { work, sender })
+            .send(ThreadJob { work, sender })
             .map_err(|_| io::Error::other("a thread of the block store has ended"))
     }
 
-    fn start_thread(self: &Arc<Self>) -> io::Result<mpsc::Sender<Order>> {
+    fn start_thread(self: &Arc<Self>) -> io::Result<mpsc::Sender<ThreadJob>> {
         let (sender, orders) = mpsc::channel();
         let threads = Arc::downgrade(self);
         let serve = move || {
-            for Order { work, sender } in orders {
+            for ThreadJob { work, sender } in orders {
                 work();
                 let Some(threads) = threads.upgrade() else { return };
                 let mut idle = threads.idle.lock();
@@ -61,16 +61,16 @@ impl Threads {
 }
 
 /// Counts a thread as running.
-pub(crate) struct Counted(Arc<Threads>);
+pub(crate) struct RunningThreadGuard(Arc<StoreThreads>);
 
-impl Counted {
-    pub(crate) fn new(threads: &Arc<Threads>) -> Self {
+impl RunningThreadGuard {
+    pub(crate) fn new(threads: &Arc<StoreThreads>) -> Self {
         *threads.running.lock() += 1;
         Self(Arc::clone(threads))
     }
 }
 
-impl Drop for Counted {
+impl Drop for RunningThreadGuard {
     fn drop(&mut self) {
         *self.0.running.lock() -= 1;
         self.0.ended.notify_all();

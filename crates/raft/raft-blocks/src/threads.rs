@@ -22,19 +22,19 @@ use tokio::task::{block_in_place, unconstrained, yield_now};
 use tracing::warn;
 
 use crate::backend::Backend;
-use crate::parking::Ticket;
+use crate::parking::ParkingTicket;
 use crate::replica::Replica;
-use crate::thread_pool::Counted;
+use crate::thread_pool::RunningThreadGuard;
 
 /// A replica for another thread. The fields are dropped in order, so the store is released before the count falls.
-struct Worker<B: Backend> {
+struct WorkerReplica<B: Backend> {
     replica: Arc<Replica<B>>,
-    _counted: Counted,
+    _counted: RunningThreadGuard,
 }
 
-impl<B: Backend> Worker<B> {
+impl<B: Backend> WorkerReplica<B> {
     fn new(replica: &Arc<Replica<B>>) -> Self {
-        Self { replica: Arc::clone(replica), _counted: Counted::new(&replica.threads) }
+        Self { replica: Arc::clone(replica), _counted: RunningThreadGuard::new(&replica.threads) }
     }
 
     fn run<T>(self, work: impl FnOnce(&Replica<B>) -> T) -> T {
@@ -70,7 +70,7 @@ impl<B: Backend> Replica<B> {
         let replica = Arc::downgrade(self);
         async move {
             if let Some(worker) =
-                replica.upgrade().filter(|it| it.thread_timeout().is_some()).map(|it| Worker::new(&it))
+                replica.upgrade().filter(|it| it.thread_timeout().is_some()).map(|it| WorkerReplica::new(&it))
             {
                 let (sender, result) = oneshot::channel();
                 Arc::clone(&worker.replica.threads).run(move || drop(sender.send(worker.run(work))))?;
@@ -90,7 +90,7 @@ impl<B: Backend> Replica<B> {
         let Some(timeout) = self.thread_timeout() else { return work(self) };
         self.check_failure()?;
         let (sender, result) = mpsc::channel();
-        let worker = Worker::new(self);
+        let worker = WorkerReplica::new(self);
         self.threads.run(move || drop(sender.send(worker.run(work))))?;
         while !self.threads.is_given_up.load(Ordering::Relaxed) {
             let is_stopping = self.threads.is_stopping.load(Ordering::Relaxed);
@@ -117,12 +117,12 @@ impl<B: Backend> Replica<B> {
     {
         let threads = Arc::clone(&self.threads);
         let mut unstarted = Some((Arc::downgrade(self), start));
-        let mut parked: Option<Ticket<(_, WakeOnDrop)>> = None;
+        let mut parked: Option<ParkingTicket<(_, WakeOnDrop)>> = None;
         poll_fn(move |context| {
-            let _counted = Counted::new(&threads);
+            let _counted = RunningThreadGuard::new(&threads);
             let read = match unstarted.take() {
                 Some((replica, start)) => replica.upgrade().map(|replica| Box::pin(start(replica))),
-                None => parked.take().and_then(Ticket::redeem).map(|(read, mut waker)| {
+                None => parked.take().and_then(ParkingTicket::redeem).map(|(read, mut waker)| {
                     waker.0 = None;
                     read
                 }),
@@ -200,16 +200,16 @@ pub(crate) fn stopped() -> io::Error {
 
 /// Needs no runtime, which may be shutting down.
 fn block_on_with_timeout<T>(future: impl Future<Output = T>, timeout: Duration) -> Option<T> {
-    struct Alarm(mpsc::SyncSender<()>);
+    struct ThreadWaker(mpsc::SyncSender<()>);
 
-    impl Wake for Alarm {
+    impl Wake for ThreadWaker {
         fn wake(self: Arc<Self>) {
             let _already_woken = self.0.try_send(());
         }
     }
 
     let (sender, woken) = mpsc::sync_channel(1);
-    let waker = Waker::from(Arc::new(Alarm(sender)));
+    let waker = Waker::from(Arc::new(ThreadWaker(sender)));
     let mut future = pin!(future);
     loop {
         if let Poll::Ready(output) = future.as_mut().poll(&mut Context::from_waker(&waker)) {

@@ -1,4 +1,4 @@
-//! Applies commands, and makes the writes that [`Copies`](crate::copies::Copies) decides on. Everything here blocks.
+//! Applies commands, and makes the writes that [`BlockTracker`](crate::copies::BlockTracker) decides on. Everything here blocks.
 //!
 //! A put is verified before it enters the log, and again on each other member.
 
@@ -43,7 +43,7 @@ impl<B: Backend> Replica<B> {
             self.offload(|replica| replica.remove_all().and_then(|()| replica.store_held(u64::MAX)))?;
         } else if self.copies.read().has_backlog() {
             self.offload(|replica| {
-                while replica.copies.read().has_backlog() && replica.store_batch(u64::MAX)? == Stored::Batch {}
+                while replica.copies.read().has_backlog() && replica.store_batch(u64::MAX)? == StoreOutcome::Batch {}
                 Ok(())
             })?;
         }
@@ -71,16 +71,16 @@ impl<B: Backend> Replica<B> {
     pub(crate) fn store_held(&self, mark: u64) -> io::Result<bool> {
         loop {
             match self.store_batch(mark)? {
-                Stored::Batch => {}
-                Stored::Nothing => return Ok(true),
-                Stored::Refused => return Ok(false),
+                StoreOutcome::Batch => {}
+                StoreOutcome::Nothing => return Ok(true),
+                StoreOutcome::Refused => return Ok(false),
             }
         }
     }
 
-    fn store_batch(&self, mark: u64) -> io::Result<Stored> {
+    fn store_batch(&self, mark: u64) -> io::Result<StoreOutcome> {
         let _writing = self.writes.lock();
-        let Some(batch) = self.copies.read().next_batch(mark) else { return Ok(Stored::Nothing) };
+        let Some(batch) = self.copies.read().next_batch(mark) else { return Ok(StoreOutcome::Nothing) };
         match self.write(self.store.put_logged(&batch.blocks), true) {
             Ok(()) => {
                 let mut copies = self.copies.write();
@@ -90,14 +90,14 @@ impl<B: Backend> Replica<B> {
                 if copies.is_flush_due() {
                     self.wake.notify_one();
                 }
-                Ok(Stored::Batch)
+                Ok(StoreOutcome::Batch)
             }
             Err(error) if is_refusal(&error) => {
                 if self.copies.write().refused(&batch, &error) {
                     warn!(%error, "block_store_full");
                     self.wake.notify_one();
                 }
-                Ok(Stored::Refused)
+                Ok(StoreOutcome::Refused)
             }
             Err(error) => Err(error),
         }
@@ -163,7 +163,7 @@ impl<B: Backend> Replica<B> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stored {
+enum StoreOutcome {
     Batch,
     Nothing,
     Refused,

@@ -4,9 +4,9 @@ use blockraft_raft::{App, Error, Measurement, RaftNode};
 use parking_lot::Mutex;
 
 use crate::registry::Registry;
-use crate::requests::Requests;
-use crate::status::Status;
-use crate::stops::Stops;
+use crate::requests::RequestMetrics;
+use crate::status::StatusMetrics;
+use crate::stops::StopMetrics;
 
 /// Reports the metrics of `node` from now on. Install the recorder first: without one, nothing is recorded.
 ///
@@ -33,9 +33,9 @@ pub fn connect_with_labels<A: App>(node: &RaftNode<A>, labels: &[(&str, &str)]) 
     let help = "Duration of a stage of a write. The stage log_write is one synced write to the Raft log.";
     let log_sync = registry.histogram("blockraft_put_stage_seconds", help, &[("stage", "log_write")]);
     let snapshot = registry.histogram("blockraft_snapshot_seconds", "Time to write a snapshot file.", &[]);
-    let requests = Requests::new(registry.clone());
-    let stops = Stops::new(registry.clone());
-    let status = Mutex::new(Status::new(registry, node.stats().node_id));
+    let requests = RequestMetrics::new(registry.clone());
+    let stops = StopMetrics::new(registry.clone());
+    let status = Mutex::new(StatusMetrics::new(registry, node.stats().node_id));
     node.observe(move |measurement| match measurement {
         Measurement::Status(now) => status.lock().record(now),
         Measurement::Request { kind, outcome, time, .. } => requests.record(kind, outcome, time),

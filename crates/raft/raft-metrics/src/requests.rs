@@ -7,13 +7,13 @@ use metrics::{Counter, Histogram};
 
 use crate::registry::{Registry, snake_case};
 
-pub(crate) struct Requests {
+pub(crate) struct RequestMetrics {
     registry: Registry,
     counters: Vec<((RequestKind, RequestOutcome), Counter)>,
     times: [(RequestKind, Histogram); 2],
 }
 
-impl Requests {
+impl RequestMetrics {
     pub(crate) fn new(registry: Registry) -> Self {
         let counters = COMMON.map(|(kind, outcome)| ((kind, outcome), counter(&registry, kind, outcome))).into();
         let help = "Time until a request returned or was cancelled.";

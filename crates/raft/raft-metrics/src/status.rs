@@ -6,34 +6,34 @@ use blockraft_raft::{MemberStatus, NodeId, Role, Term};
 use metrics::{Counter, Gauge};
 
 use crate::registry::Registry;
-use crate::store::Store;
+use crate::store::StoreMetrics;
 
-pub(crate) struct Status {
+pub(crate) struct StatusMetrics {
     registry: Registry,
     info: Gauge,
     roles: [(Role, Gauge); 5],
-    gauges: [(Figure, Gauge); 6],
+    gauges: [(StatusValueFn, Gauge); 6],
     /// Each with the value that was last added up to. A restarted member thus continues its predecessor's counters.
-    counters: [(Figure, Counter, u64); 2],
+    counters: [(StatusValueFn, Counter, u64); 2],
     leader_changes: Counter,
     backlog: Gauge,
     /// The last term whose leader was counted.
     counted: Option<Term>,
     /// Everyone who has been a peer. The facade can't remove a series, so one that no longer applies is set to NaN.
-    peers: BTreeMap<NodeId, Peer>,
+    peers: BTreeMap<NodeId, PeerMetrics>,
     /// `None` until the member has reported a block store.
-    store: Option<Store>,
+    store: Option<StoreMetrics>,
 }
 
-struct Peer {
+struct PeerMetrics {
     connected: Gauge,
     lag: Gauge,
     is_member: bool,
 }
 
-type Figure = fn(&MemberStatus) -> u64;
+type StatusValueFn = fn(&MemberStatus) -> u64;
 
-impl Status {
+impl StatusMetrics {
     pub(crate) fn new(registry: Registry, node: NodeId) -> Self {
         let help = "Always 1. The labels give the blockraft version and the node ID.";
         let labels = [("release", env!("CARGO_PKG_VERSION")), ("node", &node.to_string())];
@@ -80,7 +80,7 @@ impl Status {
         }
         set(&self.backlog, status.apply_backlog.as_secs_f64());
         if let Some(now) = &status.store {
-            self.store.get_or_insert_with(|| Store::new(&self.registry)).record(now);
+            self.store.get_or_insert_with(|| StoreMetrics::new(&self.registry)).record(now);
         }
         if let Some(store) = self.store.as_ref().filter(|_| status.has_stopped) {
             store.end();
@@ -90,7 +90,7 @@ impl Status {
 
     fn record_peers(&mut self, status: &MemberStatus) {
         for health in &status.peers {
-            let peer = self.peers.entry(health.id).or_insert_with(|| Peer::new(&self.registry, health.id));
+            let peer = self.peers.entry(health.id).or_insert_with(|| PeerMetrics::new(&self.registry, health.id));
             peer.is_member = true;
             peer.connected.set(u8::from(health.connected));
             let stored = health.match_index.filter(|_| status.stats.state == Role::Leader);
@@ -106,7 +106,7 @@ impl Status {
     }
 }
 
-impl Peer {
+impl PeerMetrics {
     fn new(registry: &Registry, id: NodeId) -> Self {
         let id = id.to_string();
         let gauge = |name, help| registry.gauge(name, help, &[("member", &id)]);
@@ -118,7 +118,7 @@ impl Peer {
 
 const ROLES: [Role; 5] = [Role::Learner, Role::Follower, Role::PreCandidate, Role::Candidate, Role::Leader];
 
-const GAUGES: [(&str, &str, Figure); 6] = [
+const GAUGES: [(&str, &str, StatusValueFn); 6] = [
     ("blockraft_term", "The node's current Raft term.", |now| now.stats.term.0),
     ("blockraft_leader_known", "1 if the node knows the current leader.", |now| now.stats.leader.is_some().into()),
     ("blockraft_commit_index", "Index of the last log entry known to be committed.", |now| now.stats.commit_index.0),
@@ -127,7 +127,7 @@ const GAUGES: [(&str, &str, Figure); 6] = [
     ("blockraft_log_bytes", "Total size of the entries in the Raft log.", |now| now.log_bytes),
 ];
 
-const COUNTERS: [(&str, &str, Figure); 2] = [
+const COUNTERS: [(&str, &str, StatusValueFn); 2] = [
     ("blockraft_log_write_stalls_total", "Raft log writes that took longer than an election timeout.", |now| {
         now.log_write_stalls
     }),

@@ -5,13 +5,13 @@ use metrics::Counter;
 
 use crate::registry::{Registry, snake_case};
 
-pub(crate) struct Stops {
+pub(crate) struct StopMetrics {
     registry: Registry,
     /// These exist from the start, so that `increase` sees the first failure.
     failures: [(ErrorKind, Counter); 4],
 }
 
-impl Stops {
+impl StopMetrics {
     pub(crate) fn new(registry: Registry) -> Self {
         let failures = FAILURES.map(|reason| (reason, counter(&registry, reason)));
         Self { registry, failures }

@@ -5,7 +5,7 @@ use metrics::{Counter, Gauge};
 
 use crate::registry::Registry;
 
-pub(crate) struct Store {
+pub(crate) struct StoreMetrics {
     blocks: Gauge,
     missing: Gauge,
     lost: Gauge,
@@ -16,7 +16,7 @@ pub(crate) struct Store {
     added: u64,
 }
 
-impl Store {
+impl StoreMetrics {
     pub(crate) fn new(registry: &Registry) -> Self {
         let gauge = |name, help| registry.gauge(name, help, &[]);
         let help = "1 for the block store's current state, 0 for the others.";

@@ -5,9 +5,9 @@ use blockraft_types::{Incarnation, NodeId};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
-use crate::running::Running;
+use crate::running::RunningMember;
 
-impl<A: App> Running<A> {
+impl<A: App> RunningMember<A> {
     /// Fails if `address` is new for the member, and is known to lead elsewhere.
     ///
     /// A connection to the member proves nothing: the member may have dialled it, or it may use the old address.

@@ -12,8 +12,8 @@ use crate::error::{Error, ErrorKind, unavailable};
 use crate::health::PeerHealth;
 use crate::message::Message;
 use crate::node::RaftNode;
-use crate::running::Running;
-use crate::shared::Phase;
+use crate::running::RunningMember;
+use crate::shared::MemberPhase;
 
 impl<A: App> RaftNode<A> {
     /// The health and lag of the other members, ordered by id. Works on every member, and needs no quorum.
@@ -78,12 +78,12 @@ impl<A: App> RaftNode<A> {
     pub async fn transfer_leadership(&self, id: NodeId) -> Result<(), Error> {
         let deadline = Instant::now() + self.shared().request_timeout;
         let running = self.with_fresh_membership().await?;
-        let plan = Transfer { running: &running, to: id, goal: running.committed() };
+        let plan = LeaderTransfer { running: &running, to: id, goal: running.committed() };
         self.until_stopped(running.requests.transfer_leadership(&plan, deadline)).await.map(drop)
     }
 
     /// Waits for a fresh configuration, but not for the state machine, which must not block an operator's request.
-    pub(crate) async fn with_fresh_membership(&self) -> Result<Arc<Running<A>>, Error> {
+    pub(crate) async fn with_fresh_membership(&self) -> Result<Arc<RunningMember<A>>, Error> {
         self.in_time(async {
             let running = self.shared().running().await?;
             running.refresh_membership().await;
@@ -92,19 +92,19 @@ impl<A: App> RaftNode<A> {
         .await
     }
 
-    pub(crate) fn if_running(&self) -> Option<Arc<Running<A>>> {
-        if let Phase::Running(running) = &*self.shared().phase.borrow() { Some(Arc::clone(running)) } else { None }
+    pub(crate) fn if_running(&self) -> Option<Arc<RunningMember<A>>> {
+        if let MemberPhase::Running(running) = &*self.shared().phase.borrow() { Some(Arc::clone(running)) } else { None }
     }
 }
 
 /// A transfer to a voter that must hold the log up to `goal`.
-struct Transfer<'a, A: App> {
-    running: &'a Running<A>,
+struct LeaderTransfer<'a, A: App> {
+    running: &'a RunningMember<A>,
     to: NodeId,
     goal: LogIndex,
 }
 
-impl<A: App> Transfer<'_, A> {
+impl<A: App> LeaderTransfer<'_, A> {
     /// Only the leader knows the logs of the others, but every member knows what they have applied.
     fn is_behind(&self, peer: &PeerHealth) -> bool {
         if peer.last_applied.is_some_and(|applied| applied < self.goal) {
@@ -116,7 +116,7 @@ impl<A: App> Transfer<'_, A> {
     }
 }
 
-impl<A: App> TransferPlan for Transfer<'_, A> {
+impl<A: App> TransferPlan for LeaderTransfer<'_, A> {
     type Error = Error;
 
     const REPEATS: bool = true;

@@ -18,13 +18,13 @@ use std::collections::VecDeque;
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::Instant;
 
-use crate::admission::backlog::{Backlog, BacklogReport, Progress, sample_interval};
-use crate::admission::cost::{Apply, Cost, Meter};
+use crate::admission::backlog::{Backlog, BacklogReport, BacklogSample, sample_interval};
+use crate::admission::cost::{ApplySample, ApplyCost, ApplyCostEstimator};
 
 #[derive(Debug)]
 pub(crate) struct Admission {
     request_timeout: Duration,
-    meter: Meter,
+    meter: ApplyCostEstimator,
     backlog: Backlog,
     /// The commands that this member has sent and applied, but a majority hasn't applied, by their entries.
     ahead: VecDeque<(LogIndex, usize)>,
@@ -45,7 +45,7 @@ pub(crate) struct Admission {
 
 /// This member's part of the group's window.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Window {
+pub(crate) struct AdmissionWindow {
     pub(crate) commands: usize,
     /// The commands that count against the window now.
     used: usize,
@@ -64,7 +64,7 @@ pub(crate) struct Window {
 
 /// The commands of this member that it hasn't applied yet.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pending {
+pub(crate) struct PendingCommands {
     pub(crate) batches: usize,
     /// The commands in those batches.
     pub(crate) sent: usize,
@@ -77,7 +77,7 @@ impl Admission {
         Self {
             request_timeout,
             // Two windows. With one, a member would overrate its share just after its own batch, when it sends the next.
-            meter: Meter::new(request_timeout),
+            meter: ApplyCostEstimator::new(request_timeout),
             backlog: Backlog::new(request_timeout),
             ahead: VecDeque::new(),
             ahead_commands: 0,
@@ -91,7 +91,7 @@ impl Admission {
         }
     }
 
-    pub(crate) fn window(&self, pending: Pending, now: Instant) -> Window {
+    pub(crate) fn window(&self, pending: PendingCommands, now: Instant) -> AdmissionWindow {
         let used = pending.sent + self.ahead_commands;
         let queued = pending.queued;
         let is_behind = self.request_timeout.mul_f64(OWN_BACKLOG_MAX) < self.backlog.own_work();
@@ -99,7 +99,7 @@ impl Admission {
         let Some(own_cost) = self.meter.cost() else {
             let (commands, per_command) = (BATCHES * tried, Duration::ZERO);
             let is_closed = is_behind || BATCHES <= pending.batches;
-            return Window {
+            return AdmissionWindow {
                 commands,
                 used,
                 queued,
@@ -111,7 +111,7 @@ impl Admission {
                 per_command,
             };
         };
-        let Cost { fixed, per_command } = own_cost.max(self.backlog.majority_cost());
+        let ApplyCost { fixed, per_command } = own_cost.max(self.backlog.majority_cost());
         let equal_share = 1.0 / self.backlog.members() as f64;
         let share = self.meter.own_share(equal_share, per_command, now);
         let time = self.request_timeout.mul_f64(WINDOW * (EQUAL_PART * equal_share + (1.0 - EQUAL_PART) * share));
@@ -129,7 +129,7 @@ impl Admission {
         let time = time.max(fixed.mul_f64(FIXED_COSTS_MIN * batches as f64));
         let commands = (time.as_secs_f64() / per_command.as_secs_f64()).ceil().min(COMMANDS_MAX) as usize;
         let has_place = pending.batches < batches || 1 < batches && self.has_further_place(pending, now);
-        Window {
+        AdmissionWindow {
             commands,
             used,
             queued,
@@ -164,7 +164,7 @@ impl Admission {
 
     /// If batches take long, as at a distant member, more of them start at even intervals. Commands would otherwise wait
     /// for most of a round trip.
-    fn has_further_place(&self, pending: Pending, now: Instant) -> bool {
+    fn has_further_place(&self, pending: PendingCommands, now: Instant) -> bool {
         let interval = self.latency(now) / BATCHES_MAX as u32;
         let is_due = self.began.is_none_or(|began| interval <= now.saturating_duration_since(began));
         let is_distant = sample_interval(self.request_timeout) <= interval;
@@ -179,7 +179,7 @@ impl Admission {
     }
 
     /// The time that a command must have left to be sent in the next batch. A fresh command always has it.
-    pub(crate) fn time_needed(&self, window: &Window, now: Instant) -> Duration {
+    pub(crate) fn time_needed(&self, window: &AdmissionWindow, now: Instant) -> Duration {
         // Other members' batches make the latency vary from round to round. That counts in proportion to their share, and
         // in full from one half. More than double is taken for a pause.
         let median = self.latency(now);
@@ -217,7 +217,7 @@ impl Admission {
 
     /// Records the start of a batch. Two batches that start together are applied and answered together, and leave the
     /// group idle for a round trip. So the next one waits a moment, if that is little compared to the work of this one.
-    pub(crate) fn began(&mut self, window: &Window, commands: usize, now: Instant) {
+    pub(crate) fn began(&mut self, window: &AdmissionWindow, commands: usize, now: Instant) {
         self.began = Some(now);
         if window.used == 0 {
             self.began_alone = Some(now);
@@ -227,7 +227,7 @@ impl Admission {
     }
 
     /// Records a call of this member's state machine.
-    pub(crate) fn applied(&mut self, apply: Apply, now: Instant) {
+    pub(crate) fn applied(&mut self, apply: ApplySample, now: Instant) {
         self.meter.record(apply, now);
         self.last_apply = apply.time;
         if apply.own_commands == 0 || self.backlog.majority_applied().is_none_or(|applied| apply.last <= applied) {
@@ -254,7 +254,7 @@ impl Admission {
     }
 
     /// Measures this member's backlog. Returns what to tell the others, unless the member is idle.
-    pub(crate) fn sample(&mut self, progress: Progress<'_>, now: Instant) -> Option<BacklogReport> {
+    pub(crate) fn sample(&mut self, progress: BacklogSample<'_>, now: Instant) -> Option<BacklogReport> {
         let cost = self.meter.cost().unwrap_or_default();
         self.is_staggering = false;
         let is_busy = self.backlog.sample(progress, cost, now);
@@ -276,7 +276,7 @@ impl Admission {
     }
 }
 
-impl Window {
+impl AdmissionWindow {
     /// Whether a batch may begin with a call of `commands`. A call that exceeds the window is sent alone.
     pub(crate) fn admits(&self, commands: usize) -> bool {
         // Waiting for space keeps batches from splitting into ever smaller ones. A second batch may have exceeded its

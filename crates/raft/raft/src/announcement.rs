@@ -10,7 +10,7 @@ use crate::versions::Version;
 
 /// Later releases may append fields, which earlier ones ignore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Announcement {
+pub(crate) struct VersionAnnouncement {
     pub(crate) own: Version,
     /// [`Version::FIRST`] without a group.
     pub(crate) group: Version,
@@ -18,7 +18,7 @@ pub(crate) struct Announcement {
     pub(crate) commands: Vec<Shape>,
 }
 
-impl Announcement {
+impl VersionAnnouncement {
     pub(crate) const fn new(own: Version, group: Version) -> Self {
         Self { own, group, commands: Vec::new() }
     }

@@ -16,7 +16,7 @@ use crate::storage::identity::birth;
 
 /// The last applied entry, and what the entries up to there say about members and batches.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Applied {
+pub(crate) struct AppliedState {
     pub(crate) position: Position,
     pub(crate) chain: ChainDigest,
     pub(crate) membership: Membership,
@@ -27,7 +27,7 @@ pub(crate) struct Applied {
     pub(crate) is_installed: bool,
 }
 
-impl Applied {
+impl AppliedState {
     /// The state before the first entry.
     pub(crate) fn new(genesis: Membership) -> Self {
         let Anchor { position, chain } = birth(&genesis);

@@ -14,13 +14,13 @@ pub fn applied_protocol() -> u32 {
 
 /// Runs `apply` with commands of `protocol`.
 pub fn with_applied_protocol<T>(protocol: u32, apply: impl FnOnce() -> T) -> T {
-    let _restored_also_after_a_panic = Earlier(CURRENT.replace(protocol));
+    let _restored_also_after_a_panic = ProtocolGuard(CURRENT.replace(protocol));
     apply()
 }
 
-struct Earlier(u32);
+struct ProtocolGuard(u32);
 
-impl Drop for Earlier {
+impl Drop for ProtocolGuard {
     fn drop(&mut self) {
         CURRENT.set(self.0);
     }

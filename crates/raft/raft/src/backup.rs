@@ -19,21 +19,21 @@ use blockraft_types::{LogIndex, Membership, Position, Term};
 use tracing::warn;
 
 use crate::app::App;
-use crate::applied::Applied;
+use crate::applied::AppliedState;
 use crate::cancellable::cancellable;
 use crate::error::{Error, ErrorKind, failed};
 use crate::external::lookup::snapshot_for;
 use crate::external::store::SnapshotPurpose;
 use crate::node::RaftNode;
-use crate::schema::notes::Items;
-use crate::schema::types::Types;
+use crate::schema::notes::ItemTypes;
+use crate::schema::types::ProgramTypes;
 use crate::schema::{Schema, items};
 use crate::snapshot::{self, Snapshot, SnapshotReader, write_item};
-use crate::state::State;
-use crate::storage::backup_file::{BackupFile, Changed};
-use crate::storage::checked_file::{self, Append, CHECKSUM_BYTES, FIRST_FORMAT, WRITE_BYTES};
+use crate::state::AppState;
+use crate::storage::backup_file::{BackupFile, FileChangedError};
+use crate::storage::checked_file::{self, AppendFn, CHECKSUM_BYTES, FIRST_FORMAT, WRITE_BYTES};
 use crate::storage::directory::{append_synced, data_containing};
-use crate::storage::files::{Files, RECEIVED, RESTORING, if_found, temporary, with_files};
+use crate::storage::files::{FileStore, RECEIVED, RESTORING, if_found, temporary, with_files};
 use crate::versions;
 
 impl<A: App> RaftNode<A> {
@@ -80,7 +80,7 @@ impl<A: App> RaftNode<A> {
         let destination = Destination { path, unfinished: unfinished.into(), content };
         let schema = Arc::clone(&self.shared().schema);
         let state = Arc::clone(&running.state);
-        let write = move |_: &dyn Files| {
+        let write = move |_: &dyn FileStore| {
             destination.check()?;
             let (applied, snapshot) = freeze(&running.state, &destination)?;
             // Read after the freeze, since the state may contain commands of a version that was just reached.
@@ -110,7 +110,7 @@ pub(crate) enum Content {
 }
 
 /// The snapshot ends with an error once the member is stopping.
-fn freeze<A: App>(state: &Arc<State<A>>, destination: &Destination) -> io::Result<(Applied, Snapshot)> {
+fn freeze<A: App>(state: &Arc<AppState<A>>, destination: &Destination) -> io::Result<(AppliedState, Snapshot)> {
     let lost = Arc::<AtomicU64>::default();
     let purpose = match destination.content {
         Content::All => SnapshotPurpose::Backup(Arc::clone(&lost)),
@@ -181,7 +181,7 @@ impl Destination {
     }
 
     /// Writes the unfinished file, and reads it back as a restore would.
-    fn write(&self, applied: &Applied, version: u32, snapshot: Snapshot, schema: &Schema) -> io::Result<()> {
+    fn write(&self, applied: &AppliedState, version: u32, snapshot: Snapshot, schema: &Schema) -> io::Result<()> {
         let file = File::create_new(&self.unfinished)?;
         if let Ok(earlier) = fs::metadata(&self.path) {
             file.set_permissions(earlier.permissions())?;
@@ -211,12 +211,12 @@ fn invalid(text: impl core::fmt::Display) -> io::Error {
 }
 
 /// The types of the program that wrote a backup, and those of its items.
-type Description = (Types, Items);
+type Description = (ProgramTypes, ItemTypes);
 
 pub(crate) fn encode(
-    append: Append<'_>,
+    append: AppendFn<'_>,
     content: Content,
-    applied: &Applied,
+    applied: &AppliedState,
     version: u32,
     snapshot: Snapshot,
     schema: &Schema,
@@ -238,14 +238,14 @@ pub(crate) fn encode(
 }
 
 /// Reads the whole backup in [`RECEIVED`], and returns its version and its description.
-fn verify(files: &dyn Files) -> io::Result<(u32, Option<Description>)> {
+fn verify(files: &dyn FileStore) -> io::Result<(u32, Option<Description>)> {
     checked_file::verify(files, RECEIVED)?;
     Ok((open(files)?.1, description(files)?.map(|(description, _)| description)))
 }
 
 /// Opens the backup in [`RECEIVED`]. Returns the restored group's first position, its version, and the snapshot.
-pub(crate) fn open(files: &dyn Files) -> io::Result<(Position, u32, impl BufRead)> {
-    let (format, applied, mut body) = checked_file::open_up_to::<Applied>(WITHOUT_BLOCKS_FORMAT, files, RECEIVED)?;
+pub(crate) fn open(files: &dyn FileStore) -> io::Result<(Position, u32, impl BufRead)> {
+    let (format, applied, mut body) = checked_file::open_up_to::<AppliedState>(WITHOUT_BLOCKS_FORMAT, files, RECEIVED)?;
     let version = if format == FIRST_FORMAT { 0 } else { SnapshotReader::new(&mut body).own_item()? };
     let Position { term, index } = applied.position;
     let term = term.0.checked_add(RESTORE_TERMS_AHEAD).ok_or_else(|| io::Error::other("its term is too high"))?;
@@ -254,8 +254,8 @@ pub(crate) fn open(files: &dyn Files) -> io::Result<(Position, u32, impl BufRead
 }
 
 /// The description in the backup in [`RECEIVED`], and the bytes that it takes at the end of the body.
-fn description(files: &dyn Files) -> io::Result<Option<(Description, u64)>> {
-    if checked_file::open_up_to::<Applied>(WITHOUT_BLOCKS_FORMAT, files, RECEIVED)?.0 < DESCRIBED_FORMAT {
+fn description(files: &dyn FileStore) -> io::Result<Option<(Description, u64)>> {
+    if checked_file::open_up_to::<AppliedState>(WITHOUT_BLOCKS_FORMAT, files, RECEIVED)?.0 < DESCRIBED_FORMAT {
         return Ok(None);
     }
     let (end, mut length) = (files.length(RECEIVED)?.saturating_sub(CHECKSUM_BYTES as u64 + 4), [0; 4]);
@@ -271,20 +271,20 @@ fn description(files: &dyn Files) -> io::Result<Option<(Description, u64)>> {
 pub(crate) struct Imported {
     path: PathBuf,
     /// Has the backup under the name [`RECEIVED`].
-    source: Arc<dyn Files>,
+    source: Arc<dyn FileStore>,
 }
 
 /// Opens and verifies a backup. The file stays open, since a newer backup may replace it at any time.
 pub(crate) fn import(
     path: &Path,
-    files: &Arc<dyn Files>,
+    files: &Arc<dyn FileStore>,
     app_version: u32,
     schema: &Schema,
 ) -> Result<Imported, Error> {
     let unusable = |error| unusable(path, &error);
     let file = File::open(path).map_err(unusable)?;
     let metadata = file.metadata().map_err(unusable)?;
-    let source: Arc<dyn Files> = if metadata.is_file() {
+    let source: Arc<dyn FileStore> = if metadata.is_file() {
         Arc::new(BackupFile::new(file, metadata.len()))
     } else {
         receive(path, file, files.as_ref())?;
@@ -299,7 +299,7 @@ pub(crate) fn import(
 }
 
 /// Copies a backup to [`RECEIVED`], because a pipe can be read only once.
-fn receive(path: &Path, pipe: File, files: &dyn Files) -> Result<(), Error> {
+fn receive(path: &Path, pipe: File, files: &dyn FileStore) -> Result<(), Error> {
     let unwritable = |error| not_copied(files, error);
     let mut source = BufReader::with_capacity(WRITE_BYTES, pipe);
     files.remove(RECEIVED).and_then(|()| files.append(RECEIVED, &[])).map_err(unwritable)?;
@@ -319,7 +319,7 @@ fn unusable(path: &Path, error: &io::Error) -> Error {
     ErrorKind::Invalid.saying(format_args!("can't bootstrap from {}: {cause}", path.display()))
 }
 
-fn not_copied(files: &dyn Files, error: io::Error) -> Error {
+fn not_copied(files: &dyn FileStore, error: io::Error) -> Error {
     failed(format!("copying the backup to {files}"))(error)
 }
 
@@ -328,17 +328,17 @@ fn not_copied(files: &dyn Files, error: io::Error) -> Error {
 /// The log begins after the backup's position, so members that are added later need a snapshot.
 pub(crate) fn adopt(
     Imported { path, source }: Imported,
-    files: &Arc<dyn Files>,
+    files: &Arc<dyn FileStore>,
     genesis: Membership,
 ) -> Result<(), Error> {
     rewrite(source, files, genesis).map_err(|error| match error.get_ref() {
-        Some(cause) if cause.is::<Changed>() => unusable(&path, &error),
+        Some(cause) if cause.is::<FileChangedError>() => unusable(&path, &error),
         _ => not_copied(files.as_ref(), error),
     })
 }
 
-fn rewrite(source: Arc<dyn Files>, files: &Arc<dyn Files>, genesis: Membership) -> io::Result<()> {
-    let (mut header, described) = (Applied::new(genesis), description(source.as_ref())?);
+fn rewrite(source: Arc<dyn FileStore>, files: &Arc<dyn FileStore>, genesis: Membership) -> io::Result<()> {
+    let (mut header, described) = (AppliedState::new(genesis), description(source.as_ref())?);
     let (position, ..) = open(source.as_ref())?;
     (header.position, header.is_installed) = (position, true);
     let body = Snapshot::of_bytes(move |out| io::copy(&mut open(source.as_ref())?.2, out).map(drop));

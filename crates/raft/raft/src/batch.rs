@@ -6,7 +6,7 @@ use std::io;
 use blockraft_types::{BootNonce, Entry, EntryKind, LogIndex, NodeId, Sequence};
 use bytes::Bytes;
 
-use crate::admission::kinds::Kind;
+use crate::admission::kinds::CommandKind;
 use crate::error::{Error, ErrorKind};
 use crate::external::command::OriginalCommand;
 
@@ -21,7 +21,7 @@ pub(crate) struct BatchId {
 
 /// What precedes the commands of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Header {
+pub(crate) struct BatchHeader {
     pub(crate) id: BatchId,
     /// An index that the proposer had applied at least the retention time of request ids ago.
     ///
@@ -29,7 +29,7 @@ pub(crate) struct Header {
     pub(crate) horizon: Option<LogIndex>,
 }
 
-impl Header {
+impl BatchHeader {
     fn take_from(body: &[u8]) -> Option<(Self, &[u8])> {
         let ((format, node, boot, sequence), rest) = postcard::take_from_bytes(body).ok()?;
         let (horizon, rest) = match format {
@@ -42,7 +42,7 @@ impl Header {
 }
 
 /// Writes the format, the id and any horizon in postcard's encoding, then each command after four bytes of length.
-pub(crate) fn encode<'a>(Header { id, horizon }: Header, commands: impl Iterator<Item = &'a [u8]> + Clone) -> Bytes {
+pub(crate) fn encode<'a>(BatchHeader { id, horizon }: BatchHeader, commands: impl Iterator<Item = &'a [u8]> + Clone) -> Bytes {
     let room = HEADER_BYTES_MAX + commands.clone().map(|command| 4 + command.len()).sum::<usize>();
     let mut body = Vec::with_capacity(room);
     let written = match horizon {
@@ -58,9 +58,9 @@ pub(crate) fn encode<'a>(Header { id, horizon }: Header, commands: impl Iterator
 }
 
 /// Reads the header and the commands.
-pub(crate) fn decode(body: &[u8]) -> io::Result<(Header, impl Iterator<Item = io::Result<&[u8]>>)> {
+pub(crate) fn decode(body: &[u8]) -> io::Result<(BatchHeader, impl Iterator<Item = io::Result<&[u8]>>)> {
     let unknown = || io::Error::other("the entry has an unknown format: upgrade this member");
-    let (header, mut rest) = Header::take_from(body).ok_or_else(unknown)?;
+    let (header, mut rest) = BatchHeader::take_from(body).ok_or_else(unknown)?;
     let commands = core::iter::from_fn(move || {
         let bytes = Some(core::mem::take(&mut rest)).filter(|bytes| !bytes.is_empty())?;
         let split =
@@ -75,18 +75,18 @@ pub(crate) fn decode(body: &[u8]) -> io::Result<(Header, impl Iterator<Item = io
 /// The entry at which members freeze their states for a comparison. No member executes a batch with the number zero.
 pub(crate) fn marker(asker: NodeId, token: u64) -> Bytes {
     let id = BatchId { node: asker, boot: BootNonce(token), sequence: Sequence(0) };
-    encode(Header { id, horizon: None }, core::iter::empty())
+    encode(BatchHeader { id, horizon: None }, core::iter::empty())
 }
 
 /// The asker and the token, if `entry` is a marker.
 pub(crate) fn as_marker(entry: &Entry) -> Option<(NodeId, u64)> {
     let is_short = entry.body.len() <= HEADER_BYTES_MAX && entry.head.kind == EntryKind::Command;
-    let (Header { id, .. }, _) = is_short.then(|| decode(&entry.body))?.ok()?;
+    let (BatchHeader { id, .. }, _) = is_short.then(|| decode(&entry.body))?.ok()?;
     (id.sequence == Sequence(0)).then_some((id.node, id.boot.0))
 }
 
 /// The encoded commands of one call, which always share a batch.
-pub(crate) struct Call {
+pub(crate) struct EncodedCall {
     /// [`PREFIX_BYTES_MAX`] spare bytes, and then the commands.
     pub(crate) bytes: Vec<u8>,
     /// Takes the place of `bytes` once a batch shares them.
@@ -97,14 +97,14 @@ pub(crate) struct Call {
     pub(crate) originals: Vec<(usize, OriginalCommand)>,
     pub(crate) adds_blocks: bool,
     /// The kind of the first command.
-    pub(crate) kind: Kind,
+    pub(crate) kind: CommandKind,
     /// The kinds of the other commands.
-    pub(crate) later_kinds: Vec<Kind>,
+    pub(crate) later_kinds: Vec<CommandKind>,
     /// How long the caller waits beyond the request timeout, once the commands may be in a log.
     pub(crate) extra_wait: Duration,
 }
 
-impl Call {
+impl EncodedCall {
     /// A call to whose `bytes` the first command is still to be appended.
     pub(crate) fn new() -> Self {
         let mut bytes = Vec::with_capacity(PREFIX_BYTES_MAX + 64);
@@ -122,7 +122,7 @@ impl Call {
     }
 
     /// The kind of each command.
-    pub(crate) fn kinds(&self) -> impl Iterator<Item = Kind> {
+    pub(crate) fn kinds(&self) -> impl Iterator<Item = CommandKind> {
         core::iter::once(self.kind).chain(self.later_kinds.iter().copied())
     }
 
@@ -130,7 +130,7 @@ impl Call {
     ///
     /// `None` if the call has several commands, if an earlier batch shares its bytes, or if the entry would keep much unused
     /// memory.
-    pub(crate) fn share_as_batch(&mut self, header: Header) -> Option<Bytes> {
+    pub(crate) fn share_as_batch(&mut self, header: BatchHeader) -> Option<Bytes> {
         let is_compact = self.bytes.capacity() - self.bytes.len() <= self.bytes.len() / 8;
         if !self.splits.is_empty() || self.shared.is_some() || !is_compact {
             return None;
@@ -178,21 +178,21 @@ const _: () = assert!(PREFIX_BYTES_MAX + COMMAND_BYTES_MAX <= 4 << 20);
 
 #[cfg(test)]
 mod tests {
-    use super::{BatchId, BootNonce, Call, Header, LogIndex, NodeId, Sequence, encode};
+    use super::{BatchId, BootNonce, EncodedCall, BatchHeader, LogIndex, NodeId, Sequence, encode};
 
     #[test]
     fn a_lone_command_shares_its_memory_with_its_first_batch_only() {
         for (number, horizon) in [(1, None), (u64::MAX, None), (u64::MAX, Some(LogIndex(u64::MAX)))] {
             let id = BatchId { node: NodeId(number), boot: BootNonce(number), sequence: Sequence(number) };
-            let header = Header { id, horizon };
+            let header = BatchHeader { id, horizon };
             let command = [7; 1_000];
-            let mut call = Call::new();
+            let mut call = EncodedCall::new();
             call.bytes.extend_from_slice(&command);
             let end = call.bytes.as_ptr_range().end;
             let batch = call.share_as_batch(header).unwrap();
             assert_eq!(batch, encode(header, [command.as_slice()].into_iter()));
             assert_eq!(batch.as_ptr_range().end, end);
-            assert_eq!(call.share_as_batch(Header { id: BatchId { sequence: Sequence(2), ..id }, horizon }), None);
+            assert_eq!(call.share_as_batch(BatchHeader { id: BatchId { sequence: Sequence(2), ..id }, horizon }), None);
             assert_eq!((call.size(), encode(header, call.commands())), (command.len(), batch));
         }
     }
@@ -200,8 +200,8 @@ mod tests {
     #[test]
     fn several_commands_and_oversized_buffers_are_not_shared() {
         let id = BatchId { node: NodeId(1), boot: BootNonce(1), sequence: Sequence(1) };
-        let header = Header { id, horizon: None };
-        let [mut several, mut oversized] = [Call::new(), Call::new()];
+        let header = BatchHeader { id, horizon: None };
+        let [mut several, mut oversized] = [EncodedCall::new(), EncodedCall::new()];
         several.bytes.extend_from_slice(&[7; 1_000]);
         several.splits.push(500);
         oversized.bytes.reserve(2_000);

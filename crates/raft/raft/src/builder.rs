@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use blockraft_driver::RaftConfig;
 use blockraft_log::{Cause, LogStore};
-use blockraft_peers::guarded::Guarded;
+use blockraft_peers::guarded::GuardedTransport;
 use blockraft_peers::known_members::KnownMembers;
 use blockraft_transport::{Binding, Peer, Transport, TransportOpener};
 use blockraft_types::{BootNonce, Incarnation, NodeId};
@@ -23,11 +23,11 @@ use crate::external::lookup::StoreLimits;
 use crate::member::{Member, WIRE_VERSIONS};
 use crate::member_list;
 use crate::node::RaftNode;
-use crate::opened::{Opened, Origin};
-use crate::policy::{LatePolicy, Policy};
+use crate::opened::{OpenedStorage, GroupOrigin};
+use crate::policy::{LatePolicy, MembershipPolicy};
 use crate::schema::{Schema, TypeCheck};
-use crate::shared::{Shared, StopNotice};
-use crate::storage::directory::Directory;
+use crate::shared::{MemberShared, StopNotice};
+use crate::storage::directory::StorageDirectory;
 use crate::storage::identity::{Identity, PROTOCOL};
 use crate::storage::memory::MemoryStorage;
 use crate::tasks::Tasks;
@@ -41,21 +41,21 @@ pub struct Builder<A> {
     config: RaftConfig,
     priority: i32,
     protocol: u32,
-    origin: Origin,
+    origin: GroupOrigin,
     type_check: TypeCheck,
     accepted_changes: Vec<String>,
-    storage: Option<Storage>,
+    storage: Option<StorageChoice>,
     transport: Option<OpenTransport>,
 }
 
-enum Storage {
+enum StorageChoice {
     Disk(PathBuf, OpenLog),
     Memory(MemoryStorage),
 }
 
 type OpenLog = Box<dyn FnOnce(&Path) -> Result<Box<dyn LogStore>, Cause> + Send>;
-type OpenTransport = Box<dyn FnOnce(Binding) -> Boxed<io::Result<Arc<dyn Transport>>> + Send>;
-type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+type OpenTransport = Box<dyn FnOnce(Binding) -> BoxFuture<io::Result<Arc<dyn Transport>>> + Send>;
+type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 impl<A: App> RaftNode<A> {
     /// Begins the options of the member `id`. `app` has the state before the first command, or an opened database.
@@ -205,13 +205,13 @@ impl<A: App> Builder<A> {
         directory: impl Into<PathBuf>,
         open_log: impl FnOnce(&Path) -> Result<L, Cause> + Send + 'static,
     ) -> Self {
-        self.storage = Some(Storage::Disk(directory.into(), Box::new(|path| Ok(Box::new(open_log(path)?)))));
+        self.storage = Some(StorageChoice::Disk(directory.into(), Box::new(|path| Ok(Box::new(open_log(path)?)))));
         self
     }
 
     /// Keeps the member's data in memory. The member is then one task without threads, and the application must not block.
     pub fn in_memory(mut self, storage: &MemoryStorage) -> Self {
-        self.storage = Some(Storage::Memory(storage.clone()));
+        self.storage = Some(StorageChoice::Memory(storage.clone()));
         self
     }
 
@@ -268,7 +268,7 @@ impl<A: App> Builder<A> {
 
     /// For simulations: `chance` is the only randomness, and dropping the future that `spawn` gets is a crash.
     #[doc(hidden)]
-    pub async fn start_with(self, mut chance: StdRng, spawn: impl FnOnce(Boxed<()>)) -> Result<RaftNode<A>, Error> {
+    pub async fn start_with(self, mut chance: StdRng, spawn: impl FnOnce(BoxFuture<()>)) -> Result<RaftNode<A>, Error> {
         let Self {
             protocol,
             id,
@@ -299,13 +299,13 @@ impl<A: App> Builder<A> {
         let opened = storage.open(app, new, origin, Arc::clone(&schema), limits, in_use).await?;
         let own = Peer { node: id, incarnation: opened.identity.incarnation, boot: BootNonce(chance.random()) };
         let known = Arc::new(KnownMembers::new(opened.membership.clone()));
-        let policy = Arc::new(Policy::new(Arc::clone(&known)));
+        let policy = Arc::new(MembershipPolicy::new(Arc::clone(&known)));
         let late_policy = Arc::new(LatePolicy::new(Arc::clone(&policy)));
         let transport = open_transport(Binding::new(own, address.clone(), late_policy)).await;
         let transport = transport.map_err(failed("opening the transport"))?;
-        let transport = Arc::new(Guarded::new(transport, Arc::<Policy>::clone(&policy), WIRE_VERSIONS));
+        let transport = Arc::new(GuardedTransport::new(transport, Arc::<MembershipPolicy>::clone(&policy), WIRE_VERSIONS));
 
-        let shared = Arc::new(Shared::new(own, request_timeout, schema, opened.app.external_data()));
+        let shared = Arc::new(MemberShared::new(own, request_timeout, schema, opened.app.external_data()));
         let node = RaftNode::new(Arc::clone(&shared));
         let needs_no_peer =
             opened.identity.genesis.is_some() || has_backup || listed.len() == 1 && opened.files.blocks();
@@ -327,28 +327,28 @@ impl<A: App> Builder<A> {
     }
 }
 
-impl Storage {
+impl StorageChoice {
     async fn open<A: App>(
         self,
         app: A,
         new: Identity,
-        origin: Origin,
+        origin: GroupOrigin,
         schema: Arc<Schema>,
         limits: StoreLimits,
         in_use: oneshot::Sender<()>,
-    ) -> Result<Opened<A>, Error> {
+    ) -> Result<OpenedStorage<A>, Error> {
         match self {
             Self::Memory(storage) => {
                 let (files, log) = storage.open();
-                Opened::new(app, files, Box::new(log), new, &origin, schema, limits)
+                OpenedStorage::new(app, files, Box::new(log), new, &origin, schema, limits)
             }
             Self::Disk(path, open_log) => {
                 let open = move || {
                     let what = format!("opening {}", path.display());
-                    let directory = Directory::open(&path, in_use).map_err(failed(&what))?;
+                    let directory = StorageDirectory::open(&path, in_use).map_err(failed(&what))?;
                     let log =
                         open_log(&directory.log_path()).map_err(|error| ErrorKind::Failed.because(what, &*error))?;
-                    Opened::new(app, Arc::new(directory), log, new, &origin, schema, limits)
+                    OpenedStorage::new(app, Arc::new(directory), log, new, &origin, schema, limits)
                 };
                 let span = tracing::Span::current();
                 spawn_blocking(move || span.in_scope(open)).await.map_err(failed("loading the state"))?

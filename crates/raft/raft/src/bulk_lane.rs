@@ -5,16 +5,16 @@ use std::sync::Arc;
 use blockraft_transport::{Bulk, Transport};
 use tokio::sync::mpsc;
 
-use crate::external::peers::Responses;
+use crate::external::peers::PendingResponses;
 use crate::message::Message;
-use crate::transfer::import::Chunk;
+use crate::transfer::import::SnapshotChunk;
 
 /// Runs until the transport is closed. A transfer that finds its queue full is dropped, and requested again.
-pub(crate) async fn dispatch(transport: Arc<dyn Transport>, chunks: mpsc::Sender<Chunk>, repairs: Arc<Responses>) {
+pub(crate) async fn dispatch(transport: Arc<dyn Transport>, chunks: mpsc::Sender<SnapshotChunk>, repairs: Arc<PendingResponses>) {
     while let Some((from, Bulk { header, body })) = transport.receive_bulk().await {
         let from = from.node;
         match Message::decode(header) {
-            Some(Message::Chunk { fetch, total }) => drop(chunks.try_send(Chunk { from, fetch, total, body })),
+            Some(Message::Chunk { fetch, total }) => drop(chunks.try_send(SnapshotChunk { from, fetch, total, body })),
             Some(Message::Repairing { token }) => repairs.deliver(from, token, Some(body)),
             _ => {}
         }

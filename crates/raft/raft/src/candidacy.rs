@@ -1,11 +1,11 @@
 //! Whether leadership may move to this member because of its priority.
 
 use crate::app::App;
-use crate::running::Running;
-use crate::writes::Writes;
+use crate::running::RunningMember;
+use crate::writes::WriteQueue;
 
 /// Whether the member is stopping, lacks blocks, or couldn't win an election. The leader can't see any of these.
-pub(crate) fn declines_leadership<A: App>(running: &Running<A>, writes: &Writes<A::Reply>) -> bool {
+pub(crate) fn declines_leadership<A: App>(running: &RunningMember<A>, writes: &WriteQueue<A::Reply>) -> bool {
     let voters = running.membership().voters;
     let connected = running.peers().iter().filter(|peer| peer.connected && voters.contains_key(&peer.id)).count();
     let blocks = running.store.as_ref().map(|store| store.report().health);

@@ -12,18 +12,18 @@ use blockraft_types::{ChainDigest, Position};
 use crate::app::App;
 use crate::error::{Error, failed};
 use crate::snapshot::{decode, encode};
-use crate::state::{Replica, State};
-use crate::storage::files::Files;
+use crate::state::{AppReplica, AppState};
+use crate::storage::files::FileStore;
 use crate::storage::identity::GROUP;
 
 /// Records the last applied entry, unless a database has stored it.
-pub(crate) fn record<A: App>(state: &State<A>, files: &dyn Files) -> io::Result<()> {
-    let anchor = state.change(|Replica { app, applied }| Ok(app.database().is_none().then(|| applied.anchor())))?;
+pub(crate) fn record<A: App>(state: &AppState<A>, files: &dyn FileStore) -> io::Result<()> {
+    let anchor = state.change(|AppReplica { app, applied }| Ok(app.database().is_none().then(|| applied.anchor())))?;
     anchor.map_or(Ok(()), |Anchor { position, chain }| files.replace(NAME, &encode(&(position, chain))?))
 }
 
 /// Applies the log up to the recorded entry. The driver reports an unreadable or mismatched log afterwards.
-pub(crate) fn replay(machine: &mut impl StateMachine, log: &dyn LogReader, files: &dyn Files) -> Result<(), Error> {
+pub(crate) fn replay(machine: &mut impl StateMachine, log: &dyn LogReader, files: &dyn FileStore) -> Result<(), Error> {
     let recorded = files.read(NAME).and_then(|bytes| decode::<(Position, ChainDigest)>(&bytes));
     let Ok((Position { index: last, .. }, chain)) = recorded else { return Ok(()) };
     let read = |first| log.entries(GROUP, first, last, READ_BYTES).unwrap_or_default();

@@ -17,12 +17,12 @@ use tracing::error;
 
 use crate::app::App;
 use crate::batch;
-use crate::digest::Progress;
+use crate::digest::DigestProgress;
 use crate::error::{Error, ErrorKind, unavailable};
 use crate::message::Message;
 use crate::node::RaftNode;
 use crate::proposer::send_until_refused;
-use crate::running::{RETRY_PAUSE, Running};
+use crate::running::{RETRY_PAUSE, RunningMember};
 
 /// The result of [`RaftNode::compare_replicas`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,20 +83,20 @@ impl<A: App> RaftNode<A> {
         tokio::select! {
             biased;
             never = hash => never,
-            result = self.until_stopped(Poll::new(&running, token).run()) => result,
+            result = self.until_stopped(ComparisonPoll::new(&running, token).run()) => result,
         }
     }
 }
 
 /// Asks all members for their progress.
-struct Poll<'a, A: App> {
-    running: &'a Running<A>,
+struct ComparisonPoll<'a, A: App> {
+    running: &'a RunningMember<A>,
     token: u64,
-    members: BTreeMap<NodeId, Option<Progress>>,
+    members: BTreeMap<NodeId, Option<DigestProgress>>,
 }
 
-impl<'a, A: App> Poll<'a, A> {
-    fn new(running: &'a Running<A>, token: u64) -> Self {
+impl<'a, A: App> ComparisonPoll<'a, A> {
+    fn new(running: &'a RunningMember<A>, token: u64) -> Self {
         let members = running.membership().members().map(|(node, _)| (node, None)).collect();
         Self { running, token, members }
     }
@@ -113,14 +113,14 @@ impl<'a, A: App> Poll<'a, A> {
         tokio::select! {
             biased;
             () = propose => {}
-            () = self.repeat_while(|progress| matches!(progress, Some(Progress::Ready | Progress::Hashing))) => {}
+            () = self.repeat_while(|progress| matches!(progress, Some(DigestProgress::Ready | DigestProgress::Hashing))) => {}
         }
         self.result()
     }
 
     /// Polls until no connected member is awaited, or nobody has been hashing for the request timeout.
-    async fn repeat_while(&mut self, is_awaited: impl Fn(&Option<Progress>) -> bool) {
-        let (Running { transport, machine, driver, .. }, token) = (self.running, self.token);
+    async fn repeat_while(&mut self, is_awaited: impl Fn(&Option<DigestProgress>) -> bool) {
+        let (RunningMember { transport, machine, driver, .. }, token) = (self.running, self.token);
         let (own, mut active) = (driver.node(), Instant::now());
         let question = Message::CompareFingerprints { token };
         while active.elapsed() < self.running.request_timeout {
@@ -135,7 +135,7 @@ impl<'a, A: App> Poll<'a, A> {
             let mut responses = core::mem::take(&mut *machine.digests.responses.lock());
             responses.insert(own, (token, machine.digests.request(own, token).0));
             for (node, (_, progress)) in responses.into_iter().filter(|(_, (of, _))| *of == token) {
-                if progress == Progress::Hashing {
+                if progress == DigestProgress::Hashing {
                     active = Instant::now();
                 }
                 self.members.entry(node).and_modify(|known| *known = Some(progress));
@@ -146,20 +146,20 @@ impl<'a, A: App> Poll<'a, A> {
     fn result(self) -> Result<Comparison, Error> {
         let node = self.running.driver.node();
         let (index, own) = match self.members.get(&node).cloned().flatten() {
-            Some(Progress::Done(index, own)) => (index, own),
-            Some(Progress::Failed(why)) => return Err(ErrorKind::Failed.saying(format!("the snapshot failed: {why}"))),
+            Some(DigestProgress::Done(index, own)) => (index, own),
+            Some(DigestProgress::Failed(why)) => return Err(ErrorKind::Failed.saying(format!("the snapshot failed: {why}"))),
             _ => return Err(unavailable()),
         };
         let agreement = |peer: NodeId, progress| match progress {
-            Some(Progress::Done(at, digest)) if at == index && digest == own => Agreement::Equal,
-            Some(Progress::Done(at, digest)) if at == index && digest.items == own.items => Agreement::DifferentOrder,
-            Some(Progress::Done(at, _)) if at == index => {
+            Some(DigestProgress::Done(at, digest)) if at == index && digest == own => Agreement::Equal,
+            Some(DigestProgress::Done(at, digest)) if at == index && digest.items == own.items => Agreement::DifferentOrder,
+            Some(DigestProgress::Done(at, _)) if at == index => {
                 error!(node = node.0, peer = peer.0, index = index.0, "replicas_differ");
                 Agreement::Different
             }
-            Some(Progress::Failed(why)) => Agreement::Unknown(format!("its snapshot failed: {why}")),
-            Some(Progress::Ready | Progress::Done(..)) => Agreement::Unknown("it lags behind, or has restarted".into()),
-            Some(Progress::Hashing) | None => Agreement::Unknown("it is down".into()),
+            Some(DigestProgress::Failed(why)) => Agreement::Unknown(format!("its snapshot failed: {why}")),
+            Some(DigestProgress::Ready | DigestProgress::Done(..)) => Agreement::Unknown("it lags behind, or has restarted".into()),
+            Some(DigestProgress::Hashing) | None => Agreement::Unknown("it is down".into()),
         };
         let members = self.members.into_iter().map(|(peer, progress)| (peer, agreement(peer, progress))).collect();
         Ok(Comparison { index, members })

@@ -18,12 +18,12 @@ use crate::error::{Error, ErrorKind, failed};
 use crate::external::report::{BlockReport, StoreCondition, StoreReport};
 use crate::message::{BlockStatus, Message};
 use crate::node::RaftNode;
-use crate::running::Running;
+use crate::running::RunningMember;
 use crate::storage::files::with_files;
 
 /// The members that must be complete.
 #[derive(Default)]
-pub(crate) struct Holders {
+pub(crate) struct RequiredMembers {
     /// Each of these.
     pub(crate) promoted: BTreeSet<NodeId>,
     /// A majority of these, unless there are none.
@@ -32,16 +32,16 @@ pub(crate) struct Holders {
 
 /// Why a member doesn't count as complete.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Shortfall {
+enum IncompleteReason {
     Unreachable,
     Silent,
     Behind(LogIndex),
     Incomplete(BlockReport),
 }
 
-impl<A: App> Running<A> {
+impl<A: App> RunningMember<A> {
     /// Waits until `holders` are complete, for as long as one of them makes progress. The membership must be fresh.
-    pub(crate) async fn until_complete(&self, holders: &Holders) -> Result<(), Error> {
+    pub(crate) async fn until_complete(&self, holders: &RequiredMembers) -> Result<(), Error> {
         let Some(store) = &self.store else { return Ok(()) };
         store.recheck_lost();
         let first_token = self.health.block_questions.fetch_add(1, Ordering::Relaxed) + 1;
@@ -49,17 +49,17 @@ impl<A: App> Running<A> {
         let (mut pause, all) = (PAUSE_MIN, &holders.promoted | &holders.voters);
         loop {
             let shortfall = |id: &NodeId| Some((*id, self.shortfall(*id, first_token, goal)?));
-            let lacking: BTreeMap<NodeId, Shortfall> = all.iter().filter_map(shortfall).collect();
+            let lacking: BTreeMap<NodeId, IncompleteReason> = all.iter().filter_map(shortfall).collect();
             let complete = holders.voters.iter().filter(|id| !lacking.contains_key(id)).count();
             let has_majority = holders.voters.is_empty() || holders.voters.len() / 2 < complete;
             if has_majority && holders.promoted.iter().all(|id| !lacking.contains_key(id)) {
                 return Ok(());
             }
             // A learner that receives a snapshot applies nothing meanwhile.
-            let is_progress = |(id, now): (&NodeId, &Shortfall)| match (earlier.get(id), now) {
-                (_, Shortfall::Behind(_)) if holders.promoted.contains(id) => true,
-                (Some(Shortfall::Incomplete(before)), Shortfall::Incomplete(now)) => before.progress != now.progress,
-                (Some(Shortfall::Behind(_)), Shortfall::Behind(_) | Shortfall::Incomplete(_)) => {
+            let is_progress = |(id, now): (&NodeId, &IncompleteReason)| match (earlier.get(id), now) {
+                (_, IncompleteReason::Behind(_)) if holders.promoted.contains(id) => true,
+                (Some(IncompleteReason::Incomplete(before)), IncompleteReason::Incomplete(now)) => before.progress != now.progress,
+                (Some(IncompleteReason::Behind(_)), IncompleteReason::Behind(_) | IncompleteReason::Incomplete(_)) => {
                     earlier.get(id) != Some(now)
                 }
                 _ => false,
@@ -79,22 +79,22 @@ impl<A: App> Running<A> {
         }
     }
 
-    fn shortfall(&self, id: NodeId, first_token: u64, goal: LogIndex) -> Option<Shortfall> {
+    fn shortfall(&self, id: NodeId, first_token: u64, goal: LogIndex) -> Option<IncompleteReason> {
         let status = if id == self.driver.node() {
             self.store_status().0
         } else {
             let process =
                 self.transport.peers().into_iter().find(|link| link.node == id).and_then(|link| link.connected);
-            let Some(process) = process.filter(|_| self.is_connected(id)) else { return Some(Shortfall::Unreachable) };
+            let Some(process) = process.filter(|_| self.is_connected(id)) else { return Some(IncompleteReason::Unreachable) };
             match self.health.table.lock().block_answers.get(&id) {
                 Some((from, token, status)) if *from == process && first_token <= *token => *status,
-                _ => return Some(Shortfall::Silent),
+                _ => return Some(IncompleteReason::Silent),
             }
         };
         if status.applied < goal {
-            return Some(Shortfall::Behind(status.applied));
+            return Some(IncompleteReason::Behind(status.applied));
         }
-        status.report.filter(|report| !report.health.is_complete()).map(Shortfall::Incomplete)
+        status.report.filter(|report| !report.health.is_complete()).map(IncompleteReason::Incomplete)
     }
 
     /// The index is read first, so that the report covers at least the entries up to there.
@@ -148,14 +148,14 @@ impl<A: App> Running<A> {
         }
     }
 
-    fn refusal(&self, lacking: &BTreeMap<NodeId, Shortfall>, has_majority: bool) -> Error {
+    fn refusal(&self, lacking: &BTreeMap<NodeId, IncompleteReason>, has_majority: bool) -> Error {
         let own = self.store.as_ref().map(|store| store.report().condition());
         let condition = |id: NodeId| if id == self.driver.node() { own.clone() } else { self.store_condition(id) };
-        let describe = |(id, shortfall): (&NodeId, &Shortfall)| match shortfall {
-            Shortfall::Unreachable => format!("member {id} is unreachable"),
-            Shortfall::Silent => format!("member {id} doesn't respond"),
-            Shortfall::Behind(_) => format!("member {id} hasn't caught up"),
-            Shortfall::Incomplete(BlockReport { health, progress }) => {
+        let describe = |(id, shortfall): (&NodeId, &IncompleteReason)| match shortfall {
+            IncompleteReason::Unreachable => format!("member {id} is unreachable"),
+            IncompleteReason::Silent => format!("member {id} doesn't respond"),
+            IncompleteReason::Behind(_) => format!("member {id} hasn't caught up"),
+            IncompleteReason::Incomplete(BlockReport { health, progress }) => {
                 let report = StoreReport::of_peer(*health, *progress, condition(*id));
                 let state = match health.missing {
                     None => "is checking its store".to_owned(),
@@ -192,7 +192,7 @@ impl<A: App> RaftNode<A> {
     pub async fn until_blocks_are_replicated(&self) -> Result<(), Error> {
         let running = self.with_fresh_membership().await?;
         let voters = running.membership().voters.into_keys().collect();
-        self.until_stopped(running.until_complete(&Holders { voters, ..Holders::default() })).await
+        self.until_stopped(running.until_complete(&RequiredMembers { voters, ..RequiredMembers::default() })).await
     }
 
     /// Accepts this member's block store in place of the one that it had before. **Blocks that only that one had are lost.**

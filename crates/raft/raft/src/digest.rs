@@ -11,11 +11,11 @@ use tokio::sync::oneshot;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::snapshot::Snapshot;
-use crate::storage::files::{Files, with_files};
+use crate::storage::files::{FileStore, with_files};
 
 /// How far a member is with a comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Progress {
+pub(crate) enum DigestProgress {
     /// The member will freeze its state when it applies the comparison's marker.
     Ready,
     Hashing,
@@ -31,50 +31,50 @@ pub(crate) struct Digest {
 }
 
 #[derive(Default)]
-pub(crate) struct Digests {
+pub(crate) struct DigestService {
     /// The newest comparison of each member, this one included.
-    requests: Mutex<BTreeMap<NodeId, Request>>,
+    requests: Mutex<BTreeMap<NodeId, DigestRequest>>,
     /// The number of this member's comparisons, locked during each.
     pub(crate) count: tokio::sync::Mutex<u64>,
     /// The unread responses to this member's comparisons, with their tokens.
-    pub(crate) responses: Mutex<BTreeMap<NodeId, (u64, Progress)>>,
+    pub(crate) responses: Mutex<BTreeMap<NodeId, (u64, DigestProgress)>>,
 }
 
-struct Request {
+struct DigestRequest {
     token: u64,
-    progress: Arc<Mutex<Progress>>,
-    frozen: Option<oneshot::Sender<Frozen>>,
+    progress: Arc<Mutex<DigestProgress>>,
+    frozen: Option<oneshot::Sender<FrozenState>>,
 }
 
-type Frozen = (LogIndex, Arc<dyn Files>, io::Result<Snapshot>);
+type FrozenState = (LogIndex, Arc<dyn FileStore>, io::Result<Snapshot>);
 
-impl Digests {
+impl DigestService {
     /// The progress of the comparison `token` of `asker`. A new one replaces the last, and comes with the work to run.
-    pub(crate) fn request(&self, asker: NodeId, token: u64) -> (Progress, Option<impl Future<Output = ()> + use<>>) {
+    pub(crate) fn request(&self, asker: NodeId, token: u64) -> (DigestProgress, Option<impl Future<Output = ()> + use<>>) {
         let mut requests = self.requests.lock();
         if let Some(request) = requests.get(&asker).filter(|request| request.token == token) {
             return (request.progress.lock().clone(), None);
         }
-        let (progress, (sender, frozen)) = (Arc::new(Mutex::new(Progress::Ready)), oneshot::channel());
+        let (progress, (sender, frozen)) = (Arc::new(Mutex::new(DigestProgress::Ready)), oneshot::channel());
         let wanted = Arc::downgrade(&progress);
-        requests.insert(asker, Request { token, progress, frozen: Some(sender) });
+        requests.insert(asker, DigestRequest { token, progress, frozen: Some(sender) });
         let work = async move {
-            let Ok((index, files, snapshot)): Result<Frozen, _> = frozen.await else { return };
+            let Ok((index, files, snapshot)): Result<FrozenState, _> = frozen.await else { return };
             let report = move |now| wanted.upgrade().map(|progress| *progress.lock() = now).is_some();
             let (keep_hashing, (is_running, _running)) = (report.clone(), oneshot::channel::<()>());
-            let is_wanted = move || !is_running.is_closed() && keep_hashing(Progress::Hashing);
-            report(Progress::Hashing);
+            let is_wanted = move || !is_running.is_closed() && keep_hashing(DigestProgress::Hashing);
+            report(DigestProgress::Hashing);
             report(match with_files(&files, move |_| Digest::of(snapshot?, &is_wanted)).await {
-                Ok(digest) => Progress::Done(index, digest),
-                Err(error) => Progress::Failed(error.to_string().chars().take(ERROR_CHARS_MAX).collect()),
+                Ok(digest) => DigestProgress::Done(index, digest),
+                Err(error) => DigestProgress::Failed(error.to_string().chars().take(ERROR_CHARS_MAX).collect()),
             });
         };
-        (Progress::Ready, Some(work))
+        (DigestProgress::Ready, Some(work))
     }
 
     /// The state machine has applied a marker. A marker that nobody announced, as in a replay, costs nothing.
-    pub(crate) fn marked(&self, asker: NodeId, token: u64, freeze: impl FnOnce() -> Frozen) {
-        let take = |request: &mut Request| request.frozen.take_if(|_| request.token == token);
+    pub(crate) fn marked(&self, asker: NodeId, token: u64, freeze: impl FnOnce() -> FrozenState) {
+        let take = |request: &mut DigestRequest| request.frozen.take_if(|_| request.token == token);
         let wanted = self.requests.lock().get_mut(&asker).and_then(take);
         if let Some(sender) = wanted {
             let _cancelled = sender.send(freeze());
@@ -84,14 +84,14 @@ impl Digests {
 
 impl Digest {
     fn of(snapshot: Snapshot, is_wanted: &dyn Fn() -> bool) -> io::Result<Self> {
-        let mut hasher = Hasher { is_wanted, all: Xxh3::new(), item: Xxh3::new(), sum: 0, length: Vec::new(), rest: 0 };
+        let mut hasher = SnapshotHasher { is_wanted, all: Xxh3::new(), item: Xxh3::new(), sum: 0, length: Vec::new(), rest: 0 };
         snapshot.write_to(&mut hasher)?;
         Ok(Self { bytes: hasher.all.digest128(), items: hasher.sum.wrapping_add(hasher.item.digest128()) })
     }
 }
 
 /// Hashes a stream as a whole, and as items after their lengths. Any other format counts as arbitrary items.
-struct Hasher<'a> {
+struct SnapshotHasher<'a> {
     is_wanted: &'a dyn Fn() -> bool,
     all: Xxh3,
     item: Xxh3,
@@ -102,7 +102,7 @@ struct Hasher<'a> {
     rest: usize,
 }
 
-impl Write for Hasher<'_> {
+impl Write for SnapshotHasher<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if !(self.is_wanted)() {
             return Err(io::Error::other("the comparison was cancelled"));

@@ -16,16 +16,16 @@ use tracing::warn;
 use crate::app::{App, Database};
 use crate::cancellable::cancellable;
 use crate::log_limit::LogLimit;
-use crate::observer::{Measurement, Observer};
+use crate::observer::{Measurement, ObserverSlot};
 use crate::schema::Schema;
 use crate::snapshot::Snapshot;
-use crate::state::{Replica, State};
-use crate::storage::files::{Files, SNAPSHOT};
+use crate::state::{AppReplica, AppState};
+use crate::storage::files::{FileStore, SNAPSHOT};
 
 pub(crate) struct Flusher<A> {
-    pub(crate) state: Arc<State<A>>,
-    pub(crate) files: Arc<dyn Files>,
-    pub(crate) observer: Arc<Observer>,
+    pub(crate) state: Arc<AppState<A>>,
+    pub(crate) files: Arc<dyn FileStore>,
+    pub(crate) observer: Arc<ObserverSlot>,
     pub(crate) has_database: bool,
     pub(crate) syncs_in_background: bool,
     log_limit: Arc<LogLimit>,
@@ -33,11 +33,11 @@ pub(crate) struct Flusher<A> {
     /// About the bytes of all entries applied since the start.
     pub(crate) applied_bytes: AtomicU64,
     /// Locked before the state, and for as long as the snapshot file is being replaced.
-    stored: Mutex<Stored>,
+    stored: Mutex<StoredState>,
 }
 
 /// The state from which the next start begins.
-struct Stored {
+struct StoredState {
     anchor: Anchor,
     /// The value of `applied_bytes` at this state.
     applied_bytes: u64,
@@ -51,14 +51,14 @@ struct Stored {
 
 impl<A: App> Flusher<A> {
     pub(crate) fn new(
-        replica: &mut Replica<A>,
-        state: Arc<State<A>>,
-        files: Arc<dyn Files>,
-        observer: Arc<Observer>,
+        replica: &mut AppReplica<A>,
+        state: Arc<AppState<A>>,
+        files: Arc<dyn FileStore>,
+        observer: Arc<ObserverSlot>,
         log_limit: Arc<LogLimit>,
         schema: Arc<Schema>,
     ) -> Self {
-        let stored = Mutex::new(Stored::new(replica.applied.anchor(), 0, files.as_ref()));
+        let stored = Mutex::new(StoredState::new(replica.applied.anchor(), 0, files.as_ref()));
         let has_database = replica.app.database().is_some();
         let syncs_in_background = replica.app.database().and_then(Database::background_sync).is_some();
         let applied_bytes = AtomicU64::new(0);
@@ -77,7 +77,7 @@ impl<A: App> Flusher<A> {
     /// As [`sync`](Self::sync); `None` if the database has put the sync off.
     pub(crate) fn try_sync(&self) -> io::Result<Option<Anchor>> {
         let mut stored = self.stored.lock();
-        let (anchor, rest) = self.state.change(|Replica { app, applied }| {
+        let (anchor, rest) = self.state.change(|AppReplica { app, applied }| {
             let Some(database) = app.database() else { return Ok((applied.anchor(), None)) };
             let rest = database.background_sync();
             if rest.is_none() {
@@ -121,7 +121,7 @@ impl<A: App> Flusher<A> {
     /// Runs `install`, which replaces the snapshot file and the state, while no snapshot is being written.
     pub(crate) fn replace(&self, install: impl FnOnce() -> io::Result<Anchor>) -> io::Result<()> {
         let mut stored = self.stored.lock();
-        *stored = Stored::new(install()?, self.applied_bytes.load(Ordering::Relaxed), self.files.as_ref());
+        *stored = StoredState::new(install()?, self.applied_bytes.load(Ordering::Relaxed), self.files.as_ref());
         Ok(())
     }
 
@@ -136,17 +136,17 @@ impl<A: App> Flusher<A> {
         stored.anchor
     }
 
-    fn write_unless_stopping(&self, stored: &mut Stored) -> io::Result<()> {
+    fn write_unless_stopping(&self, stored: &mut StoredState) -> io::Result<()> {
         let state = Arc::clone(&self.state);
         self.write(stored, |app| Some(cancellable(smallest_snapshot(app)?, move |_| !state.is_stopping())))
     }
 
-    fn write(&self, stored: &mut Stored, take: impl FnOnce(&A) -> Option<Snapshot>) -> io::Result<()> {
+    fn write(&self, stored: &mut StoredState, take: impl FnOnce(&A) -> Option<Snapshot>) -> io::Result<()> {
         let applied_bytes = self.applied_bytes.load(Ordering::Relaxed);
         let Some((applied, snapshot)) = self.state.freeze_with(take)? else { return Ok(()) };
         let _timer = self.observer.time(Measurement::Snapshot);
         self.schema.write_snapshot(self.files.as_ref(), &applied, snapshot)?;
-        *stored = Stored::new(applied.anchor(), applied_bytes, self.files.as_ref());
+        *stored = StoredState::new(applied.anchor(), applied_bytes, self.files.as_ref());
         Ok(())
     }
 }
@@ -155,10 +155,10 @@ fn smallest_snapshot<A: App>(app: &A) -> Option<Snapshot> {
     app.local_snapshot().or_else(|| Some(app.snapshot()))
 }
 
-impl Stored {
+impl StoredState {
     /// A large snapshot is replaced only after entries of a quarter of its size, so that the cost of snapshots grows no
     /// faster than the log. Only a small volume makes it due earlier.
-    fn new(anchor: Anchor, applied_bytes: u64, files: &dyn Files) -> Self {
+    fn new(anchor: Anchor, applied_bytes: u64, files: &dyn FileStore) -> Self {
         let large = files.length(SNAPSHOT).ok().filter(|bytes| LARGE_BYTES_MIN <= *bytes);
         Self {
             anchor,

@@ -1,4 +1,4 @@
-//! How a member on an empty storage finds its group: it asks its peers in rounds, and [`Founding`] decides.
+//! How a member on an empty storage finds its group: it asks its peers in rounds, and [`Bootstrap`] decides.
 //!
 //! The member with the lowest listed id bootstraps the group after two identical polls in which all listed members were empty.
 //! Any other member starts only when the initial configuration, or a committed one, contains its incarnation. A wiped member
@@ -9,20 +9,20 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_driver::{InForce, Standing};
-use blockraft_peers::founding::{Found, Founding, Verdict};
+use blockraft_driver::{ActiveMembership, MembershipStatus};
+use blockraft_peers::founding::{BootstrapResponse, Bootstrap, BootstrapDecision};
 use blockraft_transport::{Incoming, Peer, PeerAddress, Transport};
 use blockraft_types::{Incarnation, Membership, NodeId};
 use tokio::time::{Instant, timeout_at};
 use tracing::{info, warn};
 
-use crate::announcement::Announcement;
+use crate::announcement::VersionAnnouncement;
 use crate::error::{Error, ErrorKind, cause_in_parentheses};
-use crate::message::{Answer, Message};
+use crate::message::{InquiryResponse, Message};
 use crate::schema::Schema;
 use crate::versions::Version;
 
-pub(crate) struct Formation<'a> {
+pub(crate) struct BootstrapTask<'a> {
     pub(crate) own: Peer,
     pub(crate) version: Version,
     pub(crate) schema: &'a Schema,
@@ -32,9 +32,9 @@ pub(crate) struct Formation<'a> {
     pub(crate) transport: &'a dyn Transport,
 }
 
-type Round = BTreeMap<NodeId, (Incarnation, Answer, Option<Announcement>)>;
+type BootstrapRound = BTreeMap<NodeId, (Incarnation, InquiryResponse, Option<VersionAnnouncement>)>;
 
-impl Formation<'_> {
+impl BootstrapTask<'_> {
     /// Waits until this member founds a group or is named by one. Returns the group's first configuration, and
     /// its versions.
     pub(crate) async fn genesis(&self, delay: Duration) -> Result<(Membership, Version), Error> {
@@ -42,7 +42,7 @@ impl Formation<'_> {
             info!(?delay, "waiting_for_former_peers_before_founding_a_group");
         }
         let earliest = Instant::now() + delay;
-        let mut founding = Founding::new(self.own.node, self.own.incarnation, self.listed.keys().copied().collect());
+        let mut founding = Bootstrap::new(self.own.node, self.own.incarnation, self.listed.keys().copied().collect());
         let (mut number, mut reminder) = (self.own.boot.0, earliest + FIRST_REMINDER);
         loop {
             number = number.wrapping_add(1);
@@ -53,23 +53,23 @@ impl Formation<'_> {
             self.check_veto(&round)?;
             let found = round.iter().filter_map(|(node, answer)| Some((*node, self.found(answer)?))).collect();
             let obstacles = match founding.decide(&found) {
-                Verdict::Found(voters) => {
+                BootstrapDecision::Found(voters) => {
                     let addresses = self.listed.iter().map(|(node, address)| (*node, address.to_string())).collect();
                     return Ok((Membership { voters, addresses, ..Membership::default() }, self.of_founders(&round)));
                 }
-                Verdict::Join(node) if self.schema.awaits_types(node) => {
+                BootstrapDecision::Join(node) if self.schema.awaits_types(node) => {
                     format!("the types of member {node} haven't arrived")
                 }
-                Verdict::Join(node) => {
-                    if let Some((_, Answer::Member { genesis }, announced)) = round.get(&node)
+                BootstrapDecision::Join(node) => {
+                    if let Some((_, InquiryResponse::Member { genesis }, announced)) = round.get(&node)
                         && let Ok(genesis) = Membership::decode(genesis)
                     {
                         return Ok((genesis, self.of_group(node, announced.as_ref())?));
                     }
                     format!("the answer of member {node} can't be read")
                 }
-                Verdict::AwaitAdmission => "the group exists: call `add_member` at one of its members".to_owned(),
-                Verdict::AwaitMembers { .. } => self.obstacles(&round),
+                BootstrapDecision::AwaitAdmission => "the group exists: call `add_member` at one of its members".to_owned(),
+                BootstrapDecision::AwaitMembers { .. } => self.obstacles(&round),
             };
             if reminder <= Instant::now() {
                 warn!(node = self.own.node.0, obstacles, "waiting_for_members");
@@ -79,7 +79,7 @@ impl Formation<'_> {
     }
 
     /// Notes the command types of the listed members, and returns the versions that all of them run.
-    fn of_founders(&self, round: &Round) -> Version {
+    fn of_founders(&self, round: &BootstrapRound) -> Version {
         let founders = round.iter().filter(|(node, _)| self.listed.contains_key(node));
         let announcements = founders.map(|(_, (.., announced))| announced.as_ref());
         self.schema.members.presume(announcements.clone().flatten().flat_map(|announced| announced.commands.clone()));
@@ -88,19 +88,19 @@ impl Formation<'_> {
     }
 
     /// Notes the command types in the group of `member`, and returns the group's versions.
-    fn of_group(&self, member: NodeId, announced: Option<&Announcement>) -> Result<Version, Error> {
+    fn of_group(&self, member: NodeId, announced: Option<&VersionAnnouncement>) -> Result<Version, Error> {
         self.schema.members.presume_as(member);
-        let Some(Announcement { group, commands, .. }) = announced else { return Ok(Version::FIRST) };
+        let Some(VersionAnnouncement { group, commands, .. }) = announced else { return Ok(Version::FIRST) };
         self.schema.members.presume(commands.iter().cloned());
         self.version.require(*group).map(|()| *group)
     }
 
     /// Asks all connected peers, and answers their questions meanwhile.
-    async fn ask_all(&self, number: u64) -> Result<Round, Error> {
+    async fn ask_all(&self, number: u64) -> Result<BootstrapRound, Error> {
         let peers = self.transport.peers().into_iter();
         let mut awaited: BTreeSet<NodeId> = peers.filter_map(|peer| Some(peer.connected?.node)).collect();
         awaited.iter().for_each(|node| self.ask(*node, number));
-        let (began, mut answers) = (Instant::now(), Round::new());
+        let (began, mut answers) = (Instant::now(), BootstrapRound::new());
         loop {
             let elapsed = began.elapsed();
             if ROUND_TIME_MAX <= elapsed || awaited.is_empty() && ROUND_TIME_MIN <= elapsed {
@@ -116,19 +116,19 @@ impl Formation<'_> {
             match message {
                 Some(Message::Inquiry { round }) => {
                     let answer =
-                        Answer::Empty { listed: self.listed.keys().copied().filter(|_| self.veto.is_none()).collect() };
-                    let announcement = Announcement { commands: self.schema.command_shapes(), ..self.announcement() };
+                        InquiryResponse::Empty { listed: self.listed.keys().copied().filter(|_| self.veto.is_none()).collect() };
+                    let announcement = VersionAnnouncement { commands: self.schema.command_shapes(), ..self.announcement() };
                     Message::Answer { round, answer }.send_with(&announcement, from.node, self.transport);
                 }
                 Some(Message::Types(types)) => self.schema.check_peer(&types, from.node)?,
-                Some(Message::Answer { answer: Answer::IdUsed { next }, .. }) => {
+                Some(Message::Answer { answer: InquiryResponse::IdUsed { next }, .. }) => {
                     let advice = format!("ids only rise: start this member on an empty storage as {next} or higher");
                     return Err(ErrorKind::Invalid.saying(advice));
                 }
                 Some(Message::Answer { round, answer }) if round == number => {
                     awaited.remove(&from.node);
                     // A member's types are a message of their own, which may be lost.
-                    if matches!(answer, Answer::Member { .. }) && !self.schema.awaits_types(from.node) {
+                    if matches!(answer, InquiryResponse::Member { .. }) && !self.schema.awaits_types(from.node) {
                         return Ok([(from.node, (from.incarnation, answer, announced))].into());
                     }
                     answers.insert(from.node, (from.incarnation, answer, announced));
@@ -145,15 +145,15 @@ impl Formation<'_> {
         Message::Inquiry { round }.send_with(&self.announcement(), node, self.transport);
     }
 
-    const fn announcement(&self) -> Announcement {
-        Announcement::new(self.version, Version::FIRST)
+    const fn announcement(&self) -> VersionAnnouncement {
+        VersionAnnouncement::new(self.version, Version::FIRST)
     }
 
     /// A member with a veto stops once it finds that there is no group to join, which is before it could bootstrap one.
-    fn check_veto(&self, round: &Round) -> Result<(), Error> {
+    fn check_veto(&self, round: &BootstrapRound) -> Result<(), Error> {
         let Some(veto) = self.veto else { return Ok(()) };
         let is_empty = |node| match round.get(node) {
-            Some((_, Answer::Empty { listed }, ..)) => listed.is_empty() || listed.iter().eq(self.listed.keys()),
+            Some((_, InquiryResponse::Empty { listed }, ..)) => listed.is_empty() || listed.iter().eq(self.listed.keys()),
             _ => *node == self.own.node,
         };
         if self.listed.keys().all(is_empty) {
@@ -164,20 +164,20 @@ impl Formation<'_> {
         Ok(())
     }
 
-    fn found(&self, (incarnation, answer, _): &(Incarnation, Answer, Option<Announcement>)) -> Option<Found> {
+    fn found(&self, (incarnation, answer, _): &(Incarnation, InquiryResponse, Option<VersionAnnouncement>)) -> Option<BootstrapResponse> {
         match answer {
-            Answer::Empty { listed } => listed.iter().eq(self.listed.keys()).then_some(Found::Empty(*incarnation)),
-            Answer::Member { .. } => Some(Found::Running { names_us: true }),
-            Answer::Stranger | Answer::IdUsed { .. } => Some(Found::Running { names_us: false }),
+            InquiryResponse::Empty { listed } => listed.iter().eq(self.listed.keys()).then_some(BootstrapResponse::Empty(*incarnation)),
+            InquiryResponse::Member { .. } => Some(BootstrapResponse::Running { names_us: true }),
+            InquiryResponse::Stranger | InquiryResponse::IdUsed { .. } => Some(BootstrapResponse::Running { names_us: false }),
         }
     }
 
-    fn obstacles(&self, round: &Round) -> String {
+    fn obstacles(&self, round: &BootstrapRound) -> String {
         let obstacle = |(node, address): (&NodeId, &PeerAddress)| match round.get(node) {
             None => (*node != self.own.node).then(|| {
                 format!("member {node} at {address} doesn't answer{}", cause_in_parentheses(self.transport, *node))
             }),
-            Some((_, Answer::Empty { listed }, ..)) if listed.is_empty() => {
+            Some((_, InquiryResponse::Empty { listed }, ..)) if listed.is_empty() => {
                 Some(format!("member {node} may not bootstrap"))
             }
             Some(answer) => self.found(answer).is_none().then(|| format!("member {node} lists other ids")),
@@ -192,16 +192,16 @@ fn next_look(began: Instant, elapsed: Duration) -> Instant {
 }
 
 /// The answer of a running member to an inquiry. Only a configuration that can't be undone decides.
-pub(crate) fn answer_of_member(asker: Peer, genesis: &Membership, in_force: &InForce) -> Answer {
-    let committed = (in_force.standing == Standing::Committed).then_some(&in_force.membership);
+pub(crate) fn answer_of_member(asker: Peer, genesis: &Membership, in_force: &ActiveMembership) -> InquiryResponse {
+    let committed = (in_force.standing == MembershipStatus::Committed).then_some(&in_force.membership);
     let names_asker = |membership: &Membership| membership.incarnation(asker.node) == Some(asker.incarnation);
     if names_asker(genesis) || committed.is_some_and(names_asker) {
-        return Answer::Member { genesis: genesis.encode() };
+        return InquiryResponse::Member { genesis: genesis.encode() };
     }
     committed
         .map(Membership::next_id)
         .filter(|next| asker.node < *next)
-        .map_or(Answer::Stranger, |next| Answer::IdUsed { next })
+        .map_or(InquiryResponse::Stranger, |next| InquiryResponse::IdUsed { next })
 }
 
 pub(crate) fn closed() -> Error {

@@ -15,8 +15,8 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::external::report::{BlockHealth, StoreCondition};
-use crate::message::{BlockStatus, Failure, Status};
-use crate::storage::files::Files;
+use crate::message::{BlockStatus, TransferFailure, StatusMessage};
+use crate::storage::files::FileStore;
 use crate::versions::{Version, Versions};
 
 /// Another member, as this member sees it. See [`RaftNode::peers`](crate::RaftNode::peers).
@@ -67,17 +67,17 @@ pub(crate) struct Health {
     pub(crate) versions: Versions,
     /// Makes this member send its status at once.
     pub(crate) news: Notify,
-    pub(crate) table: Mutex<Table>,
+    pub(crate) table: Mutex<HealthTable>,
     /// The token of the newest question about the peers' blocks.
     pub(crate) block_questions: AtomicU64,
 }
 
 #[derive(Default)]
-pub(crate) struct Table {
+pub(crate) struct HealthTable {
     /// Has only members.
-    pub(crate) contacts: BTreeMap<NodeId, Contact>,
+    pub(crate) contacts: BTreeMap<NodeId, PeerContact>,
     /// The snapshot transfers that failed at this end, by receiver.
-    pub(crate) failures: BTreeMap<NodeId, (Instant, Failure)>,
+    pub(crate) failures: BTreeMap<NodeId, (Instant, TransferFailure)>,
     failure_count: u64,
     /// The newest regular block report of each member, with the process that sent it.
     pub(crate) blocks: BTreeMap<NodeId, (Peer, BlockHealth)>,
@@ -91,14 +91,14 @@ pub(crate) struct Table {
 }
 
 #[derive(Default)]
-pub(crate) struct Contact {
+pub(crate) struct PeerContact {
     pub(crate) heard: Option<Instant>,
-    pub(crate) report: Option<Report>,
+    pub(crate) report: Option<PeerReport>,
 }
 
-pub(crate) struct Report {
+pub(crate) struct PeerReport {
     pub(crate) process: Peer,
-    pub(crate) status: Status,
+    pub(crate) status: StatusMessage,
     pub(crate) protocol: u32,
     /// The commit index on arrival. Against a later one, every peer of a busy group would seem to lag.
     pub(crate) committed: LogIndex,
@@ -106,7 +106,7 @@ pub(crate) struct Report {
 
 impl Health {
     /// Fails if a stored version of the group is above `own`.
-    pub(crate) async fn open(own: Version, files: &Arc<dyn Files>) -> Result<Self, Error> {
+    pub(crate) async fn open(own: Version, files: &Arc<dyn FileStore>) -> Result<Self, Error> {
         let (news, table, block_questions) = Default::default();
         Ok(Self { versions: Versions::open(own, files).await?, news, table, block_questions })
     }
@@ -121,7 +121,7 @@ impl Health {
         let mut table = self.table.lock();
         table.failure_count += 1;
         let text = error.to_string().chars().take(FAILURE_CHARS_MAX).collect();
-        let failure = Failure { receiver, number: table.failure_count, text };
+        let failure = TransferFailure { receiver, number: table.failure_count, text };
         table.failures.insert(receiver, (Instant::now(), failure));
         self.news.notify_one();
     }

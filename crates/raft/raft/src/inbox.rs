@@ -3,43 +3,43 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_peers::Work;
-use blockraft_peers::guarded::Guarded;
+use blockraft_peers::IncomingWork;
+use blockraft_peers::guarded::GuardedTransport;
 use blockraft_transport::{Incoming, Peer};
 use blockraft_types::{Membership, NodeId};
 use tokio::sync::watch;
 
-use crate::announcement::Announcement;
+use crate::announcement::VersionAnnouncement;
 use crate::app::App;
-use crate::external::peers::Responses;
-use crate::external::responder::Responder;
+use crate::external::peers::PendingResponses;
+use crate::external::responder::PeerResponder;
 use crate::formation::answer_of_member;
-use crate::message::{Fetch, Message, Status};
+use crate::message::{ChunkRequest, Message, StatusMessage};
 use crate::proposer::propose_forwarded;
-use crate::running::Running;
+use crate::running::RunningMember;
 use crate::schema::Schema;
-use crate::storage::files::Files;
+use crate::storage::files::FileStore;
 use crate::tasks::Tasks;
-use crate::transfer::export::Export;
+use crate::transfer::export::SnapshotExport;
 use crate::versions::Version;
-use crate::writes::Writes;
+use crate::writes::WriteQueue;
 
 pub(crate) struct Inbox<A: App> {
-    pub(crate) running: Arc<Running<A>>,
-    pub(crate) writes: Arc<Writes<A::Reply>>,
-    pub(crate) files: Arc<dyn Files>,
+    pub(crate) running: Arc<RunningMember<A>>,
+    pub(crate) writes: Arc<WriteQueue<A::Reply>>,
+    pub(crate) files: Arc<dyn FileStore>,
     pub(crate) genesis: Membership,
     pub(crate) schema: Arc<Schema>,
     pub(crate) tasks: Tasks,
     /// At most one export for each member.
-    pub(crate) exports: BTreeMap<NodeId, watch::Sender<Fetch>>,
-    pub(crate) responder: Responder,
-    pub(crate) repairs: Arc<Responses>,
+    pub(crate) exports: BTreeMap<NodeId, watch::Sender<ChunkRequest>>,
+    pub(crate) responder: PeerResponder,
+    pub(crate) repairs: Arc<PendingResponses>,
 }
 
 impl<A: App> Inbox<A> {
     /// Reads the control lane until the transport is closed.
-    pub(crate) async fn run(mut self, transport: Arc<Guarded>) {
+    pub(crate) async fn run(mut self, transport: Arc<GuardedTransport>) {
         while let Some(incoming) = transport.next().await {
             let sender = if let Incoming::Message { from, .. } = &incoming { Some(from.node) } else { None };
             match sender {
@@ -47,19 +47,19 @@ impl<A: App> Inbox<A> {
                 None => self.running.health.news.notify_one(),
             }
             let work = self.running.requests.take(incoming, |_, _, _| {});
-            if let (Some(sender), Some(Work::Serve(_) | Work::Forward(_))) = (sender, &work) {
+            if let (Some(sender), Some(IncomingWork::Serve(_) | IncomingWork::Forward(_))) = (sender, &work) {
                 self.running.outbox.asked_by(sender);
             }
             match work {
-                Some(Work::Serve(serve)) => self.tasks.spawn(serve),
-                Some(Work::Forward(forwarded)) => {
+                Some(IncomingWork::Serve(serve)) => self.tasks.spawn(serve),
+                Some(IncomingWork::Forward(forwarded)) => {
                     let running = Arc::clone(&self.running);
                     self.tasks.spawn(async move {
                         let result = propose_forwarded(&running, forwarded.term, forwarded.commands.clone()).await;
                         forwarded.answer(result);
                     });
                 }
-                Some(Work::Other { from, frame }) => {
+                Some(IncomingWork::Other { from, frame }) => {
                     if let Some((message, announced)) = Message::decode_announced(frame) {
                         self.take(
                             from,
@@ -75,8 +75,8 @@ impl<A: App> Inbox<A> {
         }
     }
 
-    fn take(&mut self, from: Peer, message: Message, announced: Option<&Announcement>) {
-        let protocol = Announcement::protocol_of(announced);
+    fn take(&mut self, from: Peer, message: Message, announced: Option<&VersionAnnouncement>) {
+        let protocol = VersionAnnouncement::protocol_of(announced);
         match message {
             Message::Inquiry { round } => self.answer(from, round, protocol),
             Message::Waiting { app_version } => self.note_newcomer(from, Version { app: app_version, protocol }),
@@ -117,7 +117,7 @@ impl<A: App> Inbox<A> {
         }
     }
 
-    fn take_status(&self, from: Peer, status: Status, announced: Option<&Announcement>) {
+    fn take_status(&self, from: Peer, status: StatusMessage, announced: Option<&VersionAnnouncement>) {
         self.running.take_status(from, status, announced);
         if !self.schema.members.has_heard(from) {
             let inquiry = Message::Inquiry { round: 0 };
@@ -128,7 +128,7 @@ impl<A: App> Inbox<A> {
     fn answer(&self, asker: Peer, round: u64, protocol: u32) {
         let answer = answer_of_member(asker, &self.genesis, &self.running.driver.memberships().borrow());
         Message::Types(self.schema.types()).send(asker.node, self.running.transport.as_ref());
-        let announcement = Announcement { commands: self.schema.command_shapes(), ..self.running.announcement() };
+        let announcement = VersionAnnouncement { commands: self.schema.command_shapes(), ..self.running.announcement() };
         Message::Answer { round, answer }.send_with(&announcement, asker.node, self.running.transport.as_ref());
         self.note_newcomer(asker, Version { app: 0, protocol });
     }
@@ -145,14 +145,14 @@ impl<A: App> Inbox<A> {
         Message::Compared { token, progress }.send(asker, self.running.transport.as_ref());
     }
 
-    fn export(&mut self, peer: NodeId, fetch: Fetch, accepts_list: bool) {
+    fn export(&mut self, peer: NodeId, fetch: ChunkRequest, accepts_list: bool) {
         self.exports.retain(|_, requests| !requests.is_closed());
         if let Some(requests) = self.exports.get(&peer) {
             requests.send_replace(fetch);
         } else if self.running.membership().incarnation(peer).is_some() {
             let (sender, requests) = watch::channel(fetch);
             let (running, files) = (Arc::clone(&self.running), Arc::clone(&self.files));
-            let export = Export { schema: Arc::clone(&self.schema), running, files, peer, accepts_list, requests };
+            let export = SnapshotExport { schema: Arc::clone(&self.schema), running, files, peer, accepts_list, requests };
             self.exports.insert(peer, sender);
             self.tasks.spawn(export.run());
         }

@@ -14,19 +14,19 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use crate::storage::files::{Files, SNAPSHOT, with_files};
+use crate::storage::files::{FileStore, SNAPSHOT, with_files};
 
 #[derive(Debug)]
 pub(crate) struct LogLimit {
     configured: u64,
-    inputs: Mutex<Inputs>,
+    inputs: Mutex<LimitInputs>,
     bytes: AtomicU64,
     /// The newest entry that couldn't be read.
     unreadable: Mutex<Option<LogIndex>>,
 }
 
 #[derive(Debug, Default)]
-struct Inputs {
+struct LimitInputs {
     /// The size of the stored snapshot.
     stored: u64,
     /// The sizes of the snapshots for other members, as far as they are written.
@@ -65,18 +65,18 @@ impl LogLimit {
     }
 
     /// Measures the snapshot and the volume. Blocks.
-    pub(crate) fn measure(&self, files: &dyn Files, log_bytes: u64) {
+    pub(crate) fn measure(&self, files: &dyn FileStore, log_bytes: u64) {
         let (stored, space) = (files.length(SNAPSHOT).unwrap_or(0), files.log_space());
         self.change(|inputs| (inputs.stored, inputs.space, inputs.log_bytes) = (stored, space, log_bytes));
     }
 
     /// Measures once a second while the log changes or is long, or the volume lowers the limit.
-    pub(crate) async fn maintain(self: Arc<Self>, files: Arc<dyn Files>, status: watch::Receiver<DriverStatus>) {
+    pub(crate) async fn maintain(self: Arc<Self>, files: Arc<dyn FileStore>, status: watch::Receiver<DriverStatus>) {
         loop {
             sleep(INTERVAL).await;
             let (limit, log_bytes) = (Arc::clone(&self), status.borrow().log_bytes);
             if log_bytes != self.inputs.lock().log_bytes || self.bytes() < self.configured.max(log_bytes * 2) {
-                let measure = move |files: &dyn Files| {
+                let measure = move |files: &dyn FileStore| {
                     limit.measure(files, log_bytes);
                     Ok(())
                 };
@@ -85,7 +85,7 @@ impl LogLimit {
         }
     }
 
-    fn change(&self, change: impl FnOnce(&mut Inputs)) {
+    fn change(&self, change: impl FnOnce(&mut LimitInputs)) {
         let mut inputs = self.inputs.lock();
         change(&mut inputs);
         let snapshot = inputs.exported.values().copied().fold(inputs.stored, u64::max);

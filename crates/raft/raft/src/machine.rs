@@ -12,13 +12,13 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tracing::warn;
 
-use crate::admission::cost::Apply;
+use crate::admission::cost::ApplySample;
 use crate::app::{App, incomplete_batch};
-use crate::applied::Applied;
+use crate::applied::AppliedState;
 use crate::applied_protocol::with_applied_protocol;
-use crate::batch::{self, Header};
-use crate::cancellable::Cancellable;
-use crate::digest::Digests;
+use crate::batch::{self, BatchHeader};
+use crate::cancellable::CancellableStream;
+use crate::digest::DigestService;
 use crate::external::command::EncodedCommand;
 use crate::external::data::ExternalData;
 use crate::external::salvage::salvage;
@@ -27,16 +27,16 @@ use crate::observer::Measurement;
 use crate::requests::stamp::Stamp;
 use crate::schema::Schema;
 use crate::snapshot::{SnapshotReader, decode};
-use crate::state::Replica;
+use crate::state::AppReplica;
 use crate::storage::checked_file;
-use crate::storage::files::{Files, RECEIVED, REPLACED, SNAPSHOT, if_found};
+use crate::storage::files::{FileStore, RECEIVED, REPLACED, SNAPSHOT, if_found};
 use crate::storage::identity::Identity;
-use crate::writes::Writes;
+use crate::writes::WriteQueue;
 
-pub(crate) struct Machine<A: App> {
+pub(crate) struct AppMachine<A: App> {
     flusher: Arc<Flusher<A>>,
-    writes: Arc<Writes<A::Reply>>,
-    digests: Arc<Digests>,
+    writes: Arc<WriteQueue<A::Reply>>,
+    digests: Arc<DigestService>,
     schema: Arc<Schema>,
     log: Arc<dyn LogReader>,
     external: Option<ExternalData<A, A::Command>>,
@@ -48,40 +48,40 @@ pub(crate) struct Machine<A: App> {
 pub(crate) struct MachineHandle<A> {
     /// Weak, so that a handle doesn't keep the directory of a stopped member locked.
     pub(crate) flusher: Weak<Flusher<A>>,
-    pub(crate) digests: Arc<Digests>,
+    pub(crate) digests: Arc<DigestService>,
 }
 
 /// Brings `app` to its stored state, if any, and finishes an installation that a crash cut short.
 pub(crate) fn load<A: App>(
     app: &mut A,
-    files: &dyn Files,
+    files: &dyn FileStore,
     schema: &Schema,
     log: &dyn LogReader,
-) -> io::Result<Option<Applied>> {
+) -> io::Result<Option<AppliedState>> {
     if if_found(checked_file::verify(files, REPLACED))?.is_some() {
         if if_found(files.length(SNAPSHOT))?.is_none() {
             files.rename(REPLACED, SNAPSHOT)?;
         } else {
-            app.restore(SnapshotReader::new(&mut checked_file::open::<Applied>(files, REPLACED)?.1))?;
+            app.restore(SnapshotReader::new(&mut checked_file::open::<AppliedState>(files, REPLACED)?.1))?;
         }
     }
     if if_found(checked_file::verify(files, SNAPSHOT))?.is_some() {
         return restore(app, files, schema, (log, LogIndex::ZERO), || true).map(Some);
     }
     let Some(database) = app.database() else { return Ok(None) };
-    database.position()?.map(|record| Applied::of_record(&record)).transpose()
+    database.position()?.map(|record| AppliedState::of_record(&record)).transpose()
 }
 
 /// The state has all that the entries of `log` up to `passed` hold.
 fn restore<A: App>(
     app: &mut A,
-    files: &dyn Files,
+    files: &dyn FileStore,
     schema: &Schema,
     (log, passed): (&dyn LogReader, LogIndex),
     is_wanted: impl Fn() -> bool,
-) -> io::Result<Applied> {
-    let (applied, stream) = checked_file::open::<Applied>(files, SNAPSHOT)?;
-    let mut body = Cancellable { stream, is_wanted: |_| is_wanted() };
+) -> io::Result<AppliedState> {
+    let (applied, stream) = checked_file::open::<AppliedState>(files, SNAPSHOT)?;
+    let mut body = CancellableStream { stream, is_wanted: |_| is_wanted() };
     schema.restoring(files, || app.restore(SnapshotReader::new(&mut body)))?;
     if !body.fill_buf()?.is_empty() {
         return Err(io::Error::other("`App::restore` must read all that `App::snapshot` wrote"));
@@ -111,11 +111,11 @@ fn restore<A: App>(
     Ok(applied)
 }
 
-impl<A: App> Machine<A> {
+impl<A: App> AppMachine<A> {
     pub(crate) fn new(
-        replica: Replica<A>,
+        replica: AppReplica<A>,
         flusher: Flusher<A>,
-        writes: Arc<Writes<A::Reply>>,
+        writes: Arc<WriteQueue<A::Reply>>,
         schema: Arc<Schema>,
         log: Arc<dyn LogReader>,
     ) -> Self {
@@ -134,7 +134,7 @@ impl<A: App> Machine<A> {
     fn execute(&self, entries: &[Entry]) -> Result<(), ApplyError> {
         let (mut index, mut own, mut replies, mut is_removed_now) = (LogIndex::ZERO, Vec::new(), Vec::new(), false);
         let began = self.flusher.state.mark_busy();
-        let changed = self.flusher.state.change(|Replica { app, applied }| {
+        let changed = self.flusher.state.change(|AppReplica { app, applied }| {
             // A removal within a snapshot doesn't tell which batches came before it.
             let was_removed = applied.membership.is_removed(self.writes.own.node);
             let (mut commands, mut originals) = (Vec::new(), BTreeMap::new());
@@ -145,7 +145,7 @@ impl<A: App> Machine<A> {
                 if head.kind != EntryKind::Command {
                     continue;
                 }
-                let (Header { id: batch, horizon }, encoded) = batch::decode(body)?;
+                let (BatchHeader { id: batch, horizon }, encoded) = batch::decode(body)?;
                 if !applied.admit(batch) {
                     continue;
                 }
@@ -156,7 +156,7 @@ impl<A: App> Machine<A> {
                 }
                 let (before, is_own) = (commands.len(), batch.node == self.writes.own.node);
                 for bytes in encoded {
-                    commands.push(Encoded { index, horizon, body, bytes: bytes?, is_own });
+                    commands.push(EntryCommand { index, horizon, body, bytes: bytes?, is_own });
                 }
                 if is_own {
                     own.push((batch, commands.len() - before));
@@ -164,7 +164,7 @@ impl<A: App> Machine<A> {
                         .take_originals(batch, |place, original| drop(originals.insert(before + place, original)));
                 }
             }
-            let mut apply = |commands: &[Encoded<'_>], start: usize, index: &mut LogIndex| {
+            let mut apply = |commands: &[EntryCommand<'_>], start: usize, index: &mut LogIndex| {
                 let firsts = (start..).step_by(APPLIED_COMMANDS_MAX);
                 for (part, first) in commands.chunks(APPLIED_COMMANDS_MAX).zip(firsts) {
                     let encoded = part.iter().zip(first..).map(|(command, place)| EncodedCommand {
@@ -179,7 +179,7 @@ impl<A: App> Machine<A> {
             };
             let mut start = 0;
             for run in commands.chunk_by(|one, next| one.protocol() == next.protocol()) {
-                with_applied_protocol(run.first().map_or(1, Encoded::protocol), || apply(run, start, &mut index))?;
+                with_applied_protocol(run.first().map_or(1, EntryCommand::protocol), || apply(run, start, &mut index))?;
                 start += run.len();
             }
             index = applied.position.index;
@@ -190,7 +190,7 @@ impl<A: App> Machine<A> {
         let commands = changed.map_err(|error| ApplyError { index, source: error.into() })?;
         let now = Instant::now();
         let time = now.saturating_duration_since(began);
-        self.writes.applied(Apply { time, commands, own_commands: replies.len(), last: index }, now);
+        self.writes.applied(ApplySample { time, commands, own_commands: replies.len(), last: index }, now);
         let mut replies = replies.into_iter();
         for (batch, count) in own {
             self.writes.executed(batch, replies.by_ref().take(count).collect(), now);
@@ -204,7 +204,7 @@ impl<A: App> Machine<A> {
     /// Once the file has its name, a start restores the state again. So `App::restore` needn't be atomic.
     fn install_received(&self) -> io::Result<Anchor> {
         let Flusher { state, files, .. } = self.flusher.as_ref();
-        state.change(|Replica { app, applied }| {
+        state.change(|AppReplica { app, applied }| {
             self.schema.record_received(files.as_ref())?;
             if self.external.is_some() && app.local_snapshot().is_some() {
                 if_found(files.rename(SNAPSHOT, REPLACED))?;
@@ -218,7 +218,7 @@ impl<A: App> Machine<A> {
     }
 }
 
-impl<A: App> StateMachine for Machine<A> {
+impl<A: App> StateMachine for AppMachine<A> {
     type Output = ();
 
     fn applied(&self) -> Anchor {
@@ -280,7 +280,7 @@ impl<A: App> StateMachine for Machine<A> {
 }
 
 /// A command in an entry.
-struct Encoded<'a> {
+struct EntryCommand<'a> {
     index: LogIndex,
     horizon: Option<LogIndex>,
     body: &'a Bytes,
@@ -289,7 +289,7 @@ struct Encoded<'a> {
     is_own: bool,
 }
 
-impl Encoded<'_> {
+impl EntryCommand<'_> {
     const fn protocol(&self) -> u32 {
         if self.horizon.is_some() { 2 } else { 1 }
     }
@@ -298,12 +298,12 @@ impl Encoded<'_> {
 /// Decodes each command that isn't `decoded` when the application takes it. After a failure, `index` names the last one taken.
 fn apply_commands<A: App>(
     app: &mut A,
-    commands: &[Encoded<'_>],
+    commands: &[EntryCommand<'_>],
     decoded: Vec<A::Command>,
     index: &mut LogIndex,
 ) -> io::Result<Vec<A::Reply>> {
     let (mut undecodable, mut untaken, mut decoded) = (None, commands.iter(), decoded.into_iter());
-    let next = |command: &Encoded<'_>| {
+    let next = |command: &EntryCommand<'_>| {
         *index = command.index;
         let stamp = Stamp { index: command.index, horizon: command.horizon };
         let decoded = decoded.next().map_or_else(|| stamp.during(|| decode(command.bytes)), Ok);

@@ -12,14 +12,14 @@ use std::sync::Arc;
 use blockraft_driver::internal::ApplyQueue;
 use blockraft_driver::rollback_check::RolledBack;
 use blockraft_driver::{
-    ApplyMode, Driver, DriverConfig, DriverHandle, DriverParts, FutureOptions, LogThread, Standing, StartError,
+    ApplyMode, Driver, DriverConfig, DriverHandle, DriverParts, FutureOptions, LogThread, MembershipStatus, StartError,
     StopReason,
 };
-use blockraft_peers::guarded::Guarded;
-use blockraft_peers::known_members::{Disowned, KnownMembers};
+use blockraft_peers::guarded::GuardedTransport;
+use blockraft_peers::known_members::{ExitReason, KnownMembers};
 use blockraft_peers::witness_file::keep_marks;
 use blockraft_peers::{
-    GuardedOutbox, Requests, RollbackGuard, confirm_rounds, keep_addresses, report_condition_with, set_addresses,
+    GuardedOutbox, PeerRequests, RollbackGuard, confirm_rounds, keep_addresses, report_condition_with, set_addresses,
 };
 use blockraft_transport::{IdentityRefusal, Peer, PeerAddress, Transport};
 use blockraft_types::{Membership, NodeId};
@@ -32,32 +32,32 @@ use crate::app::App;
 use crate::candidacy::declines_leadership;
 use crate::error::{Error, ErrorKind, failed, lost, removed, unrestorable};
 use crate::external::lookup::snapshot_for;
-use crate::external::peers::{Peers, Responses};
-use crate::external::responder::Responder;
+use crate::external::peers::{Peers, PendingResponses};
+use crate::external::responder::PeerResponder;
 use crate::external::store::SnapshotPurpose;
 use crate::flusher::Flusher;
-use crate::formation::{Formation, closed};
+use crate::formation::{BootstrapTask, closed};
 use crate::health::Health;
 use crate::inbox::Inbox;
 use crate::lag::LagRule;
 use crate::log_limit::LogLimit;
-use crate::machine::Machine;
+use crate::machine::AppMachine;
 use crate::member_commands::keep_member_types;
 use crate::monitor::monitor;
 use crate::observing::report_statuses;
-use crate::opened::{Joined, Opened};
+use crate::opened::{JoinedStorage, OpenedStorage};
 use crate::outbox::SparingOutbox;
-use crate::policy::{Policy, REDIAL_TIME};
+use crate::policy::{MembershipPolicy, REDIAL_TIME};
 use crate::proposer::spawn_proposers;
-use crate::running::{RETRY_PAUSE, Running};
-use crate::shared::{Phase, Shared};
-use crate::state::{Replica, State};
-use crate::storage::delays::{Work, WorkCounter};
-use crate::storage::files::{FENCED, Files, ROLLED_BACK, UNDONE, WITNESS, with_files};
+use crate::running::{RETRY_PAUSE, RunningMember};
+use crate::shared::{MemberPhase, MemberShared};
+use crate::state::{AppReplica, AppState};
+use crate::storage::delays::{StorageWork, WorkCounter};
+use crate::storage::files::{FENCED, FileStore, ROLLED_BACK, UNDONE, WITNESS, with_files};
 use crate::storage::identity::GROUP;
 use crate::tasks::Tasks;
-use crate::transfer::gate::{Gate, Transfers};
-use crate::transfer::import::Import;
+use crate::transfer::gate::{TransferGate, TransferState};
+use crate::transfer::import::SnapshotImport;
 use crate::versions::Version;
 use crate::{bulk_lane, committed};
 
@@ -67,19 +67,19 @@ pub(crate) struct Member<A: App> {
     pub(crate) config: DriverConfig,
     pub(crate) priority: i32,
     pub(crate) protocol: u32,
-    pub(crate) shared: Arc<Shared<A>>,
-    pub(crate) files: Arc<dyn Files>,
-    pub(crate) transport: Arc<Guarded>,
+    pub(crate) shared: Arc<MemberShared<A>>,
+    pub(crate) files: Arc<dyn FileStore>,
+    pub(crate) transport: Arc<GuardedTransport>,
     pub(crate) known: Arc<KnownMembers>,
-    pub(crate) policy: Arc<Policy>,
+    pub(crate) policy: Arc<MembershipPolicy>,
     pub(crate) tasks: Tasks,
 }
 
-type Started<A> = (DriverHandle<Machine<A>, Gate>, Pin<Box<dyn Future<Output = ()> + Send>>);
+type StartedDriver<A> = (DriverHandle<AppMachine<A>, TransferGate>, Pin<Box<dyn Future<Output = ()> + Send>>);
 
 impl<A: App> Member<A> {
     /// Runs the member. Returns the reason of its stop, once transport, log and application are closed.
-    pub(crate) async fn run(self, opened: Opened<A>) -> Error {
+    pub(crate) async fn run(self, opened: OpenedStorage<A>) -> Error {
         let writes = Arc::clone(&self.shared.writes);
         self.tasks.spawn(async move {
             loop {
@@ -97,7 +97,7 @@ impl<A: App> Member<A> {
         reason
     }
 
-    async fn join_and_take_part(&self, opened: Opened<A>) -> Result<Error, Error> {
+    async fn join_and_take_part(&self, opened: OpenedStorage<A>) -> Result<Error, Error> {
         let (genesis, version) = match opened.identity.genesis.clone() {
             Some(genesis) => (genesis, Version::FIRST),
             None => self.find_group(opened.bootstrap_veto.as_deref(), opened.app.app_version()).await?,
@@ -105,7 +105,7 @@ impl<A: App> Member<A> {
         let (first, observer, fenced_by) = (genesis.clone(), Arc::clone(&self.shared.observer), opened.fenced_by);
         let store = opened.store.clone();
         let undone = opened.undone.clone();
-        let Joined { replica, log, log_state, in_force, marks } =
+        let JoinedStorage { replica, log, log_state, in_force, marks } =
             self.blocking(move || opened.join(first, version, observer)).await??;
         if self.listed.len() == 1 && 1 < in_force.members().count() {
             warn!(node = self.own.node.0, "list_names_no_other_member");
@@ -124,14 +124,14 @@ impl<A: App> Member<A> {
         guard.removal_fence().restore(fenced_by, writer(FENCED));
         guard.removal_fence().restore_undone(undone, writer(UNDONE));
         self.known.report_removals_to(guard.removal_fence());
-        let state = Arc::new(State::new(self.files.blocks(), store));
+        let state = Arc::new(AppState::new(self.files.blocks(), store));
         let reason = self.take_part(replica, &state, log.clone(), guard, genesis).await;
         self.blocking(move || (log.join(), state.set(None))).await?;
         reason
     }
 
     async fn find_group(&self, veto: Option<&str>, app_version: u32) -> Result<(Membership, Version), Error> {
-        let formation = Formation {
+        let formation = BootstrapTask {
             own: self.own,
             listed: &self.listed,
             veto,
@@ -145,16 +145,16 @@ impl<A: App> Member<A> {
             biased;
             () = self.shared.shutdown.notified() => Err(shut_down()),
             by = self.known.taken_for_another() => Err(self.wiped(by, self.listed.len() == 1).await),
-            by = self.known.refused_as(IdentityRefusal::Removed) => Err(of_disowned(Disowned::Removed { by })),
-            by = self.known.refused_as(IdentityRefusal::Superseded) => Err(of_disowned(Disowned::Superseded { by })),
+            by = self.known.refused_as(IdentityRefusal::Removed) => Err(of_disowned(ExitReason::Removed { by })),
+            by = self.known.refused_as(IdentityRefusal::Superseded) => Err(of_disowned(ExitReason::Superseded { by })),
             genesis = formation.genesis(delay) => genesis,
         }
     }
 
     async fn take_part(
         &self,
-        mut replica: Replica<A>,
-        state: &Arc<State<A>>,
+        mut replica: AppReplica<A>,
+        state: &Arc<AppState<A>>,
         log: LogThread,
         guard: Arc<RollbackGuard>,
         genesis: Membership,
@@ -165,14 +165,14 @@ impl<A: App> Member<A> {
         let asked = tokio::select! {
             biased;
             // A copy must not take part, not even with a member that hasn't refused it.
-            by = self.known.refused_as(IdentityRefusal::Superseded) => return Err(of_disowned(Disowned::Superseded { by })),
+            by = self.known.refused_as(IdentityRefusal::Superseded) => return Err(of_disowned(ExitReason::Superseded { by })),
             asked = guard.ask_all(election) => asked,
         };
         if let Err(found) = asked {
             return Err(self.rolled_back(&found).await);
         }
         let log_limit = Arc::new(LogLimit::new(self.config.replica.compaction.bytes_max.saturating_mul(2)));
-        let transfers = Arc::new(Transfers::new(Arc::clone(&log_limit)));
+        let transfers = Arc::new(TransferState::new(Arc::clone(&log_limit)));
         let outbox = Arc::new(SparingOutbox::new(GuardedOutbox::new(Arc::clone(&guard))));
         let accepts_lists = snapshot_for(&replica.app, SnapshotPurpose::CatchUp).is_some();
         let (files, observer) = (Arc::clone(&self.files), Arc::clone(&self.shared.observer));
@@ -189,15 +189,15 @@ impl<A: App> Member<A> {
             seed: self.own.boot.0,
             log,
             outbox: Arc::<SparingOutbox>::clone(&outbox),
-            state_machine: Machine::new(replica, flusher, writes, schema, reader),
-            gate: Gate(Arc::clone(&transfers), self.own.node, lag_rule),
+            state_machine: AppMachine::new(replica, flusher, writes, schema, reader),
+            gate: TransferGate(Arc::clone(&transfers), self.own.node, lag_rule),
         };
         let machine = parts.state_machine.handle();
         let driver = self.start_driver(parts, Arc::clone(state)).await?;
         let (request_timeout, (read_indexes, askers)) = (self.shared.request_timeout, mpsc::channel(READ_ASKERS_MAX));
-        let running = Arc::new(Running {
+        let running = Arc::new(RunningMember {
             roles: driver.roles(),
-            requests: Requests::new(driver.clone(), Arc::clone(&guard), request_timeout),
+            requests: PeerRequests::new(driver.clone(), Arc::clone(&guard), request_timeout),
             driver,
             machine,
             health,
@@ -218,7 +218,7 @@ impl<A: App> Member<A> {
         // Dropped before the driver's shutdown, which waits for snapshots that may be waiting for a repair.
         let repair =
             state.store.as_ref().map_or_else(|| Box::pin(pending()) as _, |store| store.run(Arc::clone(&peers)));
-        self.shared.phase.send_replace(Phase::Running(Arc::clone(&running)));
+        self.shared.phase.send_replace(MemberPhase::Running(Arc::clone(&running)));
         let reason = tokio::select! {
             biased;
             reason = running.driver.stopped() => self.of_driver(&reason).await,
@@ -253,9 +253,9 @@ impl<A: App> Member<A> {
 
     async fn start_driver(
         &self,
-        mut parts: DriverParts<Machine<A>, Gate>,
-        state: Arc<State<A>>,
-    ) -> Result<DriverHandle<Machine<A>, Gate>, Error> {
+        mut parts: DriverParts<AppMachine<A>, TransferGate>,
+        state: Arc<AppState<A>>,
+    ) -> Result<DriverHandle<AppMachine<A>, TransferGate>, Error> {
         let files = Arc::clone(&self.files);
         let replay = move || {
             parts.gate.0.log_limit.measure(&*files, 0);
@@ -264,7 +264,7 @@ impl<A: App> Member<A> {
         let parts = self.blocking(replay).await??;
         let (mut config, blocks, delays) = (self.config, self.files.blocks(), self.files.delays());
         (config.replica.recent_bytes_max, config.replica.apply_bytes_max) = (RECENT_BYTES_MAX, APPLY_BYTES_MAX);
-        let start = move || -> Result<Started<A>, StartError> {
+        let start = move || -> Result<StartedDriver<A>, StartError> {
             if blocks {
                 let timer = |at: std::time::Instant| sleep(at.saturating_duration_since(std::time::Instant::now()));
                 let options = FutureOptions::new(ApplyMode::Thread);
@@ -284,7 +284,7 @@ impl<A: App> Member<A> {
             let mut counter = WorkCounter::default();
             let applies = queue.run(move |job| {
                 let work = counter.work_of(job);
-                if work != Work::Flush {
+                if work != StorageWork::Flush {
                     state.mark_busy();
                 }
                 delays.wait(work)
@@ -300,10 +300,10 @@ impl<A: App> Member<A> {
     }
 
     /// The receiver resolves when the transport has closed.
-    fn spawn_tasks(&self, running: &Arc<Running<A>>, genesis: Membership) -> (oneshot::Receiver<()>, Arc<Peers>) {
+    fn spawn_tasks(&self, running: &Arc<RunningMember<A>>, genesis: Membership) -> (oneshot::Receiver<()>, Arc<Peers>) {
         let (tasks, files) = (&self.tasks, || Arc::clone(&self.files));
         let (chunk_sender, chunks) = mpsc::channel(bulk_lane::QUEUED_MAX);
-        let repairs = Arc::<Responses>::default();
+        let repairs = Arc::<PendingResponses>::default();
         let inbox = Inbox {
             running: Arc::clone(running),
             writes: Arc::clone(&self.shared.writes),
@@ -312,7 +312,7 @@ impl<A: App> Member<A> {
             schema: Arc::clone(&self.shared.schema),
             tasks: tasks.clone(),
             exports: BTreeMap::new(),
-            responder: Responder::new(running.store.clone(), self.transport()),
+            responder: PeerResponder::new(running.store.clone(), self.transport()),
             repairs: Arc::clone(&repairs),
         };
         let ((is_receiving, receiving), inbox) = (oneshot::channel(), inbox.run(Arc::clone(&self.transport)));
@@ -322,7 +322,7 @@ impl<A: App> Member<A> {
         });
         spawn_proposers(tasks, running, &self.shared.writes);
         let schema = Arc::clone(&self.shared.schema);
-        tasks.spawn(Import { running: Arc::clone(running), files: files(), schema, chunks }.run(self.own.boot.0));
+        tasks.spawn(SnapshotImport { running: Arc::clone(running), files: files(), schema, chunks }.run(self.own.boot.0));
         tasks.spawn(keep_addresses(self.own.node, running.driver.memberships(), self.transport(), self.listed_ids()));
         let (fence, memberships) = (Arc::clone(running.requests.removal_fence()), running.driver.memberships());
         tasks.spawn(async move { fence.maintain(memberships).await });
@@ -335,13 +335,13 @@ impl<A: App> Member<A> {
         tasks.spawn(monitor(Arc::clone(running), Arc::clone(&self.shared)));
         tasks.spawn(report_statuses(Arc::clone(running), Arc::clone(&self.shared)));
         tasks.spawn(bulk_lane::dispatch(self.transport(), chunk_sender, Arc::clone(&repairs)));
-        (receiving, Arc::new(Peers::new(Arc::<Running<A>>::clone(running), files(), self.own.boot.0, repairs)))
+        (receiving, Arc::new(Peers::new(Arc::<RunningMember<A>>::clone(running), files(), self.own.boot.0, repairs)))
     }
 
     /// Writes the marks of the peers whenever they have changed. The result writes them once more.
-    fn keep_witness(&self, guard: Arc<RollbackGuard>) -> impl Fn(&dyn Files) -> io::Result<()> + Send + use<A> {
+    fn keep_witness(&self, guard: Arc<RollbackGuard>) -> impl Fn(&dyn FileStore) -> io::Result<()> + Send + use<A> {
         let one_at_a_time = Arc::new(Mutex::new(Arc::clone(&guard)));
-        let write = move |files: &dyn Files| {
+        let write = move |files: &dyn FileStore| {
             let guard = one_at_a_time.lock();
             files.replace(WITNESS, &guard.marks().encode())
         };
@@ -351,12 +351,12 @@ impl<A: App> Member<A> {
     }
 
     /// Tells the policy of each configuration. A removed member stays for a moment, to hand over and to answer callers.
-    async fn until_removed(&self, running: &Running<A>, election: Duration) {
+    async fn until_removed(&self, running: &RunningMember<A>, election: Duration) {
         let mut memberships = running.driver.memberships();
         loop {
             let in_force = memberships.borrow_and_update().clone();
             self.known.learn(&in_force);
-            if in_force.standing == Standing::Committed && in_force.membership.is_removed(self.own.node) {
+            if in_force.standing == MembershipStatus::Committed && in_force.membership.is_removed(self.own.node) {
                 return sleep(2 * election).await;
             }
             let _never_closed = memberships.changed().await;
@@ -376,7 +376,7 @@ impl<A: App> Member<A> {
     ///
     /// The second group objects to the real members in the same way. So once a group has grown, only the member that
     /// bootstrapped it gives way, only while it lists nobody else, and only to two peers: fewer are no quorum without it.
-    async fn bootstrapped_by_mistake(&self, running: &Running<A>, genesis: &Membership) -> NodeId {
+    async fn bootstrapped_by_mistake(&self, running: &RunningMember<A>, genesis: &Membership) -> NodeId {
         let began_alone = genesis.voters.keys().eq([&self.own.node]);
         let has_grown = || running.membership().next_id() != genesis.next_id();
         self.policy.objection(|peers| began_alone && (!has_grown() || self.listed.len() == 1 && 2 <= peers)).await
@@ -419,7 +419,7 @@ impl<A: App> Member<A> {
     }
 
     fn transport(&self) -> Arc<dyn Transport> {
-        Arc::<Guarded>::clone(&self.transport)
+        Arc::<GuardedTransport>::clone(&self.transport)
     }
 
     fn listed_ids(&self) -> BTreeSet<NodeId> {
@@ -431,10 +431,10 @@ fn shut_down() -> Error {
     ErrorKind::Stopped.saying("this member was shut down")
 }
 
-fn of_disowned(disowned: Disowned) -> Error {
+fn of_disowned(disowned: ExitReason) -> Error {
     match disowned {
-        Disowned::Removed { .. } | Disowned::PerhapsRemoved { .. } => ErrorKind::Removed.saying(disowned),
-        Disowned::Superseded { .. } => ErrorKind::DataLost.saying(disowned),
+        ExitReason::Removed { .. } | ExitReason::PerhapsRemoved { .. } => ErrorKind::Removed.saying(disowned),
+        ExitReason::Superseded { .. } => ErrorKind::DataLost.saying(disowned),
     }
 }
 

@@ -9,14 +9,14 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
-use crate::external::peers::Group;
-use crate::running::{RETRY_PAUSE, Running};
+use crate::external::peers::ErasedMember;
+use crate::running::{RETRY_PAUSE, RunningMember};
 use crate::schema::members::MemberTypes;
 use crate::schema::{Schema, store_members};
-use crate::storage::files::{Files, with_files};
+use crate::storage::files::{FileStore, with_files};
 use crate::upgrade::{LOOK_INTERVAL, REPORT_TIME};
 
-impl<A: App> Running<A> {
+impl<A: App> RunningMember<A> {
     /// Succeeds if every member can decode `commands`. Waits briefly for the types of members that have just started.
     pub(crate) async fn require_commands(&self, types: &MemberTypes, commands: &[&[u8]]) -> Result<(), Error> {
         let lacking = |member| commands.iter().find_map(|command| types.lacking(member, command));
@@ -61,7 +61,7 @@ impl<A: App> Running<A> {
 }
 
 /// Keeps the members' types in line with the membership, and stores them whenever they have changed.
-pub(crate) async fn keep_member_types<A: App>(running: Arc<Running<A>>, schema: Arc<Schema>, files: Arc<dyn Files>) {
+pub(crate) async fn keep_member_types<A: App>(running: Arc<RunningMember<A>>, schema: Arc<Schema>, files: Arc<dyn FileStore>) {
     let types = &schema.members;
     // `Schema::record` has stored it. A failure is logged, and repeated with the next change or start.
     let mut stored = types.record();

@@ -3,18 +3,18 @@
 use std::collections::BTreeSet;
 
 use blockraft_transport::Transport;
-use blockraft_types::frames::{Frame, Kind, frame};
+use blockraft_types::frames::{Frame, FrameKind, frame};
 use blockraft_types::{BootNonce, ChangeRefusal, LogIndex, NodeId, Term};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tracing::debug;
 
 use crate::admission::backlog::BacklogReport;
-use crate::announcement::Announcement;
-use crate::digest::Progress;
+use crate::announcement::VersionAnnouncement;
+use crate::digest::DigestProgress;
 use crate::external::report::{BlockReport, StoreCondition};
 use crate::schema::notes::SnapshotTypes;
-use crate::schema::types::Types;
+use crate::schema::types::ProgramTypes;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Message {
@@ -24,15 +24,15 @@ pub(crate) enum Message {
     },
     Answer {
         round: u64,
-        answer: Answer,
+        answer: InquiryResponse,
     },
-    Fetch(Fetch),
+    Fetch(ChunkRequest),
     /// The header of a bulk transfer that answers a fetch. A total of zero ends an unknown transfer.
     Chunk {
-        fetch: Fetch,
+        fetch: ChunkRequest,
         total: u64,
     },
-    Status(Status),
+    Status(StatusMessage),
     /// Accompanies each inquiry of a program that has a version.
     Waiting {
         app_version: u32,
@@ -48,7 +48,7 @@ pub(crate) enum Message {
     },
     Compared {
         token: u64,
-        progress: Progress,
+        progress: DigestProgress,
     },
     /// A request to the peer's [`ExternalStore`](crate::ExternalStore).
     Repair {
@@ -74,11 +74,11 @@ pub(crate) enum Message {
         refusal: Option<ChangeRefusal>,
     },
     /// Precedes a running member's response to an inquiry.
-    Types(Types),
+    Types(ProgramTypes),
     /// Accompanies the first chunk of a snapshot.
     SnapshotTypes(SnapshotTypes),
     /// As `Fetch`, from a member that accepts a snapshot without blocks.
-    FetchList(Fetch),
+    FetchList(ChunkRequest),
     AskBlocks {
         token: u64,
     },
@@ -104,7 +104,7 @@ pub(crate) struct BlockStatus {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum Answer {
+pub(crate) enum InquiryResponse {
     /// The sender has no group either. It lists nobody if it takes part in no bootstrap.
     Empty { listed: Vec<NodeId> },
     /// The asker is a member of the group with this encoded first configuration.
@@ -117,7 +117,7 @@ pub(crate) enum Answer {
 
 /// A request for a chunk of a snapshot. A request for the end keeps the sender's log from being compacted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Fetch {
+pub(crate) struct ChunkRequest {
     /// A new number asks for a new snapshot.
     pub(crate) transfer: u64,
     pub(crate) offset: u64,
@@ -125,23 +125,23 @@ pub(crate) struct Fetch {
 
 /// What a running member regularly tells its peers.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Status {
+pub(crate) struct StatusMessage {
     pub(crate) applied: LogIndex,
     pub(crate) app_version: u32,
     pub(crate) group_version: u32,
-    pub(crate) failures: Vec<Failure>,
+    pub(crate) failures: Vec<TransferFailure>,
 }
 
 /// A failed snapshot transfer, from or to the member that reports it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Failure {
+pub(crate) struct TransferFailure {
     pub(crate) receiver: NodeId,
     /// Tells a new failure from an earlier one with the same text.
     pub(crate) number: u64,
     pub(crate) text: String,
 }
 
-impl Failure {
+impl TransferFailure {
     pub(crate) fn describe(&self, at: NodeId) -> String {
         let action = if at == self.receiver { "store" } else { "write" };
         format!("member {at} can't {action} the snapshot: {}", self.text)
@@ -150,11 +150,11 @@ impl Failure {
 
 impl Message {
     pub(crate) fn encode(&self) -> Bytes {
-        frame::encode(Kind::Exchange, self, Vec::new()).map(Frame::into_contiguous).expect("every message is small")
+        frame::encode(FrameKind::Exchange, self, Vec::new()).map(Frame::into_contiguous).expect("every message is small")
     }
 
-    pub(crate) fn encode_with(&self, announcement: &Announcement) -> Bytes {
-        let frame = frame::encode(Kind::Exchange, self, vec![announcement.encode().into()]);
+    pub(crate) fn encode_with(&self, announcement: &VersionAnnouncement) -> Bytes {
+        let frame = frame::encode(FrameKind::Exchange, self, vec![announcement.encode().into()]);
         frame.map(Frame::into_contiguous).expect("every message is small")
     }
 
@@ -162,9 +162,9 @@ impl Message {
         Self::decode_announced(frame).map(|(message, _)| message)
     }
 
-    pub(crate) fn decode_announced(frame: Bytes) -> Option<(Self, Option<Announcement>)> {
-        let decoded = frame::decode(Kind::Exchange, frame).inspect_err(|error| debug!(%error, "ignored_frame"));
-        decoded.ok().map(|(message, body)| (message, Announcement::decode(&body)))
+    pub(crate) fn decode_announced(frame: Bytes) -> Option<(Self, Option<VersionAnnouncement>)> {
+        let decoded = frame::decode(FrameKind::Exchange, frame).inspect_err(|error| debug!(%error, "ignored_frame"));
+        decoded.ok().map(|(message, body)| (message, VersionAnnouncement::decode(&body)))
     }
 
     /// Sends the message, or drops it: every question is repeated.
@@ -173,7 +173,7 @@ impl Message {
     }
 
     /// As [`send`](Self::send). Inquiries, answers, fetches and statuses need an announcement.
-    pub(crate) fn send_with(&self, announcement: &Announcement, to: NodeId, transport: &dyn Transport) {
+    pub(crate) fn send_with(&self, announcement: &VersionAnnouncement, to: NodeId, transport: &dyn Transport) {
         let _repeated_if_lost = transport.send(to, self.encode_with(announcement));
     }
 }

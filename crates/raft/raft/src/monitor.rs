@@ -10,10 +10,10 @@ use tracing::warn;
 
 use crate::app::App;
 use crate::leadership::Leadership;
-use crate::running::Running;
-use crate::shared::Shared;
+use crate::running::RunningMember;
+use crate::shared::MemberShared;
 
-pub(crate) async fn monitor<A: App>(running: Arc<Running<A>>, shared: Arc<Shared<A>>) {
+pub(crate) async fn monitor<A: App>(running: Arc<RunningMember<A>>, shared: Arc<MemberShared<A>>) {
     tokio::select! {
         biased;
         _ = running.driver.stopped() => {}
@@ -23,7 +23,7 @@ pub(crate) async fn monitor<A: App>(running: Arc<Running<A>>, shared: Arc<Shared
     shared.end_leadership();
 }
 
-async fn publish_leadership<A: App>(running: &Running<A>, shared: &Shared<A>) {
+async fn publish_leadership<A: App>(running: &RunningMember<A>, shared: &MemberShared<A>) {
     let mut roles = running.roles.clone();
     roles.mark_changed();
     while roles.changed().await.is_ok() {
@@ -33,7 +33,7 @@ async fn publish_leadership<A: App>(running: &Running<A>, shared: &Shared<A>) {
     }
 }
 
-async fn warn_of_stalls<A: App>(running: &Running<A>) {
+async fn warn_of_stalls<A: App>(running: &RunningMember<A>) {
     loop {
         sleep(STALL_TIME).await;
         if let Some(busy) = running.state.busy_for().filter(|busy| STALL_TIME <= *busy) {

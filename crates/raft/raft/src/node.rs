@@ -10,33 +10,33 @@ use blockraft_types::{LogIndex, Membership, NodeId, Role, Term};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::admission::kinds::Kind;
+use crate::admission::kinds::CommandKind;
 use crate::app::App;
-use crate::batch::{COMMAND_BYTES_MAX, Call, command_too_large};
+use crate::batch::{COMMAND_BYTES_MAX, EncodedCall, command_too_large};
 use crate::error::{Error, ErrorKind, failed, superseded, unavailable};
 use crate::external::data::ExternalData;
 use crate::leadership::Leadership;
 use crate::observer::RequestKind;
-use crate::running::Running;
+use crate::running::RunningMember;
 use crate::schema::variants::kind_of;
-use crate::shared::Shared;
+use crate::shared::MemberShared;
 use crate::snapshot::{append_encoded, append_readable};
-use crate::storage::files::{Files, with_files};
-use crate::writes::Replies;
+use crate::storage::files::{FileStore, with_files};
+use crate::writes::CallReplies;
 
 /// A member of a group that replicates the application `A`. Any member takes any request.
 ///
 /// A request waits through elections, for [`request_timeout`](crate::RaftConfig::request_timeout) at most. Clones are
 /// handles of the same member, which shuts down when the last handle is dropped.
-pub struct RaftNode<A: App>(Arc<Handle<A>>);
+pub struct RaftNode<A: App>(Arc<NodeHandle<A>>);
 
-struct Handle<A: App> {
-    shared: Arc<Shared<A>>,
+struct NodeHandle<A: App> {
+    shared: Arc<MemberShared<A>>,
 }
 
 impl<A: App> RaftNode<A> {
-    pub(crate) fn new(shared: Arc<Shared<A>>) -> Self {
-        Self(Arc::new(Handle { shared }))
+    pub(crate) fn new(shared: Arc<MemberShared<A>>) -> Self {
+        Self(Arc::new(NodeHandle { shared }))
     }
 
     /// Replicates `command`, and returns its reply once a majority has stored it and this member has applied it.
@@ -77,7 +77,7 @@ impl<A: App> RaftNode<A> {
     ) -> impl Future<Output = Result<Vec<A::Reply>, Error>> + Send {
         let mut commands = commands.into_iter();
         let call = commands.next().map(|first| encode_call(self.shared().external.as_ref(), &first, commands));
-        self.write_all(call.map(|call| call.map(|(call, needs)| (Call { extra_wait, ..call }, needs))))
+        self.write_all(call.map(|call| call.map(|(call, needs)| (EncodedCall { extra_wait, ..call }, needs))))
     }
 
     /// Reads a state with all commands that any member answered before this call: the read is linearizable.
@@ -139,7 +139,7 @@ impl<A: App> RaftNode<A> {
         let running = self.in_time(self.0.shared.running()).await?;
         let Some(flusher) = running.machine.flusher.upgrade() else { return Err(self.stopped().await) };
         let files = Arc::clone(&flusher.files);
-        let flush = move |_: &dyn Files| {
+        let flush = move |_: &dyn FileStore| {
             let anchor =
                 running.save(&flusher)?.ok_or_else(|| io::Error::other("the database has put its sync off"))?;
             running.transfers.compaction_wanted.lock().replace(anchor.position.index);
@@ -290,11 +290,11 @@ impl<A: App> RaftNode<A> {
         self.0.shared.running().await.map(drop)
     }
 
-    pub(crate) fn shared(&self) -> &Shared<A> {
+    pub(crate) fn shared(&self) -> &MemberShared<A> {
         &self.0.shared
     }
 
-    async fn timed_write(&self, call: Result<(Call, Needs), Error>) -> Result<Replies<A::Reply>, Error> {
+    async fn timed_write(&self, call: Result<(EncodedCall, CommandRequirements), Error>) -> Result<CallReplies<A::Reply>, Error> {
         let timer = self.shared().observer.request(RequestKind::Write);
         timer.end(match call {
             Ok(call) => self.write(call).await,
@@ -302,7 +302,7 @@ impl<A: App> RaftNode<A> {
         })
     }
 
-    async fn write(&self, (call, Needs { version, adds_blocks }): (Call, Needs)) -> Result<Replies<A::Reply>, Error> {
+    async fn write(&self, (call, CommandRequirements { version, adds_blocks }): (EncodedCall, CommandRequirements)) -> Result<CallReplies<A::Reply>, Error> {
         let shared = self.shared();
         let unless_fenced = |kind| shared.superseded_by().map_or(Ok(()), |by| Err(superseded(kind, by)));
         unless_fenced(ErrorKind::Unavailable)?;
@@ -338,7 +338,7 @@ impl<A: App> RaftNode<A> {
         unless_fenced(ErrorKind::Unknown).map(|()| replies)
     }
 
-    async fn write_all(&self, call: Option<Result<(Call, Needs), Error>>) -> Result<Vec<A::Reply>, Error> {
+    async fn write_all(&self, call: Option<Result<(EncodedCall, CommandRequirements), Error>>) -> Result<Vec<A::Reply>, Error> {
         let Some(call) = call else { return Ok(Vec::new()) };
         let (mut replies, last) = self.timed_write(call).await?;
         replies.push(last);
@@ -349,14 +349,14 @@ impl<A: App> RaftNode<A> {
         self.0.shared.explain(unavailable())
     }
 
-    pub(crate) async fn caught_up(&self) -> Result<Arc<Running<A>>, Error> {
+    pub(crate) async fn caught_up(&self) -> Result<Arc<RunningMember<A>>, Error> {
         let running = self.0.shared.running().await?;
         running.catch_up().await;
         Ok(running)
     }
 
     /// Never returns after a failure of the application: the stop follows, and has the reason.
-    async fn look<T>(&self, running: Arc<Running<A>>, read: impl FnOnce(&A) -> T) -> T {
+    async fn look<T>(&self, running: Arc<RunningMember<A>>, read: impl FnOnce(&A) -> T) -> T {
         if let Some(value) = running.state.read(read).await {
             return value;
         }
@@ -378,12 +378,12 @@ impl<A: App> RaftNode<A> {
 
 /// What the members must offer for a call's commands.
 #[derive(Clone, Copy, Default)]
-struct Needs {
+struct CommandRequirements {
     version: u32,
     adds_blocks: bool,
 }
 
-impl Needs {
+impl CommandRequirements {
     fn and<A: App>(self, external: Option<&ExternalData<A, A::Command>>, command: &A::Command) -> Self {
         let adds_blocks = self.adds_blocks || external.is_some_and(|data| data.adds_blocks(command));
         Self { version: self.version.max(A::command_version(command)), adds_blocks }
@@ -395,25 +395,25 @@ fn encode_call<A: App>(
     external: Option<&ExternalData<A, A::Command>>,
     first: &A::Command,
     later: impl Iterator<Item = A::Command>,
-) -> Result<(Call, Needs), Error> {
-    let mut call = Call::new();
+) -> Result<(EncodedCall, CommandRequirements), Error> {
+    let mut call = EncodedCall::new();
     call.kind = append_command::<A>(&mut call, external, first)?;
-    let mut needs = Needs::default().and(external, first);
+    let mut needs = CommandRequirements::default().and(external, first);
     for command in later {
         call.splits.push(call.bytes.len());
         let kind = append_command::<A>(&mut call, external, &command)?;
         call.later_kinds.push(kind);
         needs = needs.and(external, &command);
     }
-    Ok((Call { adds_blocks: needs.adds_blocks, ..call }, needs))
+    Ok((EncodedCall { adds_blocks: needs.adds_blocks, ..call }, needs))
 }
 
 /// Returns the kind of `command`. One that is too large is refused before it is copied.
 fn append_command<A: App>(
-    call: &mut Call,
+    call: &mut EncodedCall,
     external: Option<&ExternalData<A, A::Command>>,
     command: &A::Command,
-) -> Result<Kind, Error> {
+) -> Result<CommandKind, Error> {
     // The encoding below explains a failure.
     let size = call.size() + postcard::serialized_size(command).unwrap_or(0);
     if size > COMMAND_BYTES_MAX {
@@ -450,7 +450,7 @@ impl<A: App> fmt::Debug for RaftNode<A> {
     }
 }
 
-impl<A: App> Drop for Handle<A> {
+impl<A: App> Drop for NodeHandle<A> {
     fn drop(&mut self) {
         self.shared.shutdown.notify_one();
     }

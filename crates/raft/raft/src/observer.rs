@@ -113,53 +113,53 @@ impl StoreStatus {
 
 /// The place for a member's observer.
 #[derive(Default)]
-pub(crate) struct Observer {
-    function: OnceLock<Function>,
+pub(crate) struct ObserverSlot {
+    function: OnceLock<ObserverFn>,
     pub(crate) attached: Notify,
     /// Locked while a status is taken and reported, so that an older status never follows a newer one.
-    stop: Mutex<Stop>,
+    stop: Mutex<StopReportState>,
 }
 
-type Function = Box<dyn Fn(Measurement<'_>) + Send + Sync>;
+type ObserverFn = Box<dyn Fn(Measurement<'_>) + Send + Sync>;
 
 #[derive(Default, PartialEq, Eq)]
-enum Stop {
+enum StopReportState {
     #[default]
     NotYet,
     Unreported,
     Reported,
 }
 
-impl Observer {
+impl ObserverSlot {
     /// Returns false if there is an observer already.
-    pub(crate) fn attach(&self, function: Function) -> bool {
+    pub(crate) fn attach(&self, function: ObserverFn) -> bool {
         self.function.set(function).is_ok()
     }
 
     /// Makes the next status the last one.
     pub(crate) fn note_stop(&self) {
         let mut stop = self.stop.lock();
-        if *stop == Stop::NotYet {
-            *stop = Stop::Unreported;
+        if *stop == StopReportState::NotYet {
+            *stop = StopReportState::Unreported;
         }
     }
 
     pub(crate) fn report_status(&self, current: impl FnOnce() -> MemberStatus) {
         let mut stop = self.stop.lock();
-        if self.function.get().is_none() || *stop == Stop::Reported {
+        if self.function.get().is_none() || *stop == StopReportState::Reported {
             return;
         }
         let mut status = current();
-        if *stop == Stop::Unreported {
-            (*stop, status.has_stopped) = (Stop::Reported, true);
+        if *stop == StopReportState::Unreported {
+            (*stop, status.has_stopped) = (StopReportState::Reported, true);
             (status.stats.state, status.stats.leader, status.peers) = (Role::Learner, None, Vec::new());
         }
         self.report(Measurement::Status(&status));
     }
 
     /// Reports the time until the result is dropped.
-    pub(crate) fn time(&self, measurement: fn(Duration) -> Measurement<'static>) -> Timer<'_> {
-        Timer { observer: self, start: self.now(), measurement }
+    pub(crate) fn time(&self, measurement: fn(Duration) -> Measurement<'static>) -> MeasurementTimer<'_> {
+        MeasurementTimer { observer: self, start: self.now(), measurement }
     }
 
     pub(crate) fn request(&self, kind: RequestKind) -> RequestTimer<'_> {
@@ -178,26 +178,26 @@ impl Observer {
     }
 }
 
-impl WriteTimer for Observer {
+impl WriteTimer for ObserverSlot {
     fn time_write<R>(&self, write: impl FnOnce() -> R) -> R {
         let _timer = self.time(Measurement::LogSync);
         write()
     }
 }
 
-impl fmt::Debug for Observer {
+impl fmt::Debug for ObserverSlot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Observer").finish_non_exhaustive()
     }
 }
 
-pub(crate) struct Timer<'a> {
-    observer: &'a Observer,
+pub(crate) struct MeasurementTimer<'a> {
+    observer: &'a ObserverSlot,
     start: Option<Instant>,
     measurement: fn(Duration) -> Measurement<'static>,
 }
 
-impl Drop for Timer<'_> {
+impl Drop for MeasurementTimer<'_> {
     fn drop(&mut self) {
         if let Some(start) = self.start {
             self.observer.report((self.measurement)(start.elapsed()));
@@ -207,7 +207,7 @@ impl Drop for Timer<'_> {
 
 /// Reports a request as cancelled, unless [`end`](Self::end) is called.
 pub(crate) struct RequestTimer<'a> {
-    observer: &'a Observer,
+    observer: &'a ObserverSlot,
     start: Option<Instant>,
     kind: RequestKind,
     outcome: RequestOutcome,

@@ -9,8 +9,8 @@ use crate::app::App;
 use crate::error::{Error, ErrorKind};
 use crate::node::RaftNode;
 use crate::observer::Measurement;
-use crate::running::Running;
-use crate::shared::Shared;
+use crate::running::RunningMember;
+use crate::shared::MemberShared;
 
 impl<A: App> RaftNode<A> {
     /// Calls `observer` with each of this member's measurements from now on. `blockraft-raft-metrics` uses this to feed
@@ -35,7 +35,7 @@ impl<A: App> RaftNode<A> {
 }
 
 /// Runs in the driver's task, so it sees each role that the driver has when it yields.
-pub(crate) async fn report_statuses<A: App>(running: Arc<Running<A>>, shared: Arc<Shared<A>>) {
+pub(crate) async fn report_statuses<A: App>(running: Arc<RunningMember<A>>, shared: Arc<MemberShared<A>>) {
     shared.observer.attached.notified().await;
     let mut roles = running.roles.clone();
     loop {

@@ -16,24 +16,24 @@ use blockraft_types::{Membership, NodeId, Position};
 use tracing::{info, warn};
 
 use crate::app::{App, Database};
-use crate::applied::Applied;
+use crate::applied::AppliedState;
 use crate::error::{Error, ErrorKind, failed, lost};
 use crate::external::attachment::{NewMember, mark_new};
 use crate::external::lookup::{StoreLimits, attach, group_name, store_of};
 use crate::external::store::ExternalStore;
 use crate::machine::load;
-use crate::observer::Observer;
+use crate::observer::ObserverSlot;
 use crate::schema::Schema;
-use crate::state::Replica;
+use crate::state::AppReplica;
 use crate::storage::checked_file::unreadable;
-use crate::storage::files::{FENCED, FROM_BACKUP, Files, RESTORING, SNAPSHOT, UNDONE, WITNESS, if_found};
+use crate::storage::files::{FENCED, FROM_BACKUP, FileStore, RESTORING, SNAPSHOT, UNDONE, WITNESS, if_found};
 use crate::storage::identity::{GROUP, Identity};
 use crate::versions::Version;
 use crate::{backup, recovery, versions};
 
 /// How a member may come to have a group of its own.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Origin {
+pub(crate) struct GroupOrigin {
     /// Whether the member may take part in a bootstrap; `None` if the program doesn't say.
     pub(crate) bootstraps: Option<bool>,
     pub(crate) backup: Option<PathBuf>,
@@ -46,9 +46,9 @@ pub(crate) struct Origin {
 }
 
 /// A storage that may have no group yet. All methods block.
-pub(crate) struct Opened<A> {
+pub(crate) struct OpenedStorage<A> {
     pub(crate) app: A,
-    applied: Option<Applied>,
+    applied: Option<AppliedState>,
     log: Box<dyn LogStore>,
     imported: Option<backup::Imported>,
     schema: Arc<Schema>,
@@ -64,26 +64,26 @@ pub(crate) struct Opened<A> {
     /// The members whose fences were lifted.
     pub(crate) undone: BTreeSet<NodeId>,
     pub(crate) identity: Identity,
-    pub(crate) files: Arc<dyn Files>,
+    pub(crate) files: Arc<dyn FileStore>,
 }
 
 /// A storage from which a driver can start.
-pub(crate) struct Joined<A> {
-    pub(crate) replica: Replica<A>,
+pub(crate) struct JoinedStorage<A> {
+    pub(crate) replica: AppReplica<A>,
     pub(crate) log: LogThread,
     pub(crate) log_state: LogState,
     pub(crate) in_force: Membership,
     pub(crate) marks: HighWaterMarks,
 }
 
-impl<A: App> Opened<A> {
+impl<A: App> OpenedStorage<A> {
     /// An empty storage gets the identity `new`.
     pub(crate) fn new(
         mut app: A,
-        files: Arc<dyn Files>,
+        files: Arc<dyn FileStore>,
         log: Box<dyn LogStore>,
         new: Identity,
-        origin: &Origin,
+        origin: &GroupOrigin,
         schema: Arc<Schema>,
         limits: StoreLimits,
     ) -> Result<Self, Error> {
@@ -163,7 +163,7 @@ impl<A: App> Opened<A> {
     }
 
     /// Applies the options to a storage without a group.
-    fn prepare(&mut self, origin: &Origin) -> Result<(), Error> {
+    fn prepare(&mut self, origin: &GroupOrigin) -> Result<(), Error> {
         let files = self.files.as_ref();
         let invalid = |advice: &str| Err(ErrorKind::Invalid.saying(format_args!("{files} has no group: {advice}")));
         let was_interrupted = self.has(RESTORING)?;
@@ -196,7 +196,7 @@ impl<A: App> Opened<A> {
     }
 
     /// The option or the evidence that speaks against a new group with this member, and what to do about it.
-    fn veto(&self, origin: &Origin, bootstraps_implicitly: bool) -> Result<Option<String>, Error> {
+    fn veto(&self, origin: &GroupOrigin, bootstraps_implicitly: bool) -> Result<Option<String>, Error> {
         let member = NewMember { group: None, takes_over_store: self.takes_over_store, bootstraps_implicitly };
         if let Some(objection) = self.objection_of_store(&member)? {
             return Ok(Some(objection));
@@ -232,7 +232,7 @@ impl<A: App> Opened<A> {
     }
 
     /// Applies the options to a storage with a group.
-    fn resume(&mut self, genesis: Membership, origin: &Origin) -> Result<(), Error> {
+    fn resume(&mut self, genesis: Membership, origin: &GroupOrigin) -> Result<(), Error> {
         let (files, node) = (self.files.as_ref(), self.identity.node);
         if origin.backup.is_some() {
             if !self.has(FROM_BACKUP)? {
@@ -241,7 +241,7 @@ impl<A: App> Opened<A> {
             }
             warn!(node = node.0, option = "bootstrap_from", "start_option_already_applied");
         }
-        let applied = self.applied.clone().unwrap_or_else(|| Applied::new(genesis));
+        let applied = self.applied.clone().unwrap_or_else(|| AppliedState::new(genesis));
         self.fenced_by = fence_file::decode(files.read(FENCED)).map_err(|error| unreadable(files, error))?;
         if let Some(lost) = &origin.lost {
             let log_state = self.log_state()?;
@@ -264,8 +264,8 @@ impl<A: App> Opened<A> {
         mut self,
         genesis: Membership,
         version: Version,
-        observer: Arc<Observer>,
-    ) -> Result<Joined<A>, Error> {
+        observer: Arc<ObserverSlot>,
+    ) -> Result<JoinedStorage<A>, Error> {
         let is_new = self.identity.genesis.is_none();
         if is_new {
             self.check_store_for(&genesis)?;
@@ -297,12 +297,12 @@ impl<A: App> Opened<A> {
         let Position { term, index } = log_state.last.position;
         info!(node = self.identity.node.0, last_term = term.0, last_index = index.0, "opened_log");
         let Self { app, applied, log, files, .. } = self;
-        let applied = applied.unwrap_or_else(|| Applied::new(genesis));
+        let applied = applied.unwrap_or_else(|| AppliedState::new(genesis));
         let in_force = log_state.memberships.last().map_or(&applied.membership, |(_, newest)| newest).clone();
         let log = Box::new(TimedLog::new(log, observer));
         let log = if files.blocks() { LogThread::start(log) } else { LogThread::start_in_loop(log) };
         let log = log.map_err(failed(format!("opening the log in {files}")))?;
-        Ok(Joined { replica: Replica { app, applied }, log, log_state, in_force, marks: marks_of(files.read(WITNESS)) })
+        Ok(JoinedStorage { replica: AppReplica { app, applied }, log, log_state, in_force, marks: marks_of(files.read(WITNESS)) })
     }
 
     fn log_state(&self) -> Result<LogState, Error> {

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_driver::{Dispatch, Outbox};
+use blockraft_driver::{SendOutcome, Outbox};
 use blockraft_peers::GuardedOutbox;
 use blockraft_types::message::ReadRound;
 use blockraft_types::{GroupId, Message, NodeId, Term};
@@ -16,11 +16,11 @@ use parking_lot::Mutex;
 #[derive(Debug)]
 pub(crate) struct SparingOutbox {
     outbox: GuardedOutbox,
-    followers: Mutex<BTreeMap<NodeId, Follower>>,
+    followers: Mutex<BTreeMap<NodeId, FollowerNotices>>,
 }
 
 #[derive(Debug, Default)]
-struct Follower {
+struct FollowerNotices {
     round: Option<(Term, ReadRound)>,
     /// The notices that may still pass: one for each round, and more after a request.
     notices: u32,
@@ -38,13 +38,13 @@ impl SparingOutbox {
 }
 
 impl Outbox for SparingOutbox {
-    fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> Dispatch {
+    fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> SendOutcome {
         if let Message::Heartbeat(heartbeat) = &message {
             let (mut followers, round) = (self.followers.lock(), (heartbeat.term, heartbeat.round));
             let follower = followers.entry(to).or_default();
             follower.notices = match follower.notices {
                 notices if follower.round.replace(round) != Some(round) => notices.max(1),
-                0 => return Dispatch::Dropped,
+                0 => return SendOutcome::Dropped,
                 notices => notices - 1,
             };
         }

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 /// Admits peers by the membership, and weighs their refusals of this member.
 #[derive(Debug)]
-pub(crate) struct Policy {
+pub(crate) struct MembershipPolicy {
     known: Arc<KnownMembers>,
     /// The ids whose last process was wiped or removed. It may belong to another group, whose removals don't count.
     outsiders: Mutex<BTreeMap<NodeId, IdentityRefusal>>,
@@ -25,7 +25,7 @@ pub(crate) struct Policy {
     objectors: watch::Sender<BTreeSet<NodeId>>,
 }
 
-impl Policy {
+impl MembershipPolicy {
     pub(crate) fn new(known: Arc<KnownMembers>) -> Self {
         Self { known, outsiders: Mutex::default(), objectors: watch::Sender::default() }
     }
@@ -43,7 +43,7 @@ impl Policy {
     }
 }
 
-impl IdentityPolicy for Policy {
+impl IdentityPolicy for MembershipPolicy {
     fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
         let (verdict, mut outsiders) = (self.known.admit(peer), self.outsiders.lock());
         match verdict {
@@ -86,13 +86,13 @@ impl IdentityPolicy for Policy {
 /// Later connections are refused at once, since each would displace a connection of the real member.
 #[derive(Debug)]
 pub(crate) struct LatePolicy {
-    policy: Arc<Policy>,
+    policy: Arc<MembershipPolicy>,
     /// By member: the last such process, and its first connection.
     met: Mutex<BTreeMap<NodeId, (Peer, Instant)>>,
 }
 
 impl LatePolicy {
-    pub(crate) fn new(policy: Arc<Policy>) -> Self {
+    pub(crate) fn new(policy: Arc<MembershipPolicy>) -> Self {
         Self { policy, met: Mutex::default() }
     }
 }
@@ -139,7 +139,7 @@ pub(crate) mod tests {
     use blockraft_types::{BootNonce, Incarnation, Membership, NodeId};
     use tokio::time::timeout;
 
-    use super::Policy;
+    use super::MembershipPolicy;
 
     #[tokio::test(start_paused = true)]
     pub(crate) async fn a_wiped_process_does_not_silence_the_real_members_report_of_a_removal() {
@@ -148,7 +148,7 @@ pub(crate) mod tests {
         let mut membership = Membership::default();
         membership.voters.insert(node, real);
         let known = Arc::new(KnownMembers::new(membership));
-        let policy = Policy::new(Arc::clone(&known));
+        let policy = MembershipPolicy::new(Arc::clone(&known));
         let reporter = || timeout(Duration::from_secs(1), known.refused_as(IdentityRefusal::Removed));
 
         policy.admit(Peer { node, incarnation: wiped, boot: BootNonce(1) }).unwrap_err();

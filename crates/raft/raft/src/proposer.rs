@@ -3,9 +3,9 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_driver::forwarding::{Route, answer_of};
-use blockraft_driver::{Committed, ProposeError, RoleStatus};
-use blockraft_peers::Repeat;
+use blockraft_driver::forwarding::{ForwardRoute, answer_of};
+use blockraft_driver::{CommittedProposal, ProposeError, RoleStatus};
+use blockraft_peers::RetrySafety;
 use blockraft_types::Term;
 use blockraft_types::frames::node::{ForwardResult, NotProposed};
 use bytes::Bytes;
@@ -14,20 +14,20 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::admission::BATCHES_MAX;
-use crate::admission::backlog::{Progress, sample_interval};
+use crate::admission::backlog::{BacklogSample, sample_interval};
 use crate::app::App;
 use crate::message::Message;
-use crate::requests::horizon::Horizon;
-use crate::running::{RETRY_PAUSE, Running};
+use crate::requests::horizon::RetentionHorizon;
+use crate::running::{RETRY_PAUSE, RunningMember};
 use crate::tasks::Tasks;
-use crate::writes::{Outgoing, Writes};
+use crate::writes::{OutgoingBatch, WriteQueue};
 
 /// Starts one sender for each batch that may be under way, and the reports of the backlog.
-pub(crate) fn spawn_proposers<A: App>(tasks: &Tasks, running: &Arc<Running<A>>, writes: &Arc<Writes<A::Reply>>) {
+pub(crate) fn spawn_proposers<A: App>(tasks: &Tasks, running: &Arc<RunningMember<A>>, writes: &Arc<WriteQueue<A::Reply>>) {
     let mut roles = running.roles.clone();
     roles.mark_changed();
     let roles = Arc::new(Mutex::new(roles));
-    let horizon = Arc::new(Mutex::new(Horizon::new(running.request_timeout)));
+    let horizon = Arc::new(Mutex::new(RetentionHorizon::new(running.request_timeout)));
     for _ in 0..BATCHES_MAX {
         tasks.spawn(propose_batches(Arc::clone(running), Arc::clone(writes), Arc::clone(&roles), Arc::clone(&horizon)));
     }
@@ -38,10 +38,10 @@ pub(crate) fn spawn_proposers<A: App>(tasks: &Tasks, running: &Arc<Running<A>>, 
 ///
 /// `roles` counts as changed until any sender has caught up in the present role.
 async fn propose_batches<A: App>(
-    running: Arc<Running<A>>,
-    writes: Arc<Writes<A::Reply>>,
+    running: Arc<RunningMember<A>>,
+    writes: Arc<WriteQueue<A::Reply>>,
     roles: Arc<Mutex<watch::Receiver<RoleStatus>>>,
-    horizon: Arc<Mutex<Horizon>>,
+    horizon: Arc<Mutex<RetentionHorizon>>,
 ) {
     let mut has_many_callers = false;
     let mut back_off = BackOff::default();
@@ -63,7 +63,7 @@ async fn propose_batches<A: App>(
         }
         let horizon = (running.health.versions.protocol() >= 2).then(|| horizon.lock().index());
         let outgoing = writes.begin(Instant::now(), horizon);
-        let Some(Outgoing { sequence, body, commands, time_needed, settled }) = outgoing else {
+        let Some(OutgoingBatch { sequence, body, commands, time_needed, settled }) = outgoing else {
             continue;
         };
         has_many_callers = 1 < commands;
@@ -84,12 +84,12 @@ async fn propose_batches<A: App>(
 }
 
 /// Measures this member's backlog, and tells the other members while it is busy. Also advances the horizon.
-async fn report_backlog<A: App>(running: Arc<Running<A>>, writes: Arc<Writes<A::Reply>>, horizon: Arc<Mutex<Horizon>>) {
+async fn report_backlog<A: App>(running: Arc<RunningMember<A>>, writes: Arc<WriteQueue<A::Reply>>, horizon: Arc<Mutex<RetentionHorizon>>) {
     let (own, status) = (running.driver.node(), running.driver.watch_status());
     loop {
         let membership = running.membership();
         let committed = status.borrow().commit_index();
-        let progress = Progress { committed, applied: running.driver.applied_index(), membership: &membership };
+        let progress = BacklogSample { committed, applied: running.driver.applied_index(), membership: &membership };
         horizon.lock().advance(progress.applied);
         if let Some(report) = writes.sample(progress).filter(|_| membership.voters.contains_key(&own)) {
             for (node, _) in membership.members().filter(|(node, _)| *node != own) {
@@ -105,7 +105,7 @@ async fn report_backlog<A: App>(running: Arc<Running<A>>, writes: Arc<Writes<A::
 /// Returns `None` once the batch causes no further work here: it is applied, or it is in doubt and no longer
 /// `is_awaited`, and this member has caught up.
 pub(crate) async fn send_until_refused<A: App>(
-    running: &Running<A>,
+    running: &RunningMember<A>,
     body: &Bytes,
     time_needed: Duration,
     is_awaited: impl Fn() -> bool,
@@ -113,17 +113,17 @@ pub(crate) async fn send_until_refused<A: App>(
     let (mut is_in_doubt, mut resend_after) = (false, FIRST_RESEND_AFTER.max(time_needed));
     let mut back_off = BackOff::default();
     loop {
-        let result = match Route::of(running.driver.node(), running.role()) {
-            Route::Here { term } => result_of(running.driver.propose_in(term, body.clone()).await),
-            Route::To { leader, term } => {
-                let forward = running.requests.forward(leader, term, body.clone(), Repeat::Safe, ());
+        let result = match ForwardRoute::of(running.driver.node(), running.role()) {
+            ForwardRoute::Here { term } => result_of(running.driver.propose_in(term, body.clone()).await),
+            ForwardRoute::To { leader, term } => {
+                let forward = running.requests.forward(leader, term, body.clone(), RetrySafety::Safe, ());
                 let answer = running.requests.response_within(leader, resend_after, forward).await;
                 if answer.is_none() {
                     resend_after = resend_after.saturating_mul(2);
                 }
                 answer.and_then(Result::ok).unwrap_or(ForwardResult::Unknown)
             }
-            Route::Nowhere => ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: None },
+            ForwardRoute::Nowhere => ForwardResult::NotProposed { reason: NotProposed::NotLeader, leader: None },
         };
         let refusal = match result {
             ForwardResult::Committed { position, .. } => {
@@ -146,11 +146,11 @@ pub(crate) async fn send_until_refused<A: App>(
 }
 
 /// Proposes another member's batch. That member computes the replies, so the answer doesn't wait for this one's `apply`.
-pub(crate) async fn propose_forwarded<A: App>(running: &Running<A>, term: Term, body: Bytes) -> ForwardResult {
+pub(crate) async fn propose_forwarded<A: App>(running: &RunningMember<A>, term: Term, body: Bytes) -> ForwardResult {
     result_of(running.driver.commit_in(term, body).await)
 }
 
-fn result_of(proposed: Result<Committed<()>, ProposeError>) -> ForwardResult {
+fn result_of(proposed: Result<CommittedProposal<()>, ProposeError>) -> ForwardResult {
     match proposed {
         Ok(committed) => ForwardResult::Committed { position: committed.position, outcomes: Bytes::new() },
         Err(error) => answer_of(error),
@@ -162,7 +162,7 @@ fn result_of(proposed: Result<Committed<()>, ProposeError>) -> ForwardResult {
 struct BackOff(Duration);
 
 impl BackOff {
-    async fn wait<A: App>(&mut self, running: &Running<A>, refusal: Option<NotProposed>) {
+    async fn wait<A: App>(&mut self, running: &RunningMember<A>, refusal: Option<NotProposed>) {
         let longest = if refusal == Some(NotProposed::Overloaded) { BACK_OFF_MAX } else { RETRY_PAUSE };
         // A command that waits must get several attempts.
         self.0 = (2 * self.0).min(longest).min(running.request_timeout / 4).max(RETRY_PAUSE);

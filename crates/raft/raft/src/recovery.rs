@@ -13,31 +13,31 @@
 use core::fmt;
 use std::collections::BTreeSet;
 
-use blockraft_driver::forced_recovery::{self, Plan, Remnant};
-use blockraft_driver::{Remains, restore};
+use blockraft_driver::forced_recovery::{self, RecoveryPlan, SurvivorState};
+use blockraft_driver::{PersistedState, restore};
 use blockraft_log::{LogState, LogStore};
 use blockraft_types::NodeId;
 use tracing::warn;
 
-use crate::applied::Applied;
+use crate::applied::AppliedState;
 use crate::error::{Error, ErrorKind, failed, unrestorable};
-use crate::storage::files::Files;
+use crate::storage::files::FileStore;
 use crate::storage::identity::{GROUP, Identity};
 
 /// Removes the `lost` members with one atomic write to the log, unless they are removed already.
 pub(crate) fn force(
     lost: &BTreeSet<NodeId>,
     identity: &Identity,
-    applied: &Applied,
+    applied: &AppliedState,
     (store, log): (&mut dyn LogStore, LogState),
-    files: &dyn Files,
+    files: &dyn FileStore,
 ) -> Result<(), Error> {
     let (node, membership, membership_index) = (identity.node, applied.membership.clone(), applied.membership_index);
     if lost.is_empty() || lost.contains(&node) {
         return Err(refused(format_args!("name the lost members, and not the survivor, member {node}")));
     }
     let own = (node, identity.incarnation);
-    let remnant = Remnant::new(own, &log, applied.position.index, (membership_index, membership.clone()));
+    let remnant = SurvivorState::new(own, &log, applied.position.index, (membership_index, membership.clone()));
     // Ids are never reused, so this stays true however the group changes after its recovery.
     if lost.iter().all(|other| remnant.membership().is_removed(*other)) {
         warn!(node = node.0, option = "force_recovery", "start_option_already_applied");
@@ -50,9 +50,9 @@ pub(crate) fn force(
             "only one member can remain; if no quorum is left, stop member {other} and name it too"
         )));
     }
-    let Plan::Append(succession) = remnant.plan(lost).map_err(refused)? else { return Ok(()) };
+    let RecoveryPlan::Append(succession) = remnant.plan(lost).map_err(refused)? else { return Ok(()) };
     let (reader, applied) = (store.reader(), applied.anchor());
-    restore(Remains { node, group: GROUP, log, applied, membership, membership_index, reader: &*reader })
+    restore(PersistedState { node, group: GROUP, log, applied, membership, membership_index, reader: &*reader })
         .map_err(|failure| unrestorable(files, &failure))?;
     forced_recovery::append(store, GROUP, *succession).map_err(failed(format!("writing the log in {files}")))?;
     warn!(node = node.0, ?lost, last_index = remnant.last.index.0, "group_recovered_by_force");

@@ -1,4 +1,4 @@
-//! Sends this member's [`Status`] to its peers twice a second, and derives their health from theirs.
+//! Sends this member's [`StatusMessage`] to its peers twice a second, and derives their health from theirs.
 
 use core::convert::Infallible;
 use core::time::Duration;
@@ -10,16 +10,16 @@ use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, timeout};
 use tracing::warn;
 
-use crate::announcement::Announcement;
+use crate::announcement::VersionAnnouncement;
 use crate::app::App;
 use crate::error::Error;
-use crate::external::peers::{Boxed, Group};
-use crate::health::{Contact, PeerHealth, Report};
-use crate::message::{Failure, Message, Status};
-use crate::running::Running;
+use crate::external::peers::{BoxFuture, ErasedMember};
+use crate::health::{PeerContact, PeerHealth, PeerReport};
+use crate::message::{TransferFailure, Message, StatusMessage};
+use crate::running::RunningMember;
 use crate::versions::Version;
 
-impl<A: App> Group for Running<A> {
+impl<A: App> ErasedMember for RunningMember<A> {
     fn transport(&self) -> &dyn Transport {
         self.transport.as_ref()
     }
@@ -40,7 +40,7 @@ impl<A: App> Group for Running<A> {
         Self::has_recognised_peer(self)
     }
 
-    fn caught_up(&self) -> Boxed<'_, ()> {
+    fn caught_up(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.catch_up())
     }
 
@@ -57,7 +57,7 @@ impl<A: App> Group for Running<A> {
     }
 }
 
-impl<A: App> Running<A> {
+impl<A: App> RunningMember<A> {
     /// Exchanges statuses and maintains the group version. Returns if this program is too old for the group.
     pub(crate) async fn monitor(&self) -> Error {
         tokio::select! {
@@ -106,7 +106,7 @@ impl<A: App> Running<A> {
     }
 
     /// The recent failures of snapshot transfers to `receiver`, each with the member at which it happened.
-    pub(crate) fn transfer_failures(&self, receiver: NodeId) -> Vec<(NodeId, Failure)> {
+    pub(crate) fn transfer_failures(&self, receiver: NodeId) -> Vec<(NodeId, TransferFailure)> {
         let table = self.health.table.lock();
         let mut found: Vec<_> = table.failures.values().map(|(_, failure)| (self.driver.node(), failure)).collect();
         for (id, contact) in &table.contacts {
@@ -123,15 +123,15 @@ impl<A: App> Running<A> {
         found.into_iter().map(|(at, failure)| (at, failure.clone())).collect()
     }
 
-    pub(crate) fn take_status(&self, process: Peer, status: Status, announced: Option<&Announcement>) {
+    pub(crate) fn take_status(&self, process: Peer, status: StatusMessage, announced: Option<&VersionAnnouncement>) {
         let stated = Version { app: status.group_version, ..Version::FIRST };
         self.health.versions.hear(announced.map_or(stated, |announced| announced.group));
-        let protocol = Announcement::protocol_of(announced);
+        let protocol = VersionAnnouncement::protocol_of(announced);
         if self.health.versions.has_passed(protocol) && announced.is_none() {
             self.stop_downgraded(process.node);
         }
-        let report = Some(Report { process, status, protocol, committed: self.committed() });
-        let contact = Contact { heard: Some(Instant::now()), report };
+        let report = Some(PeerReport { process, status, protocol, committed: self.committed() });
+        let contact = PeerContact { heard: Some(Instant::now()), report };
         let earlier = self.health.table.lock().contacts.insert(process.node, contact);
         // A process drops the statuses that arrive while it starts.
         if earlier.and_then(|contact| contact.report).is_none_or(|report| report.process != process) {
@@ -144,7 +144,7 @@ impl<A: App> Running<A> {
     /// A later process of that member reads the announcement instead.
     fn stop_downgraded(&self, member: NodeId) {
         warn!(peer = member.0, "stopped_downgraded_member");
-        let status = Status { group_version: u32::MAX, ..self.own_status() };
+        let status = StatusMessage { group_version: u32::MAX, ..self.own_status() };
         Message::Status(status).send_with(&self.announcement(), member, self.transport.as_ref());
     }
 
@@ -169,7 +169,7 @@ impl<A: App> Running<A> {
     }
 
     /// Also brings the table in line with the membership.
-    fn own_status(&self) -> Status {
+    fn own_status(&self) -> StatusMessage {
         let (membership, applied) = (self.membership(), self.driver.applied_index());
         let (versions, mut table) = (&self.health.versions, self.health.table.lock());
         table.contacts =
@@ -180,7 +180,7 @@ impl<A: App> Running<A> {
         table.block_answers.retain(|id, _| membership.incarnation(*id).is_some());
         table.failures.retain(|_, (at, _)| at.elapsed() < FAILURE_AGE_MAX);
         let failures = table.failures.values().map(|(_, failure)| failure.clone()).collect();
-        Status { applied, app_version: versions.own.app, group_version: versions.group(), failures }
+        StatusMessage { applied, app_version: versions.own.app, group_version: versions.group(), failures }
     }
 }
 

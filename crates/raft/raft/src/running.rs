@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use blockraft_driver::{DriverHandle, RoleStatus};
 use blockraft_log::Anchor;
-use blockraft_peers::{MembersError, ReadIndexAsker, Requests, VoterGoal};
+use blockraft_peers::{MembersError, ReadIndexRequester, PeerRequests, VoterGoal};
 use blockraft_transport::{Peer, PeerAddress, Transport};
 use blockraft_types::{BootNonce, ChangeRefusal, Incarnation, LogIndex, Membership, MembershipChange, NodeId};
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
@@ -18,22 +18,22 @@ use crate::error::{Error, ErrorKind, cause_in_parentheses, unavailable};
 use crate::external::store::ExternalStore;
 use crate::flusher::Flusher;
 use crate::health::Health;
-use crate::machine::{Machine, MachineHandle};
-use crate::message::Failure;
+use crate::machine::{AppMachine, MachineHandle};
+use crate::message::TransferFailure;
 use crate::outbox::SparingOutbox;
-use crate::state::State;
-use crate::transfer::gate::{Gate, Transfers};
+use crate::state::AppState;
+use crate::transfer::gate::{TransferGate, TransferState};
 use crate::versions::Version;
 
-pub(crate) struct Running<A: App> {
-    pub(crate) driver: DriverHandle<Machine<A>, Gate>,
+pub(crate) struct RunningMember<A: App> {
+    pub(crate) driver: DriverHandle<AppMachine<A>, TransferGate>,
     pub(crate) roles: watch::Receiver<RoleStatus>,
-    pub(crate) requests: Requests<Machine<A>, Gate>,
+    pub(crate) requests: PeerRequests<AppMachine<A>, TransferGate>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) outbox: Arc<SparingOutbox>,
-    pub(crate) state: Arc<State<A>>,
-    pub(crate) transfers: Arc<Transfers>,
-    pub(crate) read_indexes: mpsc::Sender<ReadIndexAsker>,
+    pub(crate) state: Arc<AppState<A>>,
+    pub(crate) transfers: Arc<TransferState>,
+    pub(crate) read_indexes: mpsc::Sender<ReadIndexRequester>,
     /// The senders of inquiries, which have no group yet, with versions that they have at least.
     pub(crate) newcomers: broadcast::Sender<(Peer, Version)>,
     pub(crate) machine: MachineHandle<A>,
@@ -46,7 +46,7 @@ pub(crate) struct Running<A: App> {
     pub(crate) accepts_lists: bool,
 }
 
-impl<A: App> Running<A> {
+impl<A: App> RunningMember<A> {
     pub(crate) fn role(&self) -> RoleStatus {
         *self.roles.borrow()
     }
@@ -127,11 +127,11 @@ impl<A: App> Running<A> {
         self.change(&learner).await.map_err(change_error)
     }
 
-    pub(crate) fn transfer_failures_of(&self, nodes: &BTreeSet<NodeId>) -> Vec<(NodeId, Failure)> {
+    pub(crate) fn transfer_failures_of(&self, nodes: &BTreeSet<NodeId>) -> Vec<(NodeId, TransferFailure)> {
         nodes.iter().flat_map(|node| self.transfer_failures(*node)).collect()
     }
 
-    pub(crate) async fn next_transfer_failure(&self, nodes: &BTreeSet<NodeId>, earlier: &[(NodeId, Failure)]) -> Error {
+    pub(crate) async fn next_transfer_failure(&self, nodes: &BTreeSet<NodeId>, earlier: &[(NodeId, TransferFailure)]) -> Error {
         loop {
             if let Some((at, failure)) = self.transfer_failures_of(nodes).iter().find(|found| !earlier.contains(found))
             {

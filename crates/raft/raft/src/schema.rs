@@ -30,22 +30,22 @@ use tracing::warn;
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
-use crate::schema::members::{MEMBER_TYPES, MemberTypes, Record};
-use crate::schema::notes::Received;
+use crate::schema::members::{MEMBER_TYPES, MemberTypes, MemberTypesRecord};
+use crate::schema::notes::ReceivedTypes;
 use crate::schema::shape::Shape;
-use crate::schema::types::{Change, StoredType, Types, unless_accepted};
+use crate::schema::types::{TypeChange, StoredType, ProgramTypes, unless_accepted};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
-use crate::storage::files::{Files, if_found};
+use crate::storage::files::{FileStore, if_found};
 
 /// The types of one member.
 pub(crate) struct Schema {
     /// Includes the removed variants of earlier programs.
-    types: Mutex<Types>,
+    types: Mutex<ProgramTypes>,
     pub(crate) members: MemberTypes,
     accepted: Vec<String>,
     check: TypeCheck,
-    received: Mutex<Received>,
+    received: Mutex<ReceivedTypes>,
     /// The peers whose types a member without a group has compared with its own.
     compared: Mutex<BTreeSet<NodeId>>,
     /// The kinds of data that were logged as unchecked.
@@ -63,8 +63,8 @@ impl Schema {
     /// `accepted` has the ids of the changes that the user allows.
     pub(crate) fn new<A: App>(app: &A, check: TypeCheck, accepted: Vec<String>) -> Self {
         let types = match check {
-            TypeCheck::On => Types { command: StoredType::of::<A::Command>(), reply: app.stored_reply() },
-            TypeCheck::Off => Types { command: StoredType::untraced::<A::Command>(), reply: None },
+            TypeCheck::On => ProgramTypes { command: StoredType::of::<A::Command>(), reply: app.stored_reply() },
+            TypeCheck::Off => ProgramTypes { command: StoredType::untraced::<A::Command>(), reply: None },
         };
         Self {
             types: Mutex::new(types),
@@ -77,13 +77,13 @@ impl Schema {
         }
     }
 
-    pub(crate) fn types(&self) -> Types {
+    pub(crate) fn types(&self) -> ProgramTypes {
         self.types.lock().clone()
     }
 
     /// Compares the program with the one that last ran on this storage.
-    pub(crate) fn check_stored(&self, files: &dyn Files) -> Result<(), Error> {
-        let old = load::<Types>(files, TYPES);
+    pub(crate) fn check_stored(&self, files: &dyn FileStore) -> Result<(), Error> {
+        let old = load::<ProgramTypes>(files, TYPES);
         self.members.resume(load(files, MEMBER_TYPES), old.as_ref().map(|old| old.command.shape.clone()));
         let Some(old) = old else {
             self.log_unchecked("commands", files);
@@ -93,14 +93,14 @@ impl Schema {
     }
 
     /// Compares the program with that of a member of the group to join.
-    pub(crate) fn check_peer(&self, types: &Types, peer: NodeId) -> Result<(), Error> {
+    pub(crate) fn check_peer(&self, types: &ProgramTypes, peer: NodeId) -> Result<(), Error> {
         self.compared.lock().insert(peer);
         self.members.note(peer, types.command.shape.clone());
         self.check(types, &format!("member {peer}"))
     }
 
     /// Takes the types of a member of this member's group.
-    pub(crate) fn take_member_types(&self, process: Peer, types: Types) {
+    pub(crate) fn take_member_types(&self, process: Peer, types: ProgramTypes) {
         self.members.hear(process, types.command.shape);
     }
 
@@ -121,7 +121,7 @@ impl Schema {
     }
 
     /// Compares the program with the one that wrote the data in `source`.
-    fn check(&self, old: &Types, source: &str) -> Result<(), Error> {
+    fn check(&self, old: &ProgramTypes, source: &str) -> Result<(), Error> {
         if self.check == TypeCheck::Off {
             return Ok(());
         }
@@ -134,18 +134,18 @@ impl Schema {
     }
 
     /// As [`check`](Self::check), for a backup, which contains no commands.
-    pub(crate) fn check_reply(&self, old: &Types, source: &str) -> Result<(), Error> {
+    pub(crate) fn check_reply(&self, old: &ProgramTypes, source: &str) -> Result<(), Error> {
         let mut types = self.types.lock();
         let Some((new, old)) = types.reply.as_mut().zip(old.reply.as_ref()) else { return Ok(()) };
         self.unless_accepted(new.succeed(old, "reply")).map_err(|change| refused(source, &change))
     }
 
-    fn unless_accepted(&self, outcome: Result<(), Change>) -> Result<(), Change> {
+    fn unless_accepted(&self, outcome: Result<(), TypeChange>) -> Result<(), TypeChange> {
         unless_accepted(&self.accepted, outcome)
     }
 
     /// Records the types, once all checks have passed. A full disk must not prevent the start.
-    pub(crate) fn record(&self, files: &dyn Files) {
+    pub(crate) fn record(&self, files: &dyn FileStore) {
         let types = self.types();
         self.members.start(types.command.shape.clone());
         let members = self.members.record();
@@ -157,22 +157,22 @@ impl Schema {
     }
 }
 
-pub(crate) fn store_members(files: &dyn Files, record: Option<&Record>) -> io::Result<()> {
+pub(crate) fn store_members(files: &dyn FileStore, record: Option<&MemberTypesRecord>) -> io::Result<()> {
     record.map_or_else(|| files.remove(MEMBER_TYPES), |record| store(files, MEMBER_TYPES, record)).inspect_err(not_kept)
 }
 
-fn refused(source: &str, change: &Change) -> Error {
+fn refused(source: &str, change: &TypeChange) -> Error {
     ErrorKind::Unsupported.saying(format_args!("this program doesn't match the data of {source}: {change}"))
 }
 
 /// Reads a record. The data itself may be intact, so a damaged record only costs its check.
-fn load<T: DeserializeOwned>(files: &dyn Files, name: &str) -> Option<T> {
+fn load<T: DeserializeOwned>(files: &dyn FileStore, name: &str) -> Option<T> {
     let read = checked_file::verify(files, name).and_then(|()| Ok(checked_file::open(files, name)?.0));
     if_found(read).inspect_err(not_kept).ok().flatten()
 }
 
 /// The format byte of the file is the version of the record.
-fn store(files: &dyn Files, name: &str, record: &(impl Serialize + DeserializeOwned)) -> io::Result<()> {
+fn store(files: &dyn FileStore, name: &str, record: &(impl Serialize + DeserializeOwned)) -> io::Result<()> {
     checked_file::write(files, name, record, Snapshot::of_bytes(|_| Ok(()))).map(drop)
 }
 

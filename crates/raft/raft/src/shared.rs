@@ -12,36 +12,36 @@ use crate::app::App;
 use crate::error::{Error, ErrorKind, superseded};
 use crate::external::data::ExternalData;
 use crate::leadership::Leadership;
-use crate::observer::{Measurement, MemberStatus, Observer, StoreStatus};
-use crate::running::Running;
+use crate::observer::{Measurement, MemberStatus, ObserverSlot, StoreStatus};
+use crate::running::RunningMember;
 use crate::schema::Schema;
-use crate::writes::Writes;
+use crate::writes::WriteQueue;
 
-pub(crate) struct Shared<A: App> {
-    pub(crate) phase: watch::Sender<Phase<A>>,
-    pub(crate) writes: Arc<Writes<A::Reply>>,
+pub(crate) struct MemberShared<A: App> {
+    pub(crate) phase: watch::Sender<MemberPhase<A>>,
+    pub(crate) writes: Arc<WriteQueue<A::Reply>>,
     pub(crate) leadership: watch::Sender<Leadership>,
-    pub(crate) observer: Arc<Observer>,
+    pub(crate) observer: Arc<ObserverSlot>,
     pub(crate) schema: Arc<Schema>,
     pub(crate) external: Option<ExternalData<A, A::Command>>,
     pub(crate) shutdown: Notify,
     pub(crate) request_timeout: Duration,
 }
 
-pub(crate) enum Phase<A: App> {
+pub(crate) enum MemberPhase<A: App> {
     Starting,
-    Running(Arc<Running<A>>),
+    Running(Arc<RunningMember<A>>),
     Stopped(Error, RaftStats),
 }
 
-impl<A: App> Shared<A> {
+impl<A: App> MemberShared<A> {
     pub(crate) fn new(
         own: Peer,
         request_timeout: Duration,
         schema: Arc<Schema>,
         external: Option<ExternalData<A, A::Command>>,
     ) -> Self {
-        let (phase, writes) = (watch::Sender::new(Phase::Starting), Arc::new(Writes::new(own, request_timeout)));
+        let (phase, writes) = (watch::Sender::new(MemberPhase::Starting), Arc::new(WriteQueue::new(own, request_timeout)));
         let observer = Arc::default();
         Self {
             phase,
@@ -60,7 +60,7 @@ impl<A: App> Shared<A> {
     }
 
     pub(crate) fn superseded_by(&self) -> Option<NodeId> {
-        let Phase::Running(running) = &*self.phase.borrow() else { return None };
+        let MemberPhase::Running(running) = &*self.phase.borrow() else { return None };
         running.requests.removal_fence().superseded_by()
     }
 
@@ -69,7 +69,7 @@ impl<A: App> Shared<A> {
         if let (Some(by), ErrorKind::Unavailable | ErrorKind::Unknown) = (self.superseded_by(), error.kind()) {
             return superseded(error.kind(), by);
         }
-        let Phase::Running(running) = &*self.phase.borrow() else { return error };
+        let MemberPhase::Running(running) = &*self.phase.borrow() else { return error };
         let outcome = match error.kind() {
             ErrorKind::Unavailable => "try another member",
             ErrorKind::Unknown => "the command may have taken effect or may still do so",
@@ -93,9 +93,9 @@ impl<A: App> Shared<A> {
 
     pub(crate) fn stats(&self) -> RaftStats {
         match &*self.phase.borrow() {
-            Phase::Starting => RaftStats::new(self.writes.own.node),
-            Phase::Running(running) => RaftStats::of(&running.driver),
-            Phase::Stopped(_, stats) => *stats,
+            MemberPhase::Starting => RaftStats::new(self.writes.own.node),
+            MemberPhase::Running(running) => RaftStats::of(&running.driver),
+            MemberPhase::Stopped(_, stats) => *stats,
         }
     }
 
@@ -122,7 +122,7 @@ impl<A: App> Shared<A> {
             has_stopped: false,
         };
         let running =
-            if let Phase::Running(running) = &*self.phase.borrow() { Some(Arc::clone(running)) } else { None };
+            if let MemberPhase::Running(running) = &*self.phase.borrow() { Some(Arc::clone(running)) } else { None };
         if let Some(running) = running {
             let driver = running.driver.status();
             status.store = running.store.as_ref().map(|store| StoreStatus::of(&store.report()));
@@ -135,20 +135,20 @@ impl<A: App> Shared<A> {
     }
 
     /// Waits for the end of the start.
-    pub(crate) async fn running(&self) -> Result<Arc<Running<A>>, Error> {
+    pub(crate) async fn running(&self) -> Result<Arc<RunningMember<A>>, Error> {
         self.wait_for(|phase| match phase {
-            Phase::Starting => None,
-            Phase::Running(running) => Some(Ok(Arc::clone(running))),
-            Phase::Stopped(error, _) => Some(Err(error.clone())),
+            MemberPhase::Starting => None,
+            MemberPhase::Running(running) => Some(Ok(Arc::clone(running))),
+            MemberPhase::Stopped(error, _) => Some(Err(error.clone())),
         })
         .await
     }
 
     pub(crate) async fn stopped(&self) -> Error {
-        self.wait_for(|phase| if let Phase::Stopped(error, _) = phase { Some(error.clone()) } else { None }).await
+        self.wait_for(|phase| if let MemberPhase::Stopped(error, _) = phase { Some(error.clone()) } else { None }).await
     }
 
-    async fn wait_for<T>(&self, found: impl Fn(&Phase<A>) -> Option<T>) -> T {
+    async fn wait_for<T>(&self, found: impl Fn(&MemberPhase<A>) -> Option<T>) -> T {
         let mut phases = self.phase.subscribe();
         loop {
             if let Some(found) = found(&phases.borrow_and_update()) {
@@ -161,7 +161,7 @@ impl<A: App> Shared<A> {
 
 /// Publishes the reason of the stop when dropped, and so also after a panic or the end of the runtime.
 pub(crate) struct StopNotice<A: App> {
-    pub(crate) shared: Arc<Shared<A>>,
+    pub(crate) shared: Arc<MemberShared<A>>,
     pub(crate) reason: Error,
 }
 
@@ -173,6 +173,6 @@ impl<A: App> Drop for StopNotice<A> {
         self.shared.report_stop();
         self.shared.observer.report(Measurement::Stop(self.reason.kind()));
         self.shared.writes.close(&self.reason);
-        self.shared.phase.send_replace(Phase::Stopped(self.reason.clone(), stats));
+        self.shared.phase.send_replace(MemberPhase::Stopped(self.reason.clone(), stats));
     }
 }

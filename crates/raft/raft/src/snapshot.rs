@@ -12,12 +12,12 @@ use crate::schema::variants::have_same_variants;
 
 /// A frozen state, which is written while later commands are applied.
 pub struct Snapshot {
-    write: Box<Writing>,
+    write: Box<WriteFn>,
     /// Whether a block list on disk keeps all of this state.
     pub(crate) is_of_block_list: bool,
 }
 
-type Writing = dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send;
+type WriteFn = dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send;
 
 impl Snapshot {
     /// A snapshot of items, such as the pairs of a cloned map, for [`SnapshotReader::items`].

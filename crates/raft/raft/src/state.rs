@@ -13,13 +13,13 @@ use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 use crate::app::App;
-use crate::applied::Applied;
+use crate::applied::AppliedState;
 use crate::external::store::ExternalStore;
 use crate::snapshot::Snapshot;
 
-pub(crate) struct State<A> {
+pub(crate) struct AppState<A> {
     /// `None` before the start, after the end, and after a change that failed halfway.
-    replica: RwLock<Option<Box<Replica<A>>>>,
+    replica: RwLock<Option<Box<AppReplica<A>>>>,
     /// With an apply thread, readers await `changed`, so that no thread of the runtime blocks during a long change.
     has_apply_thread: bool,
     changed: Notify,
@@ -33,12 +33,12 @@ pub(crate) struct State<A> {
     pub(crate) store: Option<Arc<dyn ExternalStore>>,
 }
 
-pub(crate) struct Replica<A> {
+pub(crate) struct AppReplica<A> {
     pub(crate) app: A,
-    pub(crate) applied: Applied,
+    pub(crate) applied: AppliedState,
 }
 
-impl<A: App> State<A> {
+impl<A: App> AppState<A> {
     pub(crate) fn new(has_apply_thread: bool, store: Option<Arc<dyn ExternalStore>>) -> Self {
         Self {
             replica: RwLock::default(),
@@ -52,7 +52,7 @@ impl<A: App> State<A> {
         }
     }
 
-    pub(crate) fn set(&self, replica: Option<Replica<A>>) {
+    pub(crate) fn set(&self, replica: Option<AppReplica<A>>) {
         let old = core::mem::replace(&mut *self.replica.write(), replica.map(Box::new));
         drop(old);
     }
@@ -106,7 +106,7 @@ impl<A: App> State<A> {
     }
 
     /// Changes the state. After an error or a panic, nobody sees the state again.
-    pub(crate) fn change<T>(&self, change: impl FnOnce(&mut Replica<A>) -> io::Result<T>) -> io::Result<T> {
+    pub(crate) fn change<T>(&self, change: impl FnOnce(&mut AppReplica<A>) -> io::Result<T>) -> io::Result<T> {
         if self.has_apply_thread {
             self.mark_busy();
         }
@@ -145,12 +145,12 @@ impl<A: App> State<A> {
     }
 
     /// Both parts of the state at the same entry. Blocks during a change. A panic in the snapshot becomes an error.
-    pub(crate) fn freeze(&self) -> io::Result<(Applied, Snapshot)> {
+    pub(crate) fn freeze(&self) -> io::Result<(AppliedState, Snapshot)> {
         self.freeze_as(A::snapshot)
     }
 
     /// As [`freeze`](Self::freeze), for another view of the state.
-    pub(crate) fn freeze_as(&self, take: impl FnOnce(&A) -> Snapshot) -> io::Result<(Applied, Snapshot)> {
+    pub(crate) fn freeze_as(&self, take: impl FnOnce(&A) -> Snapshot) -> io::Result<(AppliedState, Snapshot)> {
         self.freeze_with(|app| Some(take(app)))?.ok_or_else(gone)
     }
 
@@ -158,9 +158,9 @@ impl<A: App> State<A> {
     pub(crate) fn freeze_with(
         &self,
         take: impl FnOnce(&A) -> Option<Snapshot>,
-    ) -> io::Result<Option<(Applied, Snapshot)>> {
+    ) -> io::Result<Option<(AppliedState, Snapshot)>> {
         let place = self.replica.read();
-        let Replica { app, applied } = place.as_deref().ok_or_else(gone)?;
+        let AppReplica { app, applied } = place.as_deref().ok_or_else(gone)?;
         let snapshot = catching(|| Ok(take(app)))?;
         Ok(snapshot.map(|snapshot| (applied.clone(), Snapshot::of_bytes(|out| catching(|| snapshot.write_to(out))))))
     }

@@ -15,10 +15,10 @@ use parking_lot::Mutex;
 
 /// Starts futures within a call of [`run`](Self::run).
 #[derive(Clone)]
-pub struct Tasks(Weak<Mutex<Schedule>>);
+pub struct Tasks(Weak<Mutex<RunQueue>>);
 
 #[derive(Default)]
-struct Schedule {
+struct RunQueue {
     woken: Vec<u64>,
     spawned: Vec<(u64, Task)>,
     newest: u64,
@@ -31,9 +31,9 @@ type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 impl Tasks {
     /// Runs `main` and all that it spawns. The end of `main` drops the other futures.
     pub async fn run<F: Future>(main: impl FnOnce(Self) -> F) -> F::Output {
-        let schedule = Arc::new(Mutex::new(Schedule { woken: vec![MAIN], ..Schedule::default() }));
+        let schedule = Arc::new(Mutex::new(RunQueue { woken: vec![MAIN], ..RunQueue::default() }));
         let tasks = Self(Arc::downgrade(&schedule));
-        let waker_of = |id| Waker::from(Arc::new(Alarm { tasks: tasks.clone(), id }));
+        let waker_of = |id| Waker::from(Arc::new(TaskWaker { tasks: tasks.clone(), id }));
         let (mut main, main_waker) = (pin!(main(tasks.clone())), waker_of(MAIN));
         let (mut running, mut due) = (BTreeMap::new(), Vec::new());
         poll_fn(|context| {
@@ -75,7 +75,7 @@ impl Tasks {
         });
     }
 
-    fn wake(&self, id: impl FnOnce(&mut Schedule) -> u64) {
+    fn wake(&self, id: impl FnOnce(&mut RunQueue) -> u64) {
         let Some(schedule) = self.0.upgrade() else { return };
         let mut schedule = schedule.lock();
         let id = id(&mut schedule);
@@ -95,12 +95,12 @@ impl fmt::Debug for Tasks {
 }
 
 /// The waker of one future.
-struct Alarm {
+struct TaskWaker {
     tasks: Tasks,
     id: u64,
 }
 
-impl Wake for Alarm {
+impl Wake for TaskWaker {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }

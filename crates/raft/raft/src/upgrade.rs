@@ -9,12 +9,12 @@ use blockraft_types::NodeId;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
-use crate::announcement::Announcement;
+use crate::announcement::VersionAnnouncement;
 use crate::app::App;
 use crate::error::{Error, ErrorKind, unavailable};
 use crate::health::PeerHealth;
 use crate::node::RaftNode;
-use crate::running::{RETRY_PAUSE, Running};
+use crate::running::{RETRY_PAUSE, RunningMember};
 use crate::versions::Version;
 
 impl<A: App> RaftNode<A> {
@@ -30,7 +30,7 @@ impl<A: App> RaftNode<A> {
     }
 }
 
-impl<A: App> Running<A> {
+impl<A: App> RunningMember<A> {
     /// Succeeds once the group has reached `version`. Waits only while the outcome is unclear.
     pub(crate) async fn require_version(&self, version: u32) -> Result<(), Error> {
         let (versions, mut began) = (&self.health.versions, None);
@@ -110,8 +110,8 @@ impl<A: App> Running<A> {
         Ok(())
     }
 
-    pub(crate) fn announcement(&self) -> Announcement {
-        Announcement::new(self.health.versions.own, self.health.versions.in_effect())
+    pub(crate) fn announcement(&self) -> VersionAnnouncement {
+        VersionAnnouncement::new(self.health.versions.own, self.health.versions.in_effect())
     }
 }
 

@@ -15,18 +15,18 @@ use tracing::warn;
 use crate::error::{Error, ErrorKind};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
-use crate::storage::files::{Files, if_found, with_files};
+use crate::storage::files::{FileStore, if_found, with_files};
 use crate::storage::identity::Identity;
 
 pub(crate) struct Versions {
     pub(crate) own: Version,
     /// Notified when a status may have changed the group's versions.
     pub(crate) reported: Notify,
-    group: Rising,
+    group: AtomicVersion,
     /// The highest versions of the group that any member has found.
-    heard: Rising,
+    heard: AtomicVersion,
     /// Weak, because a stop waits until the directory is free, while callers may still hold this value.
-    files: Weak<dyn Files>,
+    files: Weak<dyn FileStore>,
 }
 
 /// The versions of a program or of a group. Each rises by itself.
@@ -67,14 +67,14 @@ impl Version {
 }
 
 impl Versions {
-    pub(crate) async fn open(own: Version, files: &Arc<dyn Files>) -> Result<Self, Error> {
+    pub(crate) async fn open(own: Version, files: &Arc<dyn FileStore>) -> Result<Self, Error> {
         // The peers know the versions too, so a damaged file needn't cost the member.
         let app = if_found(with_files(files, load).await).inspect_err(not_kept).ok().flatten().unwrap_or(0);
         let identity = with_files(files, Identity::load).await.inspect_err(not_kept);
         let stored = Version { app, protocol: identity.map_or(Version::FIRST.protocol, |(_, protocol)| protocol) };
         own.require(stored)?;
         let files = Arc::downgrade(files);
-        Ok(Self { own, reported: Notify::new(), group: Rising::new(stored), heard: Rising::new(stored), files })
+        Ok(Self { own, reported: Notify::new(), group: AtomicVersion::new(stored), heard: AtomicVersion::new(stored), files })
     }
 
     /// The group's application version.
@@ -114,7 +114,7 @@ impl Versions {
 
     /// Stores `group` and puts it into effect. If it can't be stored, returns the time after which to try again.
     pub(crate) async fn adopt(&self, group: Version) -> Option<Duration> {
-        let store = move |files: &dyn Files| {
+        let store = move |files: &dyn FileStore| {
             Identity::raise_protocol(files, group.protocol).and_then(|()| store(files, group.app))
         };
         let stored = with_files(&self.files.upgrade()?, store).await;
@@ -123,12 +123,12 @@ impl Versions {
     }
 }
 
-struct Rising {
+struct AtomicVersion {
     app: AtomicU32,
     protocol: AtomicU32,
 }
 
-impl Rising {
+impl AtomicVersion {
     fn new(version: Version) -> Self {
         Self { app: version.app.into(), protocol: version.protocol.into() }
     }
@@ -157,13 +157,13 @@ fn not_kept(error: &io::Error) {
     warn!(%error, "group_version_not_kept");
 }
 
-pub(crate) fn load(files: &dyn Files) -> io::Result<u32> {
+pub(crate) fn load(files: &dyn FileStore) -> io::Result<u32> {
     checked_file::verify(files, NAME)?;
     Ok(checked_file::open(files, NAME)?.0)
 }
 
 /// Also replaces the version that an abandoned bootstrap has left.
-pub(crate) fn store(files: &dyn Files, group: u32) -> io::Result<()> {
+pub(crate) fn store(files: &dyn FileStore, group: u32) -> io::Result<()> {
     if group == 0 {
         return files.remove(NAME);
     }

@@ -8,11 +8,11 @@ use blockraft_types::{ChangeRefusal, LogIndex, NodeId};
 use tokio::time::timeout;
 
 use crate::app::App;
-use crate::completeness::Holders;
+use crate::completeness::RequiredMembers;
 use crate::error::{Error, ErrorKind};
 use crate::message::Message;
 use crate::node::RaftNode;
-use crate::running::{Running, change_error};
+use crate::running::{RunningMember, change_error};
 
 impl<A: App> RaftNode<A> {
     /// Makes exactly the members `ids` the voters, in one joint-consensus step. Works on every member.
@@ -55,7 +55,7 @@ impl<A: App> RaftNode<A> {
     }
 }
 
-impl<A: App> Running<A> {
+impl<A: App> RunningMember<A> {
     /// Returns once a committed configuration meets `goal`. This member's configuration must be fresh.
     pub(crate) async fn change_voters(&self, goal: &VoterGoal) -> Result<(), Error> {
         if self.store.is_none() {
@@ -78,7 +78,7 @@ impl<A: App> Running<A> {
                 continue;
             }
             let remaining = if wanted.is_superset(&voters) { BTreeSet::new() } else { wanted.clone() };
-            self.until_complete(&Holders { promoted: &wanted - &voters, voters: remaining }).await?;
+            self.until_complete(&RequiredMembers { promoted: &wanted - &voters, voters: remaining }).await?;
             // Only this goal fails if another change comes first, which the check doesn't cover.
             let (now, is_exact) = (self.membership(), matches!(goal, VoterGoal::Exactly(_)));
             let changed = if now.voters == before.voters && !now.is_joint() || now.voters.keys().eq(&wanted) {
@@ -105,7 +105,7 @@ impl<A: App> Running<A> {
                 return Err(error);
             }
             let voters = self.membership().voters.into_keys().filter(|voter| *voter != id).collect();
-            self.until_complete(&Holders { voters, ..Holders::default() }).await?;
+            self.until_complete(&RequiredMembers { voters, ..RequiredMembers::default() }).await?;
         }
         self.remove_member(id).await
     }
@@ -140,7 +140,7 @@ impl<A: App> Running<A> {
     }
 }
 
-impl<A: App> VoterLink for Running<A> {
+impl<A: App> VoterLink for RunningMember<A> {
     fn is_up(&self, node: NodeId) -> bool {
         self.is_connected(node)
     }

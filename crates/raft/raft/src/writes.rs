@@ -20,33 +20,33 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout_at};
 
-use crate::admission::backlog::{BacklogReport, Progress};
-use crate::admission::cost::Apply;
+use crate::admission::backlog::{BacklogReport, BacklogSample};
+use crate::admission::cost::ApplySample;
 use crate::admission::kinds::{KindCosts, KindCounts};
-use crate::admission::{Admission, BATCH_BYTES_MAX, Pending, Window};
-use crate::batch::{self, BatchId, Call, Header};
+use crate::admission::{Admission, BATCH_BYTES_MAX, PendingCommands, AdmissionWindow};
+use crate::batch::{self, BatchId, EncodedCall, BatchHeader};
 use crate::error::{Error, ErrorKind, removed, unavailable};
 use crate::external::command::OriginalCommand;
 
-pub(crate) struct Writes<R> {
+pub(crate) struct WriteQueue<R> {
     pub(crate) own: Peer,
-    commands: Mutex<Commands<R>>,
+    commands: Mutex<WriteQueueState<R>>,
     /// Notified when a command arrives, or the window may have opened.
     arrived: Notify,
     room: Notify,
 }
 
-struct Commands<R> {
+struct WriteQueueState<R> {
     /// Commands that no log can execute yet.
-    queue: VecDeque<Command<R>>,
-    queued: Amount,
+    queue: VecDeque<QueuedCommand<R>>,
+    queued: WriteLoad,
     /// Set when overload has made a command wait too long, until the queue is empty. Calls that find more commands in
     /// the queue are refused at once.
     queued_max: Option<usize>,
     /// Whether the last batch left commands in the queue, or the window kept them there.
     is_saturated: bool,
     /// Batches that may be in a log.
-    open: BTreeMap<Sequence, Open<R>>,
+    open: BTreeMap<Sequence, OpenBatch<R>>,
     /// The highest number that this process has given out or seen executed.
     newest: Sequence,
     closed: Option<Error>,
@@ -54,39 +54,39 @@ struct Commands<R> {
     kind_costs: KindCosts,
     /// Whether the leader has refused the last batch for lack of space.
     is_leader_full: bool,
-    /// Set from such a refusal until [`Writes::resume`].
+    /// Set from such a refusal until [`WriteQueue::resume`].
     is_backing_off: bool,
 }
 
 #[derive(Clone, Copy, Default)]
-struct Amount {
+struct WriteLoad {
     /// The application's commands, of which a call may have several.
     commands: usize,
     bytes: usize,
 }
 
-struct Open<R> {
-    commands: Vec<Command<R>>,
-    amount: Amount,
+struct OpenBatch<R> {
+    commands: Vec<QueuedCommand<R>>,
+    amount: WriteLoad,
     kinds: KindCounts,
     began: Instant,
     _settled: oneshot::Sender<()>,
 }
 
-struct Command<R> {
-    call: Call,
+struct QueuedCommand<R> {
+    call: EncodedCall,
     deadline: Instant,
     /// The commands that were in the queue at its arrival.
     behind: usize,
     /// `None` once answered. Dropping the sender reports an unknown outcome.
-    caller: Option<oneshot::Sender<Result<Replies<R>, Error>>>,
+    caller: Option<oneshot::Sender<Result<CallReplies<R>, Error>>>,
 }
 
 /// The replies to all commands of a call but the last, and the last reply. A single command needs no list.
-pub(crate) type Replies<R> = (Vec<R>, R);
+pub(crate) type CallReplies<R> = (Vec<R>, R);
 
 /// A batch on its way to the leader.
-pub(crate) struct Outgoing {
+pub(crate) struct OutgoingBatch {
     pub(crate) sequence: Sequence,
     pub(crate) body: Bytes,
     pub(crate) commands: usize,
@@ -96,11 +96,11 @@ pub(crate) struct Outgoing {
     pub(crate) settled: oneshot::Receiver<()>,
 }
 
-impl<R> Writes<R> {
+impl<R> WriteQueue<R> {
     pub(crate) fn new(own: Peer, request_timeout: Duration) -> Self {
-        let commands = Commands {
+        let commands = WriteQueueState {
             queue: VecDeque::new(),
-            queued: Amount::default(),
+            queued: WriteLoad::default(),
             queued_max: None,
             is_saturated: false,
             open: BTreeMap::new(),
@@ -115,9 +115,9 @@ impl<R> Writes<R> {
     }
 
     /// Queues a command once there is room, and waits for its reply.
-    pub(crate) async fn write(&self, call: Call, deadline: Instant) -> Result<Replies<R>, Error> {
+    pub(crate) async fn write(&self, call: EncodedCall, deadline: Instant) -> Result<CallReplies<R>, Error> {
         let (caller, reply) = oneshot::channel();
-        let mut command = Command { call, deadline, behind: 0, caller: Some(caller) };
+        let mut command = QueuedCommand { call, deadline, behind: 0, caller: Some(caller) };
         while let Some(back) = self.push(command)? {
             command = back;
             timeout_at(deadline, self.room.notified()).await.map_err(|_| self.commands.lock().too_late(deadline))?;
@@ -126,7 +126,7 @@ impl<R> Writes<R> {
     }
 
     /// Returns the command if the queue is full.
-    fn push(&self, mut command: Command<R>) -> Result<Option<Command<R>>, Error> {
+    fn push(&self, mut command: QueuedCommand<R>) -> Result<Option<QueuedCommand<R>>, Error> {
         let mut commands = self.commands.lock();
         if let Some(error) = &commands.closed {
             return Err(error.clone());
@@ -156,19 +156,19 @@ impl<R> Writes<R> {
     }
 
     /// Makes a batch of the oldest commands, if any still have callers and enough time, and the window admits them.
-    pub(crate) fn begin(&self, now: Instant, horizon: Option<LogIndex>) -> Option<Outgoing> {
+    pub(crate) fn begin(&self, now: Instant, horizon: Option<LogIndex>) -> Option<OutgoingBatch> {
         let all = &mut *self.commands.lock();
         let window = all.window(now);
         let time_needed = all.admission.time_needed(&window, now);
         let mut commands = Vec::with_capacity(all.queue.len().min(1024));
-        let mut amount = Amount::default();
+        let mut amount = WriteLoad::default();
         let mut kinds = KindCounts::default();
         loop {
             all.refuse_late(&window, time_needed, now);
             if !all.admits_kinds_of_next(&kinds, now) {
                 break;
             }
-            let fits = |next: &mut Command<R>| match commands.len() {
+            let fits = |next: &mut QueuedCommand<R>| match commands.len() {
                 0 => window.admits(next.count()),
                 calls => {
                     window.takes(calls, amount.commands, next.count()) && amount.bytes + next.size() <= BATCH_BYTES_MAX
@@ -188,14 +188,14 @@ impl<R> Writes<R> {
         commands.first()?;
         all.admission.began(&window, amount.commands, now);
         let sequence = all.newest.plus(1);
-        let header = Header { id: BatchId { node: self.own.node, boot: self.own.boot, sequence }, horizon };
+        let header = BatchHeader { id: BatchId { node: self.own.node, boot: self.own.boot, sequence }, horizon };
         let shared = if let [only] = commands.as_mut_slice() { only.call.share_as_batch(header) } else { None };
         let body = shared
             .unwrap_or_else(|| batch::encode(header, commands.iter().flat_map(|command| command.call.commands())));
         let (sender, settled) = oneshot::channel();
-        let outgoing = Outgoing { sequence, body, commands: commands.len(), time_needed, settled };
+        let outgoing = OutgoingBatch { sequence, body, commands: commands.len(), time_needed, settled };
         all.newest = sequence;
-        all.open.insert(sequence, Open { commands, amount, kinds, began: now, _settled: sender });
+        all.open.insert(sequence, OpenBatch { commands, amount, kinds, began: now, _settled: sender });
         Some(outgoing)
     }
 
@@ -237,7 +237,7 @@ impl<R> Writes<R> {
     }
 
     pub(crate) fn is_awaited(&self, sequence: Sequence) -> bool {
-        self.commands.lock().open.get(&sequence).is_some_and(Open::is_awaited)
+        self.commands.lock().open.get(&sequence).is_some_and(OpenBatch::is_awaited)
     }
 
     /// Frees the place of a batch whose fate this member won't learn.
@@ -278,7 +278,7 @@ impl<R> Writes<R> {
     }
 
     /// Records a call of the state machine, before its batches are [`executed`](Self::executed).
-    pub(crate) fn applied(&self, apply: Apply, now: Instant) {
+    pub(crate) fn applied(&self, apply: ApplySample, now: Instant) {
         let mut commands = self.commands.lock();
         commands.admission.applied(apply, now);
         commands.kind_costs.worked(apply.time, now);
@@ -290,7 +290,7 @@ impl<R> Writes<R> {
     }
 
     /// See [`Admission::sample`].
-    pub(crate) fn sample(&self, progress: Progress<'_>) -> Option<BacklogReport> {
+    pub(crate) fn sample(&self, progress: BacklogSample<'_>) -> Option<BacklogReport> {
         let report = self.commands.lock().admission.sample(progress, Instant::now());
         self.arrived.notify_one();
         report
@@ -316,17 +316,17 @@ impl<R> Writes<R> {
     /// Answers the callers whose time is over.
     pub(crate) fn expire(&self, now: Instant) {
         let mut commands = self.commands.lock();
-        let is_late = |command: &&mut Command<R>| command.deadline <= now;
+        let is_late = |command: &&mut QueuedCommand<R>| command.deadline <= now;
         if commands.queue.iter_mut().any(|command| is_late(&command)) {
             let error = commands.too_late(now);
             commands.queue.iter_mut().filter(is_late).for_each(|command| command.answer(Err(error.clone())));
         }
-        commands.queue.retain(Command::is_awaited);
-        let mut queued = Amount::default();
+        commands.queue.retain(QueuedCommand::is_awaited);
+        let mut queued = WriteLoad::default();
         commands.queue.iter().for_each(|command| queued.add(command));
         commands.queued = queued;
         let sent = commands.open.values_mut().flat_map(|open| &mut open.commands);
-        let is_given_up = |command: &&mut Command<R>| command.deadline + command.call.extra_wait <= now;
+        let is_given_up = |command: &&mut QueuedCommand<R>| command.deadline + command.call.extra_wait <= now;
         sent.filter(is_given_up).for_each(|command| command.caller = None);
         self.room.notify_waiters();
     }
@@ -344,7 +344,7 @@ impl<R> Writes<R> {
     }
 
     pub(crate) fn has_awaited_batch(&self) -> bool {
-        self.commands.lock().open.values().any(Open::is_awaited)
+        self.commands.lock().open.values().any(OpenBatch::is_awaited)
     }
 
     /// This member has applied its own removal, after which none of its batches is executed.
@@ -361,11 +361,11 @@ impl<R> Writes<R> {
     }
 }
 
-impl<R> Commands<R> {
-    fn window(&self, now: Instant) -> Window {
+impl<R> WriteQueueState<R> {
+    fn window(&self, now: Instant) -> AdmissionWindow {
         let sent = self.open.values().map(|open| open.amount.commands).sum();
         let bytes = self.open.values().map(|open| open.amount.bytes).sum();
-        self.admission.window(Pending { batches: self.open.len(), sent, bytes, queued: self.queued.commands }, now)
+        self.admission.window(PendingCommands { batches: self.open.len(), sent, bytes, queued: self.queued.commands }, now)
     }
 
     fn admits_next(&mut self) -> bool {
@@ -400,7 +400,7 @@ impl<R> Commands<R> {
     }
 
     /// Removes commands from the front of the queue until one has a caller, and more than `time_needed` left.
-    fn refuse_late(&mut self, window: &Window, time_needed: Duration, now: Instant) {
+    fn refuse_late(&mut self, window: &AdmissionWindow, time_needed: Duration, now: Instant) {
         while let Some(mut late) =
             self.queue.pop_front_if(|next| next.deadline <= now + time_needed || !next.is_awaited())
         {
@@ -442,25 +442,25 @@ impl<R> Commands<R> {
     }
 }
 
-impl Amount {
-    const fn add<R>(&mut self, command: &Command<R>) {
+impl WriteLoad {
+    const fn add<R>(&mut self, command: &QueuedCommand<R>) {
         self.commands += command.count();
         self.bytes += command.size();
     }
 
-    const fn remove<R>(&mut self, command: &Command<R>) {
+    const fn remove<R>(&mut self, command: &QueuedCommand<R>) {
         self.commands -= command.count();
         self.bytes -= command.size();
     }
 }
 
-impl<R> Open<R> {
+impl<R> OpenBatch<R> {
     fn is_awaited(&self) -> bool {
-        self.commands.iter().any(Command::is_awaited)
+        self.commands.iter().any(QueuedCommand::is_awaited)
     }
 }
 
-impl<R> Command<R> {
+impl<R> QueuedCommand<R> {
     /// The number of the application's commands in the call.
     const fn count(&self) -> usize {
         self.call.splits.len() + 1
@@ -475,7 +475,7 @@ impl<R> Command<R> {
         self.caller.as_ref().is_some_and(|caller| !caller.is_closed())
     }
 
-    fn answer(&mut self, result: Result<Replies<R>, Error>) {
+    fn answer(&mut self, result: Result<CallReplies<R>, Error>) {
         if let Some(caller) = self.caller.take() {
             let _caller_is_gone = caller.send(result);
         }

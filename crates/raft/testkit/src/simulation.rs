@@ -26,7 +26,7 @@ use std::sync::Arc;
 use blockraft_raft::App;
 use rand::rngs::StdRng;
 
-use crate::simulation::failure::{Failure, Law};
+use crate::simulation::failure::{Failure, Invariant};
 use crate::simulation::model::{Model, difference};
 use crate::simulation::report::Report;
 
@@ -144,7 +144,7 @@ impl Simulation {
             "a simulation has its own runtime: use a plain `#[test]`"
         );
         let report = self.seeds.try_fold(Report::default(), |report, seed| {
-            Law::Runs.catching(|| run::run(&self.model, seed, report)).map_err(|breach| Failure { seed, breach })
+            Invariant::Runs.catching(|| run::run(&self.model, seed, report)).map_err(|breach| Failure { seed, breach })
         })?;
         assert!(report.seeds > 0, "a simulation needs at least one seed");
         Ok(report)

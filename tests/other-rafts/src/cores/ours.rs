@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use anyhow::{Context, Result, anyhow, ensure};
-use blockraft_core::{BodyHead, Config, Input, LogPoint, Options, ProposalTicket, Raft, Ready, Restored};
+use blockraft_core::{BodyHead, Config, Input, LogPoint, Options, ProposalTicket, Raft, Ready, RestoredState};
 use blockraft_types::{
     ClusterId, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Role,
 };
@@ -49,7 +49,7 @@ impl Members for Ours {
         };
         let config = Config::new(options)?;
         let member = |id: NodeId| {
-            let restored = Restored::born(id, ClusterId::from_bytes([7; 16]), GroupId(0), membership.clone());
+            let restored = RestoredState::born(id, ClusterId::from_bytes([7; 16]), GroupId(0), membership.clone());
             let anchor = restored.anchor;
             let raft = Raft::new(config, id.0, restored)?;
             let (heads, bodies) = (VecDeque::new(), VecDeque::new());

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use anyhow::{Context, Result};
 use blockraft_core::{Config, Options};
 use blockraft_driver::{
-    ApplyError, CompactionPolicy, Dispatch, Driver, DriverConfig, DriverHandle, DriverParts, FlushError, LogThread,
+    ApplyError, CompactionPolicy, SendOutcome, Driver, DriverConfig, DriverHandle, DriverParts, FlushError, LogThread,
     OpenGate, Outbox, ReplicaOptions, StateMachine,
 };
 use blockraft_log::{Anchor, LogStore};
@@ -62,9 +62,9 @@ struct Calls {
 }
 
 impl Outbox for Calls {
-    fn send(&self, to: NodeId, _: GroupId, message: Message, bodies: Vec<Bytes>) -> Dispatch {
+    fn send(&self, to: NodeId, _: GroupId, message: Message, bodies: Vec<Bytes>) -> SendOutcome {
         let member = self.members.get().and_then(|members| members.iter().find(|member| member.node() == to));
-        member.map_or(Dispatch::Dropped, |member| member.receive_from(self.from, message, bodies))
+        member.map_or(SendOutcome::Dropped, |member| member.receive_from(self.from, message, bodies))
     }
 }
 

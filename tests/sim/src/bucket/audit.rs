@@ -3,24 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::cold::{Merge, MergeStep, Pack, Stamp, Tier};
+use blockraft_catalog::cold::{DumpMerger, MergeStep, PackRecord, CommandPosition, BucketTier};
 use blockraft_catalog::dump::DumpPage;
 use blockraft_node_core::packs::chunk;
 use blockraft_node_core::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS};
-use blockraft_node_core::packs::manifest::{self, Backup, Layer};
-use blockraft_node_core::tiering::{Rows, checkpoint_id, pack_key};
+use blockraft_node_core::packs::manifest::{self, BackupManifest, DumpLayer};
+use blockraft_node_core::tiering::{TieringCatalog, checkpoint_id, pack_key};
 use blockraft_types::LogIndex;
 
 use crate::bucket::objects::{Object, Objects};
 use crate::call::Author;
-use crate::law::{Law, Verdict, demand};
+use crate::law::{Invariant, Verdict, demand};
 use crate::oracle::Oracle;
 
 /// The committed state of a bucket in use, and its objects.
 #[derive(Debug)]
 pub(crate) struct Audit<'a> {
-    pub(crate) rows: &'a Rows,
-    pub(crate) tier: &'a Tier,
+    pub(crate) rows: &'a TieringCatalog,
+    pub(crate) tier: &'a BucketTier,
     pub(crate) folder: String,
     pub(crate) objects: &'a Objects,
     /// The [`content`] of the dump after each entry that changed it, while there are restore points.
@@ -37,7 +37,7 @@ impl Audit<'_> {
             let object = self.object(&key);
             for block in self.rows.contents(Some(pack.id), None).map(|page| page.value).unwrap_or_default() {
                 let offset = object.and_then(|object| object.blocks.get(&block.name));
-                demand(offset.is_some_and(|offset| u64::from(*offset) == block.at), Law::RowsHaveBytes, || {
+                demand(offset.is_some_and(|offset| u64::from(*offset) == block.at), Invariant::RowsHaveBytes, || {
                     format!("{} has its place in {key}, and the bucket lacks it there", block.name)
                 })?;
             }
@@ -47,7 +47,7 @@ impl Audit<'_> {
 
     /// The published checkpoints, the newest manifest and the restore points can be restored.
     pub(crate) fn judge_checkpoints(&self) -> Verdict {
-        let is_readable = |(id, object): &(&str, &Object)| Backup::decode(id, &object.bytes).is_ok();
+        let is_readable = |(id, object): &(&str, &Object)| BackupManifest::decode(id, &object.bytes).is_ok();
         let newest = self.own(MANIFESTS).filter(is_readable).last().map(|(id, _)| id.to_owned());
         let ids: BTreeSet<String> = self.tier.published().map(checkpoint_id).chain(newest).collect();
         let packed: BTreeSet<&Multihash> = self.own(PACKS).flat_map(|(_, pack)| pack.blocks.keys()).collect();
@@ -59,23 +59,23 @@ impl Audit<'_> {
         }
         let points = points.iter().map(|id| (id, manifest::point_key(id)));
         ids.iter().map(|id| (id, manifest::key(id))).chain(points).try_for_each(|(id, key)| {
-            let backup = self.object(&key).and_then(|object| Backup::decode(id, &object.bytes).ok());
+            let backup = self.object(&key).and_then(|object| BackupManifest::decode(id, &object.bytes).ok());
             let restored = backup.ok_or_else(|| "its manifest".to_owned()).and_then(|it| self.restore(&it, &packed));
-            restored.map_err(|lacking| (Law::CheckpointsAreComplete, format!("{key} lacks {lacking}")))
+            restored.map_err(|lacking| (Invariant::CheckpointsAreComplete, format!("{key} lacks {lacking}")))
         })
     }
 
     /// The published points that still have a manifest.
-    pub(crate) fn points(&self) -> impl Iterator<Item = Backup> {
-        let stored = self.own(POINTS).filter_map(|(id, object)| Backup::decode(id, &object.bytes).ok());
+    pub(crate) fn points(&self) -> impl Iterator<Item = BackupManifest> {
+        let stored = self.own(POINTS).filter_map(|(id, object)| BackupManifest::decode(id, &object.bytes).ok());
         stored.filter(|point| self.published.contains(&point.time))
     }
 
     /// The merged layers. Fails with the first missing part.
-    pub(crate) fn dump(&self, backup: &Backup) -> Result<Vec<DumpPage>, String> {
+    pub(crate) fn dump(&self, backup: &BackupManifest) -> Result<Vec<DumpPage>, String> {
         let layers = backup.layers().into_iter().map(|layer| self.pages(&layer).map(Vec::into_iter));
         let mut layers = layers.collect::<Result<Vec<_>, _>>()?;
-        let (mut merge, mut pages) = (Merge::new(layers.len()), Vec::new());
+        let (mut merge, mut pages) = (DumpMerger::new(layers.len()), Vec::new());
         loop {
             match merge.step().map_err(|error| error.to_string())? {
                 MergeStep::Needs(layer) => merge.feed(layers[layer].next()).map_err(|error| error.to_string())?,
@@ -110,21 +110,21 @@ impl Audit<'_> {
             orphans.iter().filter(|(key, _)| self.tier.history.is_none() || !key.starts_with(CATALOGS))
         {
             let stays = self.object(key).is_some_and(|object| object.landing == *landing && !object.is_lost());
-            demand(!stays, Law::PurgeErases, || format!("{key} has no record, and stays after a sweep"))?;
+            demand(!stays, Invariant::PurgeErases, || format!("{key} has no record, and stays after a sweep"))?;
         }
         let recorded: BTreeSet<String> = packs(self.rows).iter().map(pack_key).collect();
         for (name, pack) in self.own(PACKS).filter(|(_, pack)| !pack.is_lost()) {
             let is_due = pack.landing <= landings || recorded.contains(&format!("{PACKS}/{name}"));
             let dead = pack.blocks.keys().find(|block| !oracle.was_present_since(block, self.tier.purged.index()));
             if let Some(dead) = dead.filter(|_| is_due) {
-                return Err((Law::PurgeErases, format!("{name} holds {dead}, which was deleted before the purge")));
+                return Err((Invariant::PurgeErases, format!("{name} holds {dead}, which was deleted before the purge")));
             }
         }
         Ok(())
     }
 
     /// Fails with the first missing part.
-    fn restore(&self, backup: &Backup, packed: &BTreeSet<&Multihash>) -> Result<(), String> {
+    fn restore(&self, backup: &BackupManifest, packed: &BTreeSet<&Multihash>) -> Result<(), String> {
         let pages = self.dump(backup)?;
         let rows = || pages.iter().flat_map(DumpPage::rows);
         if let Some(row) = rows().find(|row| !packed.contains(&row.multihash)) {
@@ -139,7 +139,7 @@ impl Audit<'_> {
         differing.map_or(Ok(()), |(index, state)| Err(format!("its state at {index}: it has {found:?}, not {state:?}")))
     }
 
-    fn pages(&self, Layer { id, chunks, .. }: &Layer) -> Result<Vec<DumpPage>, String> {
+    fn pages(&self, DumpLayer { id, chunks, .. }: &DumpLayer) -> Result<Vec<DumpPage>, String> {
         let mut pages = Vec::new();
         for (number, (_, digest)) in chunks.iter().enumerate() {
             let key = chunk::key(id, number);
@@ -169,8 +169,8 @@ pub(crate) fn content(mut pages: Vec<DumpPage>) -> Vec<DumpPage> {
 }
 
 /// The records of all packs. A world has less than a page.
-pub(crate) fn packs(rows: &Rows) -> Vec<Pack> {
-    rows.packs(Stamp::ZERO, usize::MAX).unwrap_or_default()
+pub(crate) fn packs(rows: &TieringCatalog) -> Vec<PackRecord> {
+    rows.packs(CommandPosition::ZERO, usize::MAX).unwrap_or_default()
 }
 
 /// The name of a pack or a checkpoint in a key.

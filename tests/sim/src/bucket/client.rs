@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_catalog::cold::Phase;
+use blockraft_catalog::cold::TierPhase;
 use blockraft_node::{BucketOpener, Consistency, ReadError};
 use blockraft_node_core::tiering::{ColdError, ColdPolicy};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
@@ -15,18 +15,18 @@ use futures::{StreamExt, TryFutureExt};
 use tokio::sync::oneshot;
 
 use crate::call::{ObjectRequest, Reply, Verb};
-use crate::chance::Chance;
-use crate::law::Law;
-use crate::marks::Mark;
+use crate::chance::SeededRng;
+use crate::law::Invariant;
+use crate::marks::CoveragePoint;
 use crate::real::host::{Boot, Host};
-use crate::stage::Stage;
+use crate::stage::Environment;
 
 /// Sets up a node that has just started, if the run has a bucket.
 pub(crate) fn start(host: &Host) {
     let drawn = host.boot.stage(|stage| {
         let has_clocks = stage.upkeep.as_ref().is_some_and(|upkeep| upkeep.clocks.is_some());
         let bucket = stage.bucket.as_mut()?;
-        Some((Chance::new(bucket.chance.draw(), 0), if has_clocks { 0 } else { bucket.climate.skew }))
+        Some((SeededRng::new(bucket.chance.draw(), 0), if has_clocks { 0 } else { bucket.climate.skew }))
     });
     let Some((mut chance, skew)) = drawn.flatten() else { return };
     host.process.set_wall_clock(host.process.wall_clock() + Duration::from_secs(chance.between(0, skew)));
@@ -37,10 +37,10 @@ pub(crate) fn start(host: &Host) {
 }
 
 /// Gives the node the run's settings. For a detachment, the operator removes the limit on local bytes.
-pub(crate) fn set_policy(host: &Host, phase: Option<Phase>) {
+pub(crate) fn set_policy(host: &Host, phase: Option<TierPhase>) {
     let policy = host.boot.stage(|stage| Some(stage.bucket.as_ref()?.climate.policy_at(stage.speed())));
     let mut policy: ColdPolicy = policy.flatten().unwrap_or_default();
-    policy.local_bytes = policy.local_bytes.filter(|_| phase != Some(Phase::Detaching));
+    policy.local_bytes = policy.local_bytes.filter(|_| phase != Some(TierPhase::Detaching));
     host.node.set_cold_policy(policy);
 }
 
@@ -93,20 +93,20 @@ async fn follow_phase(host: Host) {
     }
 }
 
-fn phase(host: &Host) -> Option<Phase> {
+fn phase(host: &Host) -> Option<TierPhase> {
     Some(host.rows.tier().ok()?.value?.phase)
 }
 
 /// Runs until the faults end. Unlike the other clients, this one looks at why a read has failed.
-async fn read_packed_blocks(host: Host, mut chance: Chance) {
-    let present = |stage: &mut Stage| (stage.now.0 < stage.weather.trouble).then(|| stage.oracle.present());
+async fn read_packed_blocks(host: Host, mut chance: SeededRng) {
+    let present = |stage: &mut Environment| (stage.now.0 < stage.weather.trouble).then(|| stage.oracle.present());
     while let Some(names) = host.boot.stage(present).flatten() {
         if let Some(name) = chance.pick(&names).filter(|name| matches!(host.rows.located(name), Ok(Some(_)))) {
             let read = host.node.get(name, Consistency::Local).await;
             let cold_reads = host.node.bucket_status().traffic.cold_reads;
             host.boot.stage(|stage| match read {
                 Err(ReadError::Bucket { what, .. }) => check_failure(stage, host.boot.place, &what),
-                Ok(_) if 0 < cold_reads => stage.meet(Mark::ColdRead),
+                Ok(_) if 0 < cold_reads => stage.meet(CoveragePoint::ColdRead),
                 Ok(_) | Err(_) => {}
             });
         }
@@ -114,10 +114,10 @@ async fn read_packed_blocks(host: Host, mut chance: Chance) {
     }
 }
 
-fn check_failure(stage: &mut Stage, place: usize, failure: &str) {
+fn check_failure(stage: &mut Environment, place: usize, failure: &str) {
     let Some(key) = failure.strip_suffix(&ColdError::Damaged { key: String::new() }.to_string()) else { return };
     if stage.forked() != Some(place) && !stage.bucket.as_ref().is_some_and(|it| it.objects.was_damaged(key)) {
-        stage.breach(Law::SoundPacksAreRead, format!("node {} calls {key} damaged", place + 1));
+        stage.breach(Invariant::SoundPacksAreRead, format!("node {} calls {key} damaged", place + 1));
     }
 }
 

@@ -4,14 +4,14 @@ use core::time::Duration;
 
 use blockraft_node_core::tiering::ColdPolicy;
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::fault::{Fault, Faults};
 use crate::limits::Limits;
-use crate::weather::{Span, Weather};
+use crate::weather::{Span, RunParameters};
 
 /// The members' settings for the bucket, and the bucket's faults. Frequencies are in thousandths.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Climate {
+pub(crate) struct BucketParameters {
     pub(crate) policy: ColdPolicy,
     /// When the operator first attaches the bucket.
     pub(crate) attach_at: u64,
@@ -45,10 +45,10 @@ pub(crate) struct BucketFaults {
     pub(crate) wrong_reads: u64,
 }
 
-impl Climate {
+impl BucketParameters {
     /// `None` for a world without a bucket. A world with a bucket gets more time, and more often a forced recovery.
-    pub(crate) fn draw(seed: u64, limits: &Limits, weather: &mut Weather) -> Option<Self> {
-        let chance = &mut Chance::new(seed, 26);
+    pub(crate) fn draw(seed: u64, limits: &Limits, weather: &mut RunParameters) -> Option<Self> {
+        let chance = &mut SeededRng::new(seed, 26);
         let has_bucket = chance.permille(WORLDS_PERMILLE) && !limits.plain || limits.bucket;
         // A cluster that rarely has a leader gets little done in the bucket. So additional runs have a bucket and few
         // other faults, as have many runs that search for an injected bug.

@@ -9,16 +9,16 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::Multihash;
-use blockraft_catalog::cold::{Backfill, ColdChange, ColdCommand, Epoch, PackState, Stamp, Tier};
+use blockraft_catalog::cold::{BackfillProgress, ColdChange, ColdCommand, Epoch, PackState, CommandPosition, BucketTier};
 use blockraft_catalog::dump::DumpImporter;
 use blockraft_catalog::{
-    AnyOutcome, BatchBuilder, BatchLimits, Catalog, GraphCommand, GraphOutcome, Label, MemoryTable, Names, Table,
+    AnyOutcome, BatchBuilder, BatchLimits, Catalog, DagCommand, DagOutcome, Label, MemoryTable, Names, Table,
 };
 use blockraft_node_core::packs::index::Index;
 use blockraft_node_core::packs::layout::{CLUSTER_MARKER, HOLDERS, INDEXES, PACKS};
-use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_node_core::tiering::{
-    ColdError, ColdPolicy, Folder, Hearing, Host, Rows, checkpoint_id, inherit, pack_key,
+    ColdError, ColdPolicy, BucketPrefix, TakeoverWait, TieringHost, TieringCatalog, checkpoint_id, inherit, pack_key,
 };
 use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, Position};
@@ -30,11 +30,11 @@ use parking_lot::Mutex;
 use crate::bucket::audit::{Audit, packs};
 use crate::bucket::objects::{Objects, is_pack};
 use crate::call::Author;
-use crate::law::{Law, Verdict, demand};
+use crate::law::{Invariant, Verdict, demand};
 use crate::place::GROUP;
 
 #[derive(Debug)]
-pub(crate) struct Heir {
+pub(crate) struct TakeoverCluster {
     /// The layers of the restored catalog.
     pub(crate) layers: usize,
     folder: String,
@@ -42,24 +42,24 @@ pub(crate) struct Heir {
     /// The keys of the packs that the group hadn't condemned at the takeover.
     kept: BTreeSet<String>,
     /// The group's state at the takeover.
-    since: Stamp,
+    since: CommandPosition,
     /// The keys that the takeover has deleted.
     removed: Vec<String>,
     /// The bytes of a marker.
     marker: Bytes,
 }
 
-impl Heir {
+impl TakeoverCluster {
     /// Takes over a copy of the objects, with any checkpoint or restore point. `None` without one.
-    pub(crate) fn restore(audit: &Audit<'_>) -> Result<Option<Self>, (Law, String)> {
+    pub(crate) fn restore(audit: &Audit<'_>) -> Result<Option<Self>, (Invariant, String)> {
         let object = |key: &str| Some(audit.objects.get(&format!("{}/{key}", audit.folder))?.bytes.clone());
-        let backup = |id: String| Backup::decode(&id, &object(&manifest::key(&id))?).ok();
+        let backup = |id: String| BackupManifest::decode(&id, &object(&manifest::key(&id))?).ok();
         let all: Vec<_> = audit.tier.published().map(checkpoint_id).filter_map(backup).chain(audit.points()).collect();
         let Some(backup) = all.get(audit.objects.landings as usize % all.len().max(1)) else { return Ok(None) };
         let mut restoring = Box::pin(Self::take_over(audit, backup));
         // Nothing waits, but a stream may yield.
         let restored = core::iter::repeat_with(|| restoring.as_mut().now_or_never()).flatten().next();
-        restored.transpose().map_err(|error| (Law::HistoriesKeepApart, format!("a takeover: {error}")))
+        restored.transpose().map_err(|error| (Invariant::HistoriesKeepApart, format!("a takeover: {error}")))
     }
 
     /// Changes the markers as the takeover did.
@@ -75,20 +75,20 @@ impl Heir {
     }
 
     /// The group deletes only packs that it had given up before the takeover, and no last copy of the heir's blocks.
-    pub(crate) fn judge_delete(&self, key: &str, objects: &Objects, rows: &Rows) -> Verdict {
+    pub(crate) fn judge_delete(&self, key: &str, objects: &Objects, rows: &TieringCatalog) -> Verdict {
         let Some(name) = key.strip_prefix(&format!("{}/", self.folder)).filter(|_| is_pack(key)) else { return Ok(()) };
         let is_later = packs(rows).iter().any(|pack| self.since < pack.id && pack_key(pack) == name);
-        demand(!is_later && !self.kept.contains(name), Law::HistoriesKeepApart, || {
+        demand(!is_later && !self.kept.contains(name), Invariant::HistoriesKeepApart, || {
             format!("the group deletes {key}, which it gave up after a takeover")
         })?;
         let others = objects.below(&format!("{}/{PACKS}", self.folder)).filter(|(other, _)| !key.ends_with(other));
         let left: BTreeSet<&Multihash> = others.flat_map(|(_, pack)| pack.blocks.keys()).collect();
-        demand(self.blocks.iter().all(|block| left.contains(block)), Law::HistoriesKeepApart, || {
+        demand(self.blocks.iter().all(|block| left.contains(block)), Invariant::HistoriesKeepApart, || {
             format!("the group deletes {key}, which its heir needs")
         })
     }
 
-    async fn take_over(audit: &Audit<'_>, backup: &Backup) -> Result<Self, Box<dyn Error>> {
+    async fn take_over(audit: &Audit<'_>, backup: &BackupManifest) -> Result<Self, Box<dyn Error>> {
         let (store, mut removed) = (MemoryObjects::new(), Vec::new());
         for (key, object) in audit.objects.below(&audit.folder) {
             let key = format!("{}/{key}", audit.folder);
@@ -104,17 +104,17 @@ impl Heir {
         }
         catalog.install(importer.seal(chain, &[])?.position, chain)?;
 
-        let folder = Folder::new(Arc::new(store.clone()), audit.folder.clone(), Some(&Label::new(HOLDER)?));
-        let hearing = Hearing { time: Duration::ZERO, sleep: |_| ready(()).boxed() };
+        let folder = BucketPrefix::new(Arc::new(store.clone()), audit.folder.clone(), Some(&Label::new(HOLDER)?));
+        let hearing = TakeoverWait { time: Duration::ZERO, sleep: |_| ready(()).boxed() };
         let change = folder.take_over(&backup.id, Epoch(u32::MAX), hearing).await?;
-        let host: &dyn Host = &HeirHost { rows: catalog.reader(), catalog: Mutex::new(catalog), folder };
-        let tier = Tier::default();
+        let host: &dyn TieringHost = &HeirHost { rows: catalog.reader(), catalog: Mutex::new(catalog), folder };
+        let tier = BucketTier::default();
         let since = host.change(&tier, ColdChange::Propose(Label::default())).await?;
         host.change(&tier, ColdChange::Attach(since)).await?;
         host.change(&tier, change).await?;
-        inherit(host, &tier, Stamp::end_of(backup.position.index), &|_| true).await?;
+        inherit(host, &tier, CommandPosition::end_of(backup.position.index), &|_| true).await?;
         for names in blocks.chunks(NAMES_AT_ONCE) {
-            host.change(&tier, ColdChange::Enqueue(Names::new(names.to_vec())?, Backfill::Done)).await?;
+            host.change(&tier, ColdChange::Enqueue(Names::new(names.to_vec())?, BackfillProgress::Done)).await?;
         }
         let (tier, end) = (host.rows().tier()?.value.ok_or("no bucket")?, host.rows().state().position.index);
         if let Some(pack) = packs(host.rows()).iter().find(|pack| tier.owns(pack.epoch) || end <= pack.id.index()) {
@@ -134,7 +134,7 @@ impl Heir {
         let marker = left.iter().find(|object| object.key == holder_key(&audit.folder)).ok_or("no marker")?;
         let marker = store.get(&marker.key, 0..marker.len).await?;
         let kept = packs(audit.rows).into_iter().filter(|pack| !matches!(pack.state, PackState::Condemned { .. }));
-        let (kept, since) = (kept.map(|it| pack_key(&it)).collect(), Stamp::end_of(audit.rows.state().position.index));
+        let (kept, since) = (kept.map(|it| pack_key(&it)).collect(), CommandPosition::end_of(audit.rows.state().position.index));
         Ok(Self { layers: backup.layers().len(), folder: audit.folder.clone(), blocks, kept, since, removed, marker })
     }
 }
@@ -142,13 +142,13 @@ impl Heir {
 /// Applies each command at once, with a clock that stands in 1970.
 struct HeirHost {
     catalog: Mutex<Catalog<Arc<dyn Table>>>,
-    rows: Rows,
-    folder: Folder,
+    rows: TieringCatalog,
+    folder: BucketPrefix,
 }
 
 #[async_trait]
-impl Host for HeirHost {
-    fn rows(&self) -> &Rows {
+impl TieringHost for HeirHost {
+    fn rows(&self) -> &TieringCatalog {
         &self.rows
     }
 
@@ -168,9 +168,9 @@ impl Host for HeirHost {
         work();
     }
 
-    async fn commit(&self, command: ColdCommand) -> Result<Option<Stamp>, ColdError> {
+    async fn commit(&self, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError> {
         let mut batch = BatchBuilder::new(BatchLimits::default());
-        batch.push(GraphCommand::Cold(command)).map_err(|error| ColdError::Local(error.to_string()))?;
+        batch.push(DagCommand::Cold(command)).map_err(|error| ColdError::Local(error.to_string()))?;
         let (body, state) = (batch.finish(), self.rows.state());
         let (position, digest) =
             (Position { index: state.position.index.next(), ..state.position }, BodyDigest::of(&body));
@@ -178,10 +178,10 @@ impl Host for HeirHost {
         let applied = self.catalog.lock().apply(&[Entry { head, body }], |_| None);
         let applied = applied.map_err(|error| ColdError::Local(error.to_string()))?;
         let outcome = applied.into_iter().flat_map(|entry| entry.outcomes).next();
-        Ok(if let Some(AnyOutcome::Graph(GraphOutcome::ColdDone { stamp })) = outcome { Some(stamp) } else { None })
+        Ok(if let Some(AnyOutcome::Graph(DagOutcome::ColdDone { stamp })) = outcome { Some(stamp) } else { None })
     }
 
-    async fn folder(&self, _: &Tier) -> Result<Folder, ColdError> {
+    async fn folder(&self, _: &BucketTier) -> Result<BucketPrefix, ColdError> {
         Ok(self.folder.clone())
     }
 }

@@ -12,8 +12,8 @@ use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo};
 use bytes::Bytes;
 
 use crate::call::Author;
-use crate::chance::Chance;
-use crate::law::{Law, Verdict, demand};
+use crate::chance::SeededRng;
+use crate::law::{Invariant, Verdict, demand};
 
 #[derive(Debug, Default)]
 pub(crate) struct Objects {
@@ -70,7 +70,7 @@ impl Objects {
         let object = Object { bytes: stored, blocks, author, landing: self.landings, damage: None };
         self.stored.insert(key.to_owned(), object);
         let first = self.sent.entry(key.to_owned()).or_insert_with(|| sent.clone());
-        demand(first == sent || is_probe(key), Law::KeysAreUsedOnce, || format!("{key} is written with two contents"))
+        demand(first == sent || is_probe(key), Invariant::KeysAreUsedOnce, || format!("{key} is written with two contents"))
     }
 
     pub(crate) fn was_put(&self, key: &str) -> bool {
@@ -105,7 +105,7 @@ impl Objects {
     }
 
     /// Lets a pack rot or vanish. The newest catalog chunk of its folder vanishes with it.
-    pub(crate) fn damage(&mut self, chance: &mut Chance) {
+    pub(crate) fn damage(&mut self, chance: &mut SeededRng) {
         let packs = self.stored.keys().filter(|key| is_pack(key)).count() as u64;
         let drawn = self.stored.iter_mut().filter(|(key, _)| is_pack(key)).nth(chance.below(packs) as usize);
         let Some((key, object)) = drawn else { return };

@@ -1,7 +1,7 @@
 //! An operator's requests about the bucket.
 
-use blockraft_catalog::GraphCommand;
-use blockraft_catalog::cold::{ColdChange, ColdCommand, Phase};
+use blockraft_catalog::DagCommand;
+use blockraft_catalog::cold::{ColdChange, ColdCommand, TierPhase};
 use blockraft_node::BucketOperation;
 
 use crate::bucket::client::set_policy;
@@ -21,15 +21,15 @@ pub(crate) enum Operation {
 impl Operation {
     /// The operator learns the result from the state of the cluster.
     pub(crate) async fn perform(self, host: Host) {
-        let probing = host.rows.tier().ok().and_then(|tier| tier.value).filter(|tier| tier.phase == Phase::Probing);
+        let probing = host.rows.tier().ok().and_then(|tier| tier.value).filter(|tier| tier.phase == TierPhase::Probing);
         let operation = match (self, probing) {
             (Self::AttachAtOnce, Some(tier)) => {
                 let command = ColdCommand { tier: tier.id, change: ColdChange::Attach(tier.since) };
-                return drop(host.node.submit(None, GraphCommand::Cold(command).into()).await);
+                return drop(host.node.submit(None, DagCommand::Cold(command).into()).await);
             }
             (Self::Attach | Self::AttachAtOnce, _) => BucketOperation::Attach("simulated".to_owned()),
             (Self::Detach, _) => {
-                set_policy(&host, Some(Phase::Detaching));
+                set_policy(&host, Some(TierPhase::Detaching));
                 BucketOperation::Detach
             }
             (Self::Checkpoint, _) => BucketOperation::Checkpoint,

@@ -4,26 +4,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::cold::{ColdChange, HistoryChange, Pack, Phase, Place, Tier};
+use blockraft_catalog::cold::{ColdChange, HistoryChange, PackRecord, TierPhase, TierLocation, BucketTier};
 use blockraft_catalog::dump::DumpPage;
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, Catalog, GraphCommand, GraphOutcome, MemoryTable, SessionLimits, StepLimits, Table, batch,
+    AnyCommand, AnyOutcome, Catalog, DagCommand, DagOutcome, MemoryTable, SessionLimits, StepLimits, Table, batch,
 };
-use blockraft_node_core::tiering::{Folder, Rows};
+use blockraft_node_core::tiering::{BucketPrefix, TieringCatalog};
 use blockraft_types::{ChainDigest, Entry, LogIndex, Membership};
 
 use crate::bucket::audit::{Audit, content, packs};
 use crate::bucket::objects::Objects;
-use crate::law::{Law, Verdict, demand};
-use crate::marks::{Mark, Marks};
+use crate::law::{Invariant, Verdict, demand};
+use crate::marks::{CoveragePoint, Coverage};
 use crate::oracle::Oracle;
 use crate::place::{CLUSTER, GROUP};
 
 #[derive(Debug)]
-pub(crate) struct Truth {
+pub(crate) struct BucketModel {
     catalog: Catalog<Arc<dyn Table>>,
-    pub(crate) rows: Rows,
-    pub(crate) tier: Option<Tier>,
+    pub(crate) rows: TieringCatalog,
+    pub(crate) tier: Option<BucketTier>,
     /// The outcomes of the entries with commands for the bucket.
     outcomes: BTreeMap<LogIndex, Vec<AnyOutcome>>,
     /// The entry that first gave each block a place.
@@ -37,9 +37,9 @@ pub(crate) struct Truth {
 }
 
 /// All records of a bucket in a catalog.
-pub(crate) type Records = (Option<Tier>, Vec<Pack>, Vec<Option<Place>>);
+pub(crate) type Records = (Option<BucketTier>, Vec<PackRecord>, Vec<Option<TierLocation>>);
 
-impl Truth {
+impl BucketModel {
     pub(crate) fn new(genesis: &Membership, sessions: SessionLimits, steps: StepLimits) -> Self {
         let table: Arc<dyn Table> = Arc::new(MemoryTable::new());
         let chain = ChainDigest::genesis(CLUSTER, GROUP, genesis);
@@ -63,7 +63,7 @@ impl Truth {
     pub(crate) fn audit<'a>(&'a self, objects: &'a Objects) -> Option<Audit<'a>> {
         let tier = self.tier.as_ref().filter(|tier| tier.is_in_use())?;
         let Self { rows, states, published, .. } = self;
-        Some(Audit { rows, tier, folder: Folder::name(CLUSTER, tier.id), objects, states, published })
+        Some(Audit { rows, tier, folder: BucketPrefix::name(CLUSTER, tier.id), objects, states, published })
     }
 
     /// Applies and judges the next committed entry, which the oracle has already.
@@ -71,24 +71,24 @@ impl Truth {
         &mut self,
         entry: &Entry,
         (oracle, objects): (&Oracle, &Objects),
-        marks: &mut Marks,
+        marks: &mut Coverage,
     ) -> Verdict {
         let applied = self.catalog.apply(core::slice::from_ref(entry), |_| None);
-        let applied = applied.map_err(|error| (Law::StateMachineSafety, error.to_string()))?;
+        let applied = applied.map_err(|error| (Invariant::StateMachineSafety, error.to_string()))?;
         let before = core::mem::replace(&mut self.tier, self.rows.tier().ok().and_then(|tier| tier.value));
         let (before, outcomes) = (before.unwrap_or_default(), applied.into_iter().flat_map(|entry| entry.outcomes));
         let outcomes: Vec<AnyOutcome> = outcomes.collect();
         self.note_state(entry.head.position.index);
         let is_cold = |outcome: &AnyOutcome| {
-            matches!(outcome, AnyOutcome::Graph(GraphOutcome::ColdDone { .. } | GraphOutcome::ColdRefused))
+            matches!(outcome, AnyOutcome::Graph(DagOutcome::ColdDone { .. } | DagOutcome::ColdRefused))
         };
         if !outcomes.iter().any(is_cold) {
             return Ok(());
         }
         self.outcomes.insert(entry.head.position.index, outcomes.clone());
         for (request, outcome) in batch::decode(&entry.body).unwrap_or_default().into_iter().zip(outcomes) {
-            let AnyCommand::Graph(GraphCommand::Cold(command)) = request.command else { continue };
-            if outcome != AnyOutcome::Graph(GraphOutcome::ColdRefused) {
+            let AnyCommand::Graph(DagCommand::Cold(command)) = request.command else { continue };
+            if outcome != AnyOutcome::Graph(DagOutcome::ColdRefused) {
                 if let ColdChange::Locate(pack, _) = command.change {
                     for block in self.rows.contents(Some(pack), None).map(|page| page.value).unwrap_or_default() {
                         self.first_packed.entry(block.name).or_insert(entry.head.position.index);
@@ -97,7 +97,7 @@ impl Truth {
                 self.mark_of(&command.change, &before).into_iter().for_each(|mark| marks.meet(mark));
                 self.judge(&command.change, &before, (oracle, objects))?;
             } else if matches!(command.change, ColdChange::Locate(..)) {
-                marks.meet(Mark::PlacesRefused);
+                marks.meet(CoveragePoint::PlacesRefused);
             }
         }
         Ok(())
@@ -123,12 +123,12 @@ impl Truth {
     /// Judges a member's outcomes of an entry.
     pub(crate) fn judge_outcomes(&self, node: usize, index: LogIndex, said: &[AnyOutcome]) -> Verdict {
         let Some(known) = self.outcomes.get(&index) else { return Ok(()) };
-        demand(known == said, Law::StateMachineSafety, || {
+        demand(known == said, Invariant::StateMachineSafety, || {
             format!("node {} finds {said:?} at {index}, not {known:?}", node + 1)
         })
     }
 
-    fn judge(&mut self, change: &ColdChange, before: &Tier, (oracle, objects): (&Oracle, &Objects)) -> Verdict {
+    fn judge(&mut self, change: &ColdChange, before: &BucketTier, (oracle, objects): (&Oracle, &Objects)) -> Verdict {
         let Some(audit) = self.audit(objects) else { return Ok(()) };
         match change {
             ColdChange::Locate(..) => audit.judge_places(),
@@ -148,26 +148,26 @@ impl Truth {
         }
     }
 
-    fn mark_of(&self, change: &ColdChange, before: &Tier) -> Option<Mark> {
+    fn mark_of(&self, change: &ColdChange, before: &BucketTier) -> Option<CoveragePoint> {
         let after = self.tier.as_ref()?;
         Some(match (change, before.phase) {
-            (ColdChange::Attach(_), Phase::Probing) if 0 < self.rows.state().blocks => Mark::AttachedOverBlocks,
-            (ColdChange::Attach(_), Phase::Detaching) => Mark::DetachmentCancelled,
-            (ColdChange::Detach(_), Phase::Detaching) => Mark::Detached,
-            (ColdChange::Locate(..), _) if after.damaged_packs < before.damaged_packs => Mark::PackHealed,
-            (ColdChange::Locate(..), _) if after.queued.blocks < before.queued.blocks => Mark::Packed,
-            (ColdChange::Locate(pack, _), _) if 0 < self.rows.pack(*pack).ok()?.value?.live.blocks => Mark::Repacked,
-            (ColdChange::Forget(_), _) => Mark::PackRemoved,
-            (ColdChange::PublishCheckpoint(_), _) => Mark::CheckpointPublished,
-            (ColdChange::History(HistoryChange::Expire(point)), _) if point.base < point.time => Mark::PointsExpired,
-            (ColdChange::EndPurge(_), _) => Mark::Purged,
+            (ColdChange::Attach(_), TierPhase::Probing) if 0 < self.rows.state().blocks => CoveragePoint::AttachedOverBlocks,
+            (ColdChange::Attach(_), TierPhase::Detaching) => CoveragePoint::DetachmentCancelled,
+            (ColdChange::Detach(_), TierPhase::Detaching) => CoveragePoint::Detached,
+            (ColdChange::Locate(..), _) if after.damaged_packs < before.damaged_packs => CoveragePoint::PackHealed,
+            (ColdChange::Locate(..), _) if after.queued.blocks < before.queued.blocks => CoveragePoint::Packed,
+            (ColdChange::Locate(pack, _), _) if 0 < self.rows.pack(*pack).ok()?.value?.live.blocks => CoveragePoint::Repacked,
+            (ColdChange::Forget(_), _) => CoveragePoint::PackRemoved,
+            (ColdChange::PublishCheckpoint(_), _) => CoveragePoint::CheckpointPublished,
+            (ColdChange::History(HistoryChange::Expire(point)), _) if point.base < point.time => CoveragePoint::PointsExpired,
+            (ColdChange::EndPurge(_), _) => CoveragePoint::Purged,
             _ => return None,
         })
     }
 }
 
 /// The records of the bucket, with the places of these blocks.
-pub(crate) fn records(rows: &Rows, names: &[Multihash]) -> Records {
+pub(crate) fn records(rows: &TieringCatalog, names: &[Multihash]) -> Records {
     let places = names.iter().map(|name| rows.place(name).ok()?.value).collect();
     (rows.tier().ok().and_then(|tier| tier.value), packs(rows), places)
 }

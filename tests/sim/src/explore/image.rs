@@ -1,6 +1,6 @@
 //! Term, vote and log as a disk holds them.
 
-use blockraft_core::{LogPoint, Restored};
+use blockraft_core::{LogPoint, RestoredState};
 use blockraft_types::{EntryHead, EntryKind, GroupId, HardState, LogIndex, LostTail, Membership, NodeId, Position};
 
 use crate::explore::law::Broken;
@@ -112,14 +112,14 @@ impl Image {
         self.point(point.position.index) == Some(point) || self.forgotten.iter().any(|head| point_of(head) == point)
     }
 
-    pub(crate) fn restored(&self, id: NodeId, applied: LogIndex, membership: &Membership) -> Restored {
+    pub(crate) fn restored(&self, id: NodeId, applied: LogIndex, membership: &Membership) -> RestoredState {
         let mut terms: Vec<Position> = Vec::new();
         for head in &self.heads {
             if terms.last().is_none_or(|run| run.term != head.position.term) {
                 terms.push(head.position);
             }
         }
-        Restored {
+        RestoredState {
             id,
             group: GroupId(0),
             hard_state: self.hard_state,

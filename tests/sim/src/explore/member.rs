@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use blockraft_core::ready::{ChangeOutcome, CommittedRange, Outgoing};
-use blockraft_core::{AppendRange, ChangeTicket, Config, Input, LogPoint, Persist, Proof, Raft, Ready, Sealed};
+use blockraft_core::ready::{ChangeOutcome, CommittedRange, OutgoingMessage};
+use blockraft_core::{AppendRange, ChangeTicket, Config, Input, LogPoint, PersistBatch, AlarmConclusion, Raft, Ready, SealedMessage};
 use blockraft_types::message::{AppendVerdict, Ballot, VoteVerdict};
 use blockraft_types::{
     ChangeRefusal, GroupId, LogIndex, Membership, Message, NodeId, PersistNumber, PersistTicket, Role, Term,
@@ -24,7 +24,7 @@ pub(crate) struct Member {
     /// The readable content: all batches handed out.
     pub(crate) view: Image,
     pub(crate) writes: VecDeque<Write>,
-    sealed: Vec<Sealed>,
+    sealed: Vec<SealedMessage>,
     applied: LogIndex,
     commit_seen: LogIndex,
     /// The configuration in force before the last step. A leader's commits in the step count by this configuration.
@@ -166,7 +166,7 @@ impl Member {
             self.judge(surroundings)?;
         }
         // Logs aren't compacted within these bounds, so no member needs a snapshot.
-        if let Some(Persist { ticket, reset: _, hard_state, truncate_from, heads }) = ready.persist {
+        if let Some(PersistBatch { ticket, reset: _, hard_state, truncate_from, heads }) = ready.persist {
             if truncate_from.is_some() && self.led == Some(self.raft.term()) && self.raft.role() == Role::Leader {
                 return Err(Broken::new(
                     "leader append-only",
@@ -182,13 +182,13 @@ impl Member {
             self.view.make_good();
         }
         self.sealed.extend(ready.sealed);
-        for Outgoing { to, message } in ready.messages {
+        for OutgoingMessage { to, message } in ready.messages {
             self.send(to, message, surroundings)?;
         }
         for read in &ready.reads {
             surroundings.history.confirmed(read.ticket, read.index)?;
         }
-        if let Some(alarm) = ready.alarms.into_iter().find(|alarm| alarm.proves() != Proof::Nothing) {
+        if let Some(alarm) = ready.alarms.into_iter().find(|alarm| alarm.proves() != AlarmConclusion::Nothing) {
             return Err(Broken::new(
                 "no alarm",
                 format!("{:?} raised {alarm:?} although every disk is sound", self.id),

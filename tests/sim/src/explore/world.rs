@@ -6,7 +6,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use blockraft_core::ready::ChangeOutcome;
-use blockraft_core::{BodyHead, ChangeTicket, Config, Input, LogPoint, Options, ProposalTicket, ReadTicket, Timeouts};
+use blockraft_core::{BodyHead, ChangeTicket, Config, Input, LogPoint, Options, ProposalTicket, ReadTicket, TimeoutBasis};
 use blockraft_types::{
     BodyDigest, ClusterId, GroupId, Incarnation, LogIndex, Membership, MembershipChange, NodeId, Role,
 };
@@ -31,7 +31,7 @@ pub(crate) struct Setting {
 
 /// A state. Parts unchanged by a step are shared with the previous state.
 #[derive(Clone, Debug)]
-pub(crate) struct World {
+pub(crate) struct ExploredState {
     members: Vec<Marked<Member>>,
     /// Messages in the order of sending.
     network: Vec<Marked<Envelope>>,
@@ -103,7 +103,7 @@ impl Setting {
             commit_stall_ticks: 1_000,
             ..Options::default()
         };
-        let config = Config::new(options).expect("the options fit together").with_timeouts(Timeouts::Configured);
+        let config = Config::new(options).expect("the options fit together").with_timeouts(TimeoutBasis::Configured);
         let ids = (1..=u64::from(bounds.members)).map(NodeId);
         let named = |id: NodeId| (id, Incarnation::from_bytes([id.0 as u8; 16]));
         let mut membership = Membership::of_voters(ids.map(named));
@@ -134,7 +134,7 @@ impl Setting {
     }
 }
 
-impl World {
+impl ExploredState {
     pub(crate) fn born(setting: &Setting) -> Result<Self, Broken> {
         let members = setting.membership.members().map(|(id, _)| {
             let member = Member::born(id, setting.config, &setting.membership, setting.genesis)?;

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::batch::{self, BatchLimits};
 use blockraft_catalog::{Command, MemoryTable, Table};
-use blockraft_core::Restored;
+use blockraft_core::RestoredState;
 use blockraft_driver::{Effect, Event, OpenGate, Replica, ReplicaOptions};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::freshness::{Freshness, Moment};
-use blockraft_node_core::member::read_course::{ReadCourse, Sight, Step, Want};
+use blockraft_node_core::member::freshness::{ReadFreshness, MonotonicTime};
+use blockraft_node_core::member::read_course::{ReadMachine, ReplicaView, ReadStep, ReadScope};
 use blockraft_types::message::{AppendEntries, StreamEpoch};
 use blockraft_types::{
     BodyDigest, ChainDigest, ClusterId, Entry, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership,
@@ -47,12 +47,12 @@ fn asks_anew() -> bool {
     let digest = BodyDigest::of(&body);
     let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, digest);
     catalog.apply(&[Entry { head, body }], |_| None).expect("it is the first entry");
-    let (rows, freshness) = (catalog.reader(), Freshness::new(Duration::from_millis(100)));
-    let sight = |millis| Sight { rows: &rows, freshness: &freshness, now: Moment(Duration::from_millis(millis)) };
-    freshness.prove(Moment(Duration::ZERO));
-    let mut course = ReadCourse::new(*block.multihash(), Consistency::default(), Want::Bytes);
-    assert!(matches!(course.begin(sight(50)), Ok(Step::Copy)), "the proof holds at first");
-    matches!(course.copied(Some(block), sight(200)), Ok(Step::ComeUp { .. }))
+    let (rows, freshness) = (catalog.reader(), ReadFreshness::new(Duration::from_millis(100)));
+    let sight = |millis| ReplicaView { rows: &rows, freshness: &freshness, now: MonotonicTime(Duration::from_millis(millis)) };
+    freshness.prove(MonotonicTime(Duration::ZERO));
+    let mut course = ReadMachine::new(*block.multihash(), Consistency::default(), ReadScope::Bytes);
+    assert!(matches!(course.begin(sight(50)), Ok(ReadStep::Copy)), "the proof holds at first");
+    matches!(course.copied(Some(block), sight(200)), Ok(ReadStep::ComeUp { .. }))
 }
 
 /// Worlds take thousands of seeds to notice the mistake: a delete has to be acknowledged elsewhere during the read.
@@ -67,7 +67,7 @@ fn a_proof_that_is_looked_at_only_once_is_noticed() {
 /// Whether a member with a sound log stops when the leader's log contradicts it.
 fn stops_when_contradicted() -> bool {
     let members = [1, 2, 3].map(|id| (NodeId(id), Incarnation::from_bytes([id as u8; 16])));
-    let born = Restored::born(NodeId(1), ClusterId::from_bytes([1; 16]), GroupId(0), Membership::of_voters(members));
+    let born = RestoredState::born(NodeId(1), ClusterId::from_bytes([1; 16]), GroupId(0), Membership::of_voters(members));
     let mut replica = Replica::new(ReplicaOptions::default(), 1, born, OpenGate).expect("nothing contradicts itself");
     let append = AppendEntries {
         term: Term(1),

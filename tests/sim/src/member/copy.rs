@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_driver::rollback_check::RollbackCheck;
-use blockraft_node_core::member::assembly::{Assembly, Ground};
+use blockraft_node_core::member::assembly::{MemberComponents, MemberResources};
 use blockraft_node_core::member::start_error::StartError;
 use blockraft_types::NodeId;
 use futures::FutureExt;
 
-use crate::law::Law;
-use crate::marks::Mark;
+use crate::law::Invariant;
+use crate::marks::CoveragePoint;
 use crate::member::{BackUp, Member, identity};
 use crate::place::{GROUP, peer, place_of};
-use crate::stage::Stage;
+use crate::stage::Environment;
 
 impl Member {
     /// The high-water mark of `node`, as last saved.
@@ -25,12 +25,12 @@ impl Member {
     ///
     /// All members in `remembered` remember more than the copy holds, so the answer of any single member must stop the
     /// process.
-    pub(crate) fn start_copy(&self, stage: &mut Stage, remembered: &[(NodeId, HighWaterMark)]) {
+    pub(crate) fn start_copy(&self, stage: &mut Environment, remembered: &[(NodeId, HighWaterMark)]) {
         let Some(BackUp { own, blocks, log, table }) = &self.back_up else { return };
         // The process works on clones, because the copy may be restored later.
         let (blocks, mut log, table) = (blocks.copy(), log.copy().open(), table.copy());
         let identity = identity(self.place, self.boots + 1);
-        let ground = Ground {
+        let ground = MemberResources {
             identity,
             group: GROUP,
             genesis: &self.genesis,
@@ -40,15 +40,15 @@ impl Member {
             table: Arc::new(table),
             sessions: stage.weather.sessions,
         };
-        let assembly = match Assembly::build(ground).now_or_never() {
+        let assembly = match MemberComponents::build(ground).now_or_never() {
             Some(Ok(assembly)) => assembly,
             // The copy itself records the node's removal.
             Some(Err(StartError::Removed { .. })) => return,
             Some(Err(error)) => {
                 let what = format!("a copy of the disks of node {} doesn't start: {error}", self.place + 1);
-                return stage.breach(Law::Starts, what);
+                return stage.breach(Invariant::Starts, what);
             }
-            None => return stage.breach(Law::Starts, "a copy waits for something at its start".to_owned()),
+            None => return stage.breach(Invariant::Starts, "a copy waits for something at its start".to_owned()),
         };
         // The start has completed an installation, so the copy holds more than `remembered` was compared with.
         if own.index < assembly.log.anchor.position.index {
@@ -62,12 +62,12 @@ impl Member {
                 Err(behind) => {
                     let now = stage.now;
                     stage.trace.say(now, format_args!("a copy: {behind}"));
-                    stage.meet(Mark::CopyRefused);
+                    stage.meet(CoveragePoint::CopyRefused);
                 }
                 Ok(()) => {
                     let what =
                         format!("a copy of the disks of node {} would talk to node {by} beside it", self.place + 1);
-                    stage.breach(Law::BehindItsPastIsSilent, what);
+                    stage.breach(Invariant::BehindItsPastIsSilent, what);
                 }
             }
         }

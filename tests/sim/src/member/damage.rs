@@ -5,17 +5,17 @@ use blockraft_driver::high_water::HighWaterMark;
 use blockraft_log::MemoryDisk;
 
 use crate::block_disk::BlockDisk;
-use crate::happening::What;
-use crate::marks::Mark;
+use crate::happening::EventKind;
+use crate::marks::CoveragePoint;
 use crate::member::{BackUp, Disks, Member};
 use crate::place::node_at;
 use crate::shadow::is_quorum;
-use crate::stage::Stage;
-use crate::testimony::{Course, Relapse, Trial};
+use crate::stage::Environment;
+use crate::testimony::{RollbackDetection, RollbackKind, RolledBackNode};
 
 impl Member {
     /// Wipes the node's disks, with all promised state.
-    pub(crate) fn wipe(&mut self, stage: &mut Stage) {
+    pub(crate) fn wipe(&mut self, stage: &mut Environment) {
         self.cut_power(stage);
         stage.end_fork(self.place);
         self.disks = Disks::Wiped;
@@ -33,7 +33,7 @@ impl Member {
 
     /// Copies the node's disks, unless the node is a quorum alone in their configuration: no peer could prove a
     /// rollback.
-    pub(crate) fn back_up(&mut self, stage: &Stage) {
+    pub(crate) fn back_up(&mut self, stage: &Environment) {
         let (own, members) = stage.shadows.on_disk(self.place);
         // A node with a lost tail knows that its log lacks entries.
         let is_whole = !stage.shadows.is_recovering(self.place);
@@ -50,9 +50,9 @@ impl Member {
     }
 
     /// Restarts the node with the disks of the copy, or with empty disks.
-    pub(crate) fn relapse(&mut self, stage: &mut Stage, disks: Relapse) {
+    pub(crate) fn relapse(&mut self, stage: &mut Environment, disks: RollbackKind) {
         self.cut_power(stage);
-        let back_up = self.back_up.take().filter(|_| disks == Relapse::RolledBack);
+        let back_up = self.back_up.take().filter(|_| disks == RollbackKind::RolledBack);
         let BackUp { own, blocks, log, table } = back_up.unwrap_or_default();
         (self.blocks, self.log, self.table) = (blocks, log, table);
         stage.testimony.forget(self.place);
@@ -60,32 +60,32 @@ impl Member {
         // Peers that can prove the rollback are reachable at the start, or only later.
         let patience = stage.weather.downtime.max + 2 * stage.weather.election_max();
         let alone = if self.chance.permille(400) { self.chance.between(0, patience) } else { 0 };
-        stage.testimony.accuse(Trial {
+        stage.testimony.accuse(RolledBackNode {
             place: self.place,
             own,
             disks,
             alone_until: stage.now + alone,
-            course: Course::Open,
+            course: RollbackDetection::Open,
         });
         for other in (0..stage.weather.places()).filter(|other| *other != self.place) {
-            stage.after(alone, self.place, None, What::Session { other });
+            stage.after(alone, self.place, None, EventKind::Session { other });
         }
     }
 
     /// Remembers the log's current state, for a later loss of its end.
-    pub(crate) fn remember(&self, stage: &mut Stage) {
+    pub(crate) fn remember(&self, stage: &mut Environment) {
         self.log.remember();
         stage.shadows.remember(self.place);
     }
 
     /// Cuts the node's power, and returns the log to its remembered state although all later writes were synced.
-    pub(crate) fn lose_tail(&mut self, stage: &mut Stage) {
+    pub(crate) fn lose_tail(&mut self, stage: &mut Environment) {
         self.cut_power(stage);
         self.log.lose_tail();
         if stage.shadows.lose_tail(self.place) {
             let now = stage.now;
             stage.trace.say(now, format_args!("node {} loses the end of its log", self.place + 1));
-            stage.meet(Mark::LostTail);
+            stage.meet(CoveragePoint::LostTail);
         }
     }
 }

@@ -1,20 +1,20 @@
 //! The content of a node's catalog, for a comparison with the committed history.
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{CarriedBond, Vertex};
+use blockraft_catalog::{SnapshotBlockRefs, DagNodeId};
 use blockraft_driver::status::DriverStatus;
-use blockraft_node_core::keeper::Rows;
-use blockraft_node_core::payloads::Status;
+use blockraft_node_core::keeper::KeeperCatalog;
+use blockraft_node_core::payloads::ExchangeStatus;
 use blockraft_types::LogIndex;
 
 use crate::member::Member;
-use crate::oracle::Picture;
+use crate::oracle::CatalogContents;
 use crate::pin_audit::PinAudit;
 use crate::references::References;
 
 impl Member {
     /// The catalog of the running node.
-    pub(crate) fn rows(&self) -> Option<Rows> {
+    pub(crate) fn rows(&self) -> Option<KeeperCatalog> {
         Some(self.host()?.rows)
     }
 
@@ -22,13 +22,13 @@ impl Member {
         Some(self.rows()?.state().position.index)
     }
 
-    pub(crate) fn status(&self) -> Option<(DriverStatus, Status)> {
+    pub(crate) fn status(&self) -> Option<(DriverStatus, ExchangeStatus)> {
         self.host().map(|host| host.node.status()).map(|status| (status.driver, status.exchange))
     }
 
     /// The content of the node's catalog.
-    pub(crate) fn catalog(&self) -> Picture {
-        let Some((catalog, running)) = self.rows().zip(self.running.as_ref()) else { return Picture::default() };
+    pub(crate) fn catalog(&self) -> CatalogContents {
+        let Some((catalog, running)) = self.rows().zip(self.running.as_ref()) else { return CatalogContents::default() };
         let state = running.observer.state.lock();
         let (mut rows, mut after) = (Vec::new(), None);
         while let Ok(page) = catalog.list(after, 1_000) {
@@ -43,13 +43,13 @@ impl Member {
         let imports = state.imports.iter().collect();
         let references = References::of(&catalog);
         let pins = PinAudit::of(&catalog).unwrap_or_default().pictures();
-        Picture { state: Some(catalog.state()), rows, bonds, sessions, imports, references, pins }
+        CatalogContents { state: Some(catalog.state()), rows, bonds, sessions, imports, references, pins }
     }
 }
 
-fn bond_of(rows: &Rows, name: &Multihash) -> Option<CarriedBond> {
+fn bond_of(rows: &KeeperCatalog, name: &Multihash) -> Option<SnapshotBlockRefs> {
     let bond = rows.bond(name).ok()?.value?;
-    let links = |&codec| rows.links(&Vertex { multihash: *name, codec }).ok()?.value;
+    let links = |&codec| rows.links(&DagNodeId { multihash: *name, codec }).ok()?.value;
     let links = bond.linked.iter().filter_map(links).collect();
-    Some(CarriedBond { bond, links })
+    Some(SnapshotBlockRefs { bond, links })
 }

@@ -7,21 +7,21 @@ use blockraft_core::RestoreError;
 use blockraft_driver::DriverConfig;
 use blockraft_driver::high_water::HighWaterMarks;
 use blockraft_driver::rollback_check::RolledBack;
-use blockraft_log::Reached;
+use blockraft_log::PersistedPart;
 use blockraft_node::{NodeConfig, NodeLimits, Origin, StartError, StopReason};
 use blockraft_types::MembershipChange;
 use tokio::time::timeout;
 
 use crate::fault::Fault;
-use crate::happening::What;
-use crate::law::{Law, demand};
-use crate::marks::Mark;
+use crate::happening::EventKind;
+use crate::law::{Invariant, demand};
+use crate::marks::CoveragePoint;
 use crate::member::{KEEP_TICKS, Member, Sleep, broken, identity};
 use crate::place::{node_at, peer};
 use crate::real::host::{Boot, Host};
 use crate::real::running::Running;
 use crate::replica_checks::judge_bounds;
-use crate::stage::Stage;
+use crate::stage::Environment;
 
 impl Member {
     /// The node, once it has started.
@@ -29,7 +29,7 @@ impl Member {
         self.running.as_ref()?.host.get().cloned()
     }
 
-    pub(super) fn start_process(&mut self, stage: &Stage) -> Result<(), Sleep> {
+    pub(super) fn start_process(&mut self, stage: &Environment) -> Result<(), Sleep> {
         let weather = &stage.weather;
         let config = NodeConfig {
             origin: if self.place < weather.nodes { Origin::Founder } else { Origin::Joiner },
@@ -55,22 +55,22 @@ impl Member {
         Ok(())
     }
 
-    pub(super) fn handle(&mut self, stage: &mut Stage, what: What) {
+    pub(super) fn handle(&mut self, stage: &mut Environment, what: EventKind) {
         let Some(running) = &self.running else { return };
         match what {
             // Consensus must tolerate messages from earlier connections.
-            What::Deliver { from, session, frame }
+            EventKind::Deliver { from, session, frame }
                 if stage.network.session(from, self.place) == Some(session) || !frame.raft_messages().is_empty() =>
             {
                 running.deliver(stage, node_at(from), frame);
             }
-            What::Resume if self.paused_until <= stage.now => running.process.resume(),
-            What::Tick => {
+            EventKind::Resume if self.paused_until <= stage.now => running.process.resume(),
+            EventKind::Tick => {
                 self.inspect(stage);
-                stage.after(KEEP_TICKS * stage.weather.tick, self.place, self.boot(), What::Tick);
+                stage.after(KEEP_TICKS * stage.weather.tick, self.place, self.boot(), EventKind::Tick);
             }
-            What::Wake(wake) => wake.send(),
-            What::Exit(exit) => self.exit(stage, *exit),
+            EventKind::Wake(wake) => wake.send(),
+            EventKind::Exit(exit) => self.exit(stage, *exit),
             _ => {}
         }
     }
@@ -79,7 +79,7 @@ impl Member {
     ///
     /// The admin has found the change safe only for the current configuration, so the node gets no time to retry,
     /// or to collect reports.
-    pub(crate) fn change(&self, stage: &Stage, change: MembershipChange) {
+    pub(crate) fn change(&self, stage: &Environment, change: MembershipChange) {
         let Some(Host { node, process, .. }) = self.host() else { return };
         let (expected, limit) = (stage.shadows.configuration(self.place).clone(), stage.duration(stage.weather.tick));
         process.spawn(async move {
@@ -90,7 +90,7 @@ impl Member {
     }
 
     /// Saves the high-water marks as the server does, checks the node's limits, and injects disk and clock faults.
-    fn inspect(&mut self, stage: &mut Stage) {
+    fn inspect(&mut self, stage: &mut Environment) {
         let Some((Host { node, process, .. }, running)) = self.host().zip(self.running.as_ref()) else { return };
         let marks = node.witness();
         self.kept = marks.encode();
@@ -98,7 +98,7 @@ impl Member {
             let (id, mark) = (node_at(other), marks.recall(peer(other, 0)));
             let learnt = running.endpoint.learnt.lock().get(&id).copied().unwrap_or_default();
             let is_right = !mark.lacks(learnt) || node.memberships().borrow().membership.is_removed(id);
-            stage.judge(demand(is_right, Law::BehindItsPastIsSilent, || {
+            stage.judge(demand(is_right, Invariant::BehindItsPastIsSilent, || {
                 format!("node {} remembers {mark:?} of node {}, but has learnt {learnt:?}", self.place + 1, other + 1)
             }));
             stage.testimony.heard(self.place, other, mark);
@@ -106,7 +106,7 @@ impl Member {
         let status = node.status();
         judge_bounds(stage, self.place, &status.driver, &status.exchange);
         running
-            .set_failing(self.failing, if self.chance.permille(500) { Reached::Nothing } else { Reached::Everything });
+            .set_failing(self.failing, if self.chance.permille(500) { PersistedPart::Nothing } else { PersistedPart::Everything });
         // Runs with owners or a bucket have their own models of wrong clocks.
         let is_modelled = stage.bucket.is_some() || stage.upkeep.as_ref().is_some_and(|it| it.clocks.is_some());
         let may_jump = stage.weather.faults.has(Fault::Drift) && stage.now.0 < stage.weather.trouble && !is_modelled;
@@ -116,13 +116,13 @@ impl Member {
         }
     }
 
-    fn die(&mut self, stage: &mut Stage, fault: Fault) {
+    fn die(&mut self, stage: &mut Environment, fault: Fault) {
         stage.strike(fault);
         self.cut_power(stage);
     }
 
     /// Only an injected fault may stop a node or keep it from starting.
-    fn exit(&mut self, stage: &mut Stage, exit: Result<StopReason, StartError>) {
+    fn exit(&mut self, stage: &mut Environment, exit: Result<StopReason, StartError>) {
         stage.trace.say(stage.now, format_args!("node {} exits: {exit:?}", self.place + 1));
         let failure = self.running.as_ref().and_then(|running| running.observer.state.lock().failure);
         let may_fail = failure.is_some();
@@ -131,8 +131,8 @@ impl Member {
             Ok(StopReason::LogFailed { .. } | StopReason::CompactFailed { .. } | StopReason::ResetFailed { .. })
                 if may_fail =>
             {
-                if failure == Some(Reached::Everything) && matches!(exit, Ok(StopReason::LogFailed { .. })) {
-                    stage.meet(Mark::CutAfterSync);
+                if failure == Some(PersistedPart::Everything) && matches!(exit, Ok(StopReason::LogFailed { .. })) {
+                    stage.meet(CoveragePoint::CutAfterSync);
                 }
                 self.die(stage, Fault::LogFailure);
             }
@@ -144,7 +144,7 @@ impl Member {
                     return self.retire(stage, *behind);
                 }
                 let law =
-                    if matches!(reason, StopReason::LogContradicted { .. }) { Law::NoAlarm } else { Law::NoPanic };
+                    if matches!(reason, StopReason::LogContradicted { .. }) { Invariant::NoAlarm } else { Invariant::NoPanic };
                 stage.breach(law, format!("node {} stopped: {reason:?}", self.place + 1));
                 self.cut_power(stage);
             }

@@ -3,26 +3,26 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use blockraft_driver::forced_recovery::{Plan, Succession};
+use blockraft_driver::forced_recovery::{RecoveryPlan, RecoveryBatch};
 use blockraft_log::{Batch, LogStore};
-use blockraft_node_core::member::forced_recovery::{RecoverError, Stopped};
+use blockraft_node_core::member::forced_recovery::{RecoverError, StoppedMember};
 use blockraft_types::{NodeId, PersistNumber, PersistTicket};
 use futures::FutureExt;
 
 use crate::fault::Fault;
-use crate::law::Law;
+use crate::law::Invariant;
 use crate::member::{Disks, Member, identity};
 use crate::place::GROUP;
-use crate::stage::Stage;
+use crate::stage::Environment;
 
 impl Member {
     /// Cuts the node's power, and lets the node go on alone at its next start, unless the disks forbid a recovery.
-    pub(crate) fn go_on_alone(&mut self, stage: &mut Stage) {
+    pub(crate) fn go_on_alone(&mut self, stage: &mut Environment) {
         self.cut_power(stage);
         let identity = identity(self.place, self.boots);
         let members = stage.shadows.configuration(self.place).members().map(|(node, _)| node);
         let lost: BTreeSet<NodeId> = members.filter(|node| *node != identity.node).collect();
-        let stopped = Stopped {
+        let stopped = StoppedMember {
             cluster: identity.cluster,
             node: identity.node,
             incarnation: identity.incarnation,
@@ -34,20 +34,20 @@ impl Member {
         let recovered = stopped.recover(&mut log, &self.blocks, &lost).now_or_never();
         let found = log.load(GROUP).ok().flatten();
         match (recovered, found) {
-            (Some(Ok(Plan::Append(succession))), Some(found)) => {
+            (Some(Ok(RecoveryPlan::Append(succession))), Some(found)) => {
                 let now = stage.now;
                 stage.trace.say(now, format_args!("node {} is to go on alone", self.place + 1));
                 stage.strike(Fault::ForcedRecovery);
-                let Succession { hard_state, entry, .. } = *succession;
+                let RecoveryBatch { hard_state, entry, .. } = *succession;
                 let ticket = PersistTicket::new(GROUP, PersistNumber(1));
                 let batch = Batch { hard_state: Some(hard_state), entries: vec![entry.clone()], ..Batch::new(ticket) };
                 stage.fork(self.place, found.anchor, (&batch, &entry));
                 self.disks = Disks::Alone;
             }
-            (Some(Ok(Plan::AlreadySo) | Err(RecoverError::Refused(_) | RecoverError::NeverRan { .. })), _) => {}
+            (Some(Ok(RecoveryPlan::AlreadySo) | Err(RecoverError::Refused(_) | RecoverError::NeverRan { .. })), _) => {}
             (other, _) => {
                 let what = format!("node {} can't be made to go on alone: {other:?}", self.place + 1);
-                stage.breach(Law::Starts, what);
+                stage.breach(Invariant::Starts, what);
             }
         }
     }

@@ -2,24 +2,24 @@
 
 use blockraft_driver::rollback_check::RolledBack;
 
-use crate::happening::What;
-use crate::law::Law;
-use crate::marks::Mark;
+use crate::happening::EventKind;
+use crate::law::Invariant;
+use crate::marks::CoveragePoint;
 use crate::member::{Member, Verdict};
-use crate::stage::Stage;
-use crate::testimony::Relapse;
+use crate::stage::Environment;
+use crate::testimony::RollbackKind;
 
 impl Member {
     /// Ends a node that has detected the rollback of its disks.
-    pub(super) fn retire(&mut self, stage: &mut Stage, behind: RolledBack) {
+    pub(super) fn retire(&mut self, stage: &mut Environment, behind: RolledBack) {
         let now = stage.now;
         stage.trace.say(now, format_args!("{behind}"));
         let Some(trial) = stage.testimony.trial().filter(|trial| trial.place == self.place) else {
-            return stage.breach(Law::Starts, format!("nothing happened to its disks, and yet: {behind}"));
+            return stage.breach(Invariant::Starts, format!("nothing happened to its disks, and yet: {behind}"));
         };
-        stage.meet(if self.host().is_none() { Mark::BehindAtStart } else { Mark::BehindLater });
-        if trial.disks == Relapse::Emptied {
-            stage.meet(Mark::ReturnedEmpty);
+        stage.meet(if self.host().is_none() { CoveragePoint::BehindAtStart } else { CoveragePoint::BehindLater });
+        if trial.disks == RollbackKind::Emptied {
+            stage.meet(CoveragePoint::ReturnedEmpty);
         }
         stage.testimony.convict();
         let starts_left = self.chance.between(0, 5);
@@ -29,12 +29,12 @@ impl Member {
     }
 
     /// Restarts the node a few times, as a supervisor would, until an operator replaces it.
-    pub(super) fn supervise(&mut self, stage: &mut Stage) {
+    pub(super) fn supervise(&mut self, stage: &mut Environment) {
         let Some(verdict) = self.verdict.as_mut().filter(|verdict| 0 < verdict.starts_left) else {
             return self.wipe(stage);
         };
         verdict.starts_left -= 1;
         let downtime = stage.weather.downtime.draw(&mut self.chance);
-        stage.after(downtime, self.place, None, What::Start);
+        stage.after(downtime, self.place, None, EventKind::Start);
     }
 }

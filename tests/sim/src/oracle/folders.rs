@@ -1,24 +1,24 @@
 //! The root of the mutable folders in the committed history.
 
 use blockraft_catalog::{
-    FoldersCommit, GraphOutcome, Label, Links, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, ReferenceChange,
-    Target,
+    MfsCommit, DagOutcome, Label, DagLinks, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, ReferenceChange,
+    ReferenceTarget,
 };
 use blockraft_types::Position;
 
 use crate::oracle::Oracle;
 
 impl Oracle {
-    pub(crate) fn folders_root(&self) -> Option<&Target> {
+    pub(crate) fn folders_root(&self) -> Option<&ReferenceTarget> {
         Some(&self.references.named().get(&Label::folders_reference())?.first()?.0)
     }
 
     /// Changes a reference. That of the folders needs a complete pin, and releases the former one.
-    pub(super) fn change_reference(&mut self, position: Position, change: &ReferenceChange) -> GraphOutcome {
+    pub(super) fn change_reference(&mut self, position: Position, change: &ReferenceChange) -> DagOutcome {
         if change.name == Label::folders_reference() && self.folders_root() == change.expected.as_ref() {
             let pin = change.target.as_ref().and_then(|root| self.rules().joined(&pin_of(root)));
             let Some(pin) = pin.filter(|pin| self.pins().phase(*pin) == Some(PinPhase::Complete)) else {
-                return GraphOutcome::PinIncomplete;
+                return DagOutcome::PinIncomplete;
             };
             let links = self.dag.links.get(&self.pins().all()[&pin].request.root.vertex());
             self.folders_entries.extend(links.map(|links| links.as_slice().to_vec()));
@@ -29,23 +29,23 @@ impl Oracle {
         self.references.change(position, change)
     }
 
-    pub(super) fn commit_folders(&mut self, position: Position, new_id: PinId, commit: &FoldersCommit) -> GraphOutcome {
+    pub(super) fn commit_folders(&mut self, position: Position, new_id: PinId, commit: &MfsCommit) -> DagOutcome {
         if self.folders_root() != commit.expected.as_ref() {
-            return GraphOutcome::ReferenceDiffers;
+            return DagOutcome::ReferenceDiffers;
         }
         for (parent, links) in &commit.links {
-            self.dag.link(&self.catalog, *parent, &Links::new(links.clone()).unwrap_or_default());
+            self.dag.link(&self.catalog, *parent, &DagLinks::new(links.clone()).unwrap_or_default());
         }
         let (old, request) = (self.pins().of_folders, pin_of(&commit.root));
         self.rules().add(new_id, &request);
         let pin = self.rules().joined(&request).unwrap_or(new_id);
         self.take_steps(position, pin);
         let outcome = self.change_reference(position, &commit.change());
-        if outcome != GraphOutcome::ReferenceMoved {
+        if outcome != DagOutcome::ReferenceMoved {
             self.dag.gradual.release(new_id);
             self.take_steps(position, new_id);
         } else if old.is_some_and(|old| !self.take_steps(position, old)) {
-            return GraphOutcome::PinReleasing;
+            return DagOutcome::PinReleasing;
         }
         outcome
     }
@@ -53,13 +53,13 @@ impl Oracle {
     /// Whether the steps of one commit are enough for the pin.
     fn take_steps(&mut self, position: Position, pin: PinId) -> bool {
         let before = self.dag.held();
-        let ends = (0..STEPS).any(|_| !matches!(self.rules().advance(pin), GraphOutcome::PinGoesOn { .. }));
+        let ends = (0..STEPS).any(|_| !matches!(self.rules().advance(pin), DagOutcome::PinGoesOn { .. }));
         self.renew_unheld(&before, position);
         ends
     }
 }
 
-fn pin_of(root: &Target) -> NewPin {
+fn pin_of(root: &ReferenceTarget) -> NewPin {
     NewPin::new(PinRoot::for_cid(&root.0), PinMode::Recursive, Label::folders_pin(), Notes::default())
 }
 

@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_catalog::{
-    GraphOutcome, Label, LifetimeCommand, NewPin, Notes, PinId, PinMode, PinNames, PinPhase, PinRoot, PinUpdate,
+    DagOutcome, Label, LifetimeCommand, NewPin, Notes, PinId, PinMode, PinNames, PinPhase, PinRoot, PinUpdate,
 };
 use blockraft_types::Position;
 
-use crate::marks::Mark;
+use crate::marks::CoveragePoint;
 use crate::oracle::Oracle;
 use crate::shadow::is_quorum;
 use crate::tenancy::NO_AUTHOR;
 
 impl Oracle {
-    pub(super) fn obey_lifetime(&mut self, position: Position, command: &LifetimeCommand) -> GraphOutcome {
+    pub(super) fn obey_lifetime(&mut self, position: Position, command: &LifetimeCommand) -> DagOutcome {
         self.tenancy.round.take_if(|(first, _)| first.term != position.term);
         match command {
             LifetimeCommand::ReportClock { node, time } => {
@@ -21,7 +21,7 @@ impl Oracle {
             }
             LifetimeCommand::ForgetClocks => self.tenancy.round = None,
             LifetimeCommand::Expire { pin, round, .. } => {
-                return self.expire(*pin, *round).unwrap_or(GraphOutcome::PinAbsent);
+                return self.expire(*pin, *round).unwrap_or(DagOutcome::PinAbsent);
             }
             LifetimeCommand::Keep { name, versions: 0 } if !self.pins().sites.contains(name) => {
                 self.drop_versions(name);
@@ -39,56 +39,56 @@ impl Oracle {
                     self.drop_versions(name);
                 }
             }
-            _ => return GraphOutcome::NotAllowed,
+            _ => return DagOutcome::NotAllowed,
         }
-        GraphOutcome::Done
+        DagOutcome::Done
     }
 
     /// Counts by the committed configuration, and not by the voters that the command names.
-    fn expire(&mut self, id: PinId, round: Position) -> Option<GraphOutcome> {
+    fn expire(&mut self, id: PinId, round: Position) -> Option<DagOutcome> {
         let expiry = self.pins().all().get(&id).filter(|pin| pin.phase != PinPhase::Releasing)?.terms.expires?;
         let (_, times) = self.tenancy.round.as_ref().filter(|(first, _)| *first == round)?;
         if !is_quorum(&self.membership, |node| Some(&expiry) <= times.get(&node)) {
             return None;
         }
-        self.marks.push(Mark::PinExpired);
+        self.marks.push(CoveragePoint::PinExpired);
         self.tenancy.expired = self.tenancy.expired.max(Some(expiry));
         Some(self.rules().remove_gradual(id))
     }
 
-    pub(super) fn set_expiry(&mut self, request: &NewPin) -> GraphOutcome {
+    pub(super) fn set_expiry(&mut self, request: &NewPin) -> DagOutcome {
         let pins = self.alike(request);
         if pins.iter().any(|id| self.pins().is_version(*id)) {
-            return GraphOutcome::PinKept;
+            return DagOutcome::PinKept;
         }
         for id in &pins {
             if let Some(terms) = self.dag.gradual.terms(*id) {
                 terms.expires = self.tenancy.author.expires;
             }
         }
-        if pins.is_empty() { GraphOutcome::PinAbsent } else { GraphOutcome::Done }
+        if pins.is_empty() { DagOutcome::PinAbsent } else { DagOutcome::Done }
     }
 
     /// Simulated updates name an id and keep the metadata, and a new owner has no quota.
-    pub(super) fn update_pin(&mut self, place: PinId, update: &PinUpdate) -> GraphOutcome {
+    pub(super) fn update_pin(&mut self, place: PinId, update: &PinUpdate) -> DagOutcome {
         let author = &self.tenancy.author.owner;
         if author.is_some() && (*author != update.owner || update.new_owner.is_some()) {
-            return GraphOutcome::NotAllowed;
+            return DagOutcome::NotAllowed;
         }
         let mut alike = Vec::from_iter(self.pins().visible_to(None).map(|(id, pin)| (id, pin.request.clone())));
         alike.retain(|(_, pin)| pin.root.matches(&update.root) && pin.mode == update.mode && pin.name == update.name);
         let Some(&(id, _)) = alike.iter().find(|(id, pin)| Some(*id) == update.id && pin.owner == update.owner) else {
-            return GraphOutcome::PinAbsent;
+            return DagOutcome::PinAbsent;
         };
         if update.name == Label::folders_pin() || update.name.kept_reference().is_some() {
-            return GraphOutcome::PinKept;
+            return DagOutcome::PinKept;
         }
         if let Some(owner) = update.new_owner.clone().filter(|owner| *owner != update.owner) {
             if alike.iter().any(|(_, pin)| pin.owner == owner) {
-                return GraphOutcome::OtherNotes;
+                return DagOutcome::OtherNotes;
             }
             if owner.as_ref().is_some_and(|owner| !self.accounts().rights.contains_key(owner)) {
-                return GraphOutcome::OwnerAbsent;
+                return DagOutcome::OwnerAbsent;
             }
             if let Some(request) = self.dag.gradual.request(id) {
                 request.owner = owner;
@@ -98,7 +98,7 @@ impl Oracle {
             terms.expires = update.expires.unwrap_or(terms.expires);
             (terms.requested, terms.heir, terms.is_given_up, terms.waits) = (Some(place), None, false, true);
         }
-        GraphOutcome::Done
+        DagOutcome::Done
     }
 
     /// Looks at every kept reference after every command, where a catalog notes which one is due.
@@ -134,7 +134,7 @@ impl Oracle {
             versions.retain(|id| !kept.contains(id));
             self.dag.gradual.kept.insert(name, (asked, kept));
             for id in versions {
-                self.marks.push(Mark::VersionDisplaced);
+                self.marks.push(CoveragePoint::VersionDisplaced);
                 self.rules().remove_gradual(id);
             }
         }

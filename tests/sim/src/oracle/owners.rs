@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use blockraft_catalog::{GraphOutcome, Names, Owner, OwnerChange, PinId, PinRoot, RequestCommand};
+use blockraft_catalog::{DagOutcome, Names, Owner, OwnerChange, PinId, PinRoot, RequestCommand};
 use blockraft_types::{LogIndex, Position};
 
 use crate::accounts::{Accounts, Payment};
-use crate::law::{Law, Verdict, demand};
-use crate::marks::Mark;
+use crate::law::{Invariant, Verdict, demand};
+use crate::marks::CoveragePoint;
 use crate::oracle::Oracle;
 use crate::tenancy::NO_AUTHOR;
 
@@ -24,34 +24,34 @@ impl Oracle {
             let Some(quota) = rights.quota else { continue };
             let after = self.accounts().usage(owner, self.pins(), &self.catalog);
             let before = self.tenancy.usage.insert(owner.clone(), after).unwrap_or(0);
-            demand(after <= before.max(quota), Law::UsageIsTrue, || {
+            demand(after <= before.max(quota), Invariant::UsageIsTrue, || {
                 format!("at {place}, {owner} grows from {before} to {after} bytes, with a quota of {quota}")
             })?;
         }
         Ok(())
     }
 
-    pub(super) fn refusal(&mut self, command: &RequestCommand) -> Option<GraphOutcome> {
+    pub(super) fn refusal(&mut self, command: &RequestCommand) -> Option<DagOutcome> {
         let owner = self.tenancy.author.owner.as_ref()?;
-        let Some(rights) = self.accounts().rights.get(owner) else { return Some(GraphOutcome::OwnerAbsent) };
+        let Some(rights) = self.accounts().rights.get(owner) else { return Some(DagOutcome::OwnerAbsent) };
         let if_foreign = |id: &PinId, outcome| (self.pins().owner_of(*id) != Some(owner)).then_some(outcome);
         match command {
             RequestCommand::AbandonPin { pin, .. } | RequestCommand::ReleasePin(pin) => {
-                if_foreign(pin, GraphOutcome::PinAbsent)
+                if_foreign(pin, DagOutcome::PinAbsent)
             }
             RequestCommand::ReplacePin { old, new } | RequestCommand::FinishReplacement { old, new } => {
-                if_foreign(new, GraphOutcome::PinIncomplete).or_else(|| if_foreign(old, GraphOutcome::PinAbsent))
+                if_foreign(new, DagOutcome::PinIncomplete).or_else(|| if_foreign(old, DagOutcome::PinAbsent))
             }
             RequestCommand::ChangeReference(change) if rights.references.contains(&change.name) => {
                 let root = PinRoot::for_cid(&change.target.as_ref()?.0);
-                (!self.rules().is_pinned_recursively(root)).then_some(GraphOutcome::PinIncomplete)
+                (!self.rules().is_pinned_recursively(root)).then_some(DagOutcome::PinIncomplete)
             }
-            RequestCommand::ChangeReference(_) | RequestCommand::Lifetime(_) => Some(GraphOutcome::NotAllowed),
+            RequestCommand::ChangeReference(_) | RequestCommand::Lifetime(_) => Some(DagOutcome::NotAllowed),
             _ => None,
         }
     }
 
-    pub(super) fn change_owner(&mut self, position: Position, owner: &Owner, change: &OwnerChange) -> GraphOutcome {
+    pub(super) fn change_owner(&mut self, position: Position, owner: &Owner, change: &OwnerChange) -> DagOutcome {
         match change {
             OwnerChange::Set(update) => {
                 let rights = self.dag.accounts.rights.entry(owner.clone()).or_default();
@@ -66,15 +66,15 @@ impl Oracle {
                 payments.retain(|_, payment| !payment.uploads.is_empty());
                 !payments.is_empty()
             }),
-            _ if !self.accounts().rights.contains_key(owner) => return GraphOutcome::OwnerAbsent,
+            _ if !self.accounts().rights.contains_key(owner) => return DagOutcome::OwnerAbsent,
             OwnerChange::Charge(uploads) | OwnerChange::Upload { blocks: uploads, .. } => {
                 let upload = if let OwnerChange::Upload { upload, .. } = change { Some(*upload) } else { None };
                 let due = Vec::from_iter(uploads.as_slice().iter().filter(|(name, _)| !self.dag.holds(name)));
                 let bill: u64 =
                     due.iter().map(|(name, length)| u64::from(*length) - self.accounts().paid(owner, name)).sum();
                 if self.accounts().room(owner, self.pins(), &self.catalog).is_some_and(|room| room < bill) {
-                    self.marks.push(Mark::UploadOverQuota);
-                    return GraphOutcome::OverQuota;
+                    self.marks.push(CoveragePoint::UploadOverQuota);
+                    return DagOutcome::OverQuota;
                 }
                 self.dag.accounts.accepted.extend(uploads.as_slice().iter().map(|(name, _)| name));
                 for (name, length) in due {
@@ -90,16 +90,16 @@ impl Oracle {
             {
                 self.dag.accounts.rights.remove(owner);
             }
-            _ => return GraphOutcome::NotAllowed,
+            _ => return DagOutcome::NotAllowed,
         }
-        GraphOutcome::Done
+        DagOutcome::Done
     }
 
-    pub(super) fn refund(&mut self, names: &Names, through: LogIndex) -> GraphOutcome {
-        self.marks.push(Mark::Refunded);
+    pub(super) fn refund(&mut self, names: &Names, through: LogIndex) -> DagOutcome {
+        self.marks.push(CoveragePoint::Refunded);
         self.dag.accounts.charges.retain(|name, (announced, _)| {
             !names.as_slice().contains(name) || through < *announced || self.catalog.contains_key(name)
         });
-        GraphOutcome::Done
+        DagOutcome::Done
     }
 }

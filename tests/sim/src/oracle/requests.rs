@@ -2,13 +2,13 @@
 
 use blockraft_catalog::audit::AUDIT_ALARM;
 use blockraft_catalog::{
-    AnyCommand, ClusterVersion, GraphCommand, GraphOutcome, Names, Outcome, PinId, PinMode, PinPhase, PinRoot,
-    RequestCommand, Settled, Vertex,
+    AnyCommand, ClusterVersion, DagCommand, DagOutcome, Names, Outcome, PinId, PinMode, PinPhase, PinRoot,
+    RequestCommand, RecordedOutcome, DagNodeId,
 };
-use blockraft_types::{LogIndex, Position, Turn};
+use blockraft_types::{LogIndex, Position, RequestId};
 
-use crate::law::{Law, Verdict};
-use crate::marks::Mark;
+use crate::law::{Invariant, Verdict};
+use crate::marks::CoveragePoint;
 use crate::oracle::Oracle;
 use crate::pin_rules::{PinRules, Reach};
 use crate::tenancy::NO_AUTHOR;
@@ -21,7 +21,7 @@ impl Oracle {
     }
 
     /// The DAG commands of the last entry, with their outcomes.
-    pub(crate) fn last_commands(&self) -> impl Iterator<Item = (&GraphCommand, GraphOutcome)> {
+    pub(crate) fn last_commands(&self) -> impl Iterator<Item = (&DagCommand, DagOutcome)> {
         self.committed.last().into_iter().flat_map(|last| {
             (0..).zip(&last.requests).filter_map(|(number, request)| {
                 let AnyCommand::Graph(command) = &request.command else { return None };
@@ -35,7 +35,7 @@ impl Oracle {
     pub(crate) fn last_collections(&self) -> impl Iterator<Item = (&Names, LogIndex)> {
         self.committed.last().into_iter().flat_map(|last| {
             last.requests.iter().enumerate().filter_map(|(number, request)| {
-                let AnyCommand::Graph(GraphCommand::CollectOlder { names, before }) = &request.command else {
+                let AnyCommand::Graph(DagCommand::CollectOlder { names, before }) = &request.command else {
                     return None;
                 };
                 let selected_at = self.origins.selected_at(last.position, number);
@@ -52,20 +52,20 @@ impl Oracle {
         &mut self,
         position: Position,
         number: u32,
-        turn: Option<&Turn>,
+        turn: Option<&RequestId>,
         command: &RequestCommand,
     ) -> Verdict {
         let (author, command) = &command.clone().split_author();
         self.tenancy.author = author.clone().unwrap_or(NO_AUTHOR);
         let outcome = if let Some(first) = turn.and_then(|turn| self.ledger.meet(turn, position)) {
-            self.marks.extend((first.position.term < position.term).then_some(Mark::RequestRepeated));
+            self.marks.extend((first.position.term < position.term).then_some(CoveragePoint::RequestRepeated));
             self.recall(turn, command, first)
         } else {
             let before = self.dag.held();
             let outcome = self.obey_request(position, number, turn, command)?;
             self.renew_unheld(&before, position);
             if let Some(turn) = turn {
-                self.ledger.settle(turn, Settled { outcome: code_of(outcome), position });
+                self.ledger.settle(turn, RecordedOutcome { outcome: code_of(outcome), position });
             }
             outcome
         };
@@ -87,11 +87,11 @@ impl Oracle {
         &mut self,
         position: Position,
         number: u32,
-        turn: Option<&Turn>,
+        turn: Option<&RequestId>,
         command: &RequestCommand,
-    ) -> Result<GraphOutcome, (Law, String)> {
+    ) -> Result<DagOutcome, (Invariant, String)> {
         if let Some(refusal) = self.refusal(command) {
-            self.marks.extend((refusal != GraphOutcome::OwnerAbsent).then_some(Mark::OwnerRefused));
+            self.marks.extend((refusal != DagOutcome::OwnerAbsent).then_some(CoveragePoint::OwnerRefused));
             return Ok(refusal);
         }
         Ok(match command {
@@ -102,12 +102,12 @@ impl Oracle {
             RequestCommand::UpdatePin(update) => self.update_pin(PinId { opened: position.index, number }, update),
             RequestCommand::ReleasePin(pin) => self.rules().remove_gradual(*pin),
             RequestCommand::RemoveOwnPins(selection) => self.rules().remove(selection, Reach::Own),
-            RequestCommand::Enable => GraphOutcome::Enabled,
-            RequestCommand::IndexPins { .. } => GraphOutcome::Done,
+            RequestCommand::Enable => DagOutcome::Enabled,
+            RequestCommand::IndexPins { .. } => DagOutcome::Done,
             RequestCommand::OpenImport(holder) => {
                 let import = holder.import(position.index, number, turn);
                 let is_opened = self.dag.open(import) == Outcome::ImportOpened;
-                if is_opened { GraphOutcome::ImportOpened { import } } else { GraphOutcome::ImportsFull }
+                if is_opened { DagOutcome::ImportOpened { import } } else { DagOutcome::ImportsFull }
             }
             RequestCommand::AddPin(request) => self.rules().add(PinId { opened: position.index, number }, request),
             RequestCommand::PinLeaf(request) => {
@@ -123,30 +123,30 @@ impl Oracle {
             }
             RequestCommand::FinishReplacement { old, new } => self.rules().finish_replacement(*old, *new),
             RequestCommand::SetPinSize { pin, .. } => match self.pins().phase(*pin) {
-                None => GraphOutcome::PinAbsent,
-                Some(PinPhase::Complete) => GraphOutcome::PinComplete,
-                Some(PinPhase::Filling | PinPhase::Releasing) => GraphOutcome::PinIncomplete,
+                None => DagOutcome::PinAbsent,
+                Some(PinPhase::Complete) => DagOutcome::PinComplete,
+                Some(PinPhase::Filling | PinPhase::Releasing) => DagOutcome::PinIncomplete,
             },
             RequestCommand::RaiseVersion(ClusterVersion::Hosting | ClusterVersion::Denylists) => {
                 self.dag.gradual.knows_upkeep = true;
                 self.dag.gradual.knows_hosting = true;
-                GraphOutcome::Enabled
+                DagOutcome::Enabled
             }
             RequestCommand::Publish { import, change } => {
-                let root = change.target.as_ref().and_then(|target| Vertex::of(&target.0));
+                let root = change.target.as_ref().and_then(|target| DagNodeId::of(&target.0));
                 let lacks_pin = root.is_some_and(|root| !self.rules().is_pinned_recursively(PinRoot::any(root)));
                 if lacks_pin && self.dag.imports().contains_key(import) {
-                    GraphOutcome::PinIncomplete
+                    DagOutcome::PinIncomplete
                 } else {
                     self.publish(position, Some(*import), None, Some(change))
                 }
             }
-            _ => return Err((Law::StateMachineSafety, format!("{position} has a request that no client sent"))),
+            _ => return Err((Invariant::StateMachineSafety, format!("{position} has a request that no client sent"))),
         })
     }
 
     /// The outcome of a command for which the session has answered with `first`.
-    fn recall(&mut self, turn: Option<&Turn>, command: &RequestCommand, first: Settled) -> GraphOutcome {
+    fn recall(&mut self, turn: Option<&RequestId>, command: &RequestCommand, first: RecordedOutcome) -> DagOutcome {
         let code = first.outcome;
         if code == Outcome::Nothing
             && matches!(
@@ -157,57 +157,57 @@ impl Oracle {
                     | RequestCommand::UpdatePin(_)
             )
         {
-            return GraphOutcome::Done;
+            return DagOutcome::Done;
         }
         if let (RequestCommand::OpenImport(holder), Outcome::ImportOpened) = (command, code) {
-            return GraphOutcome::ImportOpened { import: holder.import(first.position.index, 0, turn) };
+            return DagOutcome::ImportOpened { import: holder.import(first.position.index, 0, turn) };
         }
         let (RequestCommand::AddPin(request), Outcome::Pinned | Outcome::AlreadyPinned) = (command, code) else {
             let known = CODES.iter().find(|(known, _)| *known == code);
-            return known.map_or(GraphOutcome::Refused { outcome: code }, |(_, outcome)| *outcome);
+            return known.map_or(DagOutcome::Refused { outcome: code }, |(_, outcome)| *outcome);
         };
         let joined = self.rules().joined(request);
         let has_notes =
             |id: &PinId| self.dag.gradual.all().get(id).is_some_and(|pin| pin.request.notes.includes(&request.notes));
         match joined.filter(|id| request.waits || has_notes(id)) {
-            Some(pin) if code == Outcome::Pinned => GraphOutcome::PinExists { pin },
-            Some(pin) => GraphOutcome::AlreadyPinned { pin },
+            Some(pin) if code == Outcome::Pinned => DagOutcome::PinExists { pin },
+            Some(pin) => DagOutcome::AlreadyPinned { pin },
             None => {
-                self.marks.push(Mark::RepeatedAfterRelease);
-                GraphOutcome::PinAbsent
+                self.marks.push(CoveragePoint::RepeatedAfterRelease);
+                DagOutcome::PinAbsent
             }
         }
     }
 }
 
-fn code_of(outcome: GraphOutcome) -> Outcome {
+fn code_of(outcome: DagOutcome) -> Outcome {
     match outcome {
-        GraphOutcome::ImportOpened { .. } => Outcome::ImportOpened,
-        GraphOutcome::PinOpened { .. } | GraphOutcome::PinExists { .. } => Outcome::Pinned,
-        GraphOutcome::AlreadyPinned { .. } => Outcome::AlreadyPinned,
+        DagOutcome::ImportOpened { .. } => Outcome::ImportOpened,
+        DagOutcome::PinOpened { .. } | DagOutcome::PinExists { .. } => Outcome::Pinned,
+        DagOutcome::AlreadyPinned { .. } => Outcome::AlreadyPinned,
         _ => CODES.iter().find(|(_, known)| *known == outcome).map_or(Outcome::Nothing, |(code, _)| *code),
     }
 }
 
 /// The codes in the table of sessions, which belong to the format.
-const CODES: [(Outcome, GraphOutcome); 19] = [
-    (Outcome::ImportOpened, GraphOutcome::PinKept),
-    (Outcome::Deleted, GraphOutcome::OwnerAbsent),
-    (Outcome::AlreadyPresent, GraphOutcome::OverQuota),
-    (Outcome::SessionOpened, GraphOutcome::NotAllowed),
-    (Outcome::ImportKept, GraphOutcome::PinComplete),
-    (Outcome::ImportsFull, GraphOutcome::ImportsFull),
-    (Outcome::Nothing, GraphOutcome::Enabled),
-    (Outcome::ImportExpired, GraphOutcome::ImportExpired),
-    (Outcome::ImportEnded, GraphOutcome::Published),
-    (Outcome::Linked, GraphOutcome::ReferenceMoved),
-    (Outcome::TooLarge, GraphOutcome::ReferenceDiffers),
-    (Outcome::TooManyCodecs, GraphOutcome::OtherNotes),
-    (Outcome::HeldByPin, GraphOutcome::PinnedRecursively),
-    (Outcome::Incomplete, GraphOutcome::PinIncomplete),
-    (Outcome::HeldByImport, GraphOutcome::PinReleasing),
-    (Outcome::Absent, GraphOutcome::PinAbsent),
-    (Outcome::NotPinned, GraphOutcome::PinsRemoved { widest: None }),
-    (Outcome::Collected, GraphOutcome::PinsRemoved { widest: Some(PinMode::Direct) }),
-    (Outcome::Unpinned, GraphOutcome::PinsRemoved { widest: Some(PinMode::Recursive) }),
+const CODES: [(Outcome, DagOutcome); 19] = [
+    (Outcome::ImportOpened, DagOutcome::PinKept),
+    (Outcome::Deleted, DagOutcome::OwnerAbsent),
+    (Outcome::AlreadyPresent, DagOutcome::OverQuota),
+    (Outcome::SessionOpened, DagOutcome::NotAllowed),
+    (Outcome::ImportKept, DagOutcome::PinComplete),
+    (Outcome::ImportsFull, DagOutcome::ImportsFull),
+    (Outcome::Nothing, DagOutcome::Enabled),
+    (Outcome::ImportExpired, DagOutcome::ImportExpired),
+    (Outcome::ImportEnded, DagOutcome::Published),
+    (Outcome::Linked, DagOutcome::ReferenceMoved),
+    (Outcome::TooLarge, DagOutcome::ReferenceDiffers),
+    (Outcome::TooManyCodecs, DagOutcome::OtherNotes),
+    (Outcome::HeldByPin, DagOutcome::PinnedRecursively),
+    (Outcome::Incomplete, DagOutcome::PinIncomplete),
+    (Outcome::HeldByImport, DagOutcome::PinReleasing),
+    (Outcome::Absent, DagOutcome::PinAbsent),
+    (Outcome::NotPinned, DagOutcome::PinsRemoved { widest: None }),
+    (Outcome::Collected, DagOutcome::PinsRemoved { widest: Some(PinMode::Direct) }),
+    (Outcome::Unpinned, DagOutcome::PinsRemoved { widest: Some(PinMode::Recursive) }),
 ];

@@ -2,16 +2,16 @@
 //!
 //! The counts need no help from the nodes, but can't tell equal writes apart. [`Origins`](crate::origins::Origins) can.
 
-use blockraft_catalog::{AnyCommand, Command, Request, Settled};
+use blockraft_catalog::{AnyCommand, Command, Request, RecordedOutcome};
 use blockraft_types::LogIndex;
 
-use crate::law::{Law, Verdict, demand};
+use crate::law::{Invariant, Verdict, demand};
 use crate::oracle::{Oracle, Unmatched};
-use crate::wanted::Wanted;
+use crate::wanted::ClientOperation;
 
 impl Oracle {
     /// Allows the log to hold the write once more, after the returned index.
-    pub(crate) fn requested(&mut self, wanted: &Wanted) -> LogIndex {
+    pub(crate) fn requested(&mut self, wanted: &ClientOperation) -> LogIndex {
         let began = LogIndex(self.len() as u64);
         if let Some(write) = write_of(wanted).filter(|_| wanted.is_once()) {
             self.unmatched.entry(write).or_default().requests.push(began);
@@ -20,8 +20,8 @@ impl Oracle {
     }
 
     /// After its response, a request accounts only for a command at `index`, or for none if it was refused.
-    pub(crate) fn responded(&mut self, wanted: &Wanted, began: LogIndex, index: Option<LogIndex>) -> Verdict {
-        let law = if index.is_some() { Law::AtMostOnce } else { Law::NotProposedNeverHappens };
+    pub(crate) fn responded(&mut self, wanted: &ClientOperation, began: LogIndex, index: Option<LogIndex>) -> Verdict {
+        let law = if index.is_some() { Invariant::AtMostOnce } else { Invariant::NotProposedNeverHappens };
         self.judge_unmatched(write_of(wanted), law, |Unmatched { requests, entries }| {
             requests.extract_if(.., |it| *it == began).next();
             entries.extract_if(.., |it| began < *it && Some(*it) == index).next();
@@ -29,11 +29,11 @@ impl Oracle {
     }
 
     pub(super) fn count_write(&mut self, request: &Request, index: LogIndex) -> Verdict {
-        self.judge_unmatched(write_in(request), Law::AtMostOnce, |unmatched| unmatched.entries.push(index))
+        self.judge_unmatched(write_in(request), Invariant::AtMostOnce, |unmatched| unmatched.entries.push(index))
     }
 
     /// After `change`, each entry needs its own earlier request.
-    fn judge_unmatched(&mut self, write: Option<AnyCommand>, law: Law, change: impl FnOnce(&mut Unmatched)) -> Verdict {
+    fn judge_unmatched(&mut self, write: Option<AnyCommand>, law: Invariant, change: impl FnOnce(&mut Unmatched)) -> Verdict {
         let Some(unmatched) = write.as_ref().and_then(|write| self.unmatched.get_mut(write)) else { return Ok(()) };
         change(unmatched);
         let mut requests = unmatched.requests.iter();
@@ -43,29 +43,29 @@ impl Oracle {
     }
 
     /// Demands that a write is in the log as its response says, after `floor`. Clients check their own sessions.
-    pub(crate) fn judge_response(&self, wanted: &Wanted, floor: LogIndex, said: Settled) -> Verdict {
+    pub(crate) fn judge_response(&self, wanted: &ClientOperation, floor: LogIndex, said: RecordedOutcome) -> Verdict {
         let Some(write) = write_of(wanted) else { return Ok(()) };
         let is_it = |request| write_in(request).as_ref() == Some(&write);
         let entry = self.committed.get((said.position.index.0 as usize).wrapping_sub(1));
         let mut commands = entry.iter().flat_map(|entry| entry.requests.iter().zip(&entry.outcomes));
         let is_there = commands.any(|(request, settled)| is_it(request) && *settled == said);
-        demand(is_there && floor < said.position.index, Law::WritesAreTrue, || {
+        demand(is_there && floor < said.position.index, Invariant::WritesAreTrue, || {
             format!("{wanted:?}, requested after {floor}, returned {said:?}, but the log has {entry:?}")
         })
     }
 }
 
 /// The command of a write without a session, and without its inlined block.
-fn write_of(wanted: &Wanted) -> Option<AnyCommand> {
+fn write_of(wanted: &ClientOperation) -> Option<AnyCommand> {
     Some(match wanted.clone() {
-        Wanted::Put(block, None) => {
+        ClientOperation::Put(block, None) => {
             Command::Put { multihash: *block.multihash(), length: block.bytes().len() as u32, inline: None }.into()
         }
-        Wanted::Delete(multihash, None) => Command::Delete { multihash }.into(),
-        Wanted::OpenSession => Command::OpenSession.into(),
-        Wanted::Command(command) => command.into(),
-        Wanted::Graph(command) => command.into(),
-        Wanted::Request(command, None) => command.into(),
+        ClientOperation::Delete(multihash, None) => Command::Delete { multihash }.into(),
+        ClientOperation::OpenSession => Command::OpenSession.into(),
+        ClientOperation::Command(command) => command.into(),
+        ClientOperation::Graph(command) => command.into(),
+        ClientOperation::Request(command, None) => command.into(),
         _ => return None,
     })
 }

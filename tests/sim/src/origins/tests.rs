@@ -1,10 +1,10 @@
 //! Negative controls with two equal requests.
 
-use blockraft_node::internal::simulation::{Event, TaskId};
+use blockraft_node::internal::simulation::{TaskEvent, TaskId};
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, LogIndex, Position, Term};
 use bytes::Bytes;
 
-use crate::law::{Law, Verdict};
+use crate::law::{Invariant, Verdict};
 use crate::origins::Origins;
 
 #[test]
@@ -12,8 +12,8 @@ fn each_request_may_have_one_entry() {
     let mut origins = two_requests();
     assert_eq!(law(commit(&mut origins, 1, &[FIRST])), None);
     assert_eq!(law(commit(&mut origins, 2, &[SECOND])), None);
-    assert_eq!(law(commit(&mut origins, 3, &[FIRST])), Some(Law::AtMostOnce));
-    assert_eq!(law(commit(&mut two_requests(), 1, &[FIRST, FIRST])), Some(Law::AtMostOnce));
+    assert_eq!(law(commit(&mut origins, 3, &[FIRST])), Some(Invariant::AtMostOnce));
+    assert_eq!(law(commit(&mut two_requests(), 1, &[FIRST, FIRST])), Some(Invariant::AtMostOnce));
 }
 
 #[test]
@@ -21,11 +21,11 @@ fn a_lost_write_does_not_excuse_a_refused_write_in_the_log() {
     let mut origins = two_requests();
     assert_eq!(law(origins.refused(SECOND)), None);
     assert_eq!(law(commit(&mut origins.clone(), 1, &[FIRST])), None);
-    assert_eq!(law(commit(&mut origins, 1, &[SECOND])), Some(Law::NotProposedNeverHappens));
+    assert_eq!(law(commit(&mut origins, 1, &[SECOND])), Some(Invariant::NotProposedNeverHappens));
 
     let mut origins = two_requests();
     assert_eq!(law(commit(&mut origins, 1, &[SECOND])), None);
-    assert_eq!(law(origins.refused(SECOND)), Some(Law::NotProposedNeverHappens));
+    assert_eq!(law(origins.refused(SECOND)), Some(Invariant::NotProposedNeverHappens));
 }
 
 #[test]
@@ -33,7 +33,7 @@ fn a_write_that_is_acknowledged_with_the_entry_of_an_equal_one_is_a_violation() 
     let mut origins = two_requests();
     assert_eq!(law(commit(&mut origins, 1, &[FIRST])), None);
     assert_eq!(law(origins.acknowledged(FIRST, at(1))), None);
-    assert_eq!(law(origins.acknowledged(SECOND, at(1))), Some(Law::WritesAreTrue));
+    assert_eq!(law(origins.acknowledged(SECOND, at(1))), Some(Invariant::WritesAreTrue));
 }
 
 fn two_requests() -> Origins {
@@ -46,10 +46,10 @@ fn two_requests() -> Origins {
 /// Proposes, appends and commits a batch. All batches have equal bytes.
 fn commit(origins: &mut Origins, index: u64, submitters: &[TaskId]) -> Verdict {
     let (task, body) = (TaskId(100 + index), Bytes::copy_from_slice(b"x"));
-    origins.observe(task, Event::Proposes { body: &body, submitters: submitters.to_vec() });
+    origins.observe(task, TaskEvent::Proposes { body: &body, submitters: submitters.to_vec() });
     let chain = ChainDigest::from_bytes([0; 16]);
     let head = EntryHead::chained(chain, at(index), EntryKind::Command, 1, BodyDigest::of(&body));
-    origins.observe(task, Event::Appended(&[Entry { head, body }]));
+    origins.observe(task, TaskEvent::Appended(&[Entry { head, body }]));
     origins.committed(at(index))
 }
 
@@ -57,7 +57,7 @@ fn at(index: u64) -> Position {
     Position { term: Term(1), index: LogIndex(index) }
 }
 
-fn law(verdict: Verdict) -> Option<Law> {
+fn law(verdict: Verdict) -> Option<Invariant> {
     verdict.err().map(|(law, _)| law)
 }
 

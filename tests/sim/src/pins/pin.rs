@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{Label, Links, Notes, Owner, PinId, PinMode, PinPhase, PinRoot, Row, StepLimits, Vertex};
+use blockraft_catalog::{Label, DagLinks, Notes, Owner, PinId, PinMode, PinPhase, PinRoot, BlockRecord, StepLimits, DagNodeId};
 
 /// A gradual pin.
 #[derive(Clone, Debug)]
@@ -11,7 +11,7 @@ pub(crate) struct Pin {
     pub(crate) request: PinRequest,
     pub(crate) phase: PinPhase,
     /// The private holds.
-    pub(crate) held: BTreeSet<Vertex>,
+    pub(crate) held: BTreeSet<DagNodeId>,
     pub(crate) terms: Terms,
     pub(crate) is_shared: bool,
     pub(super) is_converting: bool,
@@ -55,7 +55,7 @@ pub(crate) struct Terms {
 pub(crate) struct PinPicture {
     pub(crate) request: PinRequest,
     pub(crate) phase: PinPhase,
-    pub(crate) held: BTreeSet<Vertex>,
+    pub(crate) held: BTreeSet<DagNodeId>,
     /// The numbers of held vertices, blocks and bytes, for a complete pin that isn't of the folders.
     pub(crate) counts: Option<(u64, u64, u64)>,
     /// The numbers of vertices ahead and of lacking vertices.
@@ -65,14 +65,14 @@ pub(crate) struct PinPicture {
 /// Vertices that steps examine in turn.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Round {
-    pub(super) vertices: BTreeSet<Vertex>,
+    pub(super) vertices: BTreeSet<DagNodeId>,
     /// The vertex examined last.
-    pub(super) last: Option<Vertex>,
+    pub(super) last: Option<DagNodeId>,
 }
 
 impl Pin {
     /// The frontier.
-    pub(crate) fn wanted(&self) -> impl Iterator<Item = Vertex> {
+    pub(crate) fn wanted(&self) -> impl Iterator<Item = DagNodeId> {
         self.ahead.vertices.iter().chain(&self.lacking.vertices).copied()
     }
 
@@ -87,7 +87,7 @@ impl Pin {
         *name != Label::folders_pin() && (*name != Label::default() || *notes != Notes::default())
     }
 
-    pub(super) fn wants(&self, vertex: &Vertex) -> bool {
+    pub(super) fn wants(&self, vertex: &DagNodeId) -> bool {
         self.wanted().any(|wanted| wanted == *vertex)
     }
 
@@ -96,7 +96,7 @@ impl Pin {
     }
 
     /// Whether the step examines lacking vertices, and the vertices in their order.
-    pub(super) fn begin_step(&mut self) -> (bool, Vec<Vertex>) {
+    pub(super) fn begin_step(&mut self) -> (bool, Vec<DagNodeId>) {
         let is_retry = self.ahead.vertices.is_empty();
         if is_retry && self.has_missed_all() {
             self.missed = 0;
@@ -108,8 +108,8 @@ impl Pin {
     pub(super) fn step(
         &mut self,
         limits: StepLimits,
-        below: impl Fn(Vertex, PinMode) -> Option<Links>,
-        mut pays: impl FnMut(Vertex) -> bool,
+        below: impl Fn(DagNodeId, PinMode) -> Option<DagLinks>,
+        mut pays: impl FnMut(DagNodeId) -> bool,
     ) -> bool {
         let (is_retry, due) = self.begin_step();
         let mut followed = 0;
@@ -136,7 +136,7 @@ impl Pin {
     }
 
     /// Returns the number of followed links.
-    pub(super) fn hold(&mut self, vertex: Vertex, links: &[Vertex]) -> usize {
+    pub(super) fn hold(&mut self, vertex: DagNodeId, links: &[DagNodeId]) -> usize {
         self.missed = 0;
         self.held.insert(vertex);
         for link in links {
@@ -148,7 +148,7 @@ impl Pin {
     }
 
     /// Returns the number of followed links.
-    pub(super) fn give_back(&mut self, vertex: Vertex, links: &[Vertex]) -> usize {
+    pub(super) fn give_back(&mut self, vertex: DagNodeId, links: &[DagNodeId]) -> usize {
         if !self.held.remove(&vertex) {
             return 0;
         }
@@ -160,7 +160,7 @@ impl Pin {
         self.lacking.vertices.len() <= self.missed
     }
 
-    pub(super) fn picture(&self, rows: &BTreeMap<Multihash, Row>, held: BTreeSet<Vertex>) -> PinPicture {
+    pub(super) fn picture(&self, rows: &BTreeMap<Multihash, BlockRecord>, held: BTreeSet<DagNodeId>) -> PinPicture {
         let blocks: BTreeSet<Multihash> = held.iter().map(|vertex| vertex.multihash).collect();
         let bytes: u64 = blocks.iter().filter_map(|name| rows.get(name)).map(|row| u64::from(row.length)).sum();
         PinPicture {
@@ -184,14 +184,14 @@ impl Terms {
 }
 
 impl Round {
-    pub(super) fn pass(&mut self, vertex: Vertex) {
+    pub(super) fn pass(&mut self, vertex: DagNodeId) {
         self.vertices.remove(&vertex);
         self.last = Some(vertex);
     }
 
     /// The vertices behind the one examined last, and then the others.
-    pub(super) fn in_turn(&self) -> Vec<Vertex> {
-        let mut vertices: Vec<Vertex> = self.vertices.iter().copied().collect();
+    pub(super) fn in_turn(&self) -> Vec<DagNodeId> {
+        let mut vertices: Vec<DagNodeId> = self.vertices.iter().copied().collect();
         let passed = vertices.partition_point(|vertex| Some(*vertex) <= self.last);
         vertices.rotate_left(passed);
         vertices

@@ -4,18 +4,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_catalog::{Links, PinId, PinPhase, StepLimits, Vertex};
+use blockraft_catalog::{DagLinks, PinId, PinPhase, StepLimits, DagNodeId};
 
 use crate::pins::pin::Pin;
 
 /// The vertices that the sharing pins hold together.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shares {
-    pub(super) held: BTreeMap<Vertex, Links>,
+    pub(super) held: BTreeMap<DagNodeId, DagLinks>,
     /// The root of each sharing pin, until its release gives the root up.
-    pub(super) roots: BTreeMap<PinId, Vertex>,
+    pub(super) roots: BTreeMap<PinId, DagNodeId>,
     /// The held vertices that later pins skip.
-    whole: BTreeSet<Vertex>,
+    whole: BTreeSet<DagNodeId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,11 +25,11 @@ enum Work {
     Release,
 }
 
-type Below<'a> = &'a dyn Fn(Vertex) -> Option<Links>;
+type Below<'a> = &'a dyn Fn(DagNodeId) -> Option<DagLinks>;
 
 impl Shares {
     /// The held vertices that the root of a pin leads to.
-    pub(super) fn of(&self, id: PinId) -> BTreeSet<Vertex> {
+    pub(super) fn of(&self, id: PinId) -> BTreeSet<DagNodeId> {
         let (mut found, mut ahead) = (BTreeSet::new(), Vec::from_iter(self.roots.get(&id).copied()));
         while let Some(vertex) = ahead.pop() {
             if let Some(links) = self.held.get(&vertex).filter(|_| found.insert(vertex)) {
@@ -52,7 +52,7 @@ impl Shares {
         }
     }
 
-    fn walk(&mut self, pin: &mut Pin, work: Work, first: Option<Vertex>, left: &mut StepLimits, below: Below<'_>) {
+    fn walk(&mut self, pin: &mut Pin, work: Work, first: Option<DagNodeId>, left: &mut StepLimits, below: Below<'_>) {
         let (is_retry, due) = pin.begin_step();
         let (mut due, mut stack) = (due.into_iter(), Vec::from_iter(first));
         while 0 < left.vertices_max && 0 < left.links_max {
@@ -92,10 +92,10 @@ impl Shares {
     }
 
     /// Holds a vertex or gives it back. Returns the links to follow, or `None` if block or links are missing.
-    fn examine(&mut self, pin: &mut Pin, work: Work, vertex: Vertex, below: Below<'_>) -> Option<Links> {
+    fn examine(&mut self, pin: &mut Pin, work: Work, vertex: DagNodeId, below: Below<'_>) -> Option<DagLinks> {
         match work {
-            Work::Fill if self.whole.contains(&vertex) => Some(Links::default()),
-            Work::Release if self.is_needed(&vertex) => Some(Links::default()),
+            Work::Fill if self.whole.contains(&vertex) => Some(DagLinks::default()),
+            Work::Release if self.is_needed(&vertex) => Some(DagLinks::default()),
             Work::Release => {
                 self.whole.remove(&vertex);
                 Some(self.held.remove(&vertex).unwrap_or_default())
@@ -114,7 +114,7 @@ impl Shares {
         }
     }
 
-    fn is_needed(&self, vertex: &Vertex) -> bool {
-        self.roots.values().chain(self.held.values().flat_map(Links::as_slice)).any(|needed| needed == vertex)
+    fn is_needed(&self, vertex: &DagNodeId) -> bool {
+        self.roots.values().chain(self.held.values().flat_map(DagLinks::as_slice)).any(|needed| needed == vertex)
     }
 }

@@ -3,17 +3,17 @@
 use core::fmt::Debug;
 use std::collections::BTreeMap;
 
-use blockraft_node::internal::simulation::Process;
+use blockraft_node::internal::simulation::SimulatedProcess;
 use tracing::field::Field;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
 use crate::fault::Fault;
-use crate::law::Law;
-use crate::marks::Mark;
+use crate::law::Invariant;
+use crate::marks::CoveragePoint;
 use crate::real::coverage;
 use crate::real::executor::with_stage;
-use crate::stage::Stage;
+use crate::stage::Environment;
 
 pub(crate) struct AlarmChecker;
 
@@ -30,15 +30,15 @@ impl Subscriber for AlarmChecker {
         event.record(&mut |field: &Field, value: &dyn Debug| drop(fields.insert(field.name(), format!("{value:?}"))));
         let field = |name| fields.get(name).map_or("", String::as_str);
         // The nodes of a drill have no label.
-        let place = Process::current().and_then(|process| process.label());
+        let place = SimulatedProcess::current().and_then(|process| process.label());
         let what = || format!("the driver at place {place:?} logs {fields:?}");
-        let check = |stage: &mut Stage| match field("message") {
-            "stalled_persist" => stage.meet(Mark::PersistStalled),
+        let check = |stage: &mut Environment| match field("message") {
+            "stalled_persist" => stage.meet(CoveragePoint::PersistStalled),
             "alarmed" if HARMLESS.iter().any(|name| field("alarm").starts_with(name)) => {}
-            "alarmed" | "unreadable_range" => stage.breach(Law::NoAlarm, what()),
-            "foreign_body" => stage.breach(Law::RightBytes, what()),
+            "alarmed" | "unreadable_range" => stage.breach(Invariant::NoAlarm, what()),
+            "foreign_body" => stage.breach(Invariant::RightBytes, what()),
             "refused_payload" | "refused_rows" | "refused_transfer" if !stage.weather.faults.has(Fault::Garbling) => {
-                stage.breach(Law::RightBytes, what());
+                stage.breach(Invariant::RightBytes, what());
             }
             name => coverage::of_event(name).into_iter().for_each(|mark| stage.meet(mark)),
         };

@@ -7,12 +7,12 @@ use blockraft_blocks::{
     Block, BlockStore, DeleteOutcome, Lookup, Multihash, Page, PutOutcome, ReadError, VouchedBlock, VouchedStore,
     WriteError,
 };
-use blockraft_node_core::payloads::effect::Space;
+use blockraft_node_core::payloads::effect::WriteSpace;
 use tokio::time::sleep;
 
 use crate::fault::Fault;
-use crate::law::Law;
-use crate::marks::Mark;
+use crate::law::Invariant;
+use crate::marks::CoveragePoint;
 use crate::real::observer::Observer;
 
 #[derive(Debug)]
@@ -35,16 +35,16 @@ impl CheckedStore {
         result
     }
 
-    fn write(&self, block: VouchedBlock, space: Space) -> Result<PutOutcome, WriteError> {
+    fn write(&self, block: VouchedBlock, space: WriteSpace) -> Result<PutOutcome, WriteError> {
         let Observer { boot, blocks, state, .. } = &*self.0;
         let block = block.verify().inspect_err(|error| {
-            boot.stage(|stage| stage.breach(Law::RightBytes, format!("node {} stores: {error}", boot.place + 1)));
+            boot.stage(|stage| stage.breach(Invariant::RightBytes, format!("node {} stores: {error}", boot.place + 1)));
         })?;
         let outcome = blocks.length(block.multihash()).map_or(PutOutcome::Created, |_| PutOutcome::AlreadyPresent);
         blocks.write(&block, space).map(|()| outcome).map_err(|_| {
             state.lock().was_full = true;
             boot.stage(|stage| {
-                stage.meet(Mark::StoreFull);
+                stage.meet(CoveragePoint::StoreFull);
                 stage.strike(Fault::StoreFull);
             });
             WriteError::Full { free_bytes: 0, reserve_bytes: 0 }
@@ -77,7 +77,7 @@ impl BlockStore for CheckedStore {
         }
         let found = self.0.blocks.get_many(names).await?;
         if found.iter().any(|lookup| matches!(lookup, Lookup::Damaged)) {
-            self.0.boot.stage(|stage| stage.meet(Mark::ReadDamaged));
+            self.0.boot.stage(|stage| stage.meet(CoveragePoint::ReadDamaged));
         }
         Ok(found)
     }
@@ -122,11 +122,11 @@ impl BlockStore for CheckedStore {
 #[async_trait]
 impl VouchedStore for CheckedStore {
     async fn put_vouched(&self, blocks: &[VouchedBlock]) -> Result<Vec<PutOutcome>, WriteError> {
-        self.sync(|| blocks.iter().map(|block| self.write(block.clone(), Space::Common)).collect()).await
+        self.sync(|| blocks.iter().map(|block| self.write(block.clone(), WriteSpace::Common)).collect()).await
     }
 
     async fn put_vouched_reserved(&self, block: VouchedBlock) -> Result<PutOutcome, WriteError> {
-        self.sync(|| self.write(block, Space::Reserve)).await
+        self.sync(|| self.write(block, WriteSpace::Reserve)).await
     }
 
     async fn get_vouched(&self, name: Multihash) -> Result<Option<VouchedBlock>, ReadError> {

@@ -8,13 +8,13 @@ use async_trait::async_trait;
 use blockraft_driver::high_water::HighWaterMark;
 use blockraft_node::WIRE_VERSIONS;
 use blockraft_node::internal::simulation::TaskId;
-use blockraft_node_core::payloads::message::Message;
+use blockraft_node_core::payloads::message::ExchangeMessage;
 use blockraft_transport::bulk_inbox::BulkInbox;
 use blockraft_transport::inbox::{FrameSender, Inbox};
 use blockraft_transport::{Bulk, BulkError, Incoming, PathStatus, Peer, PeerAddress, PeerStatus, SendError, Transport};
 use blockraft_types::NodeId;
 use blockraft_types::frames::node::{self, NodeMessage};
-use blockraft_types::frames::{Kind, frame};
+use blockraft_types::frames::{FrameKind, frame};
 use bytes::Bytes;
 use futures::FutureExt;
 use parking_lot::Mutex;
@@ -166,9 +166,9 @@ impl Transport for Endpoint {
 }
 
 /// A frame of the data plane has one message, or a marker byte and several.
-fn exchange_messages(bytes: &Bytes) -> Vec<Message> {
-    let one = frame::decode(Kind::Exchange, bytes.clone()).map(|(message, _)| vec![message]);
-    let group = |_| frame::decode::<(u8, _)>(Kind::Exchange, bytes.clone()).map(|((_, messages), _)| messages);
+fn exchange_messages(bytes: &Bytes) -> Vec<ExchangeMessage> {
+    let one = frame::decode(FrameKind::Exchange, bytes.clone()).map(|(message, _)| vec![message]);
+    let group = |_| frame::decode::<(u8, _)>(FrameKind::Exchange, bytes.clone()).map(|((_, messages), _)| messages);
     one.or_else(group).unwrap_or_default()
 }
 

@@ -13,7 +13,7 @@ use futures::future::LocalBoxFuture;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::time::{Instant, Sleep, sleep_until};
 
-use crate::stage::Stage;
+use crate::stage::Environment;
 use crate::time::Time;
 use crate::trace::Lines;
 
@@ -23,22 +23,22 @@ pub(crate) struct Executor {
     timer: Pin<Box<Sleep>>,
     began: Instant,
     /// Is swapped with the run's stage while the tasks borrow that.
-    spare: Option<Box<Stage>>,
+    spare: Option<Box<Environment>>,
     runtime: Runtime,
 }
 
 thread_local! {
     /// The stage, while tasks are polled.
-    static LENT: RefCell<Option<Box<Stage>>> = const { RefCell::new(None) };
+    static LENT: RefCell<Option<Box<Environment>>> = const { RefCell::new(None) };
 }
 
 impl Executor {
-    pub(crate) fn new(seed: u64, stage: &mut Box<Stage>) -> Self {
+    pub(crate) fn new(seed: u64, stage: &mut Box<Environment>) -> Self {
         let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
         let runtime = runtime.expect("a runtime without I/O needs no resources");
         let _entered = runtime.enter();
         let (tasks, began) = (simulation::run(seed, pending()).boxed_local(), Instant::now());
-        let spare = Some(Box::new(Stage::new(seed, stage.weather.clone(), Lines::Dropped)));
+        let spare = Some(Box::new(Environment::new(seed, stage.weather.clone(), Lines::Dropped)));
         let mut executor = Self { tasks, timer: Box::pin(sleep_until(began)), began, spare, runtime };
         executor.advance(stage, Time::default());
         executor
@@ -50,7 +50,7 @@ impl Executor {
     }
 
     /// Runs the tasks until `end`, a due event, a response or a violation.
-    pub(crate) fn advance(&mut self, stage: &mut Box<Stage>, end: Time) {
+    pub(crate) fn advance(&mut self, stage: &mut Box<Environment>, end: Time) {
         let Self { tasks, timer, began, spare, runtime } = self;
         let speed = u64::from(stage.speed());
         let steps = poll_fn(|context| {
@@ -70,11 +70,11 @@ impl Executor {
 }
 
 /// Gives a task the stage. Returns `None` outside of a poll, as in the destructors of a crashed node.
-pub(crate) fn with_stage<T>(act: impl FnOnce(&mut Stage) -> T) -> Option<T> {
+pub(crate) fn with_stage<T>(act: impl FnOnce(&mut Environment) -> T) -> Option<T> {
     LENT.with_borrow_mut(|stage| stage.as_deref_mut().map(act))
 }
 
-fn lend(stage: &mut Box<Stage>, spare: &mut Option<Box<Stage>>, poll: impl FnOnce()) {
+fn lend(stage: &mut Box<Environment>, spare: &mut Option<Box<Environment>>, poll: impl FnOnce()) {
     LENT.set(spare.take().map(|spare| core::mem::replace(stage, spare)));
     let polled = catch_unwind(AssertUnwindSafe(poll));
     *spare = LENT.take().map(|lent| core::mem::replace(stage, lent));

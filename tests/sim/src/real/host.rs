@@ -3,21 +3,21 @@
 use core::time::Duration;
 
 use blockraft_node::Node;
-use blockraft_node::internal::simulation::Process;
-use blockraft_node_core::keeper::Rows;
+use blockraft_node::internal::simulation::SimulatedProcess;
+use blockraft_node_core::keeper::KeeperCatalog;
 use tokio::time::sleep;
 
 use crate::real::executor::with_stage;
-use crate::stage::Stage;
-use crate::weather::{Span, Weather};
+use crate::stage::Environment;
+use crate::weather::{Span, RunParameters};
 
 /// A real node that has started.
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
     pub(crate) boot: Boot,
     pub(crate) node: Node,
-    pub(crate) process: Process,
-    pub(crate) rows: Rows,
+    pub(crate) process: SimulatedProcess,
+    pub(crate) rows: KeeperCatalog,
 }
 
 /// One start of a node.
@@ -36,13 +36,13 @@ impl Host {
 
 impl Boot {
     /// Gives a task the stage, with this node's checkers; `None` during a crash. `act` must not call the node.
-    pub(crate) fn stage<T>(&self, act: impl FnOnce(&mut Stage) -> T) -> Option<T> {
+    pub(crate) fn stage<T>(&self, act: impl FnOnce(&mut Environment) -> T) -> Option<T> {
         with_stage(|stage| stage.before_judges_of(self.place, act))
     }
 
     /// Draws a delay on the node's clock.
-    pub(crate) fn delay(&self, span: impl FnOnce(&Weather) -> Span) -> Duration {
-        let draw = |stage: &mut Stage| {
+    pub(crate) fn delay(&self, span: impl FnOnce(&RunParameters) -> Span) -> Duration {
+        let draw = |stage: &mut Environment| {
             let micros = span(&stage.weather).draw(&mut stage.delays);
             stage.duration(micros)
         };

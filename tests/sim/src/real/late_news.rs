@@ -1,29 +1,29 @@
 //! Faults that delay news between the parts of one node, as a busy scheduler does.
 
 use blockraft_blocks::VouchedBlock;
-use blockraft_node::internal::simulation::{self, Process};
-use blockraft_node_core::member::assembly::Assembly;
-use blockraft_node_core::payloads::Input;
+use blockraft_node::internal::simulation::{self, SimulatedProcess};
+use blockraft_node_core::member::assembly::MemberComponents;
+use blockraft_node_core::payloads::ExchangeInput;
 use blockraft_types::Role;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
 use crate::fault::Fault;
-use crate::marks::Mark;
+use crate::marks::CoveragePoint;
 use crate::real::host::{Boot, Host};
-use crate::stage::Stage;
+use crate::stage::Environment;
 
 /// Delays the state machine's reports to the data plane, in their order.
-pub(super) fn delay_applied(boot: Boot, assembly: &mut Assembly<VouchedBlock>) -> Option<()> {
-    let draw_max = |stage: &mut Stage| stage.delays.between(NOTICE_MICROS_MAX / 30, NOTICE_MICROS_MAX);
+pub(super) fn delay_applied(boot: Boot, assembly: &mut MemberComponents<VouchedBlock>) -> Option<()> {
+    let draw_max = |stage: &mut Environment| stage.delays.between(NOTICE_MICROS_MAX / 30, NOTICE_MICROS_MAX);
     let micros_max = boot.stage(|stage| stage.weather.faults.has(Fault::LateNotice).then(|| draw_max(stage)))??;
     let (sender, late) = mpsc::unbounded_channel();
     let mut reports = core::mem::replace(&mut assembly.tellings, late);
     simulation::spawn(async move {
         while let Some(first) = reports.recv().await {
             let micros = wait(&boot, Fault::LateNotice, micros_max).await;
-            if matches!(first, Input::Applied { .. }) && boot.stage(|stage| stage.weather.tick < micros)? {
-                boot.stage(|stage| stage.meet(Mark::AppliedNoticedLate));
+            if matches!(first, ExchangeInput::Applied { .. }) && boot.stage(|stage| stage.weather.tick < micros)? {
+                boot.stage(|stage| stage.meet(CoveragePoint::AppliedNoticedLate));
             }
             sender.send(first).ok()?;
             while let Ok(report) = reports.try_recv() {
@@ -54,12 +54,12 @@ pub(super) fn delay_deposal(host: &Host) -> Option<()> {
 
 /// Whether [`delay_deposal`] shows the background tasks of the calling node that it leads.
 pub(super) fn tasks_lead() -> bool {
-    Process::current().and_then(|process| process.task_roles()).is_some_and(|roles| roles.borrow().role == Role::Leader)
+    SimulatedProcess::current().and_then(|process| process.task_roles()).is_some_and(|roles| roles.borrow().role == Role::Leader)
 }
 
 /// Waits for a random time, but not beyond the end of the faults. Returns the microseconds.
 async fn wait(boot: &Boot, fault: Fault, micros_max: u64) -> u64 {
-    let draw = |stage: &mut Stage| {
+    let draw = |stage: &mut Environment| {
         let micros = stage.delays.between(0, micros_max).min(stage.weather.trouble.saturating_sub(stage.now.0));
         (0 < micros).then(|| {
             stage.strike(fault);

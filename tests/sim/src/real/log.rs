@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use blockraft_log::{
     Anchor, Batch, CompactError, CreateGroupError, LoadError, LogReader, LogState, LogStore, MemoryLog, PersistError,
-    Reached, ResetError, WriteTotals,
+    PersistedPart, ResetError, WriteTotals,
 };
 use blockraft_types::{EntryKind, GroupId, LogIndex, PersistReceipt};
 
 use crate::fault::Fault;
-use crate::marks::Mark;
+use crate::marks::CoveragePoint;
 use crate::place::GROUP;
 use crate::real::observer::Observer;
-use crate::stage::Stage;
+use crate::stage::Environment;
 
 /// The node waits before each write, so a crash loses the batches that haven't reached this log.
 #[derive(Debug)]
@@ -22,7 +22,7 @@ pub(super) struct CheckedLog {
 }
 
 impl CheckedLog {
-    fn check(&self, stage: &mut Stage, batch: &Batch) {
+    fn check(&self, stage: &mut Environment, batch: &Batch) {
         let Observer { boot, blocks, .. } = &*self.observer;
         for entry in &batch.entries {
             if let EntryKind::Membership(membership) = &entry.head.kind {
@@ -63,7 +63,7 @@ impl LogStore for CheckedLog {
     fn compact(&mut self, group: GroupId, through: LogIndex) -> Result<Anchor, CompactError> {
         let (boot, anchor) = (&self.observer.boot, self.log.compact(group, through)?);
         boot.stage(|stage| {
-            stage.meet(Mark::Compacted);
+            stage.meet(CoveragePoint::Compacted);
             stage.shadows.compacted(boot.place, anchor.position.index);
         });
         Ok(anchor)
@@ -71,15 +71,15 @@ impl LogStore for CheckedLog {
 
     fn reset(&mut self, group: GroupId, anchor: Anchor) -> Result<(), ResetError> {
         let boot = &self.observer.boot;
-        // `Stage::found` handles a reset during the start.
+        // `Environment::found` handles a reset during the start.
         if self.observer.replica.get().is_some() {
             // Planned failures rarely hit the moment between installing a snapshot and resetting the log.
-            let fails = |stage: &mut Stage| {
+            let fails = |stage: &mut Environment| {
                 let is_possible = stage.weather.faults.has(Fault::LogFailure) && stage.now.0 < stage.weather.trouble;
                 is_possible && stage.delays.permille(150)
             };
             if boot.stage(fails) == Some(true) {
-                self.observer.state.lock().failure = Some(Reached::Nothing);
+                self.observer.state.lock().failure = Some(PersistedPart::Nothing);
                 return Err(ResetError::Failed { group, source: std::io::Error::other("injected failure").into() });
             }
             boot.stage(|stage| {

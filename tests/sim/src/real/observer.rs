@@ -5,22 +5,22 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use blockraft_blocks::VouchedBlock;
-use blockraft_catalog::{AnyOutcome, Imports, Sessions};
+use blockraft_catalog::{AnyOutcome, OpenImports, Sessions};
 use blockraft_driver::status::RoleStatus;
-use blockraft_log::Reached;
+use blockraft_log::PersistedPart;
 use blockraft_node::Node;
-use blockraft_node_core::member::assembly::Assembly;
+use blockraft_node_core::member::assembly::MemberComponents;
 use blockraft_node_core::member::machine::{CatalogMachine, MachineObserver};
 use blockraft_types::{Entry, LogIndex, Role, Term};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::block_disk::BlockDisk;
-use crate::marks::Mark;
+use crate::marks::CoveragePoint;
 use crate::real::host::Boot;
 use crate::real::late_news;
 use crate::replica_checks::ReplicaChecks;
-use crate::stage::Stage;
+use crate::stage::Environment;
 
 /// The state that the simulated parts of one process share.
 #[derive(Debug)]
@@ -35,11 +35,11 @@ pub(crate) struct Observer {
 #[derive(Debug, Default)]
 pub(crate) struct State {
     pub(crate) sessions: Sessions,
-    pub(crate) imports: Imports,
+    pub(crate) imports: OpenImports,
     /// The clients of the open requests.
     pub(super) requests: BTreeMap<u64, usize>,
     /// Set once a disk was told to fail: what a failing write to the log leaves on the disk.
-    pub(crate) failure: Option<Reached>,
+    pub(crate) failure: Option<PersistedPart>,
     /// The writes and deletes under way in the block store.
     pub(super) store_writes: usize,
     pub(super) store_fails: bool,
@@ -52,7 +52,7 @@ pub(crate) struct State {
 
 impl Observer {
     /// Checks what the node has found on its disks, and attaches to its state machine.
-    pub(super) fn attach(self: &Arc<Self>, assembly: &mut Assembly<VouchedBlock>) {
+    pub(super) fn attach(self: &Arc<Self>, assembly: &mut MemberComponents<VouchedBlock>) {
         let (place, rows, inline) = (self.boot.place, assembly.rows.clone(), Arc::clone(&assembly.inline));
         let replica = self.replica.get_or_init(|| ReplicaChecks { place, rows, blocks: self.blocks.clone(), inline });
         assembly.machine.observe(Arc::clone(self) as _);
@@ -61,7 +61,7 @@ impl Observer {
             assembly.machine.limit_steps(stage.steps);
             stage.found(place, &assembly.log);
             if assembly.rows.state().position.index < assembly.log.last.position.index {
-                stage.meet(Mark::Reapplied);
+                stage.meet(CoveragePoint::Reapplied);
             }
             self.note(&assembly.machine, replica.detachment(stage));
         });
@@ -72,7 +72,7 @@ impl Observer {
         let (mut roles, mut memberships, place) = (node.roles(), node.memberships(), self.boot.place);
         self.state.lock().roles = Some(roles.clone());
         let is_recovering =
-            |stage: &mut Stage| stage.shadows.is_recovering(place) && !stage.testimony.is_on_trial(place);
+            |stage: &mut Environment| stage.shadows.is_recovering(place) && !stage.testimony.is_on_trial(place);
         if self.boot.stage(is_recovering) == Some(true) && node.status().driver.core.lost_tail.is_none() {
             self.recovered();
         }
@@ -97,7 +97,7 @@ impl Observer {
     /// Checks a node or log that no longer reports a lost tail.
     pub(super) fn recovered(&self) {
         self.boot.stage(|stage| {
-            stage.meet(Mark::Recovered);
+            stage.meet(CoveragePoint::Recovered);
             let verdict = stage.shadows.recovered(self.boot.place, &stage.oracle.links(LogIndex(u64::MAX)));
             stage.judge(verdict);
         });

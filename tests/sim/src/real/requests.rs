@@ -1,23 +1,23 @@
 //! Performs the clients' requests through a real node's API, and checks the responses.
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::{AnyCommand, Command, Outcome, RowPage, Settled};
+use blockraft_catalog::{AnyCommand, Command, Outcome, RowPage, RecordedOutcome};
 use blockraft_node::internal::simulation::TaskId;
-use blockraft_node::{Answer, Consistency, Count, ReadError, WriteError, Written};
-use blockraft_node_core::member::write_course::Done;
+use blockraft_node::{ReadResponse, Consistency, BlockCount, ReadError, WriteError, Written};
+use blockraft_node_core::member::write_course::CompletedWrite;
 use blockraft_types::{LogIndex, Position};
 use tokio::time::sleep;
 
-use crate::history::{Survey, SurveyAnswer};
-use crate::law::{Law, demand};
+use crate::history::{Survey, SurveyResponse};
+use crate::law::{Invariant, demand};
 use crate::oracle::Presence;
 use crate::real::host::Host;
-use crate::stage::{End, Stage};
-use crate::wanted::Wanted;
+use crate::stage::{End, Environment};
+use crate::wanted::ClientOperation;
 
 pub(super) struct Request {
     pub(super) host: Host,
-    pub(super) wanted: Wanted,
+    pub(super) wanted: ClientOperation,
     /// The last committed index before the request.
     pub(super) began: LogIndex,
     /// The highest index of any response before the request.
@@ -34,31 +34,31 @@ impl Request {
             self.host.boot.stage(|stage| stage.oracle.origins.requested(TaskId::current()));
         }
         let done =
-            |Written { outcome, position }| Done { settled: Settled { outcome, position }, graph: None, number: 0 };
+            |Written { outcome, position }| CompletedWrite { settled: RecordedOutcome { outcome, position }, graph: None, number: 0 };
         let written = match self.wanted.clone() {
-            Wanted::Put(block, None) => node.put(block).await.map(done),
-            Wanted::Put(block, Some(turn)) => node.put_many_in(turn, vec![block]).await.pop()?.map(done),
+            ClientOperation::Put(block, None) => node.put(block).await.map(done),
+            ClientOperation::Put(block, Some(turn)) => node.put_many_in(turn, vec![block]).await.pop()?.map(done),
             // `Node::delete` would first pin the targets of the clients' references, with commands that no client asked for.
-            Wanted::Delete(multihash, turn) => {
+            ClientOperation::Delete(multihash, turn) => {
                 let deleted = node.submit(turn, Command::Delete { multihash }.into()).await;
                 deleted.map(|deleted| done(deleted.settled.into()))
             }
-            Wanted::OpenSession => node.submit(None, Command::OpenSession.into()).await,
-            Wanted::Command(command) => node.submit(None, command.into()).await,
-            Wanted::Graph(command) => node.submit(None, command.into()).await,
-            Wanted::Request(command, turn) => node.submit(turn, AnyCommand::from(command)).await,
-            Wanted::Read(name, consistency) => {
-                let Answer { value, position } = self.served(node.get(name, consistency).await)?;
+            ClientOperation::OpenSession => node.submit(None, Command::OpenSession.into()).await,
+            ClientOperation::Command(command) => node.submit(None, command.into()).await,
+            ClientOperation::Graph(command) => node.submit(None, command.into()).await,
+            ClientOperation::Request(command, turn) => node.submit(turn, AnyCommand::from(command)).await,
+            ClientOperation::Read(name, consistency) => {
+                let ReadResponse { value, position } = self.served(node.get(name, consistency).await)?;
                 return self.read([(name, value)], consistency, position);
             }
             // A slow caller reads block by block, while others delete them.
-            Wanted::Batch(names, consistency) if self.host.boot.stage(|stage| stage.delays.permille(700))? => {
+            ClientOperation::Batch(names, consistency) if self.host.boot.stage(|stage| stage.delays.permille(700))? => {
                 let (batch, mut blocks) = (self.served(node.batch(names.clone(), consistency).await)?, Vec::new());
                 for place in 0..names.len() {
                     sleep(self.host.boot.delay(|weather| weather.batch_read)).await;
                     blocks.push(self.served(batch.read(place).await)?);
                 }
-                let Answer { value, position } = self.served(batch.finish().await)?;
+                let ReadResponse { value, position } = self.served(batch.finish().await)?;
                 let final_state = |((name, block), is_present): ((_, Option<_>), bool)| {
                     Some((name, if is_present { Some(block?) } else { None }))
                 };
@@ -68,18 +68,18 @@ impl Request {
                     position,
                 );
             }
-            Wanted::Batch(names, consistency) => {
-                let Answer { value, position } = self.served(node.get_many(names.clone(), consistency).await)?;
+            ClientOperation::Batch(names, consistency) => {
+                let ReadResponse { value, position } = self.served(node.get_many(names.clone(), consistency).await)?;
                 let read = names.into_iter().zip(value).filter_map(|(name, block)| Some((name, self.served(block)?)));
                 return self.read(Vec::from_iter(read), consistency, position);
             }
-            Wanted::List { after, limit, consistency } => {
-                let Answer { value, position } = self.served(node.list(after, limit, consistency).await)?;
+            ClientOperation::List { after, limit, consistency } => {
+                let ReadResponse { value, position } = self.served(node.list(after, limit, consistency).await)?;
                 let page = self.page.insert(RowPage { rows: value.entries, next: value.next }).clone();
                 return self.surveyed(Survey::Page { after, page }, consistency, position);
             }
-            Wanted::Count(consistency) => {
-                let Answer { value: Count { blocks, bytes }, position } = self.served(node.count(consistency).await)?;
+            ClientOperation::Count(consistency) => {
+                let ReadResponse { value: BlockCount { blocks, bytes }, position } = self.served(node.count(consistency).await)?;
                 return self.surveyed(Survey::Count { blocks, bytes }, consistency, position);
             }
         };
@@ -89,18 +89,18 @@ impl Request {
     /// No fault makes a catalog unreadable.
     fn served<T>(&self, result: Result<T, ReadError>) -> Option<T> {
         if let Err(error @ ReadError::Storage { .. }) = &result {
-            self.host.boot.stage(|stage| stage.breach(Law::NoPanic, format!("{:?} fails: {error:?}", self.wanted)));
+            self.host.boot.stage(|stage| stage.breach(Invariant::NoPanic, format!("{:?} fails: {error:?}", self.wanted)));
         }
         result.ok()
     }
 
-    fn written(&self, stage: &mut Stage, written: Result<Done, WriteError>) -> End {
+    fn written(&self, stage: &mut Environment, written: Result<CompletedWrite, WriteError>) -> End {
         let Self { wanted, began, floor, .. } = self;
-        if let Ok(Done { settled: settled @ Settled { outcome, position }, .. }) = written {
+        if let Ok(CompletedWrite { settled: settled @ RecordedOutcome { outcome, position }, .. }) = written {
             let verdict = stage.oracle.responded(wanted, *began, Some(position.index));
             stage.judge(verdict);
             // A put of a present block needs no entry.
-            if let (Wanted::Put(block, None), Outcome::AlreadyPresent) = (wanted, outcome)
+            if let (ClientOperation::Put(block, None), Outcome::AlreadyPresent) = (wanted, outcome)
                 && *floor <= position.index
                 && stage.oracle.presence_at(block.multihash(), position.index) == Presence::Present
             {
@@ -130,7 +130,7 @@ impl Request {
             for (name, block) in blocks {
                 let presence = if block.is_some() { Presence::Present } else { Presence::Absent };
                 let is_right = block.is_none_or(|block| Multihash::of(name.hash_code(), block.bytes()) == name);
-                stage.judge(demand(is_right, Law::RightBytes, || format!("a read of {name} returned other bytes")));
+                stage.judge(demand(is_right, Invariant::RightBytes, || format!("a read of {name} returned other bytes")));
                 stage.judge_read(boot.place, (name, consistency), (position, presence), self.floor);
             }
             answered(consistency, position)
@@ -138,7 +138,7 @@ impl Request {
     }
 
     fn surveyed(&self, survey: Survey, consistency: Consistency, position: Position) -> Option<End> {
-        let answer = SurveyAnswer { consistency, position, floor: self.floor, survey };
+        let answer = SurveyResponse { consistency, position, floor: self.floor, survey };
         self.host.boot.stage(|stage| stage.judge(answer.judge(&stage.oracle)))?;
         Some(answered(consistency, position))
     }

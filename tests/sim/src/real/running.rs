@@ -4,19 +4,19 @@ use core::time::Duration;
 use std::sync::{Arc, OnceLock};
 
 use blockraft_catalog::MemoryTable;
-use blockraft_log::{FailingWrite, FaultyLog, LogFaults, MemoryLog, Reached};
-use blockraft_node::internal::simulation::{Process, TaskId, Work};
+use blockraft_log::{FailingWrite, FaultyLog, LogFaults, MemoryLog, PersistedPart};
+use blockraft_node::internal::simulation::{SimulatedProcess, TaskId, BlockingWork};
 use blockraft_node::internal::start_inspected;
 use blockraft_node::{Node, NodeConfig, Parts, StopReason};
 use blockraft_node_core::payloads::message::BulkHeader;
 use blockraft_types::NodeId;
-use blockraft_types::frames::{Kind, frame};
+use blockraft_types::frames::{FrameKind, frame};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use crate::block_disk::BlockDisk;
-use crate::happening::{Frame, What};
-use crate::marks::Mark;
+use crate::happening::{Frame, EventKind};
+use crate::marks::CoveragePoint;
 use crate::place::{node_at, peer};
 use crate::real::blocks::CheckedStore;
 use crate::real::coverage;
@@ -26,12 +26,12 @@ use crate::real::log::CheckedLog;
 use crate::real::observer::Observer;
 use crate::real::requests::Request;
 use crate::real::workloads;
-use crate::stage::{End, Heard, Stage};
-use crate::wanted::Wanted;
+use crate::stage::{End, Heard, Environment};
+use crate::wanted::ClientOperation;
 
 #[derive(Debug)]
 pub(crate) struct Running {
-    pub(crate) process: Process,
+    pub(crate) process: SimulatedProcess,
     pub(crate) observer: Arc<Observer>,
     pub(crate) endpoint: Arc<Endpoint>,
     /// Set when the node has started.
@@ -50,7 +50,7 @@ pub(crate) enum FailingDisk {
 
 impl Running {
     pub(crate) fn start(
-        stage: &Stage,
+        stage: &Environment,
         boot: Boot,
         config: NodeConfig,
         (log, blocks, table): (MemoryLog, BlockDisk, MemoryTable),
@@ -61,7 +61,7 @@ impl Running {
         let saved = |place| (node_at(place), config.witness.recall(peer(place, 0)));
         endpoint.learnt.lock().extend((0..stage.weather.places()).map(saved));
         let running = Self {
-            process: Process::new(config.seed),
+            process: SimulatedProcess::new(config.seed),
             observer: Arc::new(Observer { boot: boot.clone(), blocks, replica, state }),
             endpoint: Arc::new(endpoint),
             host,
@@ -80,9 +80,9 @@ impl Running {
         running.process.set_load_factor(stage.load_factor);
         running.process.set_delays(move |work| {
             boot.delay(|weather| match work {
-                Work::Log => weather.log_sync_at(boot.place),
-                Work::Apply => weather.apply,
-                Work::Blocking => weather.blocking,
+                BlockingWork::Log => weather.log_sync_at(boot.place),
+                BlockingWork::Apply => weather.apply,
+                BlockingWork::Blocking => weather.blocking,
             })
         });
         let log = CheckedLog { log, observer: Arc::clone(&running.observer) };
@@ -97,7 +97,7 @@ impl Running {
     }
 
     /// Starts the node, and reports its exit.
-    fn supervise(&self, stage: &Stage, config: NodeConfig, parts: Parts) {
+    fn supervise(&self, stage: &Environment, config: NodeConfig, parts: Parts) {
         let (observer, started, terminate) =
             (Arc::clone(&self.observer), Arc::clone(&self.host), Arc::clone(&self.terminate));
         let (process, sessions, limit) = (self.process.clone(), stage.weather.sessions, config.limits.request_timeout);
@@ -121,7 +121,7 @@ impl Running {
                 })
             };
             let exit = Box::new(serve.await);
-            boot.stage(|stage| stage.after(0, boot.place, Some(boot.number), What::Exit(exit)));
+            boot.stage(|stage| stage.after(0, boot.place, Some(boot.number), EventKind::Exit(exit)));
         });
     }
 
@@ -132,7 +132,7 @@ impl Running {
     }
 
     /// Begins a client's request; `false` if the node hasn't started yet.
-    pub(crate) fn ask(&self, stage: &mut Stage, id: u64, client: usize, wanted: Wanted) -> bool {
+    pub(crate) fn ask(&self, stage: &mut Environment, id: u64, client: usize, wanted: ClientOperation) -> bool {
         let Some(host) = self.host.get().cloned() else { return false };
         let observer = Arc::clone(&self.observer);
         observer.state.lock().requests.insert(id, client);
@@ -149,11 +149,11 @@ impl Running {
         true
     }
 
-    pub(crate) fn deliver(&self, stage: &mut Stage, from: NodeId, frame: Frame) {
+    pub(crate) fn deliver(&self, stage: &mut Environment, from: NodeId, frame: Frame) {
         coverage::of_frame(&frame, self.observer.boot.number).into_iter().for_each(|mark| stage.meet(mark));
         let mut state = self.observer.state.lock();
         if let (Frame::Transfer(bulk), true, Some(replica)) = (&frame, state.was_full, self.observer.replica.get())
-            && let Ok((BulkHeader::Chunk { .. }, _)) = frame::decode(Kind::Exchange, bulk.header.clone())
+            && let Ok((BulkHeader::Chunk { .. }, _)) = frame::decode(FrameKind::Exchange, bulk.header.clone())
         {
             state.lacked = replica.lacked(stage);
         }
@@ -161,7 +161,7 @@ impl Running {
     }
 
     /// Lets the next write to a disk fail, or none.
-    pub(crate) fn set_failing(&self, failing: Option<FailingDisk>, reached: Reached) {
+    pub(crate) fn set_failing(&self, failing: Option<FailingDisk>, reached: PersistedPart) {
         let nth = if failing == Some(FailingDisk::Log) { self.log_faults.writes() + 1 } else { 0 };
         self.log_faults.fail(FailingWrite { nth, reached });
         let mut state = self.observer.state.lock();
@@ -170,19 +170,19 @@ impl Running {
     }
 
     /// Drops all tasks, with the writes that they wait for.
-    pub(crate) fn crash(self, stage: &mut Stage) {
+    pub(crate) fn crash(self, stage: &mut Environment) {
         if let Some(Host { node, .. }) = self.host.get() {
             let driver = node.status().driver;
             let marks = [
-                (Mark::LeaderLostTail, node.is_leader() && driver.commit_index() < driver.last().index),
-                (Mark::CutBeforeSync, 0 < driver.persists_inflight),
-                (Mark::CutWhileStoring, 0 < self.observer.state.lock().store_writes),
+                (CoveragePoint::LeaderLostTail, node.is_leader() && driver.commit_index() < driver.last().index),
+                (CoveragePoint::CutBeforeSync, 0 < driver.persists_inflight),
+                (CoveragePoint::CutWhileStoring, 0 < self.observer.state.lock().store_writes),
             ];
             marks.into_iter().filter(|(_, is_met)| *is_met).for_each(|(mark, _)| stage.meet(mark));
         }
         self.process.crash();
         if let Some(replica) = self.observer.replica.get() {
-            replica.audit_pins(stage, Some(Mark::CutAmidPin));
+            replica.audit_pins(stage, Some(CoveragePoint::CutAmidPin));
         }
         let clients = core::mem::take(&mut self.observer.state.lock().requests).into_values();
         stage.heard.extend(clients.map(|client| Heard { client, end: End::Unknown, page: None }));

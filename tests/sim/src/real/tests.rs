@@ -8,23 +8,23 @@ use blockraft_blocks::{HashCode, Multihash, VouchedBlock, VouchedStore};
 use blockraft_catalog::Outcome;
 use blockraft_node::internal::simulation::TaskId;
 use blockraft_node::{StopReason, WriteError};
-use blockraft_node_core::member::forwarding::BatchFate;
-use blockraft_node_core::member::write_course::CommandFate;
+use blockraft_node_core::member::forwarding::BatchOutcome;
+use blockraft_node_core::member::write_course::CommandOutcome;
 use blockraft_types::{LogIndex, Position, Term};
 use bytes::Bytes;
 use tracing::warn;
 
 use crate::catch_up::{NEW, fair, leader};
-use crate::happening::What;
-use crate::law::Law;
+use crate::happening::EventKind;
+use crate::law::Invariant;
 use crate::place::node_at;
 use crate::real::blocks::CheckedStore;
 use crate::real::host::Host;
 use crate::replica_checks::judge_bounds;
 use crate::run::await_shutdowns;
 use crate::trace::Lines;
-use crate::wanted::Wanted;
-use crate::world::World;
+use crate::wanted::ClientOperation;
+use crate::world::Simulation;
 
 #[test]
 fn a_lost_write_does_not_hide_a_duplicate() {
@@ -33,7 +33,7 @@ fn a_lost_write_does_not_hide_a_duplicate() {
         violation(|world, leader| {
             let name = Multihash::of(HashCode::Sha2_256, b"a block");
             for _ in 0..2 {
-                world.stage.oracle.requested(&Wanted::Delete(name, None));
+                world.stage.oracle.requested(&ClientOperation::Delete(name, None));
             }
             let host = world.members[if at_leader { leader } else { follower(leader) }].host().unwrap();
             let Host { boot, node, process, .. } = host;
@@ -49,7 +49,7 @@ fn a_lost_write_does_not_hide_a_duplicate() {
     };
     for at_leader in [true, false] {
         assert_eq!(submit(at_leader, 1, true), None);
-        assert_eq!(submit(at_leader, 2, true), Some(Law::AtMostOnce));
+        assert_eq!(submit(at_leader, 2, true), Some(Invariant::AtMostOnce));
         assert_eq!(submit(at_leader, 2, false), None, "the counts alone find two entries for two requests");
     }
 }
@@ -81,7 +81,7 @@ fn a_node_that_forgets_a_high_water_mark_is_a_violation() {
         })
     };
     assert_eq!(learns(0), None);
-    assert_eq!(learns(1), Some(Law::BehindItsPastIsSilent));
+    assert_eq!(learns(1), Some(Invariant::BehindItsPastIsSilent));
 }
 
 #[test]
@@ -94,34 +94,34 @@ fn a_leader_without_the_committed_entries_is_a_violation() {
         })
     };
     assert_eq!(leads(0), None);
-    assert_eq!(leads(NEW), Some(Law::LeaderCompleteness));
+    assert_eq!(leads(NEW), Some(Invariant::LeaderCompleteness));
 }
 
 #[test]
 fn a_logged_alarm_or_a_refused_payload_is_a_violation() {
     let logs = |log: fn()| in_task(move |_| async move { log() });
     assert_eq!(logs(|| warn!(target: DRIVER, alarm = %"CommitStalled", "alarmed")), None);
-    assert_eq!(logs(|| warn!(target: DRIVER, alarm = %"Other", "alarmed")), Some(Law::NoAlarm));
-    assert_eq!(logs(|| warn!(target: DRIVER, "unreadable_range")), Some(Law::NoAlarm));
-    assert_eq!(logs(|| warn!(target: DRIVER, "foreign_body")), Some(Law::RightBytes));
-    assert_eq!(logs(|| warn!(target: "blockraft_node::peers::inbox", "refused_payload")), Some(Law::RightBytes));
+    assert_eq!(logs(|| warn!(target: DRIVER, alarm = %"Other", "alarmed")), Some(Invariant::NoAlarm));
+    assert_eq!(logs(|| warn!(target: DRIVER, "unreadable_range")), Some(Invariant::NoAlarm));
+    assert_eq!(logs(|| warn!(target: DRIVER, "foreign_body")), Some(Invariant::RightBytes));
+    assert_eq!(logs(|| warn!(target: "blockraft_node::peers::inbox", "refused_payload")), Some(Invariant::RightBytes));
 }
 
 #[test]
 fn a_node_that_stops_without_a_fault_is_a_violation() {
     let stops = |reason| {
         violation(|world, place| {
-            world.stage.after(0, place, world.members[place].boot(), What::Exit(Box::new(Ok(reason))));
+            world.stage.after(0, place, world.members[place].boot(), EventKind::Exit(Box::new(Ok(reason))));
         })
     };
     assert_eq!(stops(StopReason::Shutdown), None);
-    assert_eq!(stops(StopReason::Cancelled), Some(Law::NoPanic));
+    assert_eq!(stops(StopReason::Cancelled), Some(Invariant::NoPanic));
 }
 
 #[test]
 fn healing_waits_for_a_requested_shutdown_and_one_that_never_ends_is_a_violation() {
     let shuts_down = |is_stuck: bool| {
-        World::simulate(1, fair(), Lines::Dropped, |mut world| {
+        Simulation::simulate(1, fair(), Lines::Dropped, |mut world| {
             let place = leader(&mut world).unwrap();
             let running = world.members[place].running.as_mut().unwrap();
             running.terminate();
@@ -132,7 +132,7 @@ fn healing_waits_for_a_requested_shutdown_and_one_that_never_ends_is_a_violation
         })
     };
     assert_eq!(shuts_down(false), Ok(false));
-    assert_eq!(shuts_down(true), Err(Law::Progress));
+    assert_eq!(shuts_down(true), Err(Invariant::Progress));
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn storing_other_bytes_than_a_block_names_is_a_violation() {
         })
     };
     assert_eq!(stores(b"right"), None);
-    assert_eq!(stores(b"wrong"), Some(Law::RightBytes));
+    assert_eq!(stores(b"wrong"), Some(Invariant::RightBytes));
 }
 
 #[test]
@@ -160,21 +160,21 @@ fn a_queue_above_its_limit_is_a_violation() {
         })
     };
     assert_eq!(exceeds(0), None);
-    assert_eq!(exceeds(1), Some(Law::Bounds));
+    assert_eq!(exceeds(1), Some(Invariant::Bounds));
 }
 
 #[test]
 fn a_response_with_the_outcome_of_another_command_is_a_violation() {
     let fails = |error| violation(|world, _| _ = world.stage.end_of_write(Err(error)));
-    let too_short = BatchFate::Committed { position: Position::ZERO, outcomes: Vec::new() }.of_command(0);
-    let CommandFate::Unknown { reason } = too_short else { unreachable!("the response has no outcome") };
+    let too_short = BatchOutcome::Committed { position: Position::ZERO, outcomes: Vec::new() }.of_command(0);
+    let CommandOutcome::Unknown { reason } = too_short else { unreachable!("the response has no outcome") };
     assert_eq!(fails(WriteError::Unknown { reason: "it is still under way" }), None);
-    assert_eq!(fails(WriteError::Unknown { reason }), Some(Law::WritesAreTrue));
-    assert_eq!(fails(WriteError::TurnTaken { outcome: Outcome::Deleted }), Some(Law::WritesAreTrue));
+    assert_eq!(fails(WriteError::Unknown { reason }), Some(Invariant::WritesAreTrue));
+    assert_eq!(fails(WriteError::TurnTaken { outcome: Outcome::Deleted }), Some(Invariant::WritesAreTrue));
 }
 
 /// The invariant that is violated when `task` runs in the leader's process.
-pub(super) fn in_task<F: Future<Output = ()> + 'static>(task: impl FnOnce(Host) -> F) -> Option<Law> {
+pub(super) fn in_task<F: Future<Output = ()> + 'static>(task: impl FnOnce(Host) -> F) -> Option<Invariant> {
     violation(|world, leader| {
         let host = world.members[leader].host().unwrap();
         host.process.spawn(task(host.clone()));
@@ -182,8 +182,8 @@ pub(super) fn in_task<F: Future<Output = ()> + 'static>(task: impl FnOnce(Host) 
 }
 
 /// The invariant that is violated soon after `act`, which gets a settled cluster and the place of its leader.
-fn violation(act: impl FnOnce(&mut World, usize)) -> Option<Law> {
-    World::simulate(1, fair(), Lines::Dropped, |mut world| {
+fn violation(act: impl FnOnce(&mut Simulation, usize)) -> Option<Invariant> {
+    Simulation::simulate(1, fair(), Lines::Dropped, |mut world| {
         let leader = leader(&mut world).unwrap();
         world.run(world.stage.now + SETTLE_MICROS, |_| false).unwrap();
         act(&mut world, leader);

@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_node::{Consistency, Identity, Node, NodeConfig};
-use blockraft_protocol::health::{Observations, State, Verdict};
+use blockraft_protocol::health::{ClusterObservations, HealthState, HealthVerdict};
 use blockraft_types::BootNonce;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use crate::law::Law;
+use crate::law::Invariant;
 use crate::place::{CLUSTER, genesis, incarnation, node_at};
 use crate::scenario::links::Links;
 use crate::scenario::record::Record;
@@ -107,7 +107,7 @@ impl Cluster {
     }
 
     /// Polls `holds`, and reports a violation of `law` if it stays false. Returns `None` after any violation.
-    pub(super) async fn expect(&self, law: Law, otherwise: &str, mut holds: impl AsyncFnMut() -> bool) -> Option<()> {
+    pub(super) async fn expect(&self, law: Invariant, otherwise: &str, mut holds: impl AsyncFnMut() -> bool) -> Option<()> {
         let deadline = Instant::now() + PATIENCE;
         while self.record.borrow().breach.is_none() {
             if holds().await {
@@ -122,7 +122,7 @@ impl Cluster {
     }
 
     /// The reports that a member collects.
-    pub(super) async fn observe(&self, place: usize) -> Option<Observations> {
+    pub(super) async fn observe(&self, place: usize) -> Option<ClusterObservations> {
         self.on(place, async |_, node| node.fresh_cluster_health().await.observations.clone()).await
     }
 
@@ -132,12 +132,12 @@ impl Cluster {
         self.links.lock().bulk_time = Duration::ZERO;
         self.places().for_each(|place| self.start(place));
         let is_healthy = async || {
-            let verdict = self.observe(self.any_place()).await.as_ref().map(Verdict::of);
-            let summary = verdict.as_ref().map(Verdict::detail);
+            let verdict = self.observe(self.any_place()).await.as_ref().map(HealthVerdict::of);
+            let summary = verdict.as_ref().map(HealthVerdict::detail);
             self.record.borrow_mut().say(format_args!("the verdict is {summary:?}"));
-            verdict.is_some_and(|verdict| verdict.state == State::Healthy)
+            verdict.is_some_and(|verdict| verdict.state == HealthState::Healthy)
         };
-        self.expect(Law::Progress, "a cluster without faults doesn't become healthy", is_healthy).await
+        self.expect(Invariant::Progress, "a cluster without faults doesn't become healthy", is_healthy).await
     }
 
     /// Whether any member acknowledges a write.

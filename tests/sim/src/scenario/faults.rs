@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{BlockStore, Lookup, MemoryStore, Multihash};
-use blockraft_node_core::member::forced_recovery::Stopped;
-use blockraft_peers::known_members::Disowned;
+use blockraft_node_core::member::forced_recovery::StoppedMember;
+use blockraft_peers::known_members::ExitReason;
 use blockraft_protocol::health::{StopVerdict, can_stop, committed};
 use tokio::time::{Instant, sleep};
 
 use crate::fault::{Fault, Faults};
-use crate::law::Law;
-use crate::marks::Mark;
+use crate::law::Invariant;
+use crate::marks::CoveragePoint;
 use crate::place::{CLUSTER, GROUP, genesis, incarnation, node_at};
 use crate::scenario::cluster::{Cluster, POLL_INTERVAL};
 use crate::scenario::server::Disks;
@@ -55,7 +55,7 @@ pub(super) async fn lose_blocks(cluster: &mut Cluster, without: Faults) -> Optio
         let is_large = matches!(copy, Ok(Lookup::Present(block)) if INLINE_BYTES_MAX < block.bytes().len());
         if acknowledged[&name] <= applied && is_large && !has(&cluster.disks[place], name).await {
             let what = format!("the cluster is called healthy, and node {} still lacks {name}", place + 1);
-            cluster.record.borrow_mut().violate(Law::NothingLost, what);
+            cluster.record.borrow_mut().violate(Invariant::NothingLost, what);
             return None;
         }
     }
@@ -92,17 +92,17 @@ async fn stop_if_allowed(cluster: &mut Cluster, place: usize) -> Option<()> {
             break;
         }
         if deadline <= Instant::now() {
-            cluster.record.borrow_mut().marks.push(Mark::StopRefused);
+            cluster.record.borrow_mut().marks.push(CoveragePoint::StopRefused);
             return Some(());
         }
         sleep(POLL_INTERVAL).await;
     }
     cluster.stop(place);
     cluster.links.lock().bulk_time = Duration::ZERO;
-    cluster.record.borrow_mut().marks.push(Mark::StopAllowed);
+    cluster.record.borrow_mut().marks.push(CoveragePoint::StopAllowed);
     let mut names = Vec::from_iter(cluster.record.borrow().acknowledged.keys().copied());
     let failure = |what| format!("node {} was allowed to stop, and without it {what}", place + 1);
-    let law = Law::AllowedStopIsSafe;
+    let law = Invariant::AllowedStopIsSafe;
     cluster.expect(law, &failure("no write succeeds"), async || cluster.is_writable().await).await?;
     cluster.expect(law, &failure("a block can't be read"), async || cluster.serves(&mut names).await).await
 }
@@ -130,11 +130,11 @@ pub(super) async fn start_clone(cluster: &Cluster) -> Option<()> {
     sleep(SETTLING_TIME * u32::from(cluster.permille(500))).await;
     cluster.record.borrow_mut().strike(Fault::Clone, place);
     let clone = cluster.launch(place, &copy);
-    let has_exited = async || matches!(clone.exit.get(), Some(Disowned::Superseded { .. }));
-    cluster.expect(Law::CloneExits, &format!("a clone of node {} keeps running", place + 1), has_exited).await?;
+    let has_exited = async || matches!(clone.exit.get(), Some(ExitReason::Superseded { .. }));
+    cluster.expect(Invariant::CloneExits, &format!("a clone of node {} keeps running", place + 1), has_exited).await?;
     sleep(SETTLING_TIME).await;
     let works = async || cluster.on(place, async |server, node| server.write(node).await).await == Some(true);
-    cluster.expect(Law::CloneExits, &format!("node {} doesn't survive its clone", place + 1), works).await
+    cluster.expect(Invariant::CloneExits, &format!("node {} doesn't survive its clone", place + 1), works).await
 }
 
 /// A forced recovery removes all members but one. They return as a majority, or have never stopped.
@@ -152,16 +152,16 @@ pub(super) async fn return_old_majority(cluster: &mut Cluster) -> Option<()> {
     }
     let (disks, genesis) = (cluster.disks[survivor].clone(), genesis(cluster.disks.len()));
     let (node, incarnation, table) = (node_at(survivor), incarnation(survivor), Arc::new(disks.table));
-    let stopped = Stopped { cluster: CLUSTER, node, incarnation, group: GROUP, genesis: &genesis, table };
+    let stopped = StoppedMember { cluster: CLUSTER, node, incarnation, group: GROUP, genesis: &genesis, table };
     let lost: BTreeSet<_> = old.iter().copied().map(node_at).collect();
     if let Err(error) = stopped.recover(&mut disks.log.open(), &*disks.blocks, &lost).await {
-        cluster.record.borrow_mut().violate(Law::Starts, format!("the recovery of node {node} fails: {error:?}"));
+        cluster.record.borrow_mut().violate(Invariant::Starts, format!("the recovery of node {node} fails: {error:?}"));
         return None;
     }
     cluster.start(survivor);
     let goes_on = async |cluster: &Cluster| {
         let works = async || cluster.on(survivor, async |server, node| server.write(node).await).await == Some(true);
-        cluster.expect(Law::Progress, "the recovered node acknowledges no write", works).await
+        cluster.expect(Invariant::Progress, "the recovered node acknowledges no write", works).await
     };
     goes_on(cluster).await?;
 
@@ -176,7 +176,7 @@ pub(super) async fn return_old_majority(cluster: &mut Cluster) -> Option<()> {
     cluster.links.lock().heal();
     let servers = || old.iter().flat_map(|place| &cluster.servers[*place]);
     let have_heard = async || servers().all(|server| server.has_heard_of_removal());
-    cluster.expect(Law::RemovedAcknowledgesNothing, "a removed member isn't told so", have_heard).await?;
+    cluster.expect(Invariant::RemovedAcknowledgesNothing, "a removed member isn't told so", have_heard).await?;
     sleep(cluster.millis(2_000, 6_000)).await;
     goes_on(cluster).await?;
 
@@ -206,8 +206,8 @@ async fn outlast_survivor(cluster: &mut Cluster, survivor: usize, old: &[usize])
             cluster.start(*place);
         }
         let what = "the old majority acknowledges no write after its fences were lifted";
-        cluster.expect(Law::Progress, what, async || cluster.is_writable().await).await?;
-        cluster.record.borrow_mut().marks.push(Mark::RecoveryUndone);
+        cluster.expect(Invariant::Progress, what, async || cluster.is_writable().await).await?;
+        cluster.record.borrow_mut().marks.push(CoveragePoint::RecoveryUndone);
     }
     Some(())
 }

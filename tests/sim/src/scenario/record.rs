@@ -8,28 +8,28 @@ use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 use tokio::time::Instant;
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::fault::Fault;
-use crate::law::{Breach, Law};
-use crate::marks::Mark;
+use crate::law::{Violation, Invariant};
+use crate::marks::CoveragePoint;
 use crate::time::Time;
 use crate::trace::{Lines, Trace};
 
 #[derive(Debug)]
 pub(crate) struct Record {
-    pub(super) chance: Chance,
+    pub(super) chance: SeededRng,
     pub(crate) trace: Trace,
     /// The blocks of acknowledged puts. None is ever deleted.
     pub(super) acknowledged: BTreeMap<Multihash, LogIndex>,
     pub(crate) struck: Vec<Fault>,
-    pub(crate) marks: Vec<Mark>,
-    pub(crate) breach: Option<Breach>,
+    pub(crate) marks: Vec<CoveragePoint>,
+    pub(crate) breach: Option<Violation>,
     /// The begin of the scenario, for the runtime and in the time of the run.
     began: (Instant, Time),
 }
 
 impl Record {
-    pub(super) fn new(chance: Chance, lines: Lines, now: Time) -> Self {
+    pub(super) fn new(chance: SeededRng, lines: Lines, now: Time) -> Self {
         Self {
             chance,
             trace: Trace::new(lines),
@@ -62,9 +62,9 @@ impl Record {
     }
 
     /// Keeps only the first violation.
-    pub(super) fn violate(&mut self, law: Law, what: String) {
+    pub(super) fn violate(&mut self, law: Invariant, what: String) {
         self.say(format_args!("BREACH of {law:?}: {what}"));
         let at = self.now();
-        self.breach.get_or_insert(Breach { law, at, what });
+        self.breach.get_or_insert(Violation { law, at, what });
     }
 }

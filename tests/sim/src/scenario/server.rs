@@ -11,21 +11,21 @@ use std::sync::{Arc, OnceLock};
 use blockraft_blocks::{Block, HashCode, MemoryStore};
 use blockraft_catalog::{MemoryTable, SessionLimits};
 use blockraft_log::MemoryDisk;
-use blockraft_node::internal::simulation::{self, Process};
+use blockraft_node::internal::simulation::{self, SimulatedProcess};
 use blockraft_node::internal::start_inspected;
 use blockraft_node::{Node, NodeConfig, Parts, WIRE_VERSIONS};
-use blockraft_node_core::keeper::Rows;
-use blockraft_peers::guarded::Guarded;
-use blockraft_peers::known_members::{Disowned, KnownMembers};
+use blockraft_node_core::keeper::KeeperCatalog;
+use blockraft_peers::guarded::GuardedTransport;
+use blockraft_peers::known_members::{ExitReason, KnownMembers};
 use blockraft_peers::{RemovalFence, fence_file};
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Peer, Transport};
 use blockraft_types::{Incarnation, NodeId};
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use crate::chance::Chance;
-use crate::law::Law;
-use crate::marks::Mark;
+use crate::chance::SeededRng;
+use crate::law::Invariant;
+use crate::marks::CoveragePoint;
 use crate::scenario::links::{Links, Socket};
 use crate::scenario::record::Record;
 
@@ -59,13 +59,13 @@ impl FenceFile {
 
 #[derive(Debug)]
 pub(super) struct Server {
-    pub(super) process: Process,
+    pub(super) process: SimulatedProcess,
     /// Set when the node has started.
     pub(super) node: OnceCell<Node>,
     /// Set when the node has opened its catalog.
-    pub(super) rows: OnceLock<Rows>,
+    pub(super) rows: OnceLock<KeeperCatalog>,
     /// Set when the process has exited.
-    pub(super) exit: OnceCell<Disowned>,
+    pub(super) exit: OnceCell<ExitReason>,
     is_shutting_down: Cell<bool>,
     peer: Peer,
     policy: Arc<WatchedPolicy>,
@@ -85,7 +85,7 @@ impl Server {
         let policy =
             WatchedPolicy { members: KnownMembers::new(config.genesis.clone()), fence: Arc::clone(&disks.fence) };
         let server = Rc::new(Self {
-            process: Process::new(config.seed),
+            process: SimulatedProcess::new(config.seed),
             node: OnceCell::new(),
             rows: OnceLock::new(),
             exit: OnceCell::new(),
@@ -95,11 +95,11 @@ impl Server {
             links: Arc::clone(links),
             record: Rc::clone(record),
         });
-        let mut delays = Chance::new(config.seed, 0);
+        let mut delays = SeededRng::new(config.seed, 0);
         server.process.set_delays(move |_| Duration::from_millis(delays.below(4)));
 
         let socket = Arc::new(Socket::new(Arc::clone(links), peer));
-        let transport = Guarded::new(Arc::clone(&socket) as _, Arc::clone(&server.policy) as _, WIRE_VERSIONS);
+        let transport = GuardedTransport::new(Arc::clone(&socket) as _, Arc::clone(&server.policy) as _, WIRE_VERSIONS);
         for (other, _) in config.genesis.members().filter(|(other, _)| *other != peer.node) {
             transport.set_peer(other, format!("node-{other}:1").parse().ok());
         }
@@ -150,7 +150,7 @@ impl Server {
         self.kill();
     }
 
-    async fn serve(self: Rc<Self>, config: NodeConfig, parts: Parts) -> Result<Disowned, (Law, String)> {
+    async fn serve(self: Rc<Self>, config: NodeConfig, parts: Parts) -> Result<ExitReason, (Invariant, String)> {
         let (policy, file, rows) = (&self.policy.members, &self.policy.fence, &self.rows);
         let starting = async move {
             let restore_fence = |fence: &Arc<RemovalFence>| {
@@ -163,10 +163,10 @@ impl Server {
         };
         let node = tokio::select! {
             biased;
-            by = policy.refused_as(IdentityRefusal::Superseded) => return Ok(Disowned::Superseded { by }),
+            by = policy.refused_as(IdentityRefusal::Superseded) => return Ok(ExitReason::Superseded { by }),
             started = Box::pin(starting) => started,
         };
-        let node = node.map_err(|error| (Law::Starts, format!("doesn't start: {error:?}")))?;
+        let node = node.map_err(|error| (Invariant::Starts, format!("doesn't start: {error:?}")))?;
         policy.judge_starts_by(node.heard_starts());
         self.node.get_or_init(|| node.clone());
         simulation::spawn(Rc::clone(&self).keep_writing(node.clone()));
@@ -184,7 +184,7 @@ impl Server {
                 if self.is_shutting_down.get() {
                     pending::<()>().await;
                 }
-                Err((Law::NoPanic, format!("stopped: {reason:?}")))
+                Err((Invariant::NoPanic, format!("stopped: {reason:?}")))
             }
         }
     }
@@ -210,13 +210,13 @@ impl Server {
         };
         let (mut record, id) = (self.record.borrow_mut(), self.peer.node);
         let Some(written) = written else {
-            record.marks.extend(has_heard.then_some(Mark::RefusedAsRemoved));
+            record.marks.extend(has_heard.then_some(CoveragePoint::RefusedAsRemoved));
             return false;
         };
         record.say(format_args!("node {id} acknowledges a write at {}", written.position));
         if has_heard {
             let what = format!("node {id} has heard of its removal, and acknowledges a new write");
-            record.violate(Law::RemovedAcknowledgesNothing, what);
+            record.violate(Invariant::RemovedAcknowledgesNothing, what);
         }
         record.acknowledged.extend((kind != 0).then_some((name, written.position.index)));
         true

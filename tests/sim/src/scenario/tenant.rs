@@ -8,11 +8,11 @@ use std::rc::Rc;
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_files::{AccessError, BlockAccess};
 use blockraft_node::internal::{Upload, UploadKind};
-use blockraft_node::{Account, ChargeError, Consistency, Node, Owner, PinError, PinOptions, UnpinOptions};
+use blockraft_node::{QuotaAccount, ChargeError, Consistency, Node, Owner, PinError, PinOptions, UnpinOptions};
 use tokio::time::sleep;
 
-use crate::law::Law;
-use crate::marks::Mark;
+use crate::law::Invariant;
+use crate::marks::CoveragePoint;
 use crate::scenario::record::Record;
 
 /// All its blocks are new raw blocks of one length.
@@ -95,7 +95,7 @@ impl Tenant {
         let fits = used + self.bytes(self.unknown.get() + plan.blocks) <= self.quota();
         let garbage = node.owner_garbage_bytes(&self.owner).await.ok()?;
 
-        let account = Account::of_owner(&node, self.owner.clone());
+        let account = QuotaAccount::of_owner(&node, self.owner.clone());
         let upload = Upload::new(node.pin_set().of_owner(self.owner.clone()), Some(account), plan.kind);
         let mut result = self.put(&upload, &blocks).await;
         if result.is_ok() {
@@ -120,7 +120,7 @@ impl Tenant {
             }
             if fits && is_refusal(&error) {
                 let what = format!("{} has used {used} bytes, and is refused: {}", self.owner, error.source);
-                self.record.borrow_mut().violate(Law::UploadWithinQuotaIsAccepted, what);
+                self.record.borrow_mut().violate(Invariant::UploadWithinQuotaIsAccepted, what);
             }
             return None;
         }
@@ -129,8 +129,8 @@ impl Tenant {
 
         let left = node.owner_garbage_bytes(&self.owner).await.ok()?;
         let marks = &mut self.record.borrow_mut().marks;
-        marks.extend((left < garbage).then_some(Mark::OwnerGarbageDeleted));
-        marks.extend((2 * self.quota() < left.min(garbage)).then_some(Mark::UploadedDespiteGarbage));
+        marks.extend((left < garbage).then_some(CoveragePoint::OwnerGarbageDeleted));
+        marks.extend((2 * self.quota() < left.min(garbage)).then_some(CoveragePoint::UploadedDespiteGarbage));
         Some(())
     }
 
@@ -140,7 +140,7 @@ impl Tenant {
                 self.record
                     .borrow_mut()
                     .marks
-                    .extend((0 < place && is_refusal(error)).then_some(Mark::RefusedAmidUpload));
+                    .extend((0 < place && is_refusal(error)).then_some(CoveragePoint::RefusedAmidUpload));
             })?;
         }
         Ok(())
@@ -155,7 +155,7 @@ impl Tenant {
             // The member with the only good copy may be down.
             if matches!(added, Err(PinError::Incomplete { .. })) && !node.has_lost_blocks() {
                 let what = format!("{root}, which {} has uploaded, can't be pinned", self.owner);
-                self.record.borrow_mut().violate(Law::NothingLost, what);
+                self.record.borrow_mut().violate(Invariant::NothingLost, what);
             }
             added.ok()?;
             self.acknowledged.borrow_mut().pop();

@@ -4,16 +4,16 @@ use core::time::Duration;
 use std::rc::Rc;
 
 use blockraft_node::internal::UploadKind;
-use blockraft_node::internal::simulation::Task;
+use blockraft_node::internal::simulation::TaskHandle;
 use blockraft_node::{Node, OwnerUpdate};
-use blockraft_node_core::keeper::Rows;
+use blockraft_node_core::keeper::KeeperCatalog;
 use futures::FutureExt;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use crate::fault::Fault;
-use crate::law::Law;
-use crate::marks::Mark;
+use crate::law::Invariant;
+use crate::marks::CoveragePoint;
 use crate::scenario::cluster::{Cluster, POLL_INTERVAL};
 use crate::scenario::server::Server;
 use crate::scenario::tenant::{Ending, Plan, Tenant};
@@ -25,7 +25,7 @@ pub(super) async fn play(cluster: &mut Cluster) -> Option<()> {
     let tenants = ["slow", "alice", "bob", "carol"].map(|name| Tenant::new(name, &cluster.record));
     for (place, tenant) in cluster.places().cycle().zip(&tenants) {
         let is_created = async || create_owner(cluster, place, tenant).await;
-        cluster.expect(Law::Progress, "an owner can't be created", is_created).await?;
+        cluster.expect(Invariant::Progress, "an owner can't be created", is_created).await?;
     }
     let [slow, busy @ ..] = &tenants;
 
@@ -70,7 +70,7 @@ async fn round(cluster: &mut Cluster, tenants: &[Rc<Tenant>], spared: Option<usi
             sleep(Duration::from_millis(10)).await;
         }
         let (victim, is_clean) = (waiting().unwrap_or(*first), cluster.permille(500));
-        let mark = if is_clean { Mark::ShutDownAmidUpload } else { Mark::KilledAmidUpload };
+        let mark = if is_clean { CoveragePoint::ShutDownAmidUpload } else { CoveragePoint::KilledAmidUpload };
         cluster.record.borrow_mut().marks.extend(waiting().map(|_| mark));
         cluster.record.borrow_mut().strike(Fault::InterruptedUploads, victim);
         if is_clean {
@@ -88,7 +88,7 @@ async fn round(cluster: &mut Cluster, tenants: &[Rc<Tenant>], spared: Option<usi
 }
 
 /// Starts a request in the process of a member, if its node runs.
-fn spawn<F>(cluster: &Cluster, place: usize, request: impl FnOnce(Node) -> F) -> Option<Task<Option<()>>>
+fn spawn<F>(cluster: &Cluster, place: usize, request: impl FnOnce(Node) -> F) -> Option<TaskHandle<Option<()>>>
 where
     F: Future<Output = Option<()>> + 'static,
 {
@@ -96,7 +96,7 @@ where
     Some(server.process.spawn(request(server.node.get()?.clone())))
 }
 
-async fn join(requests: impl IntoIterator<Item = Task<Option<()>>>) {
+async fn join(requests: impl IntoIterator<Item = TaskHandle<Option<()>>>) {
     for request in requests {
         let _ends_with_its_process = request.await;
     }
@@ -113,7 +113,7 @@ async fn check(cluster: &mut Cluster, tenants: &[Rc<Tenant>]) -> Option<()> {
         settled = settle(cluster, tenants, 5 * IMPORT_LEASE).await;
     }
     if let Err(what) = settled.and_then(|()| each_catalog(cluster, recount)) {
-        cluster.record.borrow_mut().violate(Law::UsageIsTrue, what);
+        cluster.record.borrow_mut().violate(Invariant::UsageIsTrue, what);
         return None;
     }
     let mut names = Vec::new();
@@ -121,7 +121,7 @@ async fn check(cluster: &mut Cluster, tenants: &[Rc<Tenant>]) -> Option<()> {
         names.extend(tenant.acknowledged.borrow().iter().map(|block| *block.multihash()));
     }
     let what = "a block of an acknowledged upload can't be read";
-    cluster.expect(Law::NothingLost, what, async || cluster.serves(&mut names).await).await
+    cluster.expect(Invariant::NothingLost, what, async || cluster.serves(&mut names).await).await
 }
 
 /// Waits until all refunds are done, and every catalog has the expected usages.
@@ -136,7 +136,7 @@ async fn settle(cluster: &Cluster, tenants: &[Rc<Tenant>], time_max: Duration) -
     }
 }
 
-fn each_catalog(cluster: &Cluster, check: impl Fn(&Rows) -> anyhow::Result<()>) -> Result<(), String> {
+fn each_catalog(cluster: &Cluster, check: impl Fn(&KeeperCatalog) -> anyhow::Result<()>) -> Result<(), String> {
     cluster.places().try_for_each(|place| {
         let rows = cluster.servers[place].as_ref().and_then(|server| server.rows.get());
         let rows = rows.ok_or_else(|| format!("node {} doesn't run", place + 1))?;
@@ -144,7 +144,7 @@ fn each_catalog(cluster: &Cluster, check: impl Fn(&Rows) -> anyhow::Result<()>) 
     })
 }
 
-fn compare_usage(rows: &Rows, tenants: &[Rc<Tenant>]) -> anyhow::Result<()> {
+fn compare_usage(rows: &KeeperCatalog, tenants: &[Rc<Tenant>]) -> anyhow::Result<()> {
     let imports = rows.imports()?;
     anyhow::ensure!(imports.value.is_empty(), "an import stays open");
     let abandoned = rows.abandoned_uploads(None, imports.position.index)?;
@@ -158,7 +158,7 @@ fn compare_usage(rows: &Rows, tenants: &[Rc<Tenant>]) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn recount(rows: &Rows) -> anyhow::Result<()> {
+fn recount(rows: &KeeperCatalog) -> anyhow::Result<()> {
     let (recount, underflows) = (rows.export()?.recount(&|| true)?, rows.underflows());
     anyhow::ensure!(recount.faults + underflows == 0, "{recount:?}, and {underflows} underflows");
     Ok(())

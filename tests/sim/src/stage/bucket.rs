@@ -6,26 +6,26 @@ use blockraft_types::Entry;
 use bytes::Bytes;
 use tokio::sync::oneshot::Sender;
 
-use crate::bucket::climate::Climate;
-use crate::bucket::heir::Heir;
+use crate::bucket::climate::BucketParameters;
+use crate::bucket::heir::TakeoverCluster;
 use crate::bucket::objects::{Objects, WRONG_PUT_BIT, WRONG_READ_BIT, flipped, is_pack, is_probe};
-use crate::bucket::truth::Truth;
+use crate::bucket::truth::BucketModel;
 use crate::call::{Author, Flight, ObjectRequest, Reply, Verb, Wake};
-use crate::chance::Chance;
-use crate::happening::What;
-use crate::law::{Law, Verdict, demand};
-use crate::marks::{Mark, Marks};
+use crate::chance::SeededRng;
+use crate::happening::EventKind;
+use crate::law::{Invariant, Verdict, demand};
+use crate::marks::{CoveragePoint, Coverage};
 use crate::place::genesis;
-use crate::stage::{Bucket, Stage};
+use crate::stage::{Bucket, Environment};
 use crate::time::Time;
 
-impl Stage {
+impl Environment {
     /// Gives the world a bucket and its operator, before any node starts.
-    pub(crate) fn add_bucket(&mut self, climate: Climate, chance: Chance) {
-        let truth = Truth::new(&genesis(self.weather.nodes), self.weather.sessions, self.steps);
+    pub(crate) fn add_bucket(&mut self, climate: BucketParameters, chance: SeededRng) {
+        let truth = BucketModel::new(&genesis(self.weather.nodes), self.weather.sessions, self.steps);
         let (objects, down_until) = (Objects::default(), Time::default());
         self.bucket = Some(Bucket { climate, chance, objects, truth, heir: None, down_until });
-        self.after(climate.attach_at, 0, None, What::Visit);
+        self.after(climate.attach_at, 0, None, EventKind::Visit);
     }
 
     /// Sends a request of the life `boot` of a node.
@@ -36,13 +36,13 @@ impl Stage {
         let is_late = request.verb.writes() && bucket.chance.permille(bucket.climate.faults.late_writes);
         if !is_late && bucket.down_until <= self.now {
             let flight = Flight { request, author, answer: Some(answer) };
-            return self.after(delay, node, Some(boot), What::Land(Box::new(flight)));
+            return self.after(delay, node, Some(boot), EventKind::Land(Box::new(flight)));
         }
         if is_late {
             let late = delay + bucket.chance.between(0, LATE_MICROS_MAX);
-            self.after(late, node, Some(boot), What::Land(Box::new(Flight { request, author, answer: None })));
+            self.after(late, node, Some(boot), EventKind::Land(Box::new(Flight { request, author, answer: None })));
         }
-        self.after(delay, node, Some(boot), What::Wake(Wake(answer, Err(unavailable()))));
+        self.after(delay, node, Some(boot), EventKind::Wake(Wake(answer, Err(unavailable()))));
     }
 
     /// Carries a request out, and sends the answer.
@@ -62,8 +62,8 @@ impl Stage {
         let is_lost = bucket.chance.permille(bucket.climate.faults.lost_answers);
         let (delay, reply) = (bucket.travel(), if is_lost { Err(unavailable()) } else { reply });
         match answer {
-            Some(answer) => self.after(delay, node, boot, What::Wake(Wake(answer, reply))),
-            None => self.meet(Mark::WriteLandedLate),
+            Some(answer) => self.after(delay, node, boot, EventKind::Wake(Wake(answer, reply))),
+            None => self.meet(CoveragePoint::WriteLandedLate),
         }
         self.judge(verdict);
     }
@@ -73,11 +73,11 @@ impl Stage {
         let Self { bucket: Some(Bucket { objects, truth, heir, .. }), marks, trace, now, .. } = self else { return };
         let verdict = match heir.take() {
             Some(heir) => heir.leave(objects),
-            None => truth.audit(objects).map_or(Ok(None), |audit| Heir::restore(&audit)).and_then(|restored| {
+            None => truth.audit(objects).map_or(Ok(None), |audit| TakeoverCluster::restore(&audit)).and_then(|restored| {
                 let Some(restored) = restored else { return Ok(()) };
-                marks.meet(Mark::TakenOver);
+                marks.meet(CoveragePoint::TakenOver);
                 if 1 < restored.layers {
-                    marks.meet(Mark::TakenOverFromIncrement);
+                    marks.meet(CoveragePoint::TakenOverFromIncrement);
                 }
                 heir.insert(restored).arrive(objects)
             }),
@@ -116,7 +116,7 @@ impl Bucket {
         bytes
     }
 
-    fn put(&mut self, key: &str, bytes: &Bytes, author: Author, marks: &mut Marks) -> Verdict {
+    fn put(&mut self, key: &str, bytes: &Bytes, author: Author, marks: &mut Coverage) -> Verdict {
         // The operator attaches a bucket only after giving the heir up.
         if let Some(heir) = self.heir.take_if(|_| key.ends_with("/cluster")) {
             heir.leave(&mut self.objects)?;
@@ -125,7 +125,7 @@ impl Bucket {
         let is_wrong = self.chance.permille(self.climate.faults.wrong_puts) && !self.objects.was_put(key);
         let at = if is_wrong { self.chance.below(bytes.len() as u64) as usize } else { usize::MAX };
         if author == Author::Fork && key.contains("/manifests/") {
-            marks.meet(Mark::ForkWrote);
+            marks.meet(CoveragePoint::ForkWrote);
         }
         self.objects.put(key, (bytes, flipped(bytes, at, WRONG_PUT_BIT)), author)?;
         self.truth
@@ -134,18 +134,18 @@ impl Bucket {
             .map_or(Ok(()), |it| it.judge_checkpoints())
     }
 
-    fn delete(&mut self, key: &str, author: Author, marks: &mut Marks) -> Verdict {
+    fn delete(&mut self, key: &str, author: Author, marks: &mut Coverage) -> Verdict {
         if let Some(heir) = self.heir.as_ref().filter(|_| author == Author::Group) {
             heir.judge_delete(key, &self.objects, &self.truth.rows)?;
         }
         let Some(object) = self.objects.delete(key).filter(|_| !is_probe(key)) else { return Ok(()) };
-        demand(object.author == Author::Group || author == Author::Fork, Law::HistoriesKeepApart, || {
+        demand(object.author == Author::Group || author == Author::Fork, Invariant::HistoriesKeepApart, || {
             format!("the group deletes {key}, which a node wrote after its forced recovery")
         })?;
         let Some(audit) = self.truth.audit(&self.objects).filter(|_| !key.contains("/indexes/")) else { return Ok(()) };
         if is_pack(key) {
             if !audit.has_record(key) {
-                marks.meet(Mark::OrphanSwept);
+                marks.meet(CoveragePoint::OrphanSwept);
             }
             audit.judge_places()?;
         }

@@ -6,11 +6,11 @@
 use blockraft_log::{Anchor, Batch};
 use blockraft_types::{Entry, EntryHead};
 
-use crate::marks::Mark;
+use crate::marks::CoveragePoint;
 use crate::place::node_at;
-use crate::stage::{Fork, Side, Stage};
+use crate::stage::{Fork, Side, Environment};
 
-impl Stage {
+impl Environment {
     /// Begins the separate history of the node at `place`: its log begins after `anchor`, and ends with `entry` from
     /// `batch`.
     pub(crate) fn fork(&mut self, place: usize, anchor: Anchor, (batch, entry): (&Batch, &Entry)) {
@@ -88,7 +88,7 @@ impl Stage {
             && fork.has_led
             && fork.committed < self.oracle.len()
         {
-            self.meet(Mark::WentOnAlone);
+            self.meet(CoveragePoint::WentOnAlone);
         }
     }
 

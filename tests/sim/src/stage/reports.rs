@@ -1,32 +1,32 @@
 //! What nodes report to the checkers: starts, roles, log writes and responses.
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::GraphOutcome;
+use blockraft_catalog::DagOutcome;
 use blockraft_driver::RoleStatus;
 use blockraft_log::{Batch, LogState};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::write_course::Done;
-use blockraft_node_core::member::write_error::{Obstacle, WriteError};
+use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 use blockraft_types::{LogIndex, Position, Role, Term};
 
 use crate::block_disk::BlockDisk;
-use crate::history::ReadAnswer;
-use crate::law::Law;
-use crate::marks::Mark;
+use crate::history::ReadResponse;
+use crate::law::Invariant;
+use crate::marks::CoveragePoint;
 use crate::oracle::Presence;
 use crate::shadow::{Change, Truncation};
-use crate::stage::{End, Stage};
+use crate::stage::{End, Environment};
 use crate::time::Time;
-use crate::wanted::Wanted;
+use crate::wanted::ClientOperation;
 
-impl Stage {
+impl Environment {
     /// Checks the log that a node finds at its start.
     pub(crate) fn found(&mut self, place: usize, state: &LogState) {
         let is_on_trial = self.testimony.is_on_trial(place);
         if !is_on_trial && self.shadows.anchor(place) < state.anchor.position.index {
             // The start completed a snapshot installation after a power cut, or the log ended before the applied index.
             let is_recovering = self.shadows.is_recovering(place);
-            self.meet(if is_recovering { Mark::AppliedBeyondLog } else { Mark::InstalledAtStart });
+            self.meet(if is_recovering { CoveragePoint::AppliedBeyondLog } else { CoveragePoint::InstalledAtStart });
             self.reset(place, state.anchor);
             self.durably_reset(place, state.anchor);
         }
@@ -39,16 +39,16 @@ impl Stage {
     pub(crate) fn change_role(&mut self, place: usize, (was, role): (RoleStatus, RoleStatus), is_joint: bool) {
         self.trace.say(self.now, format_args!("node {} is {} in term {}", place + 1, role.role, role.term));
         if was.role == Role::Leader && role.role != Role::Leader && was.term == role.term {
-            self.meet(Mark::SteppedDown);
+            self.meet(CoveragePoint::SteppedDown);
         }
         if role.role == Role::Leader && was != role {
             let verdict = self.shadows.leads(place, role.term);
             self.judge(verdict);
             if Term(1) < role.term {
-                self.meet(Mark::Reelected);
+                self.meet(CoveragePoint::Reelected);
             }
             if is_joint {
-                self.meet(Mark::JointElection);
+                self.meet(CoveragePoint::JointElection);
             }
         }
         if let Some(leading) = self.leading.get_mut(place) {
@@ -64,10 +64,10 @@ impl Stage {
         match self.shadows.handed(place, batch, |name| blocks.has(name)) {
             Ok((change, truncation)) => {
                 if truncation != Truncation::Nothing {
-                    self.meet(Mark::Truncated);
+                    self.meet(CoveragePoint::Truncated);
                 }
                 if truncation == Truncation::DropsMembers {
-                    self.meet(Mark::ChangeDropped);
+                    self.meet(CoveragePoint::ChangeDropped);
                 }
                 Some(change)
             }
@@ -96,50 +96,50 @@ impl Stage {
     ) {
         match (consistency, presence) {
             (Consistency::Confirmed { .. }, Presence::Present) if position.index < floor => {
-                self.meet(Mark::ServedFresh);
+                self.meet(CoveragePoint::ServedFresh);
             }
-            (Consistency::Linearizable, Presence::Absent) => self.meet(Mark::ReadAbsent),
+            (Consistency::Linearizable, Presence::Absent) => self.meet(CoveragePoint::ReadAbsent),
             _ => {}
         }
         let permille = self.weather.clock_permille.get(place).copied().unwrap_or(1_000);
         let lifetime = self.weather.freshness() * 1_000 / permille + 1;
         let not_before = Time(self.now.0.saturating_sub(lifetime));
-        let answer = ReadAnswer { name, consistency, position, presence, floor, not_before };
+        let answer = ReadResponse { name, consistency, position, presence, floor, not_before };
         let verdict = answer.judge(&self.oracle);
         self.judge(verdict);
     }
 
-    pub(crate) fn end_of_write(&mut self, answer: Result<Done, WriteError>) -> End {
+    pub(crate) fn end_of_write(&mut self, answer: Result<CompletedWrite, WriteError>) -> End {
         match answer {
             Ok(done) => {
                 self.meet_outcome(done.settled.outcome);
-                if let Some(GraphOutcome::Collected { blocks: 1.., .. }) = done.graph {
+                if let Some(DagOutcome::Collected { blocks: 1.., .. }) = done.graph {
                     self.meet(if self.oracle.oldest_import().is_some() {
-                        Mark::CollectedBesideImport
+                        CoveragePoint::CollectedBesideImport
                     } else {
-                        Mark::Collected
+                        CoveragePoint::Collected
                     });
                 }
                 End::Written(done)
             }
             Err(WriteError::SessionExpired) => {
-                self.meet(Mark::SessionExpired);
+                self.meet(CoveragePoint::SessionExpired);
                 End::Expired
             }
             Err(WriteError::Unknown { reason }) => {
                 // The node reports it this way if the leader responds with the outcomes of another entry.
                 if reason.starts_with("the leader's answer") {
-                    self.breach(Law::WritesAreTrue, reason.to_owned());
+                    self.breach(Invariant::WritesAreTrue, reason.to_owned());
                 }
-                self.meet(Mark::Unknown);
+                self.meet(CoveragePoint::Unknown);
                 End::Unknown
             }
-            Err(WriteError::NotProposed { reason: Obstacle::DiskFull, .. }) => {
-                self.meet(Mark::RefusedFull);
+            Err(WriteError::NotProposed { reason: NotProposedReason::DiskFull, .. }) => {
+                self.meet(CoveragePoint::RefusedFull);
                 End::NothingHappened
             }
             Err(error @ (WriteError::TurnTaken { .. } | WriteError::Refused(_))) => {
-                self.breach(Law::WritesAreTrue, error.to_string());
+                self.breach(Invariant::WritesAreTrue, error.to_string());
                 End::NothingHappened
             }
             Err(_) => End::NothingHappened,
@@ -147,7 +147,7 @@ impl Stage {
     }
 
     /// Records a response, which later requests must reflect.
-    pub(crate) fn ended(&mut self, id: u64, wanted: &Wanted, end: End) {
+    pub(crate) fn ended(&mut self, id: u64, wanted: &ClientOperation, end: End) {
         let position = end.position();
         if let Some(position) = position {
             self.oracle.acknowledge(self.now, position.index);

@@ -2,22 +2,22 @@
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::{
-    AnyOutcome, BatchBuilder, BatchLimits, Catalog, Command, GraphCommand, MemoryTable, NewPin, PinRoot, Request,
+    AnyOutcome, BatchBuilder, BatchLimits, Catalog, Command, DagCommand, MemoryTable, NewPin, PinRoot, Request,
     RequestCommand, SessionLimits, StepLimits,
 };
-use blockraft_node_core::member::write_course::Done;
+use blockraft_node_core::member::write_course::CompletedWrite;
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
 
-use crate::chance::Chance;
-use crate::law::Law;
-use crate::marks::Mark;
+use crate::chance::SeededRng;
+use crate::law::Invariant;
+use crate::marks::CoveragePoint;
 use crate::oracle::Oracle;
 use crate::pin_audit::PinAudit;
 use crate::pinner::Pinner;
 use crate::place::genesis;
 use crate::requester::Requester;
 use crate::stage::End;
-use crate::wanted::Wanted;
+use crate::wanted::ClientOperation;
 
 /// A catalog and the model, compared after every command.
 pub(super) struct Pair {
@@ -34,14 +34,14 @@ impl Pair {
         Self { catalog, oracle: Oracle::new(genesis(1), SessionLimits::FORMAT, steps) }
     }
 
-    pub(super) fn commit(&mut self, wanted: Wanted) -> Result<End, (Law, String)> {
+    pub(super) fn commit(&mut self, wanted: ClientOperation) -> Result<End, (Invariant, String)> {
         let Self { catalog, oracle } = self;
         let request: Request = match wanted {
-            Wanted::Graph(command) => command.into(),
-            Wanted::Command(command) => command.into(),
-            Wanted::Request(command, turn) => Request { turn, command: command.into() },
-            Wanted::OpenSession => Command::OpenSession.into(),
-            Wanted::Put(block, _) => Command::Put { multihash: *block.multihash(), length: 7, inline: None }.into(),
+            ClientOperation::Graph(command) => command.into(),
+            ClientOperation::Command(command) => command.into(),
+            ClientOperation::Request(command, turn) => Request { turn, command: command.into() },
+            ClientOperation::OpenSession => Command::OpenSession.into(),
+            ClientOperation::Put(block, _) => Command::Put { multihash: *block.multihash(), length: 7, inline: None }.into(),
             other => panic!("the client asks for {other:?}"),
         };
         let index = oracle.len() as u64 + 1;
@@ -58,17 +58,17 @@ impl Pair {
         let rows = catalog.reader().list(None, 100).expect("the table is sound").value.rows;
         let (pins, expected) = (audit.pictures(), oracle.catalog());
         if pins != expected.pins || rows != expected.rows {
-            return Err((Law::Convergence, format!("{pins:?} and {rows:?}, not {expected:?}")));
+            return Err((Invariant::Convergence, format!("{pins:?} and {rows:?}, not {expected:?}")));
         }
 
         let graph = if let AnyOutcome::Graph(outcome) = outcome { Some(outcome) } else { None };
-        Ok(End::Written(Done { settled: outcome.settled(position), graph, number: 0 }))
+        Ok(End::Written(CompletedWrite { settled: outcome.settled(position), graph, number: 0 }))
     }
 }
 
 /// The situations of a history, or its first breach.
-fn history(seed: u64) -> Result<Vec<Mark>, (Law, String)> {
-    let (mut pair, mut pinner) = (Pair::new(seed), Pinner::new(Chance::new(seed, 1)));
+fn history(seed: u64) -> Result<Vec<CoveragePoint>, (Invariant, String)> {
+    let (mut pair, mut pinner) = (Pair::new(seed), Pinner::new(SeededRng::new(seed, 1)));
     let blocks: Vec<Block> = (0..12_u8).map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 7])).collect();
     for _ in 0..300 {
         pair.commit(pinner.ask(&pair.oracle, &blocks).expect("there are blocks"))?;
@@ -77,9 +77,9 @@ fn history(seed: u64) -> Result<Vec<Mark>, (Law, String)> {
 }
 
 /// Like [`history`], for requests of several clients. Each write passes through `alter`.
-fn requests(seed: u64, alter: fn(Wanted) -> Wanted) -> Result<Vec<Mark>, (Law, String)> {
-    let (mut pair, mut chance) = (Pair::new(seed), Chance::new(seed, 0));
-    let mut clients = [1, 2, 3, 4].map(|purpose| Requester::new(Chance::new(seed, purpose)));
+fn requests(seed: u64, alter: fn(ClientOperation) -> ClientOperation) -> Result<Vec<CoveragePoint>, (Invariant, String)> {
+    let (mut pair, mut chance) = (Pair::new(seed), SeededRng::new(seed, 0));
+    let mut clients = [1, 2, 3, 4].map(|purpose| Requester::new(SeededRng::new(seed, purpose)));
     for _ in 0..100 {
         let client = &mut clients[chance.below(4) as usize];
         for _ in 0..chance.between(1, 7) {
@@ -92,13 +92,13 @@ fn requests(seed: u64, alter: fn(Wanted) -> Wanted) -> Result<Vec<Mark>, (Law, S
 
 #[test]
 fn a_catalog_and_the_model_agree_on_requests_for_the_same_pins() {
-    let met: Vec<Mark> = (0..24).flat_map(|seed| requests(seed, |wanted| wanted).expect("no law is broken")).collect();
+    let met: Vec<CoveragePoint> = (0..24).flat_map(|seed| requests(seed, |wanted| wanted).expect("no law is broken")).collect();
     for mark in [
-        Mark::FailedRequestReleased,
-        Mark::FailedBesideAcknowledged,
-        Mark::AcknowledgedPinRemoved,
-        Mark::OtherSpellingStayed,
-        Mark::RepeatedAfterRelease,
+        CoveragePoint::FailedRequestReleased,
+        CoveragePoint::FailedBesideAcknowledged,
+        CoveragePoint::AcknowledgedPinRemoved,
+        CoveragePoint::OtherSpellingStayed,
+        CoveragePoint::RepeatedAfterRelease,
     ] {
         assert!(met.contains(&mark), "never met: {}", mark.name());
     }
@@ -107,27 +107,27 @@ fn a_catalog_and_the_model_agree_on_requests_for_the_same_pins() {
 #[test]
 fn a_failed_request_that_releases_an_acknowledged_pin_is_found_out() {
     let release = |wanted| match wanted {
-        Wanted::Graph(GraphCommand::Request(RequestCommand::AbandonPin { pin, .. })) => {
-            Wanted::Graph(GraphCommand::ReleasePin { pin })
+        ClientOperation::Graph(DagCommand::Request(RequestCommand::AbandonPin { pin, .. })) => {
+            ClientOperation::Graph(DagCommand::ReleasePin { pin })
         }
         other => other,
     };
     let breach = (0..24).find_map(|seed| requests(seed, release).err());
-    assert_eq!(breach.map(|(law, _)| law), Some(Law::AcknowledgedPinStays));
+    assert_eq!(breach.map(|(law, _)| law), Some(Invariant::AcknowledgedPinStays));
 }
 
 #[test]
 fn a_catalog_and_the_model_agree_after_every_step_of_a_pin() {
-    let met: Vec<Mark> = (0..12).flat_map(|seed| history(seed).expect("no law is broken")).collect();
+    let met: Vec<CoveragePoint> = (0..12).flat_map(|seed| history(seed).expect("no law is broken")).collect();
     for mark in [
-        Mark::PinCompleted,
-        Mark::PinStuck,
-        Mark::PinExisted,
-        Mark::PinAbandoned,
-        Mark::PinReleased,
-        Mark::PublishedWithPin,
-        Mark::PublishedTooEarly,
-        Mark::HeldByHalfDonePin,
+        CoveragePoint::PinCompleted,
+        CoveragePoint::PinStuck,
+        CoveragePoint::PinExisted,
+        CoveragePoint::PinAbandoned,
+        CoveragePoint::PinReleased,
+        CoveragePoint::PublishedWithPin,
+        CoveragePoint::PublishedTooEarly,
+        CoveragePoint::HeldByHalfDonePin,
     ] {
         assert!(met.contains(&mark), "never met: {}", mark.name());
     }
@@ -137,15 +137,15 @@ fn a_catalog_and_the_model_agree_after_every_step_of_a_pin() {
 fn a_catalog_and_the_model_agree_on_shared_holds_and_conversions() {
     let blocks: Vec<Block> = (0..12_u8).map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 7])).collect();
     for seed in 0..48 {
-        let (mut pair, mut chance) = (Pair::new(seed), Chance::new(seed, 0));
-        let mut pinner = Pinner::new(Chance::new(seed, 1));
+        let (mut pair, mut chance) = (Pair::new(seed), SeededRng::new(seed, 0));
+        let mut pinner = Pinner::new(SeededRng::new(seed, 1));
         for _ in 0..300 {
             let wanted = match pinner.ask(&pair.oracle, &blocks).expect("there are blocks") {
-                Wanted::Graph(GraphCommand::OpenPin { root, mode, name, notes }) if chance.permille(600) => {
-                    Wanted::Request(RequestCommand::AddPin(NewPin::new(PinRoot::any(root), mode, name, notes)), None)
+                ClientOperation::Graph(DagCommand::OpenPin { root, mode, name, notes }) if chance.permille(600) => {
+                    ClientOperation::Request(RequestCommand::AddPin(NewPin::new(PinRoot::any(root), mode, name, notes)), None)
                 }
-                Wanted::Graph(GraphCommand::Publish { pin: Some(pin), .. }) => {
-                    Wanted::Request(RequestCommand::ConvertPin(pin), None)
+                ClientOperation::Graph(DagCommand::Publish { pin: Some(pin), .. }) => {
+                    ClientOperation::Request(RequestCommand::ConvertPin(pin), None)
                 }
                 other => other,
             };
@@ -158,7 +158,7 @@ fn a_catalog_and_the_model_agree_on_shared_holds_and_conversions() {
 #[test]
 fn each_law_of_pins_is_broken_by_its_mistake() {
     for (mistake, law) in
-        [("CompleteTooEarly", Law::CompletePinHoldsAll), ("ReleaseStopsAtRoot", Law::ReleasedPinHoldsNothing)]
+        [("CompleteTooEarly", Invariant::CompletePinHoldsAll), ("ReleaseStopsAtRoot", Invariant::ReleasedPinHoldsNothing)]
     {
         blockraft_catalog::mutations::choose(Some(mistake));
         let is_broken = (0..24).any(|seed| history(seed).is_err_and(|(broken, _)| broken == law));

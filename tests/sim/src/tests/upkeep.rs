@@ -5,40 +5,40 @@ use std::collections::BTreeSet;
 
 use blockraft_catalog::audit::AUDIT_ALARM;
 use blockraft_catalog::{
-    ClusterVersion, GraphCommand, GraphOutcome, Label, Names, NewPin, Notes, PinMode, PinRoot, ReferenceChange,
-    RequestCommand, Target, Vertex,
+    ClusterVersion, DagCommand, DagOutcome, Label, Names, NewPin, Notes, PinMode, PinRoot, ReferenceChange,
+    RequestCommand, ReferenceTarget, DagNodeId,
 };
-use blockraft_node::internal::simulation::{Event, TaskId};
+use blockraft_node::internal::simulation::{TaskEvent, TaskId};
 use blockraft_node::{AuditFinding, CatalogAlarm, CatalogAudit};
 use blockraft_types::{LogIndex, NodeId};
 
 use crate::ending::is_finished;
-use crate::law::{Law, Verdict};
+use crate::law::{Invariant, Verdict};
 use crate::tests::pins::Pair;
 use crate::tests::{HighWaterMark, at, put};
 use crate::upkeep::alarm::{judge_audit, unresolved};
 use crate::upkeep::checker::{Checker, judge_found, judge_gone};
 use crate::upkeep::clocks::HORIZON;
-use crate::upkeep::library::Library;
-use crate::wanted::Wanted;
+use crate::upkeep::library::WorkloadData;
+use crate::wanted::ClientOperation;
 
 #[test]
 fn an_mfs_root_that_loses_a_file_or_brings_old_content_back_is_a_violation() {
-    let library = Library::default();
+    let library = WorkloadData::default();
     let [old, new, other] = [(); 3].map(|()| library.leaf());
-    let roots = |roots: &[&[Vertex]]| law(check_roots(roots).1);
+    let roots = |roots: &[&[DagNodeId]]| law(check_roots(roots).1);
     assert_eq!(roots(&[&[old], &[new], &[new, other]]), None);
-    assert_eq!(roots(&[&[old], &[new], &[old]]), Some(Law::FoldersKeepChanges));
-    assert_eq!(roots(&[&[old, other], &[new]]), Some(Law::FoldersKeepChanges));
+    assert_eq!(roots(&[&[old], &[new], &[old]]), Some(Invariant::FoldersKeepChanges));
+    assert_eq!(roots(&[&[old, other], &[new]]), Some(Invariant::FoldersKeepChanges));
 }
 
 #[test]
 fn an_acknowledged_mfs_write_that_no_root_has_had_is_a_violation() {
-    let library = Library::default();
+    let library = WorkloadData::default();
     let [old, new, lost] = [(); 3].map(|()| library.leaf());
     let (checker, _) = check_roots(&[&[old], &[new]]);
     assert_eq!(law(checker.judge_written(old)), None);
-    assert_eq!(law(checker.judge_written(lost)), Some(Law::FoldersKeepChanges));
+    assert_eq!(law(checker.judge_written(lost)), Some(Invariant::FoldersKeepChanges));
 }
 
 #[test]
@@ -46,13 +46,13 @@ fn an_mfs_name_that_is_found_or_renamed_after_its_rename_is_a_violation() {
     let mut gone = BTreeSet::new();
     assert_eq!(law(judge_gone(&mut gone, "old")), None);
     assert_eq!(law(judge_found(&gone, "new")), None);
-    assert_eq!(law(judge_found(&gone, "old")), Some(Law::FoldersKeepChanges));
-    assert_eq!(law(judge_gone(&mut gone, "old")), Some(Law::FoldersKeepChanges));
+    assert_eq!(law(judge_found(&gone, "old")), Some(Invariant::FoldersKeepChanges));
+    assert_eq!(law(judge_gone(&mut gone, "old")), Some(Invariant::FoldersKeepChanges));
 }
 
 #[test]
 fn gc_of_a_block_is_a_violation_if_its_node_knew_of_a_pin_that_needs_the_block() {
-    let (soon, violated) = (Duration::from_secs(1), Some(Law::CollectionSparesPins));
+    let (soon, violated) = (Duration::from_secs(1), Some(Invariant::CollectionSparesPins));
     assert_eq!(collect(OPENED.next(), None, soon), violated);
     assert_eq!(collect(OPENED, Some(OPENED), soon), violated, "the pin is younger than the age limit");
     assert_eq!(collect(OPENED, Some(OPENED.previous()), soon), None, "the pin came after the selection");
@@ -61,11 +61,11 @@ fn gc_of_a_block_is_a_violation_if_its_node_knew_of_a_pin_that_needs_the_block()
 
 #[test]
 fn a_pin_that_outlives_its_expiry_is_unfinished_work() {
-    let (mut pair, library) = (Pair::new(0), Library::default());
+    let (mut pair, library) = (Pair::new(0), WorkloadData::default());
     let leaf = library.leaf();
-    pair.commit(Wanted::Put(library.block(leaf).unwrap(), None)).unwrap();
+    pair.commit(ClientOperation::Put(library.block(leaf).unwrap(), None)).unwrap();
     let pin = NewPin::new(PinRoot::any(leaf), PinMode::Recursive, Label::default(), Notes::default());
-    pair.commit(Wanted::Request(RequestCommand::PinLeaf(pin), None)).unwrap();
+    pair.commit(ClientOperation::Request(RequestCommand::PinLeaf(pin), None)).unwrap();
     let (id, pin) = pair.oracle.pins().all().first_key_value().unwrap();
     let record = pair.catalog.reader().gradual_pin(id).unwrap().value.unwrap();
     let is_finished = |expires| {
@@ -88,28 +88,28 @@ fn differing_catalogs_or_an_alarm_without_a_cause_are_a_violation() {
     assert_eq!(audit(read(1, 0), None), None);
     assert_eq!(audit(AuditFinding::Awaited, None), None);
     for wrong in [read(2, 0), read(1, 1), AuditFinding::Unreadable] {
-        assert_eq!(audit(wrong, None), Some(Law::NoAlarm), "{wrong:?}");
+        assert_eq!(audit(wrong, None), Some(Invariant::NoAlarm), "{wrong:?}");
     }
-    assert_eq!(audit(read(1, 0), Some(CatalogAlarm::Differs(vec![NodeId(2)]))), Some(Law::NoAlarm));
+    assert_eq!(audit(read(1, 0), Some(CatalogAlarm::Differs(vec![NodeId(2)]))), Some(Invariant::NoAlarm));
 }
 
 #[test]
 fn gc_during_a_catalog_alarm_is_a_violation_and_the_alarm_is_unfinished_work() {
     let mut pair = Pair::new(0);
-    pair.commit(Wanted::Request(RequestCommand::RaiseVersion(ClusterVersion::Hosting), None)).unwrap();
+    pair.commit(ClientOperation::Request(RequestCommand::RaiseVersion(ClusterVersion::Hosting), None)).unwrap();
     assert_eq!(unresolved(&pair.oracle), None);
-    let target = Some(Target::of_record(&CatalogAlarm::Differs(vec![NodeId(1)])).unwrap());
+    let target = Some(ReferenceTarget::of_record(&CatalogAlarm::Differs(vec![NodeId(1)])).unwrap());
     let alarm = ReferenceChange { name: Label::new(AUDIT_ALARM).unwrap(), expected: None, target };
-    pair.commit(Wanted::Graph(GraphCommand::MoveReference(alarm))).unwrap();
+    pair.commit(ClientOperation::Graph(DagCommand::MoveReference(alarm))).unwrap();
     assert!(unresolved(&pair.oracle).is_some());
-    pair.commit(Wanted::Graph(GraphCommand::CollectOlder { names: Names::default(), before: LogIndex(1) })).unwrap();
+    pair.commit(ClientOperation::Graph(DagCommand::CollectOlder { names: Names::default(), before: LogIndex(1) })).unwrap();
     let says = |outcome| law(pair.oracle.judge_graph_answer(at(3), 0, outcome));
-    assert_eq!(says(GraphOutcome::CollectionHeld), None);
-    assert_eq!(says(GraphOutcome::Collected { blocks: 0, bytes: 0 }), Some(Law::WritesAreTrue));
+    assert_eq!(says(DagOutcome::CollectionHeld), None);
+    assert_eq!(says(DagOutcome::Collected { blocks: 0, bytes: 0 }), Some(Invariant::WritesAreTrue));
 }
 
 /// Shows a new checker a series of MFS roots.
-fn check_roots(roots: &[&[Vertex]]) -> (Checker, Verdict) {
+fn check_roots(roots: &[&[DagNodeId]]) -> (Checker, Verdict) {
     let (mut checker, mut oracle) = (Checker::default(), Pair::new(0).oracle);
     oracle.folders_entries.extend(roots.iter().map(|files| files.to_vec()));
     let verdict = checker.judge_roots(&mut oracle);
@@ -117,32 +117,32 @@ fn check_roots(roots: &[&[Vertex]]) -> (Checker, Verdict) {
 }
 
 /// Puts a DAG and opens its pin. After `wait`, GC takes the leaf, with the age limit `before`.
-fn collect(before: LogIndex, selected_at: Option<LogIndex>, wait: Duration) -> Option<Law> {
-    let (mut pair, mut checker, library) = (Pair::new(0), Checker::default(), Library::default());
+fn collect(before: LogIndex, selected_at: Option<LogIndex>, wait: Duration) -> Option<Invariant> {
+    let (mut pair, mut checker, library) = (Pair::new(0), Checker::default(), WorkloadData::default());
     let leaf = library.leaf();
     let root = library.file(vec![leaf]);
     for vertex in [leaf, root] {
-        pair.commit(Wanted::Put(library.block(vertex).unwrap(), None)).unwrap();
+        pair.commit(ClientOperation::Put(library.block(vertex).unwrap(), None)).unwrap();
     }
     let open =
-        GraphCommand::OpenPin { root, mode: PinMode::Recursive, name: Label::default(), notes: Notes::default() };
-    pair.commit(Wanted::Graph(open)).unwrap();
+        DagCommand::OpenPin { root, mode: PinMode::Recursive, name: Label::default(), notes: Notes::default() };
+    pair.commit(ClientOperation::Graph(open)).unwrap();
     checker.judge_gc(&mut pair.oracle, &library, Duration::ZERO).unwrap();
 
     if let Some(applied) = selected_at {
         // Only the position and the address of the body matter.
         let entry = HighWaterMark { next: OPENED.next().0, ..HighWaterMark::new() }.entry(vec![put()]);
         let (task, origins) = (TaskId(1), &mut pair.oracle.origins);
-        origins.observe(task, Event::SelectsGarbage(applied));
-        origins.observe(task, Event::Proposes { body: &entry.body, submitters: vec![task] });
-        origins.observe(task, Event::Appended(&[entry]));
+        origins.observe(task, TaskEvent::SelectsGarbage(applied));
+        origins.observe(task, TaskEvent::Proposes { body: &entry.body, submitters: vec![task] });
+        origins.observe(task, TaskEvent::Appended(&[entry]));
     }
     let names = Names::new(vec![leaf.multihash]).unwrap();
-    pair.commit(Wanted::Graph(GraphCommand::CollectOlder { names, before })).unwrap();
+    pair.commit(ClientOperation::Graph(DagCommand::CollectOlder { names, before })).unwrap();
     law(checker.judge_gc(&mut pair.oracle, &library, wait))
 }
 
-fn law(verdict: Verdict) -> Option<Law> {
+fn law(verdict: Verdict) -> Option<Invariant> {
     verdict.err().map(|(law, _)| law)
 }
 

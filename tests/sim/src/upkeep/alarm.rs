@@ -1,12 +1,12 @@
 //! An operator who compares the catalogs. Some reports are replaced by that of a corrupt replica, to raise the alarm.
 
 use blockraft_catalog::audit::{AUDIT_ALARM, AUDIT_REFERENCES};
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::{AuditFinding, AuditScope, CatalogAudit};
 use blockraft_types::LogIndex;
 
-use crate::law::{Law, Verdict, demand};
-use crate::marks::Mark;
+use crate::law::{Invariant, Verdict, demand};
+use crate::marks::CoveragePoint;
 use crate::oracle::Oracle;
 use crate::place::node_at;
 use crate::upkeep::client::Client;
@@ -19,7 +19,7 @@ pub(crate) async fn serve(client: Client, corrupts: bool) {
         let is_read = audit.members.iter().any(|(_, finding)| matches!(finding, AuditFinding::Read { .. }));
         let is_raised = client.rows.is_suspect().unwrap_or(false);
         if is_raised {
-            client.meet(Mark::CatalogAlarm);
+            client.meet(CoveragePoint::CatalogAlarm);
         } else if !is_active || audit.members.iter().any(|(_, finding)| *finding == CORRUPT) {
             continue;
         } else if corrupts && is_read && client.permille(300) {
@@ -40,13 +40,13 @@ pub(crate) fn judge_audit(audit: &CatalogAudit, corrupts: bool) -> Verdict {
         AuditFinding::Read { digest, faults } => *first.get_or_insert(digest) == digest && faults <= Some(0),
         finding => finding != AuditFinding::Unreadable,
     });
-    demand(are_equal && (corrupts || audit.alarm.is_none()), Law::NoAlarm, || format!("{audit:?}"))
+    demand(are_equal && (corrupts || audit.alarm.is_none()), Invariant::NoAlarm, || format!("{audit:?}"))
 }
 
 async fn corrupt_report(client: &Client, round: LogIndex) -> Option<()> {
     let name = Label::new(format!("{AUDIT_REFERENCES}{}", node_at(client.boot.place).0)).ok()?;
     let expected = Some(client.rows.reference(&name).ok()?.value?.target);
-    let target = Some(Target::of_record(&(round, CORRUPT)).ok()?);
+    let target = Some(ReferenceTarget::of_record(&(round, CORRUPT)).ok()?);
     client.node.change_reference(ReferenceChange { name, expected, target }).await.ok().map(drop)
 }
 

@@ -3,27 +3,27 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_catalog::{PinId, PinPhase, Vertex};
+use blockraft_catalog::{PinId, PinPhase, DagNodeId};
 use blockraft_types::LogIndex;
 
-use crate::law::{Law, Verdict, demand};
-use crate::marks::Mark;
+use crate::law::{Invariant, Verdict, demand};
+use crate::marks::CoveragePoint;
 use crate::oracle::{Oracle, Presence};
-use crate::upkeep::library::Library;
+use crate::upkeep::library::WorkloadData;
 
 #[derive(Debug, Default)]
 pub(crate) struct Checker {
     /// The entries of the MFS root.
-    files: Vec<Vertex>,
+    files: Vec<DagNodeId>,
     /// All entries that the MFS root ever had. Each write has its own content.
-    written: BTreeSet<Vertex>,
+    written: BTreeSet<DagNodeId>,
     /// When each incomplete pin first held each number of vertices.
     progress: BTreeMap<PinId, BTreeMap<usize, (LogIndex, Duration)>>,
 }
 
 impl Checker {
-    pub(crate) fn judge_written(&self, file: Vertex) -> Verdict {
-        demand(self.written.contains(&file), Law::FoldersKeepChanges, || {
+    pub(crate) fn judge_written(&self, file: DagNodeId) -> Verdict {
+        demand(self.written.contains(&file), Invariant::FoldersKeepChanges, || {
             format!("the write of {file:?} was acknowledged, and no MFS root has had it")
         })
     }
@@ -32,7 +32,7 @@ impl Checker {
     pub(crate) fn judge_roots(&mut self, oracle: &mut Oracle) -> Verdict {
         for files in core::mem::take(&mut oracle.folders_entries) {
             let is_newer = files.iter().all(|file| self.files.contains(file) || self.written.insert(*file));
-            demand(is_newer && self.files.len() <= files.len(), Law::FoldersKeepChanges, || {
+            demand(is_newer && self.files.len() <= files.len(), Invariant::FoldersKeepChanges, || {
                 format!("the MFS root goes back from {:?} to {files:?}", self.files)
             })?;
             self.files = files;
@@ -41,7 +41,7 @@ impl Checker {
     }
 
     /// A node that selects garbage knows the pins and blocks of all entries that it has applied.
-    pub(crate) fn judge_gc(&mut self, oracle: &mut Oracle, library: &Library, now: Duration) -> Verdict {
+    pub(crate) fn judge_gc(&mut self, oracle: &mut Oracle, library: &WorkloadData, now: Duration) -> Verdict {
         let mut is_spared = false;
         for (id, pin) in oracle.pins().all().iter().filter(|(_, pin)| pin.phase == PinPhase::Filling) {
             let (last, root) = (LogIndex(oracle.len() as u64), pin.request.root.vertex());
@@ -56,26 +56,26 @@ impl Checker {
                 let needed = Vec::from_iter(library.graph(root).iter().map(|vertex| vertex.multihash));
                 if needed.iter().all(|name| stable.get(name) == Some(&Presence::Present)) {
                     let lost = needed.iter().find(|name| names.as_slice().contains(name));
-                    demand(lost.is_none(), Law::CollectionSparesPins, || {
+                    demand(lost.is_none(), Invariant::CollectionSparesPins, || {
                         format!("GC takes {lost:?}, which {id:?} has yet to hold")
                     })?;
                     is_spared = true;
                 }
             }
         }
-        oracle.marks.extend(is_spared.then_some(Mark::SparedForPin));
+        oracle.marks.extend(is_spared.then_some(CoveragePoint::SparedForPin));
         Ok(())
     }
 }
 
 /// Adds an MFS name to those that can't exist any more. Only one rename can take a name away.
 pub(crate) fn judge_gone(gone: &mut BTreeSet<String>, name: &str) -> Verdict {
-    demand(gone.insert(name.to_owned()), Law::FoldersKeepChanges, || format!("/{name} is renamed although it is gone"))
+    demand(gone.insert(name.to_owned()), Invariant::FoldersKeepChanges, || format!("/{name} is renamed although it is gone"))
 }
 
 /// Demands that an MFS request finds no name that was `gone` when the request began.
 pub(crate) fn judge_found(gone: &BTreeSet<String>, name: &str) -> Verdict {
-    demand(!gone.contains(name), Law::FoldersKeepChanges, || format!("a request finds /{name}, which is gone"))
+    demand(!gone.contains(name), Invariant::FoldersKeepChanges, || format!("a request finds /{name}, which is gone"))
 }
 
 /// The standstill after which GC may give a pin up, less a second for rounding.

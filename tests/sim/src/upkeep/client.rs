@@ -4,28 +4,28 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{Author, GradualPin, GraphOutcome, ListedPin, NewPin, PinId, PinPhase, RequestCommand, Vertex};
-use blockraft_node::{Account, Node, PinSet};
-use blockraft_node_core::keeper::Rows;
-use blockraft_types::Turns;
+use blockraft_catalog::{CommandAuthor, GradualPin, DagOutcome, ListedPin, NewPin, PinId, PinPhase, RequestCommand, DagNodeId};
+use blockraft_node::{QuotaAccount, Node, PinSet};
+use blockraft_node_core::keeper::KeeperCatalog;
+use blockraft_types::RequestSequencer;
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use crate::chance::Chance;
-use crate::law::{Law, Verdict, demand};
-use crate::marks::Mark;
+use crate::chance::SeededRng;
+use crate::law::{Invariant, Verdict, demand};
+use crate::marks::CoveragePoint;
 use crate::real::host::Boot;
-use crate::upkeep::library::Library;
+use crate::upkeep::library::WorkloadData;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
     pub(crate) boot: Boot,
     pub(crate) node: Node,
-    pub(crate) rows: Rows,
-    pub(crate) library: Library,
-    pub(crate) chance: Arc<Mutex<Chance>>,
+    pub(crate) rows: KeeperCatalog,
+    pub(crate) library: WorkloadData,
+    pub(crate) chance: Arc<Mutex<SeededRng>>,
     /// The author of requests, who pays for puts.
-    pub(crate) author: Option<Author>,
+    pub(crate) author: Option<CommandAuthor>,
 }
 
 impl Client {
@@ -44,7 +44,7 @@ impl Client {
         self.below(1_000) < parts
     }
 
-    pub(crate) fn meet(&self, mark: Mark) {
+    pub(crate) fn meet(&self, mark: CoveragePoint) {
         self.boot.stage(|stage| stage.meet(mark));
     }
 
@@ -52,7 +52,7 @@ impl Client {
         self.boot.stage(|stage| stage.judge(verdict));
     }
 
-    pub(crate) fn has(&self, vertex: Vertex) -> bool {
+    pub(crate) fn has(&self, vertex: DagNodeId) -> bool {
         self.rows.visible(&vertex.multihash).is_ok_and(|row| row.value.is_some())
     }
 
@@ -72,24 +72,24 @@ impl Client {
     }
 
     /// Puts a block. An owner's request sometimes fails afterwards, so that the node refunds it.
-    pub(crate) async fn put(&self, vertex: Vertex) -> Option<()> {
+    pub(crate) async fn put(&self, vertex: DagNodeId) -> Option<()> {
         let block = self.library.block(vertex)?;
         let Some(owner) = self.pin_set().owner().cloned() else { return self.node.put(block).await.ok().map(drop) };
-        let account = Account::of_owner(&self.node, owner);
+        let account = QuotaAccount::of_owner(&self.node, owner);
         let request = async {
             account.put_many(vec![block]).await.map_err(drop)?.remove(0).map_err(drop)?;
             let is_charged = self.boot.stage(|stage| stage.oracle.accounts().accepted.contains(&vertex.multihash));
-            self.judge(demand(is_charged.ok_or(())?, Law::UsageIsTrue, || format!("{vertex:?} was stored for free")));
+            self.judge(demand(is_charged.ok_or(())?, Invariant::UsageIsTrue, || format!("{vertex:?} was stored for free")));
             if self.permille(100) { Err(()) } else { Ok(()) }
         };
-        Account::refund_on_failure(Some(Arc::clone(&account)), request).await.ok()
+        QuotaAccount::refund_on_failure(Some(Arc::clone(&account)), request).await.ok()
     }
 
     /// Submits a command without the API's own checks, sometimes in a session. The catalog has to enforce its rules.
-    pub(crate) async fn request(&self, command: RequestCommand) -> Option<GraphOutcome> {
+    pub(crate) async fn request(&self, command: RequestCommand) -> Option<DagOutcome> {
         let (command, mut turn) = (self.author.iter().cloned().fold(command, RequestCommand::by), None);
         if self.permille(250) {
-            let mut turns = Turns::new(self.node.open_session().await.ok()?);
+            let mut turns = RequestSequencer::new(self.node.open_session().await.ok()?);
             let sequence = turns.begin(1).expect("no other turn is open");
             turn = Some(turns.turn(sequence));
         }
@@ -99,7 +99,7 @@ impl Client {
     /// Opens or joins a pin, like a request that gets no further.
     pub(crate) async fn add(&self, pin: NewPin) -> Option<PinId> {
         match self.request(RequestCommand::AddPin(pin)).await? {
-            GraphOutcome::PinOpened { pin } | GraphOutcome::PinExists { pin } | GraphOutcome::AlreadyPinned { pin } => {
+            DagOutcome::PinOpened { pin } | DagOutcome::PinExists { pin } | DagOutcome::AlreadyPinned { pin } => {
                 Some(pin)
             }
             _ => None,

@@ -2,8 +2,8 @@
 
 use blockraft_types::Membership;
 
-use crate::chance::Chance;
-use crate::law::{Law, Verdict, demand};
+use crate::chance::SeededRng;
+use crate::law::{Invariant, Verdict, demand};
 use crate::place::place_of;
 use crate::shadow::is_quorum;
 use crate::time::Time;
@@ -30,14 +30,14 @@ impl WallClocks {
     /// Judges an expiry that takes effect now. It may be early only if the clocks of a whole quorum are ahead.
     pub(crate) fn judge(self, expiry: u64, now: Time, members: &Membership) -> Verdict {
         let is_excused = is_quorum(members, |node| 0 < self.error(place_of(node)).1);
-        demand(is_excused || expiry <= self.truth(now), Law::NoEarlyExpiry, || {
+        demand(is_excused || expiry <= self.truth(now), Invariant::NoEarlyExpiry, || {
             format!("a pin expires {} ms early", expiry - self.truth(now))
         })
     }
 
     /// Since when a node's clock is wrong, and by how much.
     fn error(self, place: usize) -> (Time, i64) {
-        let mut chance = Chance::new(self.seed, place as u64);
+        let mut chance = SeededRng::new(self.seed, place as u64);
         (Time(chance.below(self.healed.0 / 3)), chance.pick(&[0, 0, 0, 0, 20_000, DAY, -DAY]).unwrap_or(0))
     }
 }

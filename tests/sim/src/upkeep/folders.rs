@@ -4,19 +4,19 @@ use core::time::Duration;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
-use blockraft_catalog::{FOLDERS_PIN, Label, PinRoot, ReferenceChange, Target, Vertex};
+use blockraft_catalog::{FOLDERS_PIN, Label, PinRoot, ReferenceChange, ReferenceTarget, DagNodeId};
 use blockraft_files::dag::dag_pb::PbNode;
-use blockraft_files::mutable::{Change, Draft, FolderError, Source, Stat, WriteOptions};
+use blockraft_files::mutable::{Change, MfsDraft, MfsError, CopySource, MfsStat, WriteOptions};
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_node::internal::simulation::Process;
-use blockraft_node::{Consistency, Folders, FoldersError, PinOptions};
+use blockraft_node::internal::simulation::SimulatedProcess;
+use blockraft_node::{Consistency, Mfs, NodeMfsError, PinOptions};
 use futures::future::{Either, join, join3, select};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::fault::Fault;
 use crate::upkeep::checker::{judge_found, judge_gone};
 use crate::upkeep::client::Client;
-use crate::upkeep::library::Library;
+use crate::upkeep::library::WorkloadData;
 use crate::upkeep::user::SHARED_MAX;
 
 /// Makes one request after the other.
@@ -33,14 +33,14 @@ pub(crate) async fn serve(client: Client) {
 }
 
 /// Overwrites a file with new bytes, or with a new DAG above `shared`.
-async fn write(client: &Client, shared: Option<Vertex>) -> Option<()> {
+async fn write(client: &Client, shared: Option<DagNodeId>) -> Option<()> {
     let (mut file, to) = (client.library.leaf(), ["/x", "/y"][client.below(2)].parse().ok()?);
     if let Some(shared) = shared {
         client.put(file).await?;
         file = client.library.file(vec![file, shared]);
     }
     client.put(file).await?;
-    let from = Source::Content(Stat::read(client, &PinRoot::any(file).cid()).await.ok()?);
+    let from = CopySource::Content(MfsStat::read(client, &PinRoot::any(file).cid()).await.ok()?);
     let (name, change) = (token(client).await?, Change::Copy { from, to, parents: false, force: true });
     // A repeated write has no effect, but a rename in the same commit reveals the repetition.
     let folders = folders(client);
@@ -50,7 +50,7 @@ async fn write(client: &Client, shared: Option<Vertex>) -> Option<()> {
 }
 
 /// Renames the token, which can succeed only once for each name.
-async fn rename(client: &Client, folders: &Folders, from: String) -> Option<()> {
+async fn rename(client: &Client, folders: &Mfs, from: String) -> Option<()> {
     let to = format!("{:x}", client.below(1 << 31));
     let dead = if moves(client, folders, &from, &to).await? { from } else { to };
     let verdict = judge_gone(&mut client.library.dead_names.lock(), &dead);
@@ -65,7 +65,7 @@ async fn look(client: &Client) -> Option<()> {
     let (name, folders) = (&token(client).await?, &client.node.folders().sharing_commits(true));
     if !client.node.is_leader() && client.boot.stage(|stage| stage.weather.faults.has(Fault::Pause))? {
         let delay = began.elapsed() * client.below(100) as u32 / 100;
-        Process::new(0).spawn(pause_until_rename(client.library.clone(), Process::current()?, delay));
+        SimulatedProcess::new(0).spawn(pause_until_rename(client.library.clone(), SimulatedProcess::current()?, delay));
     }
     let early = Box::pin(async {
         for _ in 0..LOOKS {
@@ -80,7 +80,7 @@ async fn look(client: &Client) -> Option<()> {
 }
 
 /// Pauses a node in the middle of a read, so that it resumes with an outdated read index or root.
-async fn pause_until_rename(library: Library, process: Process, delay: Duration) {
+async fn pause_until_rename(library: WorkloadData, process: SimulatedProcess, delay: Duration) {
     sleep(delay).await;
     process.pause();
     let _late = timeout(NODE_PAUSE_MAX, library.renamed.notified()).await;
@@ -88,11 +88,11 @@ async fn pause_until_rename(library: Library, process: Process, delay: Duration)
 }
 
 /// Whether `from` was found and moved; `None` if that is unknown.
-async fn moves(client: &Client, folders: &Folders, from: &str, to: &str) -> Option<bool> {
+async fn moves(client: &Client, folders: &Mfs, from: &str, to: &str) -> Option<bool> {
     let if_found = judge_found(&client.library.dead_names.lock(), from);
     let change = Change::Move { from: format!("/{from}").parse().ok()?, to: format!("/{to}").parse().ok()? };
     if let Err(error) = folders.change(client, &change).await {
-        return matches!(error, FoldersError::Change(FolderError::Absent)).then_some(false);
+        return matches!(error, NodeMfsError::Change(MfsError::Absent)).then_some(false);
     }
     client.judge(if_found);
     Some(true)
@@ -111,17 +111,17 @@ async fn root(client: &Client) -> Option<Cid> {
     if let Some(root) = client.node.folders_root().await.ok()? {
         return Some(root);
     }
-    let (mut draft, mut options) = (Draft::new(client, None), WriteOptions::default());
+    let (mut draft, mut options) = (MfsDraft::new(client, None), WriteOptions::default());
     options.create = true;
     draft.write_in_place(&"/0".parse().ok()?, options, bytes::Bytes::new()).await.ok()?;
     let root = draft.store().await.ok()?.root;
     client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await.ok()?;
     let first =
-        ReferenceChange { name: Label::folders_reference(), expected: None, target: Some(Target(root.clone())) };
+        ReferenceChange { name: Label::folders_reference(), expected: None, target: Some(ReferenceTarget(root.clone())) };
     client.node.change_reference(first).await.ok().map(|_| root)
 }
 
-fn folders(client: &Client) -> Folders {
+fn folders(client: &Client) -> Mfs {
     client.node.folders().sharing_commits(client.permille(700))
 }
 

@@ -1,11 +1,11 @@
 //! The parameters of a world with a keeper.
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::time::Time;
 use crate::upkeep::checker::Checker;
 use crate::upkeep::clocks::WallClocks;
-use crate::upkeep::library::Library;
-use crate::weather::Weather;
+use crate::upkeep::library::WorkloadData;
+use crate::weather::RunParameters;
 
 #[derive(Debug)]
 pub(crate) struct Upkeep {
@@ -15,7 +15,7 @@ pub(crate) struct Upkeep {
     pub(crate) users_end: Time,
     pub(crate) seed: u64,
     pub(crate) checker: Checker,
-    pub(crate) library: Library,
+    pub(crate) library: WorkloadData,
     /// Whether catalog comparisons get corrupt reports.
     pub(crate) has_alarms: bool,
     /// In a world with owners.
@@ -23,21 +23,21 @@ pub(crate) struct Upkeep {
 }
 
 impl Upkeep {
-    pub(crate) fn draw(chance: &mut Chance, weather: &Weather) -> Self {
+    pub(crate) fn draw(chance: &mut SeededRng, weather: &RunParameters) -> Self {
         let second = chance.between(40_000, 100_000) + weather.latency.min + weather.log_sync.min;
         Self {
             speed: (1_000_000 / second).max(1) as u32,
             users_end: Time(weather.trouble + chance.below(40) * second),
             seed: chance.below(1 << 48),
             checker: Checker::default(),
-            library: Library::default(),
+            library: WorkloadData::default(),
             has_alarms: chance.permille(250),
             clocks: None,
         }
     }
 
     /// Adds owners, expiry, a kept reference and a setting of the cluster.
-    pub(crate) fn with_owners(self, chance: &mut Chance, weather: &Weather) -> Self {
+    pub(crate) fn with_owners(self, chance: &mut SeededRng, weather: &RunParameters) -> Self {
         let clocks = Some(WallClocks { seed: chance.draw(), speed: self.speed, healed: Time(weather.trouble) });
         Self { clocks, ..self }
     }

@@ -3,16 +3,16 @@
 use core::cell::Cell;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::settings_records::{Head, SETTINGS};
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::settings_records::{KeyRecord, SETTINGS};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::internal::SettingsWatch;
 use blockraft_node::{Consistency, ReferenceError};
-use blockraft_node_core::member::settings_store::{Change, Failure, Store, read, unset, write};
+use blockraft_node_core::member::settings_store::{SettingChange, SettingsError, SettingsStore, read, unset, write};
 use blockraft_types::LogIndex;
 use futures::future::join;
 
-use crate::law::{Law, demand};
-use crate::marks::Mark;
+use crate::law::{Invariant, demand};
+use crate::marks::CoveragePoint;
 use crate::upkeep::client::Client;
 use crate::upkeep::setting_audit::{KEY, judge_text};
 
@@ -32,7 +32,7 @@ pub(crate) async fn obey(client: Client) {
             && let Ok(found) = watch.look()
         {
             let has_waited = client.node.until_settings_hold().await.is_err() || found.changed <= obeyed.get();
-            client.judge(demand(has_waited, Law::SettingsAreInForce, || format!("a request ignores {found:?}")));
+            client.judge(demand(has_waited, Invariant::SettingsAreInForce, || format!("a request ignores {found:?}")));
         }
     };
     join(server, requests).await;
@@ -41,13 +41,13 @@ pub(crate) async fn obey(client: Client) {
 /// Sets, extends, removes and reads the value.
 pub(crate) async fn serve(client: Client) {
     while client.pause(PAUSE_MILLIS_MAX).await {
-        if matches!(act(&client).await, Err(Failure::Overtaken(_))) {
-            client.meet(Mark::SettingOvertaken);
+        if matches!(act(&client).await, Err(SettingsError::Overtaken(_))) {
+            client.meet(CoveragePoint::SettingOvertaken);
         }
     }
 }
 
-async fn act(client: &Client) -> Result<(), Failure<anyhow::Error>> {
+async fn act(client: &Client) -> Result<(), SettingsError<anyhow::Error>> {
     let mut store = References { client: client.clone(), is_local: client.permille(400), value: String::new() };
     let found = read(&store, KEY).await?;
     let old = found.texts.as_ref().map(|texts| texts.concat());
@@ -61,7 +61,7 @@ async fn act(client: &Client) -> Result<(), Failure<anyhow::Error>> {
         // Two parts. With equal lengths, a mixture of values passes production's check.
         _ => line.repeat(14),
     };
-    write(&store, KEY, found, &store.value).await.map(|()| client.meet(Mark::SettingWritten))
+    write(&store, KEY, found, &store.value).await.map(|()| client.meet(CoveragePoint::SettingWritten))
 }
 
 struct References {
@@ -81,7 +81,7 @@ impl References {
     }
 }
 
-impl Store for References {
+impl SettingsStore for References {
     type Error = anyhow::Error;
 
     async fn get(&self, name: String) -> Result<Option<(Cid, LogIndex)>, anyhow::Error> {
@@ -94,10 +94,10 @@ impl Store for References {
         Ok(page.references.into_iter().map(|(name, reference)| (name.into(), reference.target.0)).collect())
     }
 
-    async fn change(&self, Change { name, expected, target }: Change) -> Result<bool, anyhow::Error> {
-        let (expected, target) = (expected.map(Target), target.map(Target));
+    async fn change(&self, SettingChange { name, expected, target }: SettingChange) -> Result<bool, anyhow::Error> {
+        let (expected, target) = (expected.map(ReferenceTarget), target.map(ReferenceTarget));
         if name.starts_with(SETTINGS)
-            && let Some(Ok(Head { claimed, value: Some(runs) })) = target.as_ref().map(Target::record::<Head>)
+            && let Some(Ok(KeyRecord { claimed, value: Some(runs) })) = target.as_ref().map(ReferenceTarget::record::<KeyRecord>)
             && runs.last().is_some_and(|run| run.generation == claimed)
         {
             self.client.library.settings.lock().insert(claimed, self.value.clone());

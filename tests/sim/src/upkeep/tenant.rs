@@ -1,8 +1,8 @@
 //! The owners at a node, and their operator. Each owner aims at the ids, roots and references of all.
 
 use blockraft_catalog::{
-    Author, Label, LifetimeCommand, NewPin, Notes, Owner, OwnerChange, OwnerUpdate, PinMode, PinModes, PinNames,
-    PinPhase, PinRoot, PinSelection, PinUpdate, ReferenceChange, RequestCommand, Target, Uploads, Vertex,
+    CommandAuthor, Label, LifetimeCommand, NewPin, Notes, Owner, OwnerChange, OwnerUpdate, PinMode, PinModes, PinNames,
+    PinPhase, PinRoot, PinSelection, PinUpdate, ReferenceChange, RequestCommand, ReferenceTarget, Uploads, DagNodeId,
 };
 
 use crate::upkeep::client::Client;
@@ -18,7 +18,7 @@ pub(crate) async fn serve(client: Client, clocks: WallClocks) {
             change_owner(&client, owner).await;
         }
         let Some(now) = client.boot.stage(|stage| stage.now) else { return };
-        let mut author = Author::new(owner, clocks.of(client.boot.place, now));
+        let mut author = CommandAuthor::new(owner, clocks.of(client.boot.place, now));
         author.expires = client.permille(500).then(|| clocks.truth(now) + client.below(LIFE_MILLIS_MAX) as u64);
         act(&Client { author: Some(author), ..client.clone() }).await;
     }
@@ -90,7 +90,7 @@ async fn act(client: &Client) -> Option<()> {
 }
 
 /// Moves or deletes the kept reference, mostly after setting the pin of the version.
-async fn deploy(client: &Client, root: Vertex) -> Option<()> {
+async fn deploy(client: &Client, root: DagNodeId) -> Option<()> {
     if client.rows.retention(&site()).ok()?.value.is_none() || client.permille(100) {
         let author = client.author.clone().filter(|_| client.permille(200));
         let keep = LifetimeCommand::Keep { name: site(), versions: [0, 1, 1, 1, 2, 2][client.below(6)] };
@@ -105,7 +105,7 @@ async fn deploy(client: &Client, root: Vertex) -> Option<()> {
         drop(client.pin_set().fill(client.add(pin).await?).await);
     }
     let expected = client.rows.reference(&site()).ok()?.value.map(|reference| reference.target);
-    let change = ReferenceChange { name: site(), expected, target: client.permille(930).then_some(Target(cid)) };
+    let change = ReferenceChange { name: site(), expected, target: client.permille(930).then_some(ReferenceTarget(cid)) };
     client.request(RequestCommand::ChangeReference(change)).await.map(drop)
 }
 

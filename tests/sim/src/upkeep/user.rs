@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::{
-    GraphCommand, Label, NewPin, Notes, ORDER_NOTE, PinId, PinMode, PinModes, PinNames, PinRoot, PinSelection,
-    RequestCommand, Vertex,
+    DagCommand, Label, NewPin, Notes, ORDER_NOTE, PinId, PinMode, PinModes, PinNames, PinRoot, PinSelection,
+    RequestCommand, DagNodeId,
 };
-use blockraft_node::{CollectError, Order, PinOptions, UnpinOptions};
+use blockraft_node::{CollectError, PinRequest, PinOptions, UnpinOptions};
 
-use crate::marks::Mark;
+use crate::marks::CoveragePoint;
 use crate::upkeep::client::Client;
 
 /// Makes one request after the other.
@@ -35,7 +35,7 @@ async fn act(client: &Client) -> Option<()> {
         (3, Some((_, pin))) => {
             // The request ends after one step, so the keeper has to measure the pin.
             let twin = NewPin::new(pin.spelled_root(), pin.mode, Label::new("twin").ok()?, Notes::default());
-            let step = GraphCommand::AdvancePin { pin: client.add(twin).await? };
+            let step = DagCommand::AdvancePin { pin: client.add(twin).await? };
             client.node.submit(None, step.into()).await.ok().map(drop)
         }
         (7 | 8, Some((_, pin))) => {
@@ -69,7 +69,7 @@ async fn act(client: &Client) -> Option<()> {
             let (root, mode, notes) = (upload(client, shared).await?, PinMode::Recursive, Notes::default());
             if client.permille(400) {
                 // Such a pin has private holds, which the keeper converts.
-                let open = GraphCommand::OpenPin { root, mode, name: name(), notes };
+                let open = DagCommand::OpenPin { root, mode, name: name(), notes };
                 return client.node.submit(None, open.into()).await.ok().map(drop);
             }
             if client.permille(400) {
@@ -82,7 +82,7 @@ async fn act(client: &Client) -> Option<()> {
 }
 
 /// Puts the missing blocks of a graph.
-async fn supply(client: &Client, root: Vertex) -> Option<()> {
+async fn supply(client: &Client, root: DagNodeId) -> Option<()> {
     for vertex in client.library.graph(root).into_iter().filter(|vertex| !client.has(*vertex)) {
         client.put(vertex).await?;
     }
@@ -94,14 +94,14 @@ async fn collect(client: &Client) -> Option<()> {
     loop {
         let page = client.node.collect(after, COLLECTED_MAX as usize).await;
         if let Err(CollectError::Pinning) = page {
-            client.meet(Mark::CollectionPaused);
+            client.meet(CoveragePoint::CollectionPaused);
         }
         after = Some(page.ok()?.next.filter(|_| client.permille(700))?);
     }
 }
 
 /// Puts a new graph, sometimes without its leaf.
-pub(super) async fn upload(client: &Client, shared: Option<Vertex>) -> Option<Vertex> {
+pub(super) async fn upload(client: &Client, shared: Option<DagNodeId>) -> Option<DagNodeId> {
     let leaf = client.library.leaf();
     let root = client.library.file([leaf].into_iter().chain(shared).collect());
     if client.permille(800) {
@@ -111,7 +111,7 @@ pub(super) async fn upload(client: &Client, shared: Option<Vertex>) -> Option<Ve
 }
 
 /// Opens or joins a pin that waits for its blocks.
-pub(super) async fn order(client: &Client, root: Vertex, replaced: Option<PinId>) -> Option<PinId> {
+pub(super) async fn order(client: &Client, root: DagNodeId, replaced: Option<PinId>) -> Option<PinId> {
     if replaced.is_none() && client.permille(500) {
         return client.pin_set().place(pin_request(root)?).await.ok();
     }
@@ -122,8 +122,8 @@ pub(super) async fn order(client: &Client, root: Vertex, replaced: Option<PinId>
     client.add(pin).await
 }
 
-fn pin_request(root: Vertex) -> Option<Order> {
-    Order::new(PinRoot::any(root).cid(), name(), BTreeMap::new(), 0).ok()
+fn pin_request(root: DagNodeId) -> Option<PinRequest> {
+    PinRequest::new(PinRoot::any(root).cid(), name(), BTreeMap::new(), 0).ok()
 }
 
 /// Completes and acknowledges a pin, or leaves the pin to the keeper.

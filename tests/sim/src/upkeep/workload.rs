@@ -3,11 +3,11 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_node::{CollectionMode, CollectionPolicy};
+use blockraft_node::{GcMode, GcPolicy};
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::real::host::Host;
 use crate::upkeep::client::Client;
 use crate::upkeep::clocks::WallClocks;
@@ -19,9 +19,9 @@ pub(crate) fn start(host: &Host) -> Option<()> {
         let upkeep = stage.upkeep.as_ref().filter(|_| stage.forked() != Some(boot.place))?;
         Some((upkeep.seed, upkeep.library.clone(), upkeep.clocks, upkeep.has_alarms && stage.bucket.is_none()))
     })??;
-    let (mode, grace) = (CollectionMode::Continuous, Duration::from_secs(1 + seed % 4));
-    node.set_collection_policy(CollectionPolicy { mode, grace, blocks_per_second: user::COLLECTED_MAX });
-    let chance = Arc::new(Mutex::new(Chance::new(seed + boot.number, boot.place as u64)));
+    let (mode, grace) = (GcMode::Continuous, Duration::from_secs(1 + seed % 4));
+    node.set_collection_policy(GcPolicy { mode, grace, blocks_per_second: user::COLLECTED_MAX });
+    let chance = Arc::new(Mutex::new(SeededRng::new(seed + boot.number, boot.place as u64)));
     let client = Client { boot, node, rows, library, chance, author: None };
     process.spawn(user::serve(client.clone()));
     process.spawn(folders::serve(client.clone()));

@@ -9,17 +9,17 @@ use blockraft_sim::campaign::{Campaign, Times};
 use blockraft_sim::catch_up::{Backlog, catch_up};
 use blockraft_sim::fault::Fault;
 use blockraft_sim::limits::Limits;
-use blockraft_sim::marks::Mark;
-use blockraft_sim::mistake::Planted;
+use blockraft_sim::marks::CoveragePoint;
+use blockraft_sim::mistake::ActiveMutation;
 use blockraft_sim::run::run;
 use blockraft_sim::setbacks;
 use blockraft_sim::trace::Lines;
 
 /// The test of restore points demands these marks.
-const OF_POINTS: [Mark; 2] = [Mark::PointsExpired, Mark::TakenOverFromIncrement];
+const OF_POINTS: [CoveragePoint; 2] = [CoveragePoint::PointsExpired, CoveragePoint::TakenOverFromIncrement];
 
 fn campaign(from: u64, to: u64, times: Times) -> Campaign {
-    let (limits, planted) = (Limits::default(), Planted::default());
+    let (limits, planted) = (Limits::default(), ActiveMutation::default());
     Campaign { from, to, within: None, threads: 2, limits, planted, times }
 }
 
@@ -35,8 +35,8 @@ fn sixty_more_seeds_violate_no_invariant_and_meet_most_situations() {
     let sum = campaign(10, 70, Times::Once).run(|_| {});
     assert_eq!(sum.failures, []);
     assert_eq!(sum.seeds, 60);
-    let has_own_test = |mark: &Mark| OF_POINTS.contains(mark) || mark.needs_owners() || mark.needs_uploads();
-    let missing: Vec<&str> = sum.missing().filter(|mark| !has_own_test(mark)).map(Mark::name).collect();
+    let has_own_test = |mark: &CoveragePoint| OF_POINTS.contains(mark) || mark.needs_owners() || mark.needs_uploads();
+    let missing: Vec<&str> = sum.missing().filter(|mark| !has_own_test(mark)).map(CoveragePoint::name).collect();
     assert!(missing.len() < 12, "{missing:?}");
     assert!(sum.committed > 1_000, "{sum:?}");
 }
@@ -46,7 +46,7 @@ fn no_law_is_broken_in_worlds_with_a_bucket_and_each_takes_the_same_way_twice() 
     let limits = Limits { bucket: true, ..Limits::default() };
     let sum = Campaign { limits, ..campaign(0, 14, Times::Twice) }.run(|_| {});
     assert_eq!(sum.failures, []);
-    for mark in [Mark::Packed, Mark::Evicted, Mark::ColdRead, Mark::PackRemoved, Mark::Purged] {
+    for mark in [CoveragePoint::Packed, CoveragePoint::Evicted, CoveragePoint::ColdRead, CoveragePoint::PackRemoved, CoveragePoint::Purged] {
         assert!(0 < sum.marks.count(mark), "{mark:?}");
     }
 }
@@ -68,12 +68,12 @@ fn no_law_is_broken_in_worlds_with_a_keeper_and_each_takes_the_same_way_twice() 
     let sum = Campaign { limits, ..campaign(20, 30, Times::Twice) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in [
-        Mark::KeeperFilled,
-        Mark::KeeperReleased,
-        Mark::KeeperReplaced,
-        Mark::KeeperMeasured,
-        Mark::SparedForPin,
-        Mark::FoldersCommitted,
+        CoveragePoint::KeeperFilled,
+        CoveragePoint::KeeperReleased,
+        CoveragePoint::KeeperReplaced,
+        CoveragePoint::KeeperMeasured,
+        CoveragePoint::SparedForPin,
+        CoveragePoint::FoldersCommitted,
     ] {
         assert!(0 < sum.marks.count(mark), "{mark:?}");
     }
@@ -87,7 +87,7 @@ fn no_law_is_broken_in_worlds_with_owners_and_each_takes_the_same_way_twice() {
     for sum in &sums {
         assert_eq!(sum.failures, []);
     }
-    for mark in Mark::ALL.iter().filter(|mark| mark.needs_owners()) {
+    for mark in CoveragePoint::ALL.iter().filter(|mark| mark.needs_owners()) {
         assert!(sums.iter().any(|sum| 0 < sum.marks.count(*mark)), "{mark:?}");
     }
 }
@@ -99,11 +99,11 @@ fn a_default_run_can_have_owners_late_notices_and_a_lingering_leader() {
         assert_eq!(sum.failures, []);
     }
     for mark in [
-        Mark::UploadOverQuota,
-        Mark::PinExpired,
-        Mark::AppliedNoticedLate,
-        Mark::DeposedChangedBucket,
-        Mark::DeposedChangedPin,
+        CoveragePoint::UploadOverQuota,
+        CoveragePoint::PinExpired,
+        CoveragePoint::AppliedNoticedLate,
+        CoveragePoint::DeposedChangedBucket,
+        CoveragePoint::DeposedChangedPin,
     ] {
         assert!(sums.iter().any(|sum| 0 < sum.marks.count(mark)), "{mark:?}");
     }
@@ -126,8 +126,8 @@ fn a_seed_takes_the_same_way_each_time() {
     for fault in [Fault::PowerCut, Fault::Shutdown] {
         assert!(0 < sum.struck[fault as usize], "{fault}");
     }
-    let told = run(207, &Limits::default(), Planted::default(), Lines::Kept);
-    let untold = run(207, &Limits::default(), Planted::default(), Lines::Dropped);
+    let told = run(207, &Limits::default(), ActiveMutation::default(), Lines::Kept);
+    let untold = run(207, &Limits::default(), ActiveMutation::default(), Lines::Dropped);
     assert_eq!(told.hash, untold.hash, "telling what happens changes nothing");
 }
 
@@ -138,10 +138,10 @@ fn a_seed_takes_the_same_way_each_time() {
 /// hash.
 #[test]
 fn a_seed_takes_the_same_way_on_every_build() {
-    let hash = |seed| run(seed, &Limits::default(), Planted::default(), Lines::Dropped).hash;
+    let hash = |seed| run(seed, &Limits::default(), ActiveMutation::default(), Lines::Dropped).hash;
     let (small, large) = (hash(1), hash(12));
     assert_eq!(format!("{small:016x} {large:016x}"), "746ba307ef12e9fe e0f7ea742bf46a81");
-    let kept = run(3, &Limits { keeper: true, ..Limits::default() }, Planted::default(), Lines::Dropped);
+    let kept = run(3, &Limits { keeper: true, ..Limits::default() }, ActiveMutation::default(), Lines::Dropped);
     assert_eq!(format!("{:016x}", kept.hash), "2f29512ee7d623c1", "with `--keeper --seed 3`");
 }
 
@@ -151,7 +151,7 @@ fn faults_that_are_left_out_dont_strike() {
         without: Fault::ALL.into_iter().fold(Default::default(), |all, fault| all.with(fault)),
         ..Limits::default()
     };
-    let report = run(3, &limits, Planted::default(), Lines::Dropped);
+    let report = run(3, &limits, ActiveMutation::default(), Lines::Dropped);
     assert_eq!(report.breach, None);
     assert!(report.struck.iter().all(|count| *count == 0), "{:?}", report.struck);
 }
@@ -160,14 +160,14 @@ fn faults_that_are_left_out_dont_strike() {
 #[cfg(mutations)]
 #[test]
 fn a_proof_of_a_contradiction_or_an_early_receipt_is_a_breach() {
-    use blockraft_sim::law::Law;
+    use blockraft_sim::law::Invariant;
 
     let limits = Limits { plain: true, ..Limits::default() };
     for (bug, law, text) in [
-        ("CommitBeyondProof", Law::NoAlarm, ""),
-        ("ReceiptBeforeDurability", Law::PromisesAreDurable, "gives a receipt"),
+        ("CommitBeyondProof", Invariant::NoAlarm, ""),
+        ("ReceiptBeforeDurability", Invariant::PromisesAreDurable, "gives a receipt"),
     ] {
-        let breach = |seed| run(seed, &limits, Planted::bug(bug), Lines::Dropped).breach;
+        let breach = |seed| run(seed, &limits, ActiveMutation::bug(bug), Lines::Dropped).breach;
         assert!((0..20).filter_map(breach).any(|breach| breach.law == law && breach.what.contains(text)), "{bug}");
     }
 }
@@ -184,7 +184,7 @@ fn scenarios_violate_no_invariant_and_each_takes_the_same_way_twice() {
     for fault in Fault::OF_SCENARIOS {
         assert!(0 < sum.struck[fault as usize], "{fault}");
     }
-    for mark in [Mark::RefusedAsRemoved, Mark::StopAllowed, Mark::StopRefused] {
+    for mark in [CoveragePoint::RefusedAsRemoved, CoveragePoint::StopAllowed, CoveragePoint::StopRefused] {
         assert!(0 < sum.marks.count(mark), "{mark:?}");
     }
 }
@@ -193,17 +193,17 @@ fn scenarios_violate_no_invariant_and_each_takes_the_same_way_twice() {
 #[cfg(mutations)]
 #[test]
 fn an_ignored_fence_a_wrong_permission_to_stop_or_an_admitted_clone_is_a_violation() {
-    use blockraft_sim::law::Law;
+    use blockraft_sim::law::Invariant;
 
     for (bug, law, text) in [
-        ("FenceIgnored", Law::RemovedAcknowledgesNothing, "acknowledges a new write"),
-        ("FenceNotStored", Law::RemovedAcknowledgesNothing, "acknowledges a new write"),
-        ("StopIgnoresMissingCopies", Law::AllowedStopIsSafe, "a block can't be read"),
-        ("StopIgnoresQuorum", Law::AllowedStopIsSafe, "no write succeeds"),
-        ("StartSkipsSearch", Law::NothingLost, "is called healthy"),
-        ("CloneAdmitted", Law::CloneExits, ""),
+        ("FenceIgnored", Invariant::RemovedAcknowledgesNothing, "acknowledges a new write"),
+        ("FenceNotStored", Invariant::RemovedAcknowledgesNothing, "acknowledges a new write"),
+        ("StopIgnoresMissingCopies", Invariant::AllowedStopIsSafe, "a block can't be read"),
+        ("StopIgnoresQuorum", Invariant::AllowedStopIsSafe, "no write succeeds"),
+        ("StartSkipsSearch", Invariant::NothingLost, "is called healthy"),
+        ("CloneAdmitted", Invariant::CloneExits, ""),
     ] {
-        let breach = |seed| run(seed, &short_runs(), Planted::bug(bug), Lines::Dropped).breach;
+        let breach = |seed| run(seed, &short_runs(), ActiveMutation::bug(bug), Lines::Dropped).breach;
         assert!((0..200).filter_map(breach).any(|breach| breach.law == law && breach.what.contains(text)), "{bug}");
     }
 }
@@ -218,7 +218,7 @@ fn runs_with_uploads() -> Limits {
 fn interrupted_uploads_violate_no_invariant_and_each_run_takes_the_same_way_twice() {
     let sum = Campaign { limits: runs_with_uploads(), ..campaign(0, 10, Times::Twice) }.run(|_| {});
     assert_eq!(sum.failures, []);
-    for mark in Mark::ALL.iter().filter(|mark| mark.needs_uploads()) {
+    for mark in CoveragePoint::ALL.iter().filter(|mark| mark.needs_uploads()) {
         assert!(0 < sum.marks.count(*mark), "{mark:?}");
     }
 }
@@ -227,14 +227,14 @@ fn interrupted_uploads_violate_no_invariant_and_each_run_takes_the_same_way_twic
 #[cfg(mutations)]
 #[test]
 fn a_missing_refund_a_missing_acknowledgement_or_a_refusal_for_delayed_garbage_is_a_violation() {
-    use blockraft_sim::law::Law;
+    use blockraft_sim::law::Invariant;
 
     for (bug, law, text) in [
-        ("AbandonedUploadStaysCharged", Law::UsageIsTrue, "pays too much"),
-        ("UploadNotAcknowledged", Law::UsageIsTrue, "pays too little"),
-        ("DelayedGarbageRefusesUpload", Law::UploadWithinQuotaIsAccepted, ""),
+        ("AbandonedUploadStaysCharged", Invariant::UsageIsTrue, "pays too much"),
+        ("UploadNotAcknowledged", Invariant::UsageIsTrue, "pays too little"),
+        ("DelayedGarbageRefusesUpload", Invariant::UploadWithinQuotaIsAccepted, ""),
     ] {
-        let breach = |seed| run(seed, &runs_with_uploads(), Planted::bug(bug), Lines::Dropped).breach;
+        let breach = |seed| run(seed, &runs_with_uploads(), ActiveMutation::bug(bug), Lines::Dropped).breach;
         assert!((0..20).filter_map(breach).any(|breach| breach.law == law && breach.what.contains(text)), "{bug}");
     }
 }

@@ -19,7 +19,7 @@ use clap::Args;
 use xtask::live::programs::Programs;
 use xtask::live::words;
 
-use crate::bench::compare::contestant::Contestant;
+use crate::bench::compare::contestant::SystemUnderTest;
 use crate::bench::compare::etcd::Etcd;
 use crate::bench::compare::nodes::Nodes;
 use crate::bench::compare::plan::{Cell, Plan};
@@ -92,7 +92,7 @@ impl Compare {
         let limit = Duration::from_secs(60 * self.minutes);
         let end = Instant::now() + limit;
         let contestants = self.contestants(stage)?;
-        let contestants: Vec<&dyn Contestant> = contestants.iter().map(Box::as_ref).collect();
+        let contestants: Vec<&dyn SystemUnderTest> = contestants.iter().map(Box::as_ref).collect();
         if self.hosts {
             return self.measure_filled(stage, &contestants, seconds_max, rounds);
         }
@@ -140,7 +140,7 @@ impl Compare {
     fn measure_filled(
         &self,
         stage: &mut Stage,
-        contestants: &[&dyn Contestant],
+        contestants: &[&dyn SystemUnderTest],
         seconds: u64,
         rounds: u32,
     ) -> Result<Compared> {
@@ -192,9 +192,9 @@ impl Compare {
     }
 
     /// All contestants, in the order of the tables.
-    fn contestants(&self, stage: &Stage) -> Result<Vec<Box<dyn Contestant>>> {
+    fn contestants(&self, stage: &Stage) -> Result<Vec<Box<dyn SystemUnderTest>>> {
         let programs = &stage.programs;
-        let mut contestants: Vec<Box<dyn Contestant>> = vec![Box::new(Nodes::present(programs))];
+        let mut contestants: Vec<Box<dyn SystemUnderTest>> = vec![Box::new(Nodes::present(programs))];
         for folder in &self.beside {
             contestants.push(Box::new(Nodes::beside(folder, programs)?));
         }

@@ -16,7 +16,7 @@ use xtask::live::scratch::Scratch;
 use xtask::workspace::Workspace;
 
 use crate::bench::stage::Stage;
-use crate::bench::upkeep::backup::Graph;
+use crate::bench::upkeep::backup::Dag;
 use crate::bench::upkeep::scrub::Scrub;
 
 /// Measure backup and restore, the cost of the scrub, a join under writes, and a restart
@@ -80,8 +80,8 @@ impl Upkeep {
             }
             Ok(())
         };
-        measure(Part::Backup, &|stage| backup::measure(stage, Graph::Large(self.large_mib * 4)))?;
-        measure(Part::Backup, &|stage| backup::measure(stage, Graph::Small(self.small_blocks)))?;
+        measure(Part::Backup, &|stage| backup::measure(stage, Dag::Large(self.large_mib * 4)))?;
+        measure(Part::Backup, &|stage| backup::measure(stage, Dag::Small(self.small_blocks)))?;
         measure(Part::Scrub, &|stage| self.scrub.measure(stage))?;
         measure(Part::Join, &|stage| join::measure(stage, self.small_blocks, self.join_seconds))?;
         measure(Part::Restart, &|stage| restart::measure(stage, self.small_blocks, self.control.as_deref()))?;

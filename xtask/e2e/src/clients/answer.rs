@@ -6,7 +6,7 @@ use percent_encoding::percent_decode_str;
 use xtask::live::reply::Reply;
 
 #[derive(Clone, Debug)]
-pub(crate) enum Answer {
+pub(crate) enum CaseResponse {
     Command {
         succeeded: bool,
         output: Vec<u8>,
@@ -17,7 +17,7 @@ pub(crate) enum Answer {
     None(String),
 }
 
-impl Answer {
+impl CaseResponse {
     /// The word that a case expects of Kubo. A mistyped line and an unknown command don't count as `fail`.
     pub(crate) fn outcome(&self) -> String {
         match self {
@@ -181,15 +181,15 @@ const EXCERPT_MAX: usize = 180;
 
 #[cfg(test)]
 mod tests {
-    use super::Answer;
+    use super::CaseResponse;
     use xtask::live::reply::Reply;
 
-    fn reply(status: u16, headers: &str, body: &str) -> Answer {
+    fn reply(status: u16, headers: &str, body: &str) -> CaseResponse {
         let head = format!("HTTP/1.1 {status} X\n{headers}\n\n");
-        Answer::Reply(Reply { body: body.into(), ..Reply::head(&mut head.as_bytes()).unwrap() })
+        CaseResponse::Reply(Reply { body: body.into(), ..Reply::head(&mut head.as_bytes()).unwrap() })
     }
 
-    fn equal(kubo: &Answer, ours: &Answer) -> bool {
+    fn equal(kubo: &CaseResponse, ours: &CaseResponse) -> bool {
         ours.differences(kubo).is_empty()
     }
 
@@ -239,7 +239,7 @@ mod tests {
 
     #[test]
     fn an_unknown_command_is_not_the_failure_that_a_case_expects() {
-        let failed = |errors: &str| Answer::Command { succeeded: false, output: Vec::new(), errors: errors.to_owned() };
+        let failed = |errors: &str| CaseResponse::Command { succeeded: false, output: Vec::new(), errors: errors.to_owned() };
         assert!(equal(&failed("Error: no such file"), &failed("Error: absent")));
         assert!(!equal(&failed("Error: no such file"), &failed("Error: command not found")));
         assert_ne!(failed("bash: X: unbound variable").outcome(), "fail");

@@ -5,7 +5,7 @@ use cid::Cid;
 use data_encoding::HEXLOWER;
 use multihash_codetable::{Code, MultihashDigest};
 
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 
 #[derive(Debug)]
 pub(crate) struct DenylistCase {
@@ -33,7 +33,7 @@ struct Subject {
 impl DenylistCase {
     /// `root` holds [`FILES`], and `directory` is its entry `d`.
     pub(crate) fn new(seed: u64, root: Cid, directory: Cid) -> Result<Self> {
-        let (mut dice, domain) = (Dice::new(seed), domain(seed));
+        let (mut dice, domain) = (SeededRng::new(seed), domain(seed));
         let subjects = match &domain {
             Some(domain) => vec![Subject::of_domain(domain)],
             None => {
@@ -93,7 +93,7 @@ impl Subject {
         Self { plain: [name.clone(), name.clone()], hashed: name, legacy: domain.to_owned(), paths: &PATHS }
     }
 
-    fn rule(&self, dice: &mut Dice) -> Result<String> {
+    fn rule(&self, dice: &mut SeededRng) -> Result<String> {
         let path = *pick(dice, self.paths);
         let (name, slash) = (path.replace("%20", " "), if path.is_empty() { "" } else { "/" });
         let hash = |text: String| Code::Sha2_256.digest(text.as_bytes());
@@ -110,7 +110,7 @@ impl Subject {
     }
 }
 
-fn pick<'a, T>(dice: &mut Dice, items: &'a [T]) -> &'a T {
+fn pick<'a, T>(dice: &mut SeededRng, items: &'a [T]) -> &'a T {
     &items[dice.below(items.len() as u64) as usize]
 }
 

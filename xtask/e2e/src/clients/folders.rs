@@ -16,7 +16,7 @@ use crate::clients::sequences::Sequences;
 use crate::clients::writers;
 
 #[derive(Debug, Args)]
-pub(crate) struct Folders {
+pub(crate) struct MfsChecks {
     /// Only test MFS: random `ipfs files` commands compared with Kubo, and three writers under kills and continuous GC
     #[arg(long = "folders", conflicts_with_all = ["kubo", "compare"])]
     pub(crate) alone: bool,
@@ -34,7 +34,7 @@ pub(crate) struct Folders {
     seconds: u64,
 }
 
-impl Folders {
+impl MfsChecks {
     /// Needs Kubo.
     pub(crate) fn check_sequences(&self, programs: &Programs, folder: &Path, control: bool) -> Row {
         let ended = Ended::of(|| self.play(programs, folder, control));

@@ -9,7 +9,7 @@ use std::ops::Range;
 use anyhow::{Context, Result, ensure};
 
 use crate::clients::rpc::{File, Rpc};
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 
 /// The two sides.
 pub(crate) struct Sequences {
@@ -43,7 +43,7 @@ impl Sequences {
     }
 
     fn play(&self, seed: u64, wide: &str, played: &mut Vec<String>, outcomes: &mut [u64; 2]) -> Result<()> {
-        let mut chooser = Chooser { dice: Dice::new(seed), writes_whole: seed.is_multiple_of(2), known: Vec::new() };
+        let mut chooser = Chooser { dice: SeededRng::new(seed), writes_whole: seed.is_multiple_of(2), known: Vec::new() };
         for side in [self.kubo, self.node(0)] {
             for (name, _) in side.entries("/")? {
                 side.call(&format!("files/rm?arg=/{name}&force=true"), &[])?;
@@ -111,7 +111,7 @@ fn contents(side: Rpc) -> Result<BTreeMap<String, Vec<u8>>> {
 }
 
 struct Chooser {
-    dice: Dice,
+    dice: SeededRng,
     /// Otherwise, writes begin at any offset.
     writes_whole: bool,
     /// What [`paths`] has found.

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail};
 use xtask::live::reply::Reply;
 use xtask::process;
 
-use crate::clients::answer::Answer;
+use crate::clients::answer::CaseResponse;
 use crate::clients::cases::{Case, Kind};
 use crate::clients::kubo::Kubo;
 
@@ -40,22 +40,22 @@ impl Side<'_> {
     /// The output of a script that has to succeed.
     pub(crate) fn prepare(&self, script: &str) -> Result<String> {
         match self.shell(self.servers.first().context("no server")?.api, script)? {
-            Answer::Command { succeeded: true, output, .. } => Ok(String::from_utf8(output)?),
+            CaseResponse::Command { succeeded: true, output, .. } => Ok(String::from_utf8(output)?),
             failed => bail!("{}", failed.told()),
         }
     }
 
     /// The answers, in the order of the cases.
-    pub(crate) fn play(mut self, cases: &[Case]) -> Vec<Answer> {
+    pub(crate) fn play(mut self, cases: &[Case]) -> Vec<CaseResponse> {
         let turns = cases.iter().zip(self.servers.clone().into_iter().cycle());
         let answers = turns.map(|(case, server)| match case.kind {
             Kind::Command => self.shell(server.api, &case.text),
             Kind::Request => self.request(server, &case.text),
         });
-        answers.map(|answer| answer.unwrap_or_else(|error| Answer::None(format!("{error:#}")))).collect()
+        answers.map(|answer| answer.unwrap_or_else(|error| CaseResponse::None(format!("{error:#}")))).collect()
     }
 
-    fn shell(&self, api: SocketAddr, script: &str) -> Result<Answer> {
+    fn shell(&self, api: SocketAddr, script: &str) -> Result<CaseResponse> {
         let [out, output, errors] = ["out", "output", "errors"].map(|name| self.folder.join(name));
         if out.exists() {
             fs::remove_dir_all(&out).context("can't empty $OUT")?;
@@ -66,10 +66,10 @@ impl Side<'_> {
         bash.stdin(Stdio::null()).stdout(File::create(&output)?).stderr(File::create(&errors)?);
         let succeeded = process::wait(bash.spawn().context("can't start bash")?, TIME_MAX)?.success();
         let errors = String::from_utf8_lossy(&fs::read(errors)?).into_owned();
-        Ok(Answer::Command { succeeded, output: fs::read(output)?, errors })
+        Ok(CaseResponse::Command { succeeded, output: fs::read(output)?, errors })
     }
 
-    fn request(&mut self, server: Addresses, text: &str) -> Result<Answer> {
+    fn request(&mut self, server: Addresses, text: &str) -> Result<CaseResponse> {
         let mut reply = Reply::fetch(server.gateway, &expand(text, &self.variables)?)?;
         self.variables.insert("ETAG".to_owned(), reply.header("etag").to_owned());
         // A tar file has the time of the request in it, so its files are compared.
@@ -77,7 +77,7 @@ impl Side<'_> {
             fs::write(self.folder.join("reply.tar"), &reply.body)?;
             reply.body = self.prepare(r#"cd "$OUT"; tar -xpf ../reply.tar; show"#)?.into_bytes();
         }
-        Ok(Answer::Reply(reply))
+        Ok(CaseResponse::Reply(reply))
     }
 }
 

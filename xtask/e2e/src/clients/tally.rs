@@ -1,6 +1,6 @@
 //! The counts of a comparison with Kubo, and its failures.
 
-use crate::clients::answer::Answer;
+use crate::clients::answer::CaseResponse;
 use crate::clients::cases::{Case, Kind};
 
 #[derive(Debug, Default)]
@@ -18,7 +18,7 @@ enum Verdict {
 }
 
 impl Tally {
-    pub(crate) fn add(&mut self, case: &Case, kubo: &Answer, ours: &Answer) {
+    pub(crate) fn add(&mut self, case: &Case, kubo: &CaseResponse, ours: &CaseResponse) {
         let differences = ours.differences(kubo).join("\n");
         let (verdict, remark) = match (&case.reason, differences.is_empty()) {
             _ if kubo.outcome() != case.expected => {
@@ -28,7 +28,7 @@ impl Tally {
             (None, false) => (Verdict::Failed, differences),
             (Some(reason), true) => (Verdict::Failed, format!("  the answers are equal: remove [{reason}]")),
             // No reason explains a hang.
-            (Some(_), false) if matches!(ours, Answer::None(_)) => (Verdict::Failed, differences),
+            (Some(_), false) if matches!(ours, CaseResponse::None(_)) => (Verdict::Failed, differences),
             (Some(reason), false) => (Verdict::Explained, format!("  reason: {reason}\n{differences}")),
         };
         self.verdicts.push((case.kind, verdict));
@@ -65,12 +65,12 @@ pub(crate) const EQUAL_PERCENT_MIN: usize = 95;
 #[cfg(test)]
 mod tests {
     use super::Tally;
-    use crate::clients::answer::Answer;
+    use crate::clients::answer::CaseResponse;
     use crate::clients::cases::{Kind, parse};
 
     /// Kubo succeeds, and prints `a`.
     fn tally(lines: &[(&str, &str)]) -> Tally {
-        let printed = |text: &str| Answer::Command { succeeded: true, output: text.into(), errors: String::new() };
+        let printed = |text: &str| CaseResponse::Command { succeeded: true, output: text.into(), errors: String::new() };
         let mut tally = Tally::default();
         for (line, ours) in lines {
             tally.add(&parse("t.txt", line, "").unwrap()[0], &printed("a"), &printed(ours));

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use xtask::live::members::{Cast, Members};
+use xtask::live::members::{NodeRoles, Members};
 
 use crate::clients::kubo::{Kubo, output};
 use crate::clients::sample::{ADD, Sample};
@@ -13,7 +13,7 @@ use crate::proxy::Proxy;
 /// Uploads `sample`, and reads the bytes from the third node into `copy`. The moment of the kill varies with `round`.
 pub(crate) fn check(
     members: &mut Members,
-    mut cast: Cast,
+    mut cast: NodeRoles,
     kubo: &Kubo,
     sample: &Sample,
     round: u32,

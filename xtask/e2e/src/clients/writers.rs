@@ -12,12 +12,12 @@ use xtask::live::programs::Programs;
 use xtask::live::wait;
 
 use crate::clients::rpc::Rpc;
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 use crate::cluster::files::COLLECTION;
 
 /// What a writer was told. A name or a place with an unknown outcome is never used again, and isn't judged.
 #[derive(Debug, Default)]
-struct Told {
+struct WriterOutcomes {
     /// The bytes of each of the writer's files; `None` after a removal or a move.
     files: BTreeMap<String, Option<Vec<u8>>>,
     /// The places of the writer's marks in the file that all writers share.
@@ -78,7 +78,7 @@ fn kill(members: &mut Members, nodes: &[Rpc], time: Duration) -> Result<(usize, 
     ensure!(!is_gone(nodes[0], &first), "the listing lacks a new block");
     wait::until(COLLECTION_TIME_MAX, || is_gone(nodes[0], &first).then_some(()))
         .context("nothing is collected beside the writers")?;
-    let (begun, mut dice, mut loose) = (Instant::now(), Dice::new(0), Vec::new());
+    let (begun, mut dice, mut loose) = (Instant::now(), SeededRng::new(0), Vec::new());
     while begun.elapsed() < time || loose.len() < 2 {
         wait::pause(Duration::from_millis(1_500 + dice.below(1_000)));
         let cast = members.cast()?;
@@ -94,8 +94,8 @@ fn kill(members: &mut Members, nodes: &[Rpc], time: Duration) -> Result<(usize, 
     Ok((loose.len(), loose.iter().filter(|cid| is_gone(leader, cid)).count()))
 }
 
-fn write(node: Rpc, own: usize, is_over: &AtomicBool) -> Told {
-    let (mut told, mut dice) = (Told::default(), Dice::new(own as u64));
+fn write(node: Rpc, own: usize, is_over: &AtomicBool) -> WriterOutcomes {
+    let (mut told, mut dice) = (WriterOutcomes::default(), SeededRng::new(own as u64));
     for round in (0_usize..).take_while(|_| !is_over.load(Ordering::Relaxed)) {
         let (name, place) = (format!("{own}-{round}"), round * NODES + own);
         let old = told.files.iter().rev().find_map(|(name, bytes)| Some((name.clone(), bytes.clone()?)));
@@ -123,7 +123,7 @@ fn write(node: Rpc, own: usize, is_over: &AtomicBool) -> Told {
     told
 }
 
-fn judge(node: Rpc, told: &Told) -> Result<()> {
+fn judge(node: Rpc, told: &WriterOutcomes) -> Result<()> {
     ensure!(ACKNOWLEDGED_MIN <= told.acknowledged, "only {} changes were acknowledged", told.acknowledged);
     let listed = BTreeMap::from_iter(node.entries(FOLDER)?);
     for (name, bytes) in &told.files {

@@ -20,8 +20,8 @@ use xtask::live::words;
 
 use crate::cluster::bucket::check::{BucketControl, Check};
 use crate::cluster::bucket::data::Data;
-use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, Scene, mib};
-use crate::cluster::dice::Dice;
+use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, BucketFixture, mib};
+use crate::cluster::dice::SeededRng;
 use crate::s3::content::{BLOCK_BYTES, blocks};
 use crate::s3::objects::{Objects, ensure_curl};
 use crate::s3::server::{Kind, Server};
@@ -80,12 +80,12 @@ impl BucketRun {
             client: members.folder().join("client"),
             bucket: Some(server.proxy.address()),
         };
-        let mut scene = Scene {
+        let mut scene = BucketFixture {
             members,
             data: Data::new(tenant, seed),
             proxy: &server.proxy,
             objects: Objects(server.address()),
-            dice: Dice::new(seed),
+            dice: SeededRng::new(seed),
             fresh: 0..,
             local_bytes: self.local_mib << 20,
             control: self.bucket_control,
@@ -109,7 +109,7 @@ impl BucketRun {
         Ok(())
     }
 
-    fn play(&self, scene: &mut Scene<'_>) -> Result<()> {
+    fn play(&self, scene: &mut BucketFixture<'_>) -> Result<()> {
         scene.members.settings(&scene.settings())?;
         (0..scene.members.count()).try_for_each(|place| scene.launch(place))?;
         scene.members.level(LEVEL_TIME_MAX)?;
@@ -141,7 +141,7 @@ impl BucketRun {
     }
 }
 
-fn read_all(scene: &mut Scene<'_>) -> Result<()> {
+fn read_all(scene: &mut BucketFixture<'_>) -> Result<()> {
     let status = scene.data.tenant.drain()?;
     scene.passed(&format!("{} are cold, in {} packs", mib(status.cold_bytes), status.packs))?;
     if scene.control == Some(BucketControl::LostPack) {

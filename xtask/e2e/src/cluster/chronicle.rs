@@ -10,7 +10,7 @@ use crate::cluster::course::Step;
 
 /// The steps, with the gaps and failures of writes.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Chronicle {
+pub(crate) struct MembershipCosts {
     /// In the order of their execution.
     steps: Vec<Taken>,
     gaps: Vec<Gap>,
@@ -47,7 +47,7 @@ struct Cost {
     unknown: usize,
 }
 
-impl Chronicle {
+impl MembershipCosts {
     pub(crate) fn took(&mut self, taken: Taken) {
         self.steps.push(taken);
     }
@@ -120,12 +120,12 @@ impl Taken {
 mod tests {
     use std::time::Duration;
 
-    use super::{Chronicle, Cost, Taken};
+    use super::{MembershipCosts, Cost, Taken};
     use crate::cluster::course::Step;
     use xtask::live::event::Event;
 
-    fn chronicle() -> Chronicle {
-        let mut chronicle = Chronicle::default();
+    fn chronicle() -> MembershipCosts {
+        let mut chronicle = MembershipCosts::default();
         for (step, begun_unix_ms) in [(Step::Election, 1_000), (Step::Add, 3_000)] {
             let (what, lasted) = ("node 1".to_owned(), Duration::from_secs(1));
             chronicle.took(Taken { step, what, begun_unix_ms, lasted });

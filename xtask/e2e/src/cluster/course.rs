@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 
 /// An action of the operator, or an accident.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -22,8 +22,8 @@ pub(crate) enum Step {
 
 /// An endless sequence of steps, each fit for the number of members at the time.
 #[derive(Clone, Debug)]
-pub(crate) struct Course {
-    dice: Dice,
+pub(crate) struct MembershipPlan {
+    dice: SeededRng,
     members: usize,
     planned: std::slice::Iter<'static, Step>,
     is_alone: bool,
@@ -47,15 +47,15 @@ impl Step {
     }
 }
 
-impl Course {
+impl MembershipPlan {
     /// The course of a cluster that begins with `members` members, at least three.
     pub(crate) fn draw(seed: u64, members: usize) -> Self {
-        Self { dice: Dice::new(seed), members, planned: PLANNED.iter(), is_alone: true }
+        Self { dice: SeededRng::new(seed), members, planned: PLANNED.iter(), is_alone: true }
     }
 
     /// Single steps between other faults, without a plan and without mere elections.
     pub(crate) fn between_faults(seed: u64, members: usize) -> Self {
-        Self { dice: Dice::new(seed), members, planned: [].iter(), is_alone: false }
+        Self { dice: SeededRng::new(seed), members, planned: [].iter(), is_alone: false }
     }
 
     /// Whether the steps are the run's only faults.
@@ -106,12 +106,12 @@ const PLANNED: [Step; 5] = [Step::Election, Step::Add, Step::Add, Step::RemoveLe
 
 #[cfg(test)]
 mod tests {
-    use super::{Course, PLANNED, Step};
+    use super::{MembershipPlan, PLANNED, Step};
 
     #[test]
     fn every_course_begins_as_planned_and_goes_on_as_its_seed_says() {
         let steps = |seed| {
-            let mut course = Course::draw(seed, 3);
+            let mut course = MembershipPlan::draw(seed, 3);
             (0..40).map(|_| course.next()).collect::<Vec<Step>>()
         };
         assert_eq!(steps(7), steps(7));
@@ -123,7 +123,7 @@ mod tests {
     #[test]
     fn no_course_leaves_fewer_than_three_members_or_more_than_six() {
         for seed in 0..50 {
-            let mut course = Course::draw(seed, 3);
+            let mut course = MembershipPlan::draw(seed, 3);
             for _ in 0..100 {
                 course.next();
                 assert!((3..=6).contains(&course.members), "seed {seed}");

@@ -11,9 +11,9 @@ use xtask::live::wait;
 use xtask::process;
 
 use crate::cluster::model::endpoint::{first, unless};
-use crate::cluster::model::graph::Graph;
+use crate::cluster::model::graph::Dag;
 use crate::cluster::model::judge;
-use crate::cluster::model::world::World;
+use crate::cluster::model::world::RunState;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::stage::Stage;
 use crate::cluster::stops::{self, Health};
@@ -21,7 +21,7 @@ use crate::cluster::{operator, prefix};
 
 /// Stops all members under load, together and then one by one, and restores the bucket each time. The restored nodes are
 /// checked at the end, when the model knows all cases.
-pub(crate) fn shut_down(world: &World, members: &mut Members, outcome: &mut Outcome) -> Result<()> {
+pub(crate) fn shut_down(world: &RunState, members: &mut Members, outcome: &mut Outcome) -> Result<()> {
     let (places, violations) = (members.present(), outcome.violations.len());
     for (name, at_once) in [("stopped-together", places.len()), ("stopped-in-turn", 1)] {
         let_clients_work(world)?;
@@ -40,7 +40,7 @@ pub(crate) fn shut_down(world: &World, members: &mut Members, outcome: &mut Outc
 }
 
 /// Runs old copies of all data directories beside the newer bucket. Then the current directories return.
-pub(crate) fn run_old_cluster(world: &World, members: &mut Members, outcome: &mut Outcome) -> Result<()> {
+pub(crate) fn run_old_cluster(world: &RunState, members: &mut Members, outcome: &mut Outcome) -> Result<()> {
     let (places, at) = (members.present(), world.any()?);
     let copy = |place: &usize| world.folder.join(format!("old-node-{}", place + 1));
     places.iter().for_each(|place| members.kill(*place));
@@ -58,7 +58,7 @@ pub(crate) fn run_old_cluster(world: &World, members: &mut Members, outcome: &mu
     let refused = eventually(|| {
         // Whether accepted or not, these requests must not lead to a delete.
         drop(at.cli("bucket purge --no-wait --timeout 5"));
-        let stored = unless(REPLACED, at.store(&Graph::leaf(operator::unix_ms().to_string())))?;
+        let stored = unless(REPLACED, at.store(&Dag::leaf(operator::unix_ms().to_string())))?;
         ensure!(stored.is_none() && at.ready().is_err(), "old copies of all members still serve clients");
         Ok(())
     });
@@ -73,7 +73,7 @@ pub(crate) fn run_old_cluster(world: &World, members: &mut Members, outcome: &mu
 }
 
 /// Deletes the newest catalog chunk, which a checkpoint must replace, and then a pack, which a scrub must get repacked.
-pub(crate) fn lose_objects(world: &World) -> Result<()> {
+pub(crate) fn lose_objects(world: &RunState) -> Result<()> {
     let at = world.any()?;
     // A purge could put the marker into one pack with evicted blocks, and no cluster survives that loss.
     let paused = world.pause_clients();
@@ -101,7 +101,7 @@ pub(crate) fn lose_objects(world: &World) -> Result<()> {
 }
 
 /// Removes a record from the catalog at `place`, lets the clients work during the alarm, and rebuilds the catalog.
-pub(crate) fn raise_alarm(world: &World, stage: &mut Stage, place: usize, outcome: &mut Outcome) -> Result<()> {
+pub(crate) fn raise_alarm(world: &RunState, stage: &mut Stage, place: usize, outcome: &mut Outcome) -> Result<()> {
     ensure!(stage.alarms().is_empty(), "a catalog was inconsistent before the injected damage");
     let (at, members) = (world.any()?, &mut stage.members);
     // If the member fell behind, a snapshot would undo the damage.
@@ -143,7 +143,7 @@ pub(crate) fn raise_alarm(world: &World, stage: &mut Stage, place: usize, outcom
 
 /// Fails the syncs of all disks until a majority has exited, and restarts the nodes on the same page cache. Once the log
 /// no longer has the entries of that time, a remount shows what the disks really have.
-pub(crate) fn fail_syncs(world: &World, stage: &mut Stage) -> Result<()> {
+pub(crate) fn fail_syncs(world: &RunState, stage: &mut Stage) -> Result<()> {
     let log_entries = stage.equipment.log_entries.context("the log has no limit")?;
     let members = &mut stage.members;
     let places = members.present();
@@ -181,16 +181,16 @@ pub(crate) fn fail_syncs(world: &World, stage: &mut Stage) -> Result<()> {
     world.ready()
 }
 
-fn marker(world: &World, place: usize) -> Result<Graph> {
+fn marker(world: &RunState, place: usize) -> Result<Dag> {
     eventually(|| world.pin_marker(place).with_context(|| format!("node {} accepts no pin", place + 1)))
 }
 
-fn checkpoint(world: &World) -> Result<()> {
+fn checkpoint(world: &RunState) -> Result<()> {
     eventually(|| world.any()?.cli("bucket checkpoint")).map(drop)
 }
 
 /// Waits for some cases that no outage ends.
-fn let_clients_work(world: &World) -> Result<()> {
+fn let_clients_work(world: &RunState) -> Result<()> {
     let completed = || {
         let records = world.records();
         records.histories.len() as u64 - records.unknown

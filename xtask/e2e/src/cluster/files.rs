@@ -7,15 +7,15 @@ use xtask::live::members::Members;
 use xtask::live::wait;
 
 use crate::cluster::model::endpoint::{Endpoint, text};
-use crate::cluster::model::graph::Graph;
-use crate::cluster::model::world::World;
+use crate::cluster::model::graph::Dag;
+use crate::cluster::model::world::RunState;
 
 /// Interrupts two uploads and removes all pins. Then imports must expire and every block must be deleted, without help.
-pub(crate) fn check_cleanup(world: &World, members: &mut Members) -> Result<()> {
+pub(crate) fn check_cleanup(world: &RunState, members: &mut Members) -> Result<()> {
     let at = &world.any()?;
     let imports = || Ok(at.cli("imports ls")?.len());
     let begin_upload = |label: &str| {
-        let connection = at.begin_upload(&Graph::above(label, &[Graph::shared(2)]))?;
+        let connection = at.begin_upload(&Dag::above(label, &[Dag::shared(2)]))?;
         let is_open = || imports().is_ok_and(|count| 0 < count).then_some(());
         wait::until(CLEANUP_TIME_MAX, is_open).context("an upload opens no import").map(|()| connection)
     };

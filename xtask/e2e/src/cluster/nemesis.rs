@@ -7,15 +7,15 @@ use anyhow::{Context, Result};
 use xtask::live::signal::Signal;
 use xtask::live::words;
 
-use crate::cluster::chronicle::Chronicle;
-use crate::cluster::course::{Course, Step};
+use crate::cluster::chronicle::MembershipCosts;
+use crate::cluster::course::{MembershipPlan, Step};
 use crate::cluster::disasters;
 use crate::cluster::faults::{Fault, Victim};
 use crate::cluster::model::unknowns::Outage;
-use crate::cluster::model::world::World;
+use crate::cluster::model::world::RunState;
 use crate::cluster::operator::{self, unix_ms};
 use crate::cluster::outcome::Outcome;
-use crate::cluster::schedule::{Schedule, Stroke};
+use crate::cluster::schedule::{Schedule, ScheduledFault};
 use crate::cluster::stage::Stage;
 use crate::cluster::stops::{self, Health};
 
@@ -24,18 +24,18 @@ pub(crate) struct Nemesis {
     begun: Instant,
     time: Duration,
     /// Coming faults, with the next at the end.
-    strokes: Vec<Stroke>,
+    strokes: Vec<ScheduledFault>,
     /// Faults to end, with the times.
-    wounds: Vec<Wound>,
+    wounds: Vec<ActiveFault>,
     /// Further attempts for the chosen faults that have had no effect when the schedule ends, with the next at the end.
     /// Disasters get their turn only here.
     spare: Vec<Fault>,
-    course: Course,
-    world: Option<Arc<World>>,
+    course: MembershipPlan,
+    world: Option<Arc<RunState>>,
 }
 
 #[derive(Clone, Debug)]
-struct Wound {
+struct ActiveFault {
     from_unix_ms: u64,
     until: Duration,
     fault: Fault,
@@ -48,9 +48,9 @@ impl Nemesis {
     pub(crate) fn new(
         schedule: Schedule,
         chosen: &[Fault],
-        course: Course,
+        course: MembershipPlan,
         time: Duration,
-        world: Option<Arc<World>>,
+        world: Option<Arc<RunState>>,
     ) -> Self {
         let strokes = schedule.strokes.into_iter().rev().collect();
         let (mut spare, scheduled): (Vec<Fault>, Vec<Fault>) = chosen.iter().partition(|fault| fault.is_disaster());
@@ -80,7 +80,7 @@ impl Nemesis {
         } else if let Some(stroke) = self.strokes.pop_if(|stroke| stroke.at <= now) {
             self.strike(stroke, stage, outcome)?;
         } else if self.strokes.is_empty() && self.wounds.is_empty() {
-            let stroke = |fault| Stroke { at: now + SPARE_TIME, lasts: SPARE_TIME, fault, victim: Victim::Leader };
+            let stroke = |fault| ScheduledFault { at: now + SPARE_TIME, lasts: SPARE_TIME, fault, victim: Victim::Leader };
             self.strokes.extend(self.spare.pop().map(stroke));
         }
         Ok(())
@@ -105,8 +105,8 @@ impl Nemesis {
         stage.members.start_all()
     }
 
-    fn strike(&mut self, stroke: Stroke, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
-        let Stroke { fault, victim, lasts, .. } = stroke;
+    fn strike(&mut self, stroke: ScheduledFault, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
+        let ScheduledFault { fault, victim, lasts, .. } = stroke;
         if matches!(fault, Fault::Members | Fault::Rebuild) || fault.is_disaster() {
             return self.operate(stroke, stage, outcome).context(fault);
         }
@@ -165,7 +165,7 @@ impl Nemesis {
                 | Fault::Alarm
                 | Fault::FailedSync => {}
             }
-            self.wounds.push(Wound { from_unix_ms, until: self.begun.elapsed() + lasts, fault, place, cuts });
+            self.wounds.push(ActiveFault { from_unix_ms, until: self.begun.elapsed() + lasts, fault, place, cuts });
         }
         Ok(())
     }
@@ -181,7 +181,7 @@ impl Nemesis {
     }
 
     /// An operator begins once the other faults have ended. The schedule waits meanwhile.
-    fn operate(&mut self, stroke: Stroke, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
+    fn operate(&mut self, stroke: ScheduledFault, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
         if !self.wounds.is_empty() {
             self.strokes.push(stroke);
             return Ok(());
@@ -194,10 +194,10 @@ impl Nemesis {
         match stroke.fault {
             Fault::Rebuild => operator::rebuild(stage, present[course.any(present.len())])?,
             // Beside other faults, failed writes aren't the cost of a step.
-            Fault::Members => operator::step(course, stage, &mut Chronicle::default())?,
+            Fault::Members => operator::step(course, stage, &mut MembershipCosts::default())?,
             Fault::OldDisk => {
                 world()?;
-                operator::perform(Step::ReplaceWiped, course, stage, &mut Chronicle::default())?;
+                operator::perform(Step::ReplaceWiped, course, stage, &mut MembershipCosts::default())?;
             }
             Fault::OldCluster => disasters::run_old_cluster(world()?, &mut stage.members, outcome)?,
             Fault::LostObject => disasters::lose_objects(world()?)?,
@@ -214,7 +214,7 @@ impl Nemesis {
     }
 }
 
-impl Wound {
+impl ActiveFault {
     fn mend(self, stage: &mut Stage, outcome: &mut Outcome) -> Result<()> {
         outcome.outages.push(Outage { node: self.place + 1, unix_ms: self.from_unix_ms..=unix_ms() });
         if 0 < self.cuts.iter().map(|direction| stage.links.mend(*direction)).sum::<u64>() {

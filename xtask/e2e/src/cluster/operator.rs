@@ -15,17 +15,17 @@ use xtask::live::wait;
 use xtask::live::words;
 use xtask::process;
 
-use crate::cluster::chronicle::{Chronicle, Taken};
-use crate::cluster::course::{Course, Step};
+use crate::cluster::chronicle::{MembershipCosts, Taken};
+use crate::cluster::course::{MembershipPlan, Step};
 use crate::cluster::stage::Stage;
 
 /// Takes the next step of `course` and records the step.
-pub(crate) fn step(course: &mut Course, stage: &mut Stage, chronicle: &mut Chronicle) -> Result<()> {
+pub(crate) fn step(course: &mut MembershipPlan, stage: &mut Stage, chronicle: &mut MembershipCosts) -> Result<()> {
     perform(course.next(), course, stage, chronicle)
 }
 
 /// Takes `step` and records it. `course` chooses the member.
-pub(crate) fn perform(step: Step, course: &mut Course, stage: &mut Stage, chronicle: &mut Chronicle) -> Result<()> {
+pub(crate) fn perform(step: Step, course: &mut MembershipPlan, stage: &mut Stage, chronicle: &mut MembershipCosts) -> Result<()> {
     let (begun, begun_unix_ms) = (Instant::now(), unix_ms());
     let what = take(step, course, stage).with_context(|| format!("can't {step}"))?;
     let lasted = begun.elapsed();
@@ -38,7 +38,7 @@ pub(crate) fn perform(step: Step, course: &mut Course, stage: &mut Stage, chroni
     Ok(())
 }
 
-fn take(step: Step, course: &mut Course, stage: &mut Stage) -> Result<String> {
+fn take(step: Step, course: &mut MembershipPlan, stage: &mut Stage) -> Result<String> {
     let members = &mut stage.members;
     let leader = members.leader(LEADER_TIME_MAX)?;
     let followers: Vec<usize> = members.present().into_iter().filter(|place| *place != leader).collect();

@@ -5,10 +5,10 @@ use std::fmt::Write as _;
 use std::num::NonZero;
 use std::{fs, thread};
 
-use xtask::live::event::{Event, Judged, Verified};
+use xtask::live::event::{Event, HistoryVerdict, Verified};
 use xtask::live::words;
 
-use crate::cluster::chronicle::Chronicle;
+use crate::cluster::chronicle::MembershipCosts;
 use crate::cluster::faults::Fault;
 use crate::cluster::model::unknowns::Outage;
 
@@ -19,7 +19,7 @@ pub(crate) struct Outcome {
     /// Intervals without an acknowledged write, of all clients together, in milliseconds.
     gaps_ms: Vec<u64>,
     verified: Vec<Verified>,
-    judged: Option<Judged>,
+    judged: Option<HistoryVerdict>,
     /// In a run against the model, these named lines take the place of `verified` and `judged`.
     pub(crate) model: Vec<(&'static str, String)>,
     /// Each has a first line that says what is wrong, and may have an account below.
@@ -28,7 +28,7 @@ pub(crate) struct Outcome {
     pub(crate) outages: Vec<Outage>,
     bytes: u64,
     /// Membership changes, with their costs.
-    pub(crate) chronicle: Chronicle,
+    pub(crate) chronicle: MembershipCosts,
     /// Nodes that ended by themselves.
     pub(crate) fallen: Vec<String>,
     /// How often the exit code was checked after SIGTERM, and how often the restore point.
@@ -193,12 +193,12 @@ const LOST_NAMES_MAX: usize = 3;
 
 #[cfg(test)]
 mod tests {
-    use super::{Event, Judged, Outcome, Verified};
+    use super::{Event, HistoryVerdict, Outcome, Verified};
 
     fn clean() -> Outcome {
         let mut outcome = Outcome::default();
         outcome.see(&Event::Verified(Verified::default()));
-        outcome.see(&Event::Judged(Judged::default()));
+        outcome.see(&Event::Judged(HistoryVerdict::default()));
         outcome
     }
 
@@ -216,7 +216,7 @@ mod tests {
         assert!(Outcome { fallen: vec!["node 1 ended".to_owned()], ..clean() }.broken().is_some());
         assert!(Outcome { panics: vec!["node 1: panicked at".to_owned()], ..clean() }.broken().is_some());
         assert!(Outcome { violations: vec!["lost".to_owned()], ..clean() }.broken().is_some());
-        let undecided = Judged { undecided: 1, ..Judged::default() };
+        let undecided = HistoryVerdict { undecided: 1, ..HistoryVerdict::default() };
         assert!(Outcome { judged: Some(undecided), ..clean() }.broken().is_some());
     }
 
@@ -228,7 +228,7 @@ mod tests {
         }
         let findings = vec![serde_json::json!({"fault": "lost", "key": "1220ab", "what": "gone"})];
         let faults = [("lost".to_owned(), 1_202)].into();
-        outcome.see(&Event::Judged(Judged { faults, findings, ..Judged::default() }));
+        outcome.see(&Event::Judged(HistoryVerdict { faults, findings, ..HistoryVerdict::default() }));
         assert_eq!(outcome.lost(), 1_200);
         assert_eq!(outcome.broken().unwrap(), "1,200 blocks lost; lost are 1220ab; lost 1,202");
     }

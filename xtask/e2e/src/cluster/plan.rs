@@ -5,7 +5,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum};
 
 use crate::cluster::control::Control;
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 use crate::cluster::faults::Fault;
 use crate::cluster::model::world::Feature;
 use crate::cluster::{features, files};
@@ -97,7 +97,7 @@ impl Selection {
     }
 
     pub(crate) fn plan(&self, setting: Setting) -> Result<Plan> {
-        let mut dice = Dice::new(!setting.seed);
+        let mut dice = SeededRng::new(!setting.seed);
         let features = self.features(setting, &mut dice);
         let load = if features.is_empty() { Load::Blocks } else { Load::Model };
         let is_preset = load != Load::Model && self.faults.is_none();
@@ -130,7 +130,7 @@ impl Selection {
         Ok(plan)
     }
 
-    fn features(&self, setting: Setting, dice: &mut Dice) -> Vec<&'static Feature> {
+    fn features(&self, setting: Setting, dice: &mut SeededRng) -> Vec<&'static Feature> {
         let mut names: Vec<&str> = self.features.iter().map(String::as_str).collect();
         while self.all && names.is_empty() {
             // A feature on top of another one is drawn half as often.
@@ -156,7 +156,7 @@ impl Selection {
         features::ALL.iter().copied().filter(|feature| names.contains(&feature.name)).collect()
     }
 
-    fn faults(&self, setting: Setting, dice: &mut Dice) -> Result<Vec<Fault>> {
+    fn faults(&self, setting: Setting, dice: &mut SeededRng) -> Result<Vec<Fault>> {
         let fits = |fault: &Fault| {
             3 <= setting.nodes || *fault <= Fault::PowerCut || *fault == Fault::FailedSync || fault.needs_bucket()
         };

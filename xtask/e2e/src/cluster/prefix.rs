@@ -5,12 +5,12 @@ use std::fs;
 
 use anyhow::Result;
 
-use crate::cluster::model::world::World;
+use crate::cluster::model::world::RunState;
 use crate::s3::objects::Objects;
 use crate::s3::server::BUCKET;
 
 /// The keys of all objects.
-pub(crate) fn list(world: &World) -> Result<BTreeSet<String>> {
+pub(crate) fn list(world: &RunState) -> Result<BTreeSet<String>> {
     let target = world.bucket();
     if let Some(server) = world.tenant.bucket {
         return Ok(Objects(server).list(target.trim_start_matches(&format!("s3://{BUCKET}/")))?.into_keys().collect());
@@ -31,7 +31,7 @@ pub(crate) fn list(world: &World) -> Result<BTreeSet<String>> {
 }
 
 /// A pack that contains `bytes`, and is not among the `known` objects.
-pub(crate) fn new_pack_with(world: &World, known: &BTreeSet<String>, bytes: &[u8]) -> Option<String> {
+pub(crate) fn new_pack_with(world: &RunState, known: &BTreeSet<String>, bytes: &[u8]) -> Option<String> {
     let read = |key: &str| match world.tenant.bucket {
         Some(server) => Objects(server).download(key).output().map(|output| output.stdout),
         None => fs::read(key),
@@ -40,7 +40,7 @@ pub(crate) fn new_pack_with(world: &World, known: &BTreeSet<String>, bytes: &[u8
     packs.find(|key| read(key).is_ok_and(|pack| pack.windows(bytes.len()).any(|part| part == bytes)))
 }
 
-pub(crate) fn delete(world: &World, key: &str) -> Result<()> {
+pub(crate) fn delete(world: &RunState, key: &str) -> Result<()> {
     println!("{:>9}  delete {key}", "");
     match world.tenant.bucket {
         Some(server) => Objects(server).delete(key),

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 use crate::cluster::faults::{Fault, Victim};
 
 /// Faults in the order of their beginnings. Faults may overlap; the last ends before the time is over.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Schedule {
-    pub(crate) strokes: Vec<Stroke>,
+    pub(crate) strokes: Vec<ScheduledFault>,
 }
 
 /// A fault, with its time and its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Stroke {
+pub(crate) struct ScheduledFault {
     pub(crate) at: Duration,
     pub(crate) lasts: Duration,
     pub(crate) fault: Fault,
@@ -22,8 +22,8 @@ pub(crate) struct Stroke {
 
 impl Schedule {
     pub(crate) fn draw(seed: u64, time: Duration, nodes: usize, with_power_cuts: bool) -> Self {
-        let mut dice = Dice::new(seed);
-        let mut strokes: Vec<Stroke> = Vec::new();
+        let mut dice = SeededRng::new(seed);
+        let mut strokes: Vec<ScheduledFault> = Vec::new();
         let mut at = Duration::from_millis(1_000 + dice.below(1_500));
         loop {
             let is_first_cut = with_power_cuts && strokes.is_empty();
@@ -45,7 +45,7 @@ impl Schedule {
             if time < at + lasts + LAST_WORDS {
                 return Self { strokes };
             }
-            strokes.push(Stroke { at, lasts, fault, victim });
+            strokes.push(ScheduledFault { at, lasts, fault, victim });
             // Some faults begin while another lasts, some only once writes flow again.
             at += Duration::from_millis(500 + dice.below(5_000));
         }
@@ -53,7 +53,7 @@ impl Schedule {
 
     /// Rounds in which each of `faults` happens once, except for disasters.
     pub(crate) fn among(faults: &[Fault], seed: u64, time: Duration, nodes: usize) -> Self {
-        let (mut dice, mut strokes, mut round) = (Dice::new(seed), Vec::new(), Vec::new());
+        let (mut dice, mut strokes, mut round) = (SeededRng::new(seed), Vec::new(), Vec::new());
         let faults: Vec<Fault> = faults.iter().copied().filter(|fault| !fault.is_disaster()).collect();
         let mut at = Duration::from_secs(3);
         while !faults.is_empty() && at < time {
@@ -67,7 +67,7 @@ impl Schedule {
                 0..60 => Victim::Leader,
                 _ => Victim::Node(dice.below(nodes as u64) as usize),
             };
-            strokes.push(Stroke { at, lasts: length(fault, &mut dice), fault, victim });
+            strokes.push(ScheduledFault { at, lasts: length(fault, &mut dice), fault, victim });
             at += Duration::from_millis(1_000 + dice.below(6_000));
         }
         strokes.retain(|stroke| stroke.at + stroke.lasts + LAST_WORDS <= time);
@@ -79,11 +79,11 @@ impl Schedule {
     pub(crate) fn one_cut(time: Duration) -> Self {
         let at = (time / 2).min(UNSYNCED_TIME_MAX);
         let lasts = Duration::from_millis(500);
-        Self { strokes: vec![Stroke { at, lasts, fault: Fault::PowerCut, victim: Victim::All }] }
+        Self { strokes: vec![ScheduledFault { at, lasts, fault: Fault::PowerCut, victim: Victim::All }] }
     }
 }
 
-fn length(fault: Fault, dice: &mut Dice) -> Duration {
+fn length(fault: Fault, dice: &mut SeededRng) -> Duration {
     let least = match fault {
         Fault::Pause => 100,
         Fault::Kill | Fault::Stop | Fault::PowerCut | Fault::Members | Fault::Rebuild => 200,

@@ -19,13 +19,13 @@ pub(crate) struct Stage {
     pub(crate) disks: BTreeMap<usize, Disk>,
     pub(crate) links: Links,
     pub(crate) apis: Apis,
-    pub(crate) equipment: Equipment,
+    pub(crate) equipment: NodeSetup,
     /// The log events, without their times, that injected damage has caused. A restart can repeat them.
     expected_alarms: Vec<String>,
 }
 
 /// What each node gets.
-pub(crate) struct Equipment {
+pub(crate) struct NodeSetup {
     pub(crate) settings: String,
     /// The limit of the log, if the settings have one.
     pub(crate) log_entries: Option<u64>,
@@ -43,7 +43,7 @@ pub(crate) struct Apis(Arc<Mutex<BTreeMap<usize, SocketAddr>>>);
 
 impl Stage {
     /// The nodes don't run yet.
-    pub(crate) fn new(members: Members, equipment: Equipment) -> Result<Self> {
+    pub(crate) fn new(members: Members, equipment: NodeSetup) -> Result<Self> {
         let (disks, links, apis) = Default::default();
         let mut stage = Self { members, disks, links, apis, equipment, expected_alarms: Vec::new() };
         (0..stage.members.count()).try_for_each(|place| stage.equip(place))?;

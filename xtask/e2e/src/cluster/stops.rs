@@ -12,8 +12,8 @@ use xtask::live::wait;
 
 use crate::cluster::control::Control;
 use crate::cluster::model::endpoint::text;
-use crate::cluster::model::graph::Graph;
-use crate::cluster::model::world::World;
+use crate::cluster::model::graph::Dag;
+use crate::cluster::model::world::RunState;
 use crate::cluster::outcome::Outcome;
 
 /// The state of the cluster at a stop.
@@ -26,7 +26,7 @@ pub(crate) enum Health {
 
 /// Stops the members at `places` together. With a bucket, the first of them acknowledges a pin just before.
 pub(crate) fn stop(
-    world: Option<&World>,
+    world: Option<&RunState>,
     members: &mut Members,
     places: &[usize],
     health: Health,
@@ -63,7 +63,7 @@ pub(crate) fn stop(
 }
 
 /// Whether the bucket's newest state pins `marker`.
-pub(crate) fn is_saved(world: &World, marker: &Graph) -> Result<bool> {
+pub(crate) fn is_saved(world: &RunState, marker: &Dag) -> Result<bool> {
     let pins = || {
         let newest = ids(world, POINTS)?.into_iter().chain(ids(world, "backup ls")?).max();
         newest.map_or(Ok(Vec::new()), |id| world.any()?.run("backup ls --id", &[&id, &world.bucket()]))
@@ -73,7 +73,7 @@ pub(crate) fn is_saved(world: &World, marker: &Graph) -> Result<bool> {
     Ok(pins.iter().any(|pin| text(&pin["cid"]) == marker.root.to_string()))
 }
 
-fn ids(world: &World, line: &str) -> Result<Vec<String>> {
+fn ids(world: &RunState, line: &str) -> Result<Vec<String>> {
     Ok(world.any()?.run(line, &[&world.bucket()])?.iter().map(|state| text(&state["id"]).to_owned()).collect())
 }
 

@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use xtask::live::event::Event;
 use xtask::live::load::{Next, Run};
 
-use crate::cluster::model::world::World;
+use crate::cluster::model::world::RunState;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::stage::Stage;
 
@@ -17,7 +17,7 @@ pub(crate) trait Workload {
     fn watch(&mut self, time: Duration, outcome: &mut Outcome) -> Progress;
 
     /// The model, if the clients have one.
-    fn world(&self) -> Option<Arc<World>> {
+    fn world(&self) -> Option<Arc<RunState>> {
         None
     }
 

@@ -17,21 +17,21 @@ pub(super) fn run(
     commands: &[String],
     control: Option<Control>,
 ) -> Result<()> {
-    let mut course = Course { site, owners: Owners::default(), disaster, control };
+    let mut course = DrillRun { site, owners: Owners::default(), disaster, control };
     course.use_cluster(backup).context("before the disaster")?;
     course.strike().context("during the disaster")?;
     course.follow(commands)?;
     course.check()
 }
 
-struct Course {
+struct DrillRun {
     site: Site,
     owners: Owners,
     disaster: Disaster,
     control: Option<Control>,
 }
 
-impl Course {
+impl DrillRun {
     /// Leaves the owners expecting what the manual promises for this disaster.
     fn use_cluster(&mut self, backup: &[String]) -> Result<()> {
         let Self { site, owners, disaster, .. } = self;

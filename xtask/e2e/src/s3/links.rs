@@ -11,7 +11,7 @@ use xtask::process;
 
 use crate::proxy::{Direction, Outage, Proxy};
 use crate::s3::content::{BLOCK_BYTES, Content};
-use crate::s3::lone::{LOCAL_MIB_MIN, Lone};
+use crate::s3::lone::{LOCAL_MIB_MIN, SingleNode};
 use crate::s3::server::{BUCKET, Server};
 use crate::s3::tenant::target;
 
@@ -22,10 +22,10 @@ struct Backup {
     file: Vec<u8>,
 }
 
-type Case = fn(&Backup, &Lone, &Proxy) -> Result<()>;
+type Case = fn(&Backup, &SingleNode, &Proxy) -> Result<()>;
 
 pub(crate) fn check(program: &Path, server: &Server, folder: &Path) -> Result<()> {
-    let (source, content) = (Lone::at(program, folder.join("source"), &server.proxy)?, Content::new(0));
+    let (source, content) = (SingleNode::at(program, folder.join("source"), &server.proxy)?, Content::new(0));
     source.init()?;
     let node = source.serve(None)?;
     let root = source.tenant.add(&content, 0..FILE_BYTES / BLOCK_BYTES)?;
@@ -34,7 +34,7 @@ pub(crate) fn check(program: &Path, server: &Server, folder: &Path) -> Result<()
     drop(node);
     let play = |name: &str, case: Case| -> Result<()> {
         let (proxy, begun) = (Proxy::start(server.address())?, Instant::now());
-        case(&backup, &Lone::at(program, folder.join(name.replace(' ', "-")), &proxy)?, &proxy)?;
+        case(&backup, &SingleNode::at(program, folder.join(name.replace(' ', "-")), &proxy)?, &proxy)?;
         println!("ok: {name}, in {}", words::time(begun.elapsed()));
         Ok(())
     };
@@ -44,7 +44,7 @@ pub(crate) fn check(program: &Path, server: &Server, folder: &Path) -> Result<()
     })
 }
 
-fn slow_downlink(backup: &Backup, lone: &Lone, proxy: &Proxy) -> Result<()> {
+fn slow_downlink(backup: &Backup, lone: &SingleNode, proxy: &Proxy) -> Result<()> {
     process::capture(&mut lone.restore(&format!("{} --bucket s3://{BUCKET}/downlink", backup.target)))?;
     let (_node, before) = (lone.serve(Some(LOCAL_MIB_MIN))?, proxy.counts());
     proxy.limit(Direction::Down, BYTES_PER_SECOND);
@@ -52,7 +52,7 @@ fn slow_downlink(backup: &Backup, lone: &Lone, proxy: &Proxy) -> Result<()> {
     moved_once(proxy.counts().since(before).down)
 }
 
-fn slow_uplink(backup: &Backup, lone: &Lone, proxy: &Proxy) -> Result<()> {
+fn slow_uplink(backup: &Backup, lone: &SingleNode, proxy: &Proxy) -> Result<()> {
     process::capture(&mut lone.restore(&backup.target))?;
     let _node = lone.serve(None)?;
     proxy.limit(Direction::Up, BYTES_PER_SECOND);
@@ -62,7 +62,7 @@ fn slow_uplink(backup: &Backup, lone: &Lone, proxy: &Proxy) -> Result<()> {
     lone.tenant.work(&format!("backup verify {}", target()))
 }
 
-fn outage(backup: &Backup, lone: &Lone, proxy: &Proxy) -> Result<()> {
+fn outage(backup: &Backup, lone: &SingleNode, proxy: &Proxy) -> Result<()> {
     if let Some(said) = restore_through_outage(&backup.target, lone, proxy)? {
         bail!("the restore failed: {said}");
     }
@@ -71,14 +71,14 @@ fn outage(backup: &Backup, lone: &Lone, proxy: &Proxy) -> Result<()> {
 }
 
 /// The control of [`outage`].
-fn outage_without_retries(backup: &Backup, lone: &Lone, proxy: &Proxy) -> Result<()> {
+fn outage_without_retries(backup: &Backup, lone: &SingleNode, proxy: &Proxy) -> Result<()> {
     let said = restore_through_outage(&format!("{} --retry-for 0", backup.target), lone, proxy)?;
     ensure!(said.is_some(), "the restore didn't notice the outage");
     Ok(())
 }
 
 /// The outage begins within a pack, and lasts until the command ends or says that it waits. Returns the text of a failure.
-fn restore_through_outage(arguments: &str, lone: &Lone, proxy: &Proxy) -> Result<Option<String>> {
+fn restore_through_outage(arguments: &str, lone: &SingleNode, proxy: &Proxy) -> Result<Option<String>> {
     let log = lone.tenant.client.parent().context("the client folder has no parent")?.with_extension("err");
     let said = || fs::read_to_string(&log).unwrap_or_default();
     proxy.fail_after(FILE_BYTES / 2, Outage::Busy);

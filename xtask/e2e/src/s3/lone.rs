@@ -17,14 +17,14 @@ use crate::s3::content::Content;
 use crate::s3::tenant::Tenant;
 
 /// The folder of such a cluster.
-pub(crate) struct Lone {
+pub(crate) struct SingleNode {
     pub(crate) tenant: Tenant,
     folder: PathBuf,
     /// The node, its RPC and its gateway.
     addresses: Vec<SocketAddr>,
 }
 
-impl Lone {
+impl SingleNode {
     /// The folder doesn't exist yet. The node and all commands reach the bucket through `proxy`.
     pub(crate) fn at(program: &Path, folder: PathBuf, proxy: &Proxy) -> Result<Self> {
         let (client, bucket) = (folder.join("client"), Some(proxy.address()));

@@ -6,12 +6,12 @@ use crate::history::operation::{Action, Consistency, Observation, Operation, Out
 
 /// A history in which every operation takes ten nanoseconds and none overlap, unless a test changes the times.
 #[derive(Debug, Default)]
-pub(crate) struct Story {
+pub(crate) struct HistoryBuilder {
     pub(crate) operations: Vec<Operation>,
     index: u64,
 }
 
-impl Story {
+impl HistoryBuilder {
     pub(crate) fn put(self, key: &str, effect: Observation) -> Self {
         self.write(Action::Put { key: key.into(), bytes: 5 }, effect)
     }

@@ -1,9 +1,9 @@
-use crate::history::story::Story;
+use crate::history::story::HistoryBuilder;
 use crate::history::{Consistency, Continuation, HistoryWriter, Observation, read};
 
 #[test]
 fn what_was_written_is_read_back() {
-    let told = Story::default()
+    let told = HistoryBuilder::default()
         .put("a", Observation::Created)
         .get("a", Consistency::Local, Observation::Wrong)
         .delete("a", Observation::Deleted)
@@ -35,6 +35,6 @@ fn a_history_goes_on_behind_its_last_operation_with_new_clients() {
     let beginning = Continuation { begins_ns: 0, first_client: 0 };
     assert_eq!(Continuation::behind(&folder.path().join("none")).unwrap(), beginning);
     let story =
-        Story::default().put("a", Observation::Created).during(5, 90).by(4).put("b", Observation::Created).during(7, 8);
+        HistoryBuilder::default().put("a", Observation::Created).during(5, 90).by(4).put("b", Observation::Created).during(7, 8);
     assert_eq!(Continuation::of(&story.operations), Continuation { begins_ns: 91, first_client: 5 });
 }

@@ -154,16 +154,16 @@ fn restarted_in_the_past(history: &[Operation]) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use super::judge;
-    use crate::history::story::Story;
+    use crate::history::story::HistoryBuilder;
     use crate::history::{Consistency, Observation};
     use crate::judge::Fault;
 
-    fn faults(story: &Story) -> Vec<Fault> {
+    fn faults(story: &HistoryBuilder) -> Vec<Fault> {
         judge(&story.operations).into_iter().map(|finding| finding.fault).collect()
     }
 
-    fn deleted() -> Story {
-        Story::default().put("a", Observation::Created).delete("a", Observation::Deleted)
+    fn deleted() -> HistoryBuilder {
+        HistoryBuilder::default().put("a", Observation::Created).delete("a", Observation::Deleted)
     }
 
     #[test]
@@ -191,14 +191,14 @@ mod tests {
 
     #[test]
     fn a_block_that_nobody_put_is_flagged() {
-        let story = Story::default().get("a", Consistency::Local, Observation::Present);
+        let story = HistoryBuilder::default().get("a", Consistency::Local, Observation::Present);
         assert_eq!(faults(&story.put("a", Observation::Created)), [Fault::Resurrected]);
     }
 
     #[test]
     fn a_node_that_goes_back_in_time_is_flagged_even_for_another_client() {
         let back = |consistency, node| {
-            let told = Story::default().put("a", Observation::Created).from(1).put("b", Observation::Created).from(1);
+            let told = HistoryBuilder::default().put("a", Observation::Created).from(1).put("b", Observation::Created).from(1);
             faults(&told.get("a", consistency, Observation::Present).by(2).from(node).at(1))
         };
         assert_eq!(back(Consistency::Confirmed, 1), [Fault::Confirmed]);
@@ -208,7 +208,7 @@ mod tests {
 
     #[test]
     fn who_asked_before_the_node_said_it_may_be_answered_from_before() {
-        let told = Story::default().put("a", Observation::Created).from(1).put("b", Observation::Created).from(1);
+        let told = HistoryBuilder::default().put("a", Observation::Created).from(1).put("b", Observation::Created).from(1);
         let early = told.get("a", Consistency::Confirmed, Observation::Present).by(2).from(1).at(1).during(105, 300);
         assert_eq!(faults(&early), []);
     }

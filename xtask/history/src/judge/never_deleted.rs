@@ -75,7 +75,7 @@ fn lost(key: &Key, earlier: &Operation, absent: &Operation) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::scan;
-    use crate::history::story::Story;
+    use crate::history::story::HistoryBuilder;
     use crate::history::{Consistency, Observation};
 
     #[test]
@@ -83,14 +83,14 @@ mod tests {
         for (consistency, findings) in
             [(Consistency::Local, 0), (Consistency::Confirmed, 1), (Consistency::Linearizable, 1)]
         {
-            let story = Story::default().put("a", Observation::Created).get("a", consistency, Observation::Absent);
+            let story = HistoryBuilder::default().put("a", Observation::Created).get("a", consistency, Observation::Absent);
             assert_eq!(scan(&story.operations).len(), findings, "{consistency:?}");
         }
     }
 
     #[test]
     fn an_unknown_put_that_was_seen_once_must_stay() {
-        let story = Story::default().put("a", Observation::Created).unknown();
+        let story = HistoryBuilder::default().put("a", Observation::Created).unknown();
         let story = story.get("a", Consistency::Linearizable, Observation::Absent);
         assert_eq!(scan(&story.operations), []);
         let story = story.get("a", Consistency::Local, Observation::Present).put("b", Observation::Created);
@@ -100,21 +100,21 @@ mod tests {
 
     #[test]
     fn a_listing_that_leaves_a_block_out_is_flagged() {
-        let told = || Story::default().put("a", Observation::Created).put("b", Observation::Created);
+        let told = || HistoryBuilder::default().put("a", Observation::Created).put("b", Observation::Created);
         assert_eq!(scan(&told().list(&["a", "b"]).operations), []);
         assert_eq!(scan(&told().list(&["b"]).operations).len(), 1);
     }
 
     #[test]
     fn who_asked_before_the_answer_may_be_told_absent() {
-        let story = Story::default().put("a", Observation::Created).during(0, 50);
+        let story = HistoryBuilder::default().put("a", Observation::Created).during(0, 50);
         let story = story.get("a", Consistency::Confirmed, Observation::Absent).during(40, 60);
         assert_eq!(scan(&story.operations), []);
     }
 
     #[test]
     fn a_block_that_anybody_tried_to_delete_is_not_judged_here() {
-        let story = Story::default().put("a", Observation::Created).delete("a", Observation::Deleted).refused();
+        let story = HistoryBuilder::default().put("a", Observation::Created).delete("a", Observation::Deleted).refused();
         assert_eq!(scan(&story.get("a", Consistency::Confirmed, Observation::Absent).operations), []);
     }
 }

@@ -136,17 +136,17 @@ fn compare_with_time(history: &[Operation]) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use super::replay;
-    use crate::history::story::Story;
+    use crate::history::story::HistoryBuilder;
     use crate::history::{Consistency, Observation};
     use crate::judge::Fault;
 
-    fn faults(story: &Story) -> Vec<Fault> {
+    fn faults(story: &HistoryBuilder) -> Vec<Fault> {
         replay(&story.operations).into_iter().map(|finding| finding.fault).collect()
     }
 
     #[test]
     fn writes_that_alternate_in_the_log_pass() {
-        let story = Story::default()
+        let story = HistoryBuilder::default()
             .put("a", Observation::Created)
             .delete("a", Observation::Deleted)
             .put("a", Observation::Created)
@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn a_block_that_the_log_creates_twice_is_flagged_unless_a_delete_is_unknown() {
         let twice = |unknown: bool| {
-            let story = Story::default().put("a", Observation::Created).delete("a", Observation::Deleted);
+            let story = HistoryBuilder::default().put("a", Observation::Created).delete("a", Observation::Deleted);
             let story = if unknown { story.unknown() } else { story.refused() };
             story.put("a", Observation::Created)
         };
@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn commands_of_one_entry_may_stand_in_either_order() {
-        let story = Story::default().put("a", Observation::Created).delete("a", Observation::Deleted);
+        let story = HistoryBuilder::default().put("a", Observation::Created).delete("a", Observation::Deleted);
         let story = story.during(0, 50).at(1).put("a", Observation::Created).during(0, 50).at(1);
         assert_eq!(faults(&story), []);
     }
@@ -175,7 +175,7 @@ mod tests {
     #[test]
     fn an_answer_from_before_an_acknowledged_write_is_flagged() {
         let late = |consistency| {
-            Story::default()
+            HistoryBuilder::default()
                 .put("a", Observation::Created)
                 .put("b", Observation::Created)
                 .get("a", consistency, Observation::Present)
@@ -188,7 +188,7 @@ mod tests {
 
     #[test]
     fn a_later_write_stands_later_in_the_log() {
-        let story = Story::default().put("a", Observation::Created).at(7).put("b", Observation::Created).at(7);
+        let story = HistoryBuilder::default().put("a", Observation::Created).at(7).put("b", Observation::Created).at(7);
         assert_eq!(faults(&story), [Fault::Position]);
     }
 }

@@ -119,7 +119,7 @@ enum Stuck {
 
 /// A possible state after the events so far.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-struct World {
+struct CandidateState {
     present: bool,
     /// The open operations that have taken effect, one bit per slot.
     effective: u64,
@@ -128,7 +128,7 @@ struct World {
 }
 
 struct Frontier {
-    worlds: HashSet<World>,
+    worlds: HashSet<CandidateState>,
     /// The open operations; a slot is free again once its operation has returned.
     slots: [Option<(usize, Transition)>; SLOTS],
     puts_open: u32,
@@ -137,7 +137,7 @@ struct Frontier {
 
 impl Frontier {
     fn new() -> Self {
-        let start = World { present: false, effective: 0, puts_used: 0, deletes_used: 0 };
+        let start = CandidateState { present: false, effective: 0, puts_used: 0, deletes_used: 0 };
         Self { worlds: HashSet::from([start]), slots: [None; SLOTS], puts_open: 0, deletes_open: 0 }
     }
 
@@ -159,11 +159,11 @@ impl Frontier {
         let slot = slot.expect("an operation returns once, after its invocation");
         let bit = 1 << slot;
         let mut settled = HashSet::new();
-        let mut seen: HashSet<World> = self.worlds.iter().map(|&world| self.observed(world)).collect();
-        let mut unsettled: Vec<World> = seen.iter().copied().collect();
+        let mut seen: HashSet<CandidateState> = self.worlds.iter().map(|&world| self.observed(world)).collect();
+        let mut unsettled: Vec<CandidateState> = seen.iter().copied().collect();
         while let Some(world) = unsettled.pop() {
             if world.effective & bit != 0 {
-                settled.insert(World { effective: world.effective & !bit, ..world });
+                settled.insert(CandidateState { effective: world.effective & !bit, ..world });
                 continue;
             }
             for next in self.successors(world) {
@@ -182,7 +182,7 @@ impl Frontier {
 
     /// Lets open reads take effect as soon as they fit: a read changes no state, and waiting could only miss the
     /// chance.
-    fn observed(&self, mut world: World) -> World {
+    fn observed(&self, mut world: CandidateState) -> CandidateState {
         for (slot, open) in self.slots.iter().enumerate() {
             match open {
                 Some((_, Transition::SeePresent)) if world.present => world.effective |= 1 << slot,
@@ -193,8 +193,8 @@ impl Frontier {
         world
     }
 
-    fn successors(&self, world: World) -> Vec<World> {
-        let flipped = World { present: !world.present, ..world };
+    fn successors(&self, world: CandidateState) -> Vec<CandidateState> {
+        let flipped = CandidateState { present: !world.present, ..world };
         let mut next = Vec::new();
         for (slot, open) in self.slots.iter().enumerate() {
             let bit = 1 << slot;
@@ -204,14 +204,14 @@ impl Frontier {
                 _ => false,
             };
             if flips && world.effective & bit == 0 {
-                next.push(World { effective: world.effective | bit, ..flipped });
+                next.push(CandidateState { effective: world.effective | bit, ..flipped });
             }
         }
         if !world.present && world.puts_used < self.puts_open {
-            next.push(World { puts_used: world.puts_used + 1, ..flipped });
+            next.push(CandidateState { puts_used: world.puts_used + 1, ..flipped });
         }
         if world.present && world.deletes_used < self.deletes_open {
-            next.push(World { deletes_used: world.deletes_used + 1, ..flipped });
+            next.push(CandidateState { deletes_used: world.deletes_used + 1, ..flipped });
         }
         next.into_iter().map(|world| self.observed(world)).collect()
     }

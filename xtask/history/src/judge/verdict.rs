@@ -83,13 +83,13 @@ const FINDINGS_MAX: usize = 20;
 #[cfg(test)]
 mod tests {
     use super::judge;
-    use crate::history::story::Story;
+    use crate::history::story::HistoryBuilder;
     use crate::history::{Action, Consistency, Observation, Operation, Outcome};
     use crate::judge::Fault;
 
     /// The answers of a correct cluster.
     fn honest() -> Vec<Operation> {
-        Story::default()
+        HistoryBuilder::default()
             .put("a", Observation::Created)
             .put("b", Observation::Created)
             .get("a", Consistency::Linearizable, Observation::Present)

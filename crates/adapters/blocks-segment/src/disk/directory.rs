@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
-use blockraft_platform::{DataPath, FileExt, Volume, open_lock_file, sync_parent};
+use blockraft_platform::{DataPath, FileExt, VolumeSpace, open_lock_file, sync_parent};
 use parking_lot::Mutex;
 #[cfg(unix)]
 use rustix::buffer::spare_capacity;
@@ -15,7 +15,7 @@ use rustix::buffer::spare_capacity;
 use rustix::io::{pread, pwritev, retry_on_intr};
 
 use super::seam::{Disk, DiskFile};
-use super::streaming::Streaming;
+use super::streaming::WritebackWindow;
 
 /// A directory of a file system, locked against other processes until dropped.
 #[derive(Debug)]
@@ -101,9 +101,9 @@ impl Disk for DirectoryDisk {
 
     fn free_bytes(&self) -> io::Result<u64> {
         #[cfg(unix)]
-        let volume = Volume::of(&self.directory)?;
+        let volume = VolumeSpace::of(&self.directory)?;
         #[cfg(windows)]
-        let volume = Volume::at(&self.path)?;
+        let volume = VolumeSpace::at(&self.path)?;
         Ok(volume.free_bytes)
     }
 
@@ -115,7 +115,7 @@ impl Disk for DirectoryDisk {
 #[derive(Debug)]
 struct RealFile {
     file: File,
-    streaming: Mutex<Streaming>,
+    streaming: Mutex<WritebackWindow>,
 }
 
 impl RealFile {

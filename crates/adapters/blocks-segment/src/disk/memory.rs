@@ -21,7 +21,7 @@ use super::seam::{Disk, DiskFile};
 /// A clone is the same directory.
 #[derive(Clone, Debug)]
 pub struct MemoryDisk {
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<MemoryDiskState>>,
 }
 
 // Each change leaves the state whole, so it may be used after a panic.
@@ -30,7 +30,7 @@ impl RefUnwindSafe for MemoryDisk {}
 
 /// Whether syncs make data durable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Syncs {
+pub enum SyncBehavior {
     /// Syncs work.
     #[default]
     Honest,
@@ -39,9 +39,9 @@ pub enum Syncs {
 }
 
 #[derive(Debug)]
-struct State {
+struct MemoryDiskState {
     chance: SplitMix64,
-    syncs: Syncs,
+    syncs: SyncBehavior,
     capacity_bytes: u64,
     quota_bytes: u64,
     files: BTreeMap<FileId, FileState>,
@@ -50,7 +50,7 @@ struct State {
     unsynced_names: Vec<(String, Option<FileId>)>,
     next_file: FileId,
     steps: u64,
-    power: Power,
+    power: PowerState,
     bad_sectors: Vec<BadSector>,
     counters: DiskCounters,
     #[cfg(test)]
@@ -80,7 +80,7 @@ pub struct DiskCounters {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Power {
+enum PowerState {
     On,
     /// The power goes off in the middle of the step with the given number.
     OffAt(u64),
@@ -106,9 +106,9 @@ impl MemoryDisk {
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self {
-            state: Arc::new(Mutex::new(State {
+            state: Arc::new(Mutex::new(MemoryDiskState {
                 chance: SplitMix64::seed_from_u64(seed),
-                syncs: Syncs::Honest,
+                syncs: SyncBehavior::Honest,
                 capacity_bytes: u64::MAX,
                 quota_bytes: u64::MAX,
                 files: BTreeMap::new(),
@@ -117,7 +117,7 @@ impl MemoryDisk {
                 unsynced_names: Vec::new(),
                 next_file: 0,
                 steps: 0,
-                power: Power::On,
+                power: PowerState::On,
                 bad_sectors: Vec::new(),
                 counters: DiskCounters::default(),
                 #[cfg(test)]
@@ -160,7 +160,7 @@ impl MemoryDisk {
     }
 
     /// Makes syncs honest or not.
-    pub fn set_syncs(&self, syncs: Syncs) {
+    pub fn set_syncs(&self, syncs: SyncBehavior) {
         self.state.lock().syncs = syncs;
     }
 
@@ -195,7 +195,7 @@ impl MemoryDisk {
     /// From then on every call fails.
     pub fn cut_power_after(&self, steps: u64) {
         let mut state = self.state.lock();
-        state.power = Power::OffAt(state.steps + steps);
+        state.power = PowerState::OffAt(state.steps + steps);
     }
 
     /// Lets the step that comes after `steps` others fail, perhaps half done.
@@ -203,7 +203,7 @@ impl MemoryDisk {
     /// After a failed sync of a file, the unsynced data can still be read, but is never written, as on Linux.
     pub fn fail_after(&self, steps: u64) {
         let mut state = self.state.lock();
-        state.power = Power::FailsAt(state.steps + steps);
+        state.power = PowerState::FailsAt(state.steps + steps);
     }
 
     /// Turns the power off, if it isn't, and on again.
@@ -251,27 +251,27 @@ impl MemoryDisk {
     }
 }
 
-impl State {
+impl MemoryDiskState {
     fn coin(&mut self) -> bool {
         self.chance.next_u64() & 1 == 1
     }
 
     fn powered(&self) -> io::Result<()> {
-        if self.power == Power::Off { Err(io::Error::other("the power is off")) } else { Ok(()) }
+        if self.power == PowerState::Off { Err(io::Error::other("the power is off")) } else { Ok(()) }
     }
 
     /// Counts a step and decides whether it succeeds.
-    fn step(&mut self) -> io::Result<Step> {
+    fn step(&mut self) -> io::Result<OperationOutcome> {
         self.powered()?;
         let number = self.steps;
         self.steps += 1;
         Ok(match self.power {
-            Power::OffAt(at) if number >= at => {
-                self.power = Power::Off;
-                Step::Breaks
+            PowerState::OffAt(at) if number >= at => {
+                self.power = PowerState::Off;
+                OperationOutcome::Breaks
             }
-            Power::FailsAt(at) if number == at => Step::Breaks,
-            Power::On | Power::Off | Power::OffAt(_) | Power::FailsAt(_) => Step::GoesThrough,
+            PowerState::FailsAt(at) if number == at => OperationOutcome::Breaks,
+            PowerState::On | PowerState::Off | PowerState::OffAt(_) | PowerState::FailsAt(_) => OperationOutcome::GoesThrough,
         })
     }
 
@@ -323,7 +323,7 @@ impl State {
                 names.values_mut().filter(|named| **named == id).for_each(|named| *named = renewed);
             }
         }
-        self.power = Power::On;
+        self.power = PowerState::On;
     }
 
     /// Leaves the old or the new state of each unsynced sector, and of the length.
@@ -344,13 +344,13 @@ impl State {
     }
 }
 
-enum Step {
+enum OperationOutcome {
     GoesThrough,
     /// The step may do a part of its work, and then fails.
     Breaks,
 }
 
-impl Step {
+impl OperationOutcome {
     fn conclude(self) -> io::Result<()> {
         match self {
             Self::GoesThrough => Ok(()),
@@ -401,7 +401,7 @@ impl Disk for MemoryDisk {
     fn sync_directory(&self) -> io::Result<()> {
         let mut state = self.state.lock();
         state.step()?.conclude()?;
-        if state.syncs == Syncs::Honest {
+        if state.syncs == SyncBehavior::Honest {
             state.sync_names();
         }
         Ok(())
@@ -420,7 +420,7 @@ impl Disk for MemoryDisk {
 
 #[derive(Debug)]
 struct MemoryFile {
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<MemoryDiskState>>,
     file: FileId,
 }
 
@@ -430,7 +430,7 @@ impl Drop for MemoryFile {
     }
 }
 
-impl State {
+impl MemoryDiskState {
     fn file(&mut self, file: FileId) -> io::Result<&mut FileState> {
         self.files.get_mut(&file).ok_or_else(|| io::Error::other("the file was opened before the power went off"))
     }
@@ -511,13 +511,13 @@ impl DiskFile for MemoryFile {
     fn sync_data(&self) -> io::Result<()> {
         let mut state = self.state.lock();
         let step = state.step()?;
-        if matches!(step, Step::Breaks) && state.power != Power::Off {
+        if matches!(step, OperationOutcome::Breaks) && state.power != PowerState::Off {
             // As in a kernel: pages that couldn't be written count as clean, and no later sync writes them.
             state.file(self.file)?.dirty_sectors.clear();
         }
         step.conclude()?;
         state.counters.syncs += 1;
-        if state.syncs == Syncs::Swallowed {
+        if state.syncs == SyncBehavior::Swallowed {
             return Ok(());
         }
         let file = state.file(self.file)?;

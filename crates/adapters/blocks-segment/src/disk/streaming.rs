@@ -9,12 +9,12 @@ use std::time::Instant;
 
 /// The latest writes to a file, which grows at its end.
 #[derive(Debug, Default)]
-pub(super) struct Streaming {
+pub(super) struct WritebackWindow {
     /// The written bytes, and the time of the first write.
     window: Option<(Range<u64>, Instant)>,
 }
 
-impl Streaming {
+impl WritebackWindow {
     /// Records a write.
     pub(super) fn written(&mut self, bytes: Range<u64>, now: Instant) {
         match &mut self.window {
@@ -47,13 +47,13 @@ const FOLIO_BYTES_MAX: u64 = 2 << 20;
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, Instant, Range, Streaming};
+    use super::{Duration, Instant, Range, WritebackWindow};
 
     const MIB: u64 = 1 << 20;
 
     /// The dropped ranges of ten synced writes of 1 MiB, from offset 100 on.
     fn dropped(interval: Duration) -> Vec<Range<u64>> {
-        let (mut streaming, start) = (Streaming::default(), Instant::now());
+        let (mut streaming, start) = (WritebackWindow::default(), Instant::now());
         let write = |number: u32| {
             let offset = 100 + u64::from(number) * MIB;
             streaming.written(offset..offset + MIB, start + interval * number);

@@ -1,9 +1,9 @@
 //! The front end of decoding: numbers and bytes off a slice, total on any input.
 
 /// Reads little-endian numbers off the front of a slice; any of its methods gives `None` at the end.
-pub(super) struct Fields<'a>(pub(super) &'a [u8]);
+pub(super) struct FieldReader<'a>(pub(super) &'a [u8]);
 
-impl<'a> Fields<'a> {
+impl<'a> FieldReader<'a> {
     pub(super) fn bytes(&mut self, length: usize) -> Option<&'a [u8]> {
         let (front, rest) = self.0.split_at_checked(length)?;
         self.0 = rest;

@@ -1,8 +1,8 @@
 //! The footer of a sealed segment: a table of its records, to rebuild the index without reading bodies.
 
-use super::fields::Fields;
+use super::fields::FieldReader;
 use super::record::RecordKind;
-use super::segment::{Mark, VERSION};
+use super::segment::{RecordMagic, VERSION};
 
 /// The table's entry for a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub struct FooterEntry {
 
 /// The last bytes of a sealed segment: where the table is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Trailer {
+pub struct SegmentTrailer {
     /// The offset of the table, where the records end.
     pub table_from: u64,
     /// How long the table is, in bytes.
@@ -25,23 +25,23 @@ pub struct Trailer {
     /// CRC32C of the table.
     pub table_crc: u32,
     /// The segment's mark.
-    pub mark: Mark,
+    pub mark: RecordMagic,
 }
 
 /// The table and the trailer, ready to stand at `table_from`.
 #[must_use]
-pub fn encode(entries: &[FooterEntry], table_from: u64, mark: Mark) -> Vec<u8> {
-    Footer::of(entries).finish(table_from, mark)
+pub fn encode(entries: &[FooterEntry], table_from: u64, mark: RecordMagic) -> Vec<u8> {
+    FooterBuilder::of(entries).finish(table_from, mark)
 }
 
 /// A footer under construction. Encoded entries take about half the memory of a list of [`FooterEntry`].
 #[derive(Debug, Default)]
-pub(crate) struct Footer {
+pub(crate) struct FooterBuilder {
     table: Vec<u8>,
     entries: usize,
 }
 
-impl Footer {
+impl FooterBuilder {
     pub(crate) fn of(entries: &[FooterEntry]) -> Self {
         let mut footer = Self::default();
         entries.iter().for_each(|entry| footer.push(entry));
@@ -62,10 +62,10 @@ impl Footer {
     }
 
     /// The table and the trailer, ready to stand at `table_from`.
-    pub(crate) fn finish(self, table_from: u64, mark: Mark) -> Vec<u8> {
+    pub(crate) fn finish(self, table_from: u64, mark: RecordMagic) -> Vec<u8> {
         let mut bytes = self.table;
         let table_crc = crc32c::crc32c(&bytes);
-        let trailer = Trailer { table_from, table_bytes: bytes.len() as u64, table_crc, mark };
+        let trailer = SegmentTrailer { table_from, table_bytes: bytes.len() as u64, table_crc, mark };
         bytes.extend_from_slice(&trailer.encode());
         bytes
     }
@@ -73,9 +73,9 @@ impl Footer {
 
 /// Reads a table; `None` if damaged.
 #[must_use]
-pub fn decode(table: &[u8], trailer: &Trailer) -> Option<Vec<FooterEntry>> {
+pub fn decode(table: &[u8], trailer: &SegmentTrailer) -> Option<Vec<FooterEntry>> {
     (table.len() as u64 == trailer.table_bytes && crc32c::crc32c(table) == trailer.table_crc).then_some(())?;
-    let mut fields = Fields(table);
+    let mut fields = FieldReader(table);
     let mut entries = Vec::with_capacity(table.len() / 48);
     while !fields.0.is_empty() {
         let code = fields.u8()?;
@@ -86,7 +86,7 @@ pub fn decode(table: &[u8], trailer: &Trailer) -> Option<Vec<FooterEntry>> {
     Some(entries)
 }
 
-impl Trailer {
+impl SegmentTrailer {
     fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(TRAILER_BYTES);
         bytes.extend_from_slice(&MAGIC);
@@ -105,17 +105,17 @@ impl Trailer {
     /// Reads the last [`TRAILER_BYTES`] of a file of `file_bytes`, if they are an intact trailer of the segment with
     /// this mark and fit the file.
     #[must_use]
-    pub fn decode(bytes: &[u8], mark: Mark, file_bytes: u64) -> Option<Self> {
+    pub fn decode(bytes: &[u8], mark: RecordMagic, file_bytes: u64) -> Option<Self> {
         let (covered, crc) = bytes.split_last_chunk()?;
         (bytes.len() == TRAILER_BYTES && crc32c::crc32c(covered) == u32::from_le_bytes(*crc)).then_some(())?;
-        let mut fields = Fields(covered);
+        let mut fields = FieldReader(covered);
         (fields.array()? == MAGIC && fields.u16()? == VERSION).then_some(())?;
         fields.bytes(6)?;
         let trailer = Self {
             table_from: fields.u64()?,
             table_bytes: fields.u64()?,
             table_crc: fields.u32()?,
-            mark: Mark(fields.array()?),
+            mark: RecordMagic(fields.array()?),
         };
         let end = trailer.table_from.checked_add(trailer.table_bytes)?.checked_add(TRAILER_BYTES as u64)?;
         (trailer.mark == mark && end == file_bytes).then_some(trailer)

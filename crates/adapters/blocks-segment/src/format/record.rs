@@ -4,8 +4,8 @@ use blockraft_blocks::Multihash;
 use blockraft_blocks::multihash::MULTIHASH_BYTES_MAX;
 use smallvec::SmallVec;
 
-use super::fields::Fields;
-use super::segment::Mark;
+use super::fields::FieldReader;
+use super::segment::RecordMagic;
 
 /// The header in front of a record's body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,7 +91,7 @@ impl RecordHeader {
     }
 
     /// Appends the encoded header, for `offset` in the segment with this mark.
-    pub fn encode(&self, mark: Mark, offset: u64, out: &mut Vec<u8>) {
+    pub fn encode(&self, mark: RecordMagic, offset: u64, out: &mut Vec<u8>) {
         let multihash = self.kind.multihash_bytes();
         let mut covered = SmallVec::<u8, HEADER_BYTES_MAX>::new();
         covered.extend_from_slice_copy(&[self.kind.code(), multihash.len() as u8, 0, 0]);
@@ -109,8 +109,8 @@ impl RecordHeader {
     ///
     /// `bytes` should hold [`HEADER_BYTES_MAX`] bytes, or all up to the end of the file.
     #[must_use]
-    pub fn decode(bytes: &[u8], mark: Mark, offset: u64) -> Option<Self> {
-        let mut fields = Fields(bytes);
+    pub fn decode(bytes: &[u8], mark: RecordMagic, offset: u64) -> Option<Self> {
+        let mut fields = FieldReader(bytes);
         (fields.array()? == mark.0).then_some(())?;
         let crc = fields.u32()?;
         let code = fields.u8()?;

@@ -1,10 +1,10 @@
 //! The header of a segment file: version, segment number and mark.
 
-use super::fields::Fields;
+use super::fields::FieldReader;
 
 /// Eight random bytes at the beginning of each record of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Mark(pub [u8; 8]);
+pub struct RecordMagic(pub [u8; 8]);
 
 /// The header of a segment file, which is written twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,7 +12,7 @@ pub struct SegmentHeader {
     /// Segments are numbered from 1 in the order of their creation, never reused.
     pub number: u64,
     /// The mark of the segment's records.
-    pub mark: Mark,
+    pub mark: RecordMagic,
 }
 
 /// The result of decoding a header.
@@ -57,12 +57,12 @@ impl SegmentHeader {
 }
 
 fn decode_copy(bytes: &[u8]) -> Option<HeaderFound> {
-    let mut fields = Fields(bytes);
+    let mut fields = FieldReader(bytes);
     let covered = bytes.get(..COPY_BYTES - 4)?;
     (fields.array()? == MAGIC).then_some(())?;
     let version = fields.u16()?;
     fields.bytes(6)?;
-    let header = SegmentHeader { number: fields.u64()?, mark: Mark(fields.array()?) };
+    let header = SegmentHeader { number: fields.u64()?, mark: RecordMagic(fields.array()?) };
     (fields.u32()? == crc32c::crc32c(covered)).then_some(())?;
     Some(if version == VERSION { HeaderFound::Current(header) } else { HeaderFound::Newer { version } })
 }

@@ -4,10 +4,10 @@ use blockraft_blocks::{Block, Lookup, Multihash, ReadError};
 use bytes::Bytes;
 
 use crate::format::RecordKind;
-use crate::index::Location;
-use crate::reader::{Reader, index_failed};
+use crate::index::BlockLocation;
+use crate::reader::{SegmentReader, index_failed};
 
-impl Reader {
+impl SegmentReader {
     /// As [`get`](Self::get) for each block, with one index lookup, and one read per run of adjacent records.
     /// The blocks are hashed together, in the processor's vector lanes.
     pub(crate) fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
@@ -16,12 +16,12 @@ impl Reader {
         }
         let locations = self.index.get_many(multihashes).map_err(index_failed)?;
         let mut lookups = vec![Lookup::Absent; multihashes.len()];
-        let mut wanted: Vec<Wanted<'_>> = (multihashes.iter().zip(locations).zip(&mut lookups))
-            .filter_map(|((multihash, at), lookup)| Some(Wanted { multihash, at: at?, lookup }))
+        let mut wanted: Vec<PendingRead<'_>> = (multihashes.iter().zip(locations).zip(&mut lookups))
+            .filter_map(|((multihash, at), lookup)| Some(PendingRead { multihash, at: at?, lookup }))
             .collect();
         wanted.sort_unstable_by_key(|wanted| (wanted.at.segment, wanted.at.offset));
         let mut bodies = Vec::with_capacity(wanted.len());
-        wanted.chunk_by(Wanted::shares_read_with).try_for_each(|run| self.read_run(run, &mut bodies))?;
+        wanted.chunk_by(PendingRead::shares_read_with).try_for_each(|run| self.read_run(run, &mut bodies))?;
         let read = wanted.iter().zip(&bodies).filter_map(|(wanted, body)| Some((*wanted.multihash, body.clone()?)));
         let mut verified = Block::verify_many(read.collect()).into_iter();
         for (wanted, body) in wanted.into_iter().zip(bodies) {
@@ -38,7 +38,7 @@ impl Reader {
     }
 
     /// Appends the unverified bytes of each block to `bodies`; `None` if they can't be read.
-    fn read_run(&self, run: &[Wanted<'_>], bodies: &mut Vec<Option<Bytes>>) -> Result<(), ReadError> {
+    fn read_run(&self, run: &[PendingRead<'_>], bodies: &mut Vec<Option<Bytes>>) -> Result<(), ReadError> {
         let shared = match run {
             [first, .., last] => {
                 let from = first.at.offset;
@@ -61,13 +61,13 @@ impl Reader {
 }
 
 /// A block to read, and the place for the result.
-struct Wanted<'a> {
+struct PendingRead<'a> {
     multihash: &'a Multihash,
-    at: Location,
+    at: BlockLocation,
     lookup: &'a mut Lookup,
 }
 
-impl Wanted<'_> {
+impl PendingRead<'_> {
     fn body(&self) -> u64 {
         self.at.offset.saturating_add(RecordKind::Block(*self.multihash).header_bytes())
     }

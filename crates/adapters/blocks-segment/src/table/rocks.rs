@@ -7,7 +7,7 @@ use std::{fs, io};
 use blockraft_table::table::{FlushError, ReadError, WriteError};
 use blockraft_table::{Table, View, WriteBatch};
 use blockraft_table_rocksdb::{
-    BackgroundErrors, BufferedTable, Health, Missing, Options, RocksTable as OrderedTable, WatchedTable,
+    BackgroundErrors, BufferedTable, DatabaseHealth, IfMissing, Options, RocksTable as OrderedTable, WatchedTable,
 };
 use tracing::warn;
 
@@ -40,15 +40,15 @@ impl RocksTable {
     ///
     /// As [`open`](Self::open).
     pub fn open_bounded(path: &Path, open_files_max: u32) -> io::Result<Self> {
-        Self::open_watched(Arc::new(Health::of(path)), Options { open_files_max, ..Options::default() })
+        Self::open_watched(Arc::new(DatabaseHealth::of(path)), Options { open_files_max, ..Options::default() })
     }
 
     /// As [`open_bounded`](Self::open_bounded), and reports damage to `health`.
-    pub(crate) fn open_watched(health: Arc<Health>, limits: Options) -> io::Result<Self> {
+    pub(crate) fn open_watched(health: Arc<DatabaseHealth>, limits: Options) -> io::Result<Self> {
         // Puts are refused while the disk is full, and go on when it has room again.
         let options = Options { background_errors: BackgroundErrors::Resumed, ..limits };
         let open = || {
-            OrderedTable::open(health.path(), &options, Missing::Made)
+            OrderedTable::open(health.path(), &options, IfMissing::Made)
                 .map_err(|error| ReadError { source: error.into() })
         };
         wipe_if_damaged(&health)?;
@@ -89,7 +89,7 @@ impl Table for RocksTable {
 }
 
 /// Removes the database, which must be closed, if it is damaged.
-fn wipe_if_damaged(health: &Health) -> io::Result<()> {
+fn wipe_if_damaged(health: &DatabaseHealth) -> io::Result<()> {
     if !health.is_damaged() {
         return Ok(());
     }

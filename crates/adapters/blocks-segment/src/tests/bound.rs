@@ -7,8 +7,8 @@ use blockraft_blocks::{Block, BlockStore, HashCode, Lookup, PutOutcome, WriteErr
 use futures::executor::block_on;
 use futures::future::{join, try_join_all};
 
-use crate::bound::Bound;
-use crate::{Disk, MemoryDisk, MemoryTable, Options, SegmentStore, Segments, Thoroughness, Write, Written};
+use crate::bound::SizeLimit;
+use crate::{Disk, MemoryDisk, MemoryTable, Options, SegmentStore, Segments, CompactionThreshold, Write, Written};
 
 const BOUND: u64 = 4 << 20;
 const CEILING: u64 = BOUND / 16 * 15;
@@ -34,7 +34,7 @@ fn deletes(numbers: impl Iterator<Item = u64>) -> Vec<Write> {
 
 fn open(disk: &MemoryDisk, table: &MemoryTable, bound: Option<u64>) -> Segments {
     let mut segments = Segments::open(Arc::new(disk.clone()), Arc::new(table.clone()), Options::default()).unwrap();
-    segments.set_bound(bound.map(|bytes| Bound::new(bytes).unwrap())).unwrap();
+    segments.set_bound(bound.map(|bytes| SizeLimit::new(bytes).unwrap())).unwrap();
     segments
 }
 
@@ -49,8 +49,8 @@ fn used_bytes(disk: &MemoryDisk) -> u64 {
 }
 
 fn settle(segments: &mut Segments) {
-    while segments.has_compaction_due(Thoroughness::Lazy) {
-        segments.compact(Thoroughness::Lazy).unwrap();
+    while segments.has_compaction_due(CompactionThreshold::Lazy) {
+        segments.compact(CompactionThreshold::Lazy).unwrap();
     }
 }
 
@@ -126,7 +126,7 @@ fn a_store_far_above_its_new_bound_shrinks() {
     let disk = MemoryDisk::new(1);
     let mut segments = open(&disk, &MemoryTable::new(), None);
     segments.write(&puts(0..3 * BLOCKS)).unwrap();
-    segments.set_bound(Some(Bound::new(BOUND).unwrap())).unwrap();
+    segments.set_bound(Some(SizeLimit::new(BOUND).unwrap())).unwrap();
     let new = puts(3 * BLOCKS..3 * BLOCKS + 1);
     assert!(matches!(segments.write(&new).unwrap()[0], Written::BeyondBound { free_bytes: 0, .. }));
     let kept = 3 * BLOCKS - BLOCKS / 2..3 * BLOCKS;
@@ -146,10 +146,10 @@ fn a_turn_of_the_writer_removes_several_dead_segments_and_copies_no_half_dead_on
         segments.write(&puts(0..BLOCKS / 4 * 3)).unwrap();
         // A segment has 30 blocks.
         segments.write(&deletes(0..8 * 30 + 20)).unwrap();
-        segments.set_bound(bound.map(|bytes| Bound::new(bytes).unwrap())).unwrap();
+        segments.set_bound(bound.map(|bytes| SizeLimit::new(bytes).unwrap())).unwrap();
         segments.remove_dead().unwrap();
         assert_eq!((segments.status().segments_removed, segments.status().bytes_copied), (removed, 0));
-        assert_eq!(segments.has_compaction_due(Thoroughness::Lazy), bound.is_none());
+        assert_eq!(segments.has_compaction_due(CompactionThreshold::Lazy), bound.is_none());
     }
 }
 
@@ -168,7 +168,7 @@ fn compaction_becomes_thorough_before_the_files_reach_the_reserve() {
 fn scattered_deletes_cause_no_refusal_at_three_quarters_even_without_turns_for_compaction() {
     let (disk, table) = (MemoryDisk::new(1), MemoryTable::new());
     let mut segments = open(&disk, &table, Some(BOUND));
-    let mut chance = super::Chance::new(1);
+    let mut chance = super::TestRng::new(1);
     let mut live: Vec<u64> = (0..BLOCKS / 4 * 3).collect();
     segments.write(&puts(0..BLOCKS / 4 * 3)).unwrap();
     for first in (BLOCKS..3 * BLOCKS).step_by(64) {

@@ -7,7 +7,7 @@ use blockraft_blocks::{Block, HashCode, Lookup};
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{KeyRange, Table, View, WriteBatch};
 
-use crate::{MemoryDisk, MemoryTable, Options, Segments, Thoroughness, Write, Written};
+use crate::{MemoryDisk, MemoryTable, Options, Segments, CompactionThreshold, Write, Written};
 
 /// Counts look-ups.
 #[derive(Debug, Default)]
@@ -61,9 +61,9 @@ fn a_put_waits_for_a_thousand_records_at_most_while_a_dead_segment_is_compacted(
     assert_eq!(segments.status().blocks, 0);
 
     let mut turns = 0;
-    while segments.has_compaction_due(Thoroughness::Lazy) {
+    while segments.has_compaction_due(CompactionThreshold::Lazy) {
         let before = table.looked_up.load(Ordering::Relaxed);
-        segments.compact(Thoroughness::Lazy).unwrap();
+        segments.compact(CompactionThreshold::Lazy).unwrap();
         let looked_up = table.looked_up.load(Ordering::Relaxed) - before;
         assert!(looked_up <= 1_024, "a put would have waited for {looked_up} look-ups");
         // The waiting put.
@@ -87,7 +87,7 @@ fn the_work_of_batches_and_steps_does_not_grow_with_the_number_of_segments() {
         *segments.space.ranks_computed.lock() = 0;
         for n in 0..48 {
             segments.write(&[Write::Delete(*block(n).multihash())]).unwrap();
-            segments.compact(Thoroughness::Lazy).unwrap();
+            segments.compact(CompactionThreshold::Lazy).unwrap();
         }
         assert!(3 <= segments.status().segments_removed);
         assert_eq!(

@@ -2,11 +2,11 @@
 
 use blockraft_blocks::{Block, HashCode, Lookup};
 
-use super::{Chance, block, open};
+use super::{TestRng, block, open};
 use crate::format::segment::RECORDS_FROM;
 #[cfg(mutations)]
 use crate::mutations;
-use crate::{DamagedBlock, MemoryDisk, MemoryTable, Segments, Thoroughness, Write, Written};
+use crate::{DamagedBlock, MemoryDisk, MemoryTable, Segments, CompactionThreshold, Write, Written};
 
 const BLOCKS: u64 = 40;
 
@@ -22,7 +22,7 @@ fn filled(seed: u64) -> (MemoryDisk, MemoryTable) {
     (disk, table)
 }
 
-fn flip(disk: &MemoryDisk, chance: &mut Chance) {
+fn flip(disk: &MemoryDisk, chance: &mut TestRng) {
     let name = format!("{:016x}.segment", 1 + chance.below(3));
     let bytes = disk.bytes_of(&name).unwrap().len() as u64;
     assert!(disk.flip_bit(&name, chance.below(bytes), chance.below(8) as u8));
@@ -33,7 +33,7 @@ fn with_its_index_a_store_calls_no_damaged_block_absent_and_a_put_repairs_it() {
     let mut found_damage = 0;
     for seed in 0..150 {
         let (disk, table) = filled(seed);
-        let mut chance = Chance::new(seed);
+        let mut chance = TestRng::new(seed);
         for _ in 0..1 + chance.below(6) {
             flip(&disk, &mut chance);
         }
@@ -59,7 +59,7 @@ fn a_checksum_never_vouches_for_other_bytes() {
     let mut refused = 0;
     for seed in 0..150 {
         let (disk, table) = filled(seed);
-        let mut chance = Chance::new(seed);
+        let mut chance = TestRng::new(seed);
         for _ in 0..1 + chance.below(6) {
             flip(&disk, &mut chance);
         }
@@ -78,7 +78,7 @@ fn a_checksum_never_vouches_for_other_bytes() {
 fn without_its_index_a_store_misses_a_block_only_where_it_reports_damage() {
     for seed in 0..150 {
         let (disk, _) = filled(seed);
-        flip(&disk, &mut Chance::new(seed));
+        flip(&disk, &mut TestRng::new(seed));
         let segments = open(&disk, &MemoryTable::new()).unwrap();
         let recovered = segments.recovered();
         for n in 0..BLOCKS {
@@ -229,8 +229,8 @@ fn all_but_nine_deleted() -> (MemoryDisk, Segments) {
 }
 
 fn compact(segments: &mut Segments) {
-    while segments.has_compaction_due(Thoroughness::Thorough) {
-        segments.compact(Thoroughness::Thorough).unwrap();
+    while segments.has_compaction_due(CompactionThreshold::Thorough) {
+        segments.compact(CompactionThreshold::Thorough).unwrap();
     }
 }
 
@@ -282,8 +282,8 @@ fn a_disk_that_fails_to_read_while_compaction_enumerates_brings_no_deleted_block
     for offset in [RECORDS_FROM, footer_ends - 1] {
         assert!(disk.fail_reads(second, offset, 1));
     }
-    while segments.has_compaction_due(Thoroughness::Lazy) {
-        segments.compact(Thoroughness::Lazy).unwrap();
+    while segments.has_compaction_due(CompactionThreshold::Lazy) {
+        segments.compact(CompactionThreshold::Lazy).unwrap();
     }
     drop(segments);
     let segments = open(&disk, &MemoryTable::new()).unwrap();

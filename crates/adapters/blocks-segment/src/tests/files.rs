@@ -8,7 +8,7 @@ use futures::executor::block_on;
 use super::{block, small};
 use crate::active::file_name;
 use crate::disk::Disk;
-use crate::{MemoryDisk, MemoryTable, OpenFiles, SegmentStore, Segments, Thoroughness, Write, Written};
+use crate::{MemoryDisk, MemoryTable, OpenFiles, SegmentStore, Segments, CompactionThreshold, Write, Written};
 
 fn open(disk: &MemoryDisk, table: &MemoryTable, files: usize) -> Segments {
     let (disk, table) = (Arc::new(disk.clone()), Arc::new(table.clone()));
@@ -38,8 +38,8 @@ fn a_store_of_many_segments_is_opened_read_and_compacted_with_few_files() {
     }
     let deletes: Vec<Write> = (0..1_600).filter(|n| n % 8 != 0).map(|n| Write::Delete(*block(n).multihash())).collect();
     segments.write(&deletes).unwrap();
-    while segments.has_compaction_due(Thoroughness::Lazy) {
-        segments.compact(Thoroughness::Lazy).unwrap();
+    while segments.has_compaction_due(CompactionThreshold::Lazy) {
+        segments.compact(CompactionThreshold::Lazy).unwrap();
     }
     assert!(80 < segments.status().segments_removed);
     for n in (0..1_600).step_by(8) {
@@ -147,8 +147,8 @@ fn an_emptied_segment_stays_while_the_index_could_not_be_flushed() {
     disk.set_open_files_max(1);
     let deletes: Vec<Write> = (0..16).map(|n| Write::Delete(*block(n).multihash())).collect();
     segments.write(&deletes).unwrap();
-    while segments.has_compaction_due(Thoroughness::Lazy) {
-        segments.compact(Thoroughness::Lazy).unwrap();
+    while segments.has_compaction_due(CompactionThreshold::Lazy) {
+        segments.compact(CompactionThreshold::Lazy).unwrap();
     }
     segments.flush().unwrap();
     assert!(!segments.is_poisoned());
@@ -156,8 +156,8 @@ fn an_emptied_segment_stays_while_the_index_could_not_be_flushed() {
 
     disk.set_open_files_max(usize::MAX);
     segments.write(&[Write::Put(block(24))]).unwrap();
-    while segments.has_compaction_due(Thoroughness::Lazy) {
-        segments.compact(Thoroughness::Lazy).unwrap();
+    while segments.has_compaction_due(CompactionThreshold::Lazy) {
+        segments.compact(CompactionThreshold::Lazy).unwrap();
     }
     assert_eq!(segments.status().segments_removed, 1);
 }

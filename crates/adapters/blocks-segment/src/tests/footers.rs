@@ -6,7 +6,7 @@ use super::unread::present;
 use crate::active::file_name;
 use crate::format::footer::TRAILER_BYTES;
 use crate::format::segment::RECORDS_FROM;
-use crate::{Disk, MemoryDisk, MemoryTable, Thoroughness};
+use crate::{Disk, MemoryDisk, MemoryTable, CompactionThreshold};
 
 /// Sealed segments of 16 blocks each, and an active segment with one block.
 fn filled(sealed: u64) -> (MemoryDisk, MemoryTable) {
@@ -51,8 +51,8 @@ fn a_segment_with_a_damaged_table_is_compacted() {
     assert!(disk.flip_bit(&name, (disk.bytes_of(&name).unwrap().len() - TRAILER_BYTES - 1) as u64, 1));
     let mut segments = open(&disk, &table).unwrap();
     delete(&mut segments, 2..16);
-    while segments.has_compaction_due(Thoroughness::Lazy) {
-        segments.compact(Thoroughness::Lazy).unwrap();
+    while segments.has_compaction_due(CompactionThreshold::Lazy) {
+        segments.compact(CompactionThreshold::Lazy).unwrap();
     }
     assert!(disk.bytes_of(&name).is_none());
     assert_eq!(present(&segments), [0, 1]);

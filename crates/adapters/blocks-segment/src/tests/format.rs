@@ -9,8 +9,8 @@ use super::open;
 use crate::format::footer::{self, TRAILER_BYTES};
 use crate::format::record::HEADER_BYTES_MAX;
 use crate::format::segment::{HeaderFound, RECORDS_FROM};
-use crate::format::{FooterEntry, Mark, RecordHeader, RecordKind, SegmentHeader, Trailer};
-use crate::{MemoryDisk, MemoryTable, OpenError, Thoroughness, Write};
+use crate::format::{FooterEntry, RecordMagic, RecordHeader, RecordKind, SegmentHeader, SegmentTrailer};
+use crate::{MemoryDisk, MemoryTable, OpenError, CompactionThreshold, Write};
 
 fn golden_blocks() -> Vec<Block> {
     let hashes = HashCode::ALL.into_iter();
@@ -98,8 +98,8 @@ fn a_tombstone_is_carried_along_until_no_older_segment_is_left() {
     for n in 30..60 {
         segments.write(&[put(n)]).unwrap();
     }
-    while segments.has_compaction_due(Thoroughness::Thorough) {
-        segments.compact(Thoroughness::Thorough).unwrap();
+    while segments.has_compaction_due(CompactionThreshold::Thorough) {
+        segments.compact(CompactionThreshold::Thorough).unwrap();
     }
     drop(segments);
     let segments = open(&disk, &MemoryTable::new()).unwrap();
@@ -125,13 +125,13 @@ proptest! {
     ) {
         let header = RecordHeader { kind, length, body_crc, synced };
         let mut bytes = Vec::new();
-        header.encode(Mark(mark), offset, &mut bytes);
+        header.encode(RecordMagic(mark), offset, &mut bytes);
         prop_assert_eq!(bytes.len() as u64, kind.header_bytes());
-        prop_assert_eq!(RecordHeader::decode(&bytes, Mark(mark), offset), Some(header));
-        prop_assert_eq!(RecordHeader::decode(&bytes, Mark(mark), offset ^ 8), None);
+        prop_assert_eq!(RecordHeader::decode(&bytes, RecordMagic(mark), offset), Some(header));
+        prop_assert_eq!(RecordHeader::decode(&bytes, RecordMagic(mark), offset ^ 8), None);
         if let Some(byte) = bytes.get_mut(flip / 8) {
             *byte ^= 1 << (flip % 8);
-            prop_assert_eq!(RecordHeader::decode(&bytes, Mark(mark), offset), None);
+            prop_assert_eq!(RecordHeader::decode(&bytes, RecordMagic(mark), offset), None);
         }
     }
 
@@ -142,11 +142,11 @@ proptest! {
     ) {
         let entries: Vec<_> =
             records.into_iter().map(|(kind, offset, length)| FooterEntry { kind, offset, length }).collect();
-        let mark = Mark([9; 8]);
+        let mark = RecordMagic([9; 8]);
         let mut bytes = footer::encode(&entries, from, mark);
         let read = |bytes: &[u8]| {
             let (table, trailer) = bytes.split_at(bytes.len() - TRAILER_BYTES);
-            footer::decode(table, &Trailer::decode(trailer, mark, from + bytes.len() as u64)?)
+            footer::decode(table, &SegmentTrailer::decode(trailer, mark, from + bytes.len() as u64)?)
         };
         prop_assert_eq!(read(&bytes), Some(entries));
         let place = flip.index(bytes.len());
@@ -156,18 +156,18 @@ proptest! {
 
     #[test]
     fn any_bytes_are_read_or_refused(bytes in prop::collection::vec(any::<u8>(), 0..300), offset in any::<u64>()) {
-        let mark = Mark([0; 8]);
+        let mark = RecordMagic([0; 8]);
         let _ = RecordHeader::decode(&bytes, mark, offset);
         let _ = SegmentHeader::decode(&bytes);
-        let _ = Trailer::decode(&bytes, mark, offset);
+        let _ = SegmentTrailer::decode(&bytes, mark, offset);
         let crc = crc32c::crc32c(&bytes);
-        let trailer = Trailer { table_from: 0, table_bytes: bytes.len() as u64, table_crc: crc, mark };
+        let trailer = SegmentTrailer { table_from: 0, table_bytes: bytes.len() as u64, table_crc: crc, mark };
         let _ = footer::decode(&bytes, &trailer);
     }
 
     #[test]
     fn a_segment_header_survives_the_loss_of_one_copy(number in any::<u64>(), mark in any::<[u8; 8]>(), at in 0..4096usize) {
-        let header = SegmentHeader { number, mark: Mark(mark) };
+        let header = SegmentHeader { number, mark: RecordMagic(mark) };
         let mut bytes = header.encode();
         prop_assert_eq!(bytes.len() as u64, RECORDS_FROM);
         bytes[at] ^= 0x10;

@@ -6,7 +6,7 @@ use blockraft_test_inputs::check_parser;
 use super::{block, open};
 use crate::format::footer::{self, TRAILER_BYTES};
 use crate::format::segment::HeaderFound;
-use crate::format::{FooterEntry, Mark, RecordHeader, RecordKind, SegmentHeader, Trailer};
+use crate::format::{FooterEntry, RecordMagic, RecordHeader, RecordKind, SegmentHeader, SegmentTrailer};
 use crate::{MemoryDisk, MemoryTable};
 
 #[test]
@@ -40,7 +40,7 @@ fn mutated_segment_headers_round_trip() {
 fn mutated_trailers_describe_a_table_within_the_file() {
     let (mark, file_bytes) = (trailer().mark, SEALED.len() as u64);
     check_parser(&[&SEALED[SEALED.len() - TRAILER_BYTES..SEALED.len() - 4]], |covered| {
-        let Some(trailer) = Trailer::decode(&with_crc(covered), mark, file_bytes) else { return false };
+        let Some(trailer) = SegmentTrailer::decode(&with_crc(covered), mark, file_bytes) else { return false };
         assert_eq!(trailer.table_from + trailer.table_bytes + TRAILER_BYTES as u64, file_bytes);
         true
     });
@@ -58,7 +58,7 @@ fn mutated_footers_have_one_encoding() {
 
 #[test]
 fn mutated_footers_never_make_a_store_return_a_wrong_block() {
-    let Trailer { table_from, mark, .. } = trailer();
+    let SegmentTrailer { table_from, mark, .. } = trailer();
     let (records, table) = SEALED[..SEALED.len() - TRAILER_BYTES].split_at(table_from as usize);
     let first_entries = footer::encode(&entries_of(table).unwrap()[..2], 0, mark);
     check_parser(&[&first_entries[..first_entries.len() - TRAILER_BYTES]], |table| {
@@ -77,7 +77,7 @@ fn mutated_footers_never_make_a_store_return_a_wrong_block() {
 
 #[test]
 fn a_footer_with_an_impossible_entry_is_ignored_and_the_records_are_scanned() {
-    let Trailer { table_from, mark, .. } = trailer();
+    let SegmentTrailer { table_from, mark, .. } = trailer();
     let (records, table) = SEALED[..SEALED.len() - TRAILER_BYTES].split_at(table_from as usize);
     let first = entries_of(table).unwrap()[0];
     for entry in [FooterEntry { offset: u64::MAX, ..first }, FooterEntry { length: u32::MAX, ..first }] {
@@ -98,14 +98,14 @@ fn with_crc(covered: &[u8]) -> Vec<u8> {
 
 fn entries_of(table: &[u8]) -> Option<Vec<FooterEntry>> {
     let (table_bytes, table_crc) = (table.len() as u64, crc32c::crc32c(table));
-    footer::decode(table, &Trailer { table_from: 0, table_bytes, table_crc, mark: MARK })
+    footer::decode(table, &SegmentTrailer { table_from: 0, table_bytes, table_crc, mark: MARK })
 }
 
 /// The trailer of [`SEALED`].
-fn trailer() -> Trailer {
+fn trailer() -> SegmentTrailer {
     let HeaderFound::Current(header) = SegmentHeader::decode(SEALED) else { panic!("the golden segment has a header") };
-    Trailer::decode(&SEALED[SEALED.len() - TRAILER_BYTES..], header.mark, SEALED.len() as u64).unwrap()
+    SegmentTrailer::decode(&SEALED[SEALED.len() - TRAILER_BYTES..], header.mark, SEALED.len() as u64).unwrap()
 }
 
-const MARK: Mark = Mark([9; 8]);
+const MARK: RecordMagic = RecordMagic([9; 8]);
 const SEALED: &[u8] = include_bytes!("../../golden/sealed-v1.segment");

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode, Lookup};
 
-use crate::{MemoryDisk, MemoryTable, Options, Segments, Thoroughness, Write, Written};
+use crate::{MemoryDisk, MemoryTable, Options, Segments, CompactionThreshold, Write, Written};
 
 const PAGE: u64 = 4096;
 const HEADER: u64 = 72;
@@ -100,9 +100,9 @@ fn padding_starts_no_compaction_and_sealed_segments_keep_their_blocks() {
     let mut segments = open(&disk, options);
     let blocks: Vec<Block> = (0..40).map(|byte| put(&mut segments, block(byte, 17 * PAGE - 24))).collect();
     assert_eq!(segments.status().dead_bytes, 40 * (PAGE + 24));
-    assert!(!segments.has_compaction_due(Thoroughness::Thorough));
+    assert!(!segments.has_compaction_due(CompactionThreshold::Thorough));
     segments.write(&[Write::Delete(*blocks[0].multihash())]).unwrap();
-    (0..10).for_each(|_| segments.compact(Thoroughness::Thorough).unwrap());
+    (0..10).for_each(|_| segments.compact(CompactionThreshold::Thorough).unwrap());
     assert_eq!(segments.status().segments_removed, 1);
     assert!(has_all(&open(&disk, options), &blocks[1..]));
 }

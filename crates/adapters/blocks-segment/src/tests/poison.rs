@@ -5,7 +5,7 @@ use blockraft_blocks::{Lookup, WriteError};
 use super::{block, open};
 #[cfg(mutations)]
 use crate::mutations;
-use crate::{MemoryDisk, MemoryTable, Thoroughness, Write, Written};
+use crate::{MemoryDisk, MemoryTable, CompactionThreshold, Write, Written};
 
 #[test]
 fn after_any_failed_step_no_write_succeeds_until_the_store_is_opened_anew() {
@@ -27,7 +27,7 @@ fn after_any_failed_step_no_write_succeeds_until_the_store_is_opened_anew() {
             }
         }
         assert!(failures <= 1, "a failure was told {failures} times");
-        assert!(!segments.is_poisoned() || !segments.has_compaction_due(Thoroughness::Thorough));
+        assert!(!segments.is_poisoned() || !segments.has_compaction_due(CompactionThreshold::Thorough));
         for n in &acknowledged {
             // Durable blocks can still be read.
             assert_eq!(segments.reader().get(block(*n).multihash()).unwrap(), Lookup::Present(block(*n)));

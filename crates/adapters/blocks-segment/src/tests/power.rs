@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use blockraft_blocks::{Lookup, Multihash};
 use blockraft_test_inputs::rounds;
 
-use super::{Chance, block, open};
-use crate::disk::Syncs;
-use crate::{MemoryDisk, MemoryTable, Segments, Thoroughness, Write, Written};
+use super::{TestRng, block, open};
+use crate::disk::SyncBehavior;
+use crate::{MemoryDisk, MemoryTable, Segments, CompactionThreshold, Write, Written};
 
 /// The allowed results of reading a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,21 +29,21 @@ enum End {
     Kill,
 }
 
-struct World {
+struct Simulation {
     disk: MemoryDisk,
     table: MemoryTable,
-    chance: Chance,
+    chance: TestRng,
     expected: BTreeMap<u64, Expected>,
 }
 
-impl World {
-    fn new(seed: u64, syncs: Syncs) -> Self {
+impl Simulation {
+    fn new(seed: u64, syncs: SyncBehavior) -> Self {
         let disk = MemoryDisk::new(seed);
         disk.set_syncs(syncs);
         // Pages so small that many batches are padded.
         disk.set_preferred_page_bytes([64, 0, 128][seed as usize % 3]);
         let expected = (0..KEYS).map(|key| (key, Expected::Absent)).collect();
-        Self { disk, table: MemoryTable::new(), chance: Chance::new(seed ^ 0x5eed), expected }
+        Self { disk, table: MemoryTable::new(), chance: TestRng::new(seed ^ 0x5eed), expected }
     }
 
     /// Opens the store, writes until the workload or the power ends, and crashes. Returns the number of steps.
@@ -96,7 +96,7 @@ impl World {
                 self.expected.insert(*key, expected);
             }
             if self.chance.below(3) == 0 {
-                let _ = segments.compact(Thoroughness::Thorough);
+                let _ = segments.compact(CompactionThreshold::Thorough);
             }
             if self.chance.below(10) == 0 {
                 let _ = segments.flush();
@@ -141,8 +141,8 @@ impl World {
 }
 
 /// Lives several times, with the power going off at the given step of the first life and at random in the others.
-fn history(seed: u64, first: End, syncs: Syncs) -> Result<u64, String> {
-    let mut world = World::new(seed, syncs);
+fn history(seed: u64, first: End, syncs: SyncBehavior) -> Result<u64, String> {
+    let mut world = Simulation::new(seed, syncs);
     let steps = world.live(first)?;
     world.check()?;
     for _ in 0..2 {
@@ -163,10 +163,10 @@ fn history(seed: u64, first: End, syncs: Syncs) -> Result<u64, String> {
 #[test]
 fn a_power_cut_at_any_step_loses_nothing_acknowledged() {
     for seed in 0..rounds(1, 1) {
-        let steps = history(seed, End::Kill, Syncs::Honest).unwrap();
+        let steps = history(seed, End::Kill, SyncBehavior::Honest).unwrap();
         assert!(steps > 100, "a history of {steps} steps is too short to mean anything");
         for step in 0..steps {
-            let outcome = history(seed, End::PowerCut(step), Syncs::Honest);
+            let outcome = history(seed, End::PowerCut(step), SyncBehavior::Honest);
             assert!(outcome.is_ok(), "seed {seed}, cut at step {step}: {}", outcome.unwrap_err());
         }
     }
@@ -175,15 +175,15 @@ fn a_power_cut_at_any_step_loses_nothing_acknowledged() {
 #[test]
 fn a_power_cut_in_any_of_many_histories_loses_nothing_acknowledged() {
     for seed in (100..).take(rounds(30, 100)) {
-        let step = Chance::new(seed).below(250);
-        let outcome = history(seed, End::PowerCut(step), Syncs::Honest);
+        let step = TestRng::new(seed).below(250);
+        let outcome = history(seed, End::PowerCut(step), SyncBehavior::Honest);
         assert!(outcome.is_ok(), "seed {seed}, cut at step {step}: {}", outcome.unwrap_err());
     }
 }
 
 #[test]
 fn with_syncs_swallowed_nearly_every_power_cut_is_flagged() {
-    let flagged = (0..50).filter(|seed| history(*seed, End::PowerCut(150), Syncs::Swallowed).is_err()).count();
+    let flagged = (0..50).filter(|seed| history(*seed, End::PowerCut(150), SyncBehavior::Swallowed).is_err()).count();
     assert!(flagged >= 45, "only {flagged} of 50 cuts were flagged");
 }
 

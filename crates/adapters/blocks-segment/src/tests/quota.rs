@@ -3,7 +3,7 @@
 use blockraft_blocks::Lookup;
 
 use super::{block, open};
-use crate::{MemoryDisk, MemoryTable, Thoroughness, Write, Written};
+use crate::{MemoryDisk, MemoryTable, CompactionThreshold, Write, Written};
 
 #[test]
 fn an_exceeded_quota_refuses_puts_and_puts_compaction_off_until_it_is_raised() {
@@ -15,14 +15,14 @@ fn an_exceeded_quota_refuses_puts_and_puts_compaction_off_until_it_is_raised() {
         disk.set_quota_bytes(quota_bytes);
         let is_refused = |n: &u64| matches!(segments.write(&[Write::Put(block(*n))]).unwrap()[0], Written::Full { .. });
         let refused = (16..100).find(is_refused).unwrap();
-        while segments.has_compaction_due(Thoroughness::Thorough) {
-            segments.compact(Thoroughness::Thorough).unwrap();
+        while segments.has_compaction_due(CompactionThreshold::Thorough) {
+            segments.compact(CompactionThreshold::Thorough).unwrap();
         }
 
         disk.set_quota_bytes(u64::MAX);
         assert_eq!(segments.write(&[Write::Put(block(refused))]).unwrap(), [Written::Created]);
-        while segments.has_compaction_due(Thoroughness::Thorough) {
-            segments.compact(Thoroughness::Thorough).unwrap();
+        while segments.has_compaction_due(CompactionThreshold::Thorough) {
+            segments.compact(CompactionThreshold::Thorough).unwrap();
         }
         assert_ne!(segments.status().segments_removed, 0);
         for n in 6..=refused {

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use super::unread::{fail, heal};
 use crate::active::file_name;
 use crate::format::segment::RECORDS_FROM;
-use crate::rebuilder::Rebuilder;
+use crate::rebuilder::IndexRebuilder;
 use crate::{Disk, MemoryDisk, OpenFiles, Options, SegmentStore};
 
 fn open(directory: &TempDir) -> SegmentStore {
@@ -117,7 +117,7 @@ fn no_rebuild_revives_a_store_whose_disk_has_failed() {
     let (directory, disk) = (tempfile::tempdir().unwrap(), MemoryDisk::new(1));
     let open = || {
         let index = directory.path().join("index");
-        let rebuilder = Rebuilder::new(Arc::new(disk.clone()), &index, Options::default(), OpenFiles::default());
+        let rebuilder = IndexRebuilder::new(Arc::new(disk.clone()), &index, Options::default(), OpenFiles::default());
         SegmentStore::run(rebuilder.open().unwrap(), Some(rebuilder)).unwrap()
     };
     block_on(open().put_many(&blocks())).unwrap();
@@ -134,7 +134,7 @@ fn no_rebuild_revives_a_store_whose_disk_has_failed() {
 
 fn open_on(disk: &MemoryDisk, directory: &TempDir) -> SegmentStore {
     let (index, options) = (directory.path().join("index"), Options { segment_records_max: 250, ..super::small() });
-    let rebuilder = Rebuilder::new(Arc::new(disk.clone()), &index, options, OpenFiles::default());
+    let rebuilder = IndexRebuilder::new(Arc::new(disk.clone()), &index, options, OpenFiles::default());
     SegmentStore::run(rebuilder.open().unwrap(), Some(rebuilder)).unwrap()
 }
 

@@ -8,10 +8,10 @@ use blockraft_table::table::Pair;
 use blockraft_table::{KeyRange, Table};
 use blockraft_test_inputs::rounds;
 
-use super::{Chance, block, open, small};
+use super::{TestRng, block, open, small};
 use crate::active::file_name;
 use crate::format::segment::RECORDS_FROM;
-use crate::{MemoryDisk, MemoryTable, Options, Segments, Thoroughness, Write};
+use crate::{MemoryDisk, MemoryTable, Options, Segments, CompactionThreshold, Write};
 
 pub(super) fn put(segments: &mut Segments, keys: Range<u64>) {
     segments.write(&keys.map(|n| Write::Put(block(n))).collect::<Vec<_>>()).unwrap();
@@ -27,10 +27,10 @@ pub(super) fn churn(segments: &mut Segments, round: u64) {
     put(segments, keys.clone());
     delete(segments, keys);
     for _ in 0..1_000 {
-        if !segments.has_compaction_due(Thoroughness::Lazy) {
+        if !segments.has_compaction_due(CompactionThreshold::Lazy) {
             return;
         }
-        segments.compact(Thoroughness::Lazy).unwrap();
+        segments.compact(CompactionThreshold::Lazy).unwrap();
     }
     panic!("compaction doesn't end");
 }
@@ -125,7 +125,7 @@ fn after_power_cuts_amid_compactions_a_rebuild_finds_the_same_blocks() {
     let options = Options { compaction_step_bytes: 2_000, ..small() };
     let blocks: Vec<_> = (0..80).map(block).collect();
     for seed in 0..rounds(6, 20) {
-        let ((disk, table, _), mut chance) = (cold(), Chance::new(seed));
+        let ((disk, table, _), mut chance) = (cold(), TestRng::new(seed));
         for life in 0..20 {
             let shared = (Arc::new(disk.clone()), Arc::new(table.clone()));
             let mut segments = Segments::open(shared.0, shared.1, options).unwrap();
@@ -136,8 +136,8 @@ fn after_power_cuts_amid_compactions_a_rebuild_finds_the_same_blocks() {
                 let block = &blocks[(first + chance.below(80 - first)) as usize];
                 let (put, delete) = (Write::Put(block.clone()), Write::Delete(*block.multihash()));
                 let _ = match chance.below(20) {
-                    0 => segments.compact(Thoroughness::Thorough),
-                    1..6 => segments.compact(Thoroughness::Lazy),
+                    0 => segments.compact(CompactionThreshold::Thorough),
+                    1..6 => segments.compact(CompactionThreshold::Lazy),
                     6..8 => segments.write(&[put, delete]).map(drop),
                     8..12 => segments.write(&[delete]).map(drop),
                     _ => segments.write(&[put]).map(drop),

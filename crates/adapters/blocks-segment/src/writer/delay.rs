@@ -9,9 +9,9 @@ use crate::segments::Segments;
 
 /// When the first bulk delete and the latest write since then ended.
 #[derive(Debug, Default)]
-pub(super) struct Delay(Option<(Instant, Instant)>);
+pub(super) struct CompactionDelay(Option<(Instant, Instant)>);
 
-impl Delay {
+impl CompactionDelay {
     /// Notes a batch of writes, of which `deletes` were deletes.
     pub(super) fn written(&mut self, now: Instant, deletes: usize) {
         match &mut self.0 {
@@ -47,7 +47,7 @@ const SPARE_BYTES_MIN: u64 = 2 << 30;
 mod tests {
     use std::sync::Arc;
 
-    use super::{BULK_DELETES_MIN, DELAY_MAX, Delay, Duration, Instant, QUIET, SPARE_BYTES_MIN};
+    use super::{BULK_DELETES_MIN, DELAY_MAX, CompactionDelay, Duration, Instant, QUIET, SPARE_BYTES_MIN};
     use crate::{MemoryDisk, MemoryTable, Options, Segments};
 
     #[test]
@@ -56,7 +56,7 @@ mod tests {
         disk.set_capacity_bytes(2 * SPARE_BYTES_MIN);
         let segments =
             Segments::open(Arc::new(disk.clone()), Arc::new(MemoryTable::new()), Options::default()).unwrap();
-        let (mut delay, start) = (Delay::default(), Instant::now());
+        let (mut delay, start) = (CompactionDelay::default(), Instant::now());
         for (time, deletes, left) in [
             (Duration::ZERO, 1, Duration::ZERO),
             (Duration::ZERO, BULK_DELETES_MIN, QUIET),

@@ -9,14 +9,14 @@ use std::process::{Command as Process, Stdio};
 
 use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_catalog::{
-    BatchLimits, Catalog, CatalogState, Command, ExportRow, Imports, Links, MemoryTable, PinMode, Request, Sessions,
-    SnapshotImporter, Table, Vertex, batch,
+    BatchLimits, Catalog, CatalogState, Command, ExportRow, OpenImports, DagLinks, MemoryTable, PinMode, Request, Sessions,
+    SnapshotImporter, Table, DagNodeId, batch,
 };
 use blockraft_table::table::{Change, FlushError, View, WriteBatch, WriteError};
 use blockraft_test_inputs::rounds;
 use blockraft_types::{
     BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, ImportId, LogIndex, Position, Sequence, SessionId,
-    Term, Turn,
+    Term, RequestId,
 };
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
@@ -98,7 +98,7 @@ impl Log {
         let requests = (0..chance(number, 0) % 5).map(|command| {
             let choice = chance(number, 1 + command);
             let multihash = named(choice % 500);
-            let vertex = |block: u64| Vertex { multihash: named(block), codec: Codec::DAG_CBOR };
+            let vertex = |block: u64| DagNodeId { multihash: named(block), codec: Codec::DAG_CBOR };
             let root = vertex(choice % 500);
             let mode = if choice.is_multiple_of(5) { PinMode::Direct } else { PinMode::Recursive };
             let command = match choice % 11 {
@@ -106,7 +106,7 @@ impl Log {
                 2 => Command::Collect { multihash },
                 3 | 4 => {
                     let links = (0..choice % 3).map(|link| vertex((choice + link * 7) % 500));
-                    Command::Link { parent: root, links: Links::new(links).unwrap() }
+                    Command::Link { parent: root, links: DagLinks::new(links).unwrap() }
                 }
                 5 => Command::Pin { root, mode },
                 6 if choice.is_multiple_of(4) => Command::Unpin { root, mode },
@@ -137,11 +137,11 @@ fn named(block: u64) -> Multihash {
 }
 
 /// A turn for the entry `number`, in one of the latest sessions. Several commands often share a turn.
-fn turn(number: u64, choice: u64) -> Turn {
+fn turn(number: u64, choice: u64) -> RequestId {
     let opened = LogIndex((number / SESSION_EVERY - choice % 3 % (number / SESSION_EVERY + 1)) * SESSION_EVERY);
     let sequence = number % SESSION_EVERY;
     let first_unanswered = Sequence(sequence.saturating_sub(choice % 20));
-    Turn { session: SessionId { opened, number: 0 }, sequence: Sequence(sequence), first_unanswered }
+    RequestId { session: SessionId { opened, number: 0 }, sequence: Sequence(sequence), first_unanswered }
 }
 
 #[test]
@@ -346,7 +346,7 @@ fn live_and_die(folder: &Path, conduct: Conduct, round: u64) -> Heard {
 }
 
 /// The full content of a catalog, as a snapshot represents it.
-fn image<T: Table>(catalog: &Catalog<T>) -> (CatalogState, Vec<ExportRow>, Sessions, Imports) {
+fn image<T: Table>(catalog: &Catalog<T>) -> (CatalogState, Vec<ExportRow>, Sessions, OpenImports) {
     let reader = catalog.reader();
     let page = reader.list(None, 1000).unwrap().value;
     assert_eq!(page.next, None, "500 blocks fit on a page");

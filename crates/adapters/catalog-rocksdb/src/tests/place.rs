@@ -18,9 +18,9 @@ fn set(key: &str) -> WriteBatch {
     WriteBatch { changes: vec![Change::Set { key: key.into(), value: key.into() }] }
 }
 
-struct Place(TempDir);
+struct TestDirectory(TempDir);
 
-impl Directory for Place {
+impl Directory for TestDirectory {
     fn open(&self) -> Box<dyn Table> {
         Box::new(RocksTable::open(&self.0.path().join("catalog"), &OPTIONS).unwrap())
     }
@@ -31,7 +31,7 @@ fn the_table_keeps_every_claim_of_the_seam() {
     let fresh = || -> Box<dyn Directory> {
         let place = tempfile::tempdir().unwrap();
         drop(RocksTable::create(&place.path().join("catalog"), &OPTIONS).unwrap());
-        Box::new(Place(place))
+        Box::new(TestDirectory(place))
     };
     suite::run(&fresh).unwrap();
 }

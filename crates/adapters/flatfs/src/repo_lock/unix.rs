@@ -42,7 +42,7 @@ impl RepoLock {
             // A Kubo that was exiting may have deleted the file since it was opened.
             let id = file_id(&file.metadata()?);
             if current_id() == Some(id) {
-                held.insert(id, Held { _file: file, shares: 1 });
+                held.insert(id, SharedLock { _file: file, shares: 1 });
                 return Ok(Some(Self(id)));
             }
         }
@@ -98,12 +98,12 @@ fn file_id(file: &Metadata) -> FileId {
 /// The device and the inode.
 type FileId = (u64, u64);
 
-struct Held {
+struct SharedLock {
     _file: File,
     shares: usize,
 }
 
 /// A process loses its POSIX lock when it closes any descriptor of the file, so all stores share one.
-static HELD: Mutex<BTreeMap<FileId, Held>> = Mutex::new(BTreeMap::new());
+static HELD: Mutex<BTreeMap<FileId, SharedLock>> = Mutex::new(BTreeMap::new());
 
 const ATTEMPTS: usize = 3;

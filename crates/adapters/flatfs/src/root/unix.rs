@@ -4,7 +4,7 @@ use std::fs::{File, TryLockError};
 use std::io;
 use std::path::Path;
 
-use blockraft_platform::Volume;
+use blockraft_platform::VolumeSpace;
 use rustix::fs::{AtFlags, FileType, Mode, OFlags, mkdirat, openat, renameat, statat, unlinkat};
 use rustix::io::Errno;
 
@@ -12,9 +12,9 @@ use crate::access::Access;
 
 /// `syncfs` reports the write errors since this was opened.
 #[derive(Debug)]
-pub(crate) struct Root(pub(crate) File);
+pub(crate) struct RootDirectory(pub(crate) File);
 
-impl Root {
+impl RootDirectory {
     /// Unix locks the directory itself.
     pub(crate) const LOCK_FILE: Option<&str> = None;
 
@@ -62,8 +62,8 @@ impl Root {
         self.0.sync_all()
     }
 
-    pub(crate) fn volume(&self) -> io::Result<Volume> {
-        Volume::of(&self.0)
+    pub(crate) fn volume(&self) -> io::Result<VolumeSpace> {
+        VolumeSpace::of(&self.0)
     }
 
     fn open(&self, path: &str, flags: OFlags) -> Result<File, Errno> {
@@ -71,14 +71,14 @@ impl Root {
     }
 }
 
-impl Drop for Root {
+impl Drop for RootDirectory {
     fn drop(&mut self) {
         // A child process that is just starting holds a copy of the file, and would keep the lock.
         let _ = self.0.unlock();
     }
 }
 
-/// Syncs a file or a directory. On macOS, it may stay in the drive's cache until [`Root::sync`], which is far slower.
+/// Syncs a file or a directory. On macOS, it may stay in the drive's cache until [`RootDirectory::sync`], which is far slower.
 pub(crate) fn sync_path(path: &Path, _: Access) -> io::Result<()> {
     let file = File::from(rustix::fs::open(path, OFlags::RDONLY | OPEN, Mode::empty())?);
     let found = file.metadata()?;

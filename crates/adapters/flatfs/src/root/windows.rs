@@ -5,17 +5,17 @@ use std::io::{self, ErrorKind};
 use std::os::windows::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use blockraft_platform::{Volume, sync_directory};
+use blockraft_platform::{VolumeSpace, sync_directory};
 
 use crate::access::Access;
 
 #[derive(Debug)]
-pub(crate) struct Root {
+pub(crate) struct RootDirectory {
     path: PathBuf,
     _lock: Option<File>,
 }
 
-impl Root {
+impl RootDirectory {
     pub(crate) const LOCK_FILE: Option<&str> = Some(LOCK);
 
     /// A read-only store creates no lock file, so it only checks that there is no writer now.
@@ -72,8 +72,8 @@ impl Root {
         sync_directory(&self.path)
     }
 
-    pub(crate) fn volume(&self) -> io::Result<Volume> {
-        Volume::at(&self.path)
+    pub(crate) fn volume(&self) -> io::Result<VolumeSpace> {
+        VolumeSpace::at(&self.path)
     }
 }
 

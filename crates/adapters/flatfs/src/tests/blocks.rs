@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use std::os::unix::fs::{MetadataExt, symlink};
 
 use blockraft_blocks::kubo_layout::sharding::DEFAULT_SHARDING;
-use blockraft_platform::Volume;
+use blockraft_platform::VolumeSpace;
 use blockraft_raft_blocks::CidStore;
 use cid::Cid;
 use cid::multihash::Multihash;
@@ -14,7 +14,7 @@ use futures::executor::block_on;
 
 use crate::file_system::FileSystem;
 use crate::listing::RAW;
-use crate::space::Space;
+use crate::space::SpaceBudget;
 use crate::store::Flatfs;
 use crate::tests::sample::{FILE, kind, new_store, place, put, raw, sample, write};
 
@@ -132,15 +132,15 @@ fn a_full_store_refuses_new_blocks_and_still_reads_repairs_and_deletes() {
 #[test]
 fn the_reserve_adapts_to_the_volume_and_covers_inodes() {
     let files = |volume, reserve| {
-        let mut space = Space::new(volume, reserve);
+        let mut space = SpaceBudget::new(volume, reserve);
         (0..10_000).take_while(|_| space.take(100).is_ok()).count()
     };
-    let large = Volume { bytes: 1 << 40, free_bytes: (2 << 30) + 3 * 4096, inodes: 0, free_inodes: 0, unit: 4096 };
+    let large = VolumeSpace { bytes: 1 << 40, free_bytes: (2 << 30) + 3 * 4096, inodes: 0, free_inodes: 0, unit: 4096 };
     assert_eq!((files(large, None), files(large, Some(0)), files(large, Some(3 << 30))), (3, 10_000, 0));
-    assert_eq!(files(Volume { bytes: 400 << 12, free_bytes: 400 << 12, ..large }, None), 300);
-    let few_inodes = Volume { free_bytes: 1 << 40, inodes: 1 << 20, free_inodes: 1030, ..large };
+    assert_eq!(files(VolumeSpace { bytes: 400 << 12, free_bytes: 400 << 12, ..large }, None), 300);
+    let few_inodes = VolumeSpace { free_bytes: 1 << 40, inodes: 1 << 20, free_inodes: 1030, ..large };
     assert_eq!((files(few_inodes, None), files(few_inodes, Some(0))), (6, 1030));
-    assert_eq!(files(Volume { bytes: 0, free_bytes: 0, ..large }, None), 10_000);
+    assert_eq!(files(VolumeSpace { bytes: 0, free_bytes: 0, ..large }, None), 10_000);
 }
 
 #[test]

@@ -25,7 +25,7 @@ fn syncfs_is_used_only_on_known_file_systems() {
         assert_eq!(FileSystem::from_magic(magic), expected, "{name}");
     }
     #[cfg(target_os = "linux")]
-    assert_eq!(FileSystem::of(&crate::root::Root(File::open("/proc").unwrap())).unwrap(), FileSystem::Other);
+    assert_eq!(FileSystem::of(&crate::root::RootDirectory(File::open("/proc").unwrap())).unwrap(), FileSystem::Other);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 use super::disk::{Defect, Disk};
 use super::history::{BIRTH, BUSY, append, content, expected, step};
-use crate::appender::Tuning;
+use crate::appender::AppenderOptions;
 use crate::store::FileLog;
 
 #[test]
@@ -29,7 +29,7 @@ fn what_a_restart_finds_after_a_failed_write_or_sync_survives_a_power_cut() {
 fn a_long_series_of_failures_with_and_without_power_cuts_loses_nothing() {
     for seed in seeds(0..rounds(10, 300)) {
         let mut random = SplitMix64::seed_from_u64(seed);
-        let tuning = Tuning { segment_bytes: 200 << (seed % 5), copy_bytes: 1, ..Tuning::default() };
+        let tuning = AppenderOptions { segment_bytes: 200 << (seed % 5), copy_bytes: 1, ..AppenderOptions::default() };
         let expected = expected(seed, 4 * STEPS);
         let disk = Disk::new(seed);
         let mut done = 0;

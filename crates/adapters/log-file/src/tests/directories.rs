@@ -13,7 +13,7 @@ use tempfile::{TempDir, tempdir};
 
 use super::disk::Files;
 use super::history::{BIRTH, BUSY, Content, IDLE, append, batch, content, step};
-use crate::appender::Tuning;
+use crate::appender::AppenderOptions;
 use crate::error::OpenError;
 use crate::store::FileLog;
 
@@ -85,7 +85,7 @@ fn a_missing_empty_or_garbled_version_record_is_damage_for_every_engine_and_is_n
 #[test]
 fn a_concurrent_reader_never_sees_a_mixture_or_a_deleted_segment() {
     let directory = tempdir().unwrap();
-    let tuning = Tuning { segment_bytes: 3000, ..Tuning::default() };
+    let tuning = AppenderOptions { segment_bytes: 3000, ..AppenderOptions::default() };
     let mut log = FileLog::open_with(Arc::new(Directory::lock(directory.path(), |_| Ok(())).unwrap()), tuning).unwrap();
     log.create_group(BUSY, BIRTH).unwrap();
     let reader = log.reader();

@@ -9,9 +9,9 @@ use parking_lot::{Mutex, MutexGuard};
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
-use crate::appender::Tuning;
+use crate::appender::AppenderOptions;
 use crate::error::OpenError;
-use crate::frame::Salt;
+use crate::frame::ChecksumSalt;
 use crate::store::FileLog;
 
 pub(super) type Files = BTreeMap<String, Vec<u8>>;
@@ -132,12 +132,12 @@ impl Disk {
     }
 
     pub(super) fn open_log(&self, segment_bytes: u64) -> Result<FileLog, OpenError> {
-        self.open_tuned(Tuning { segment_bytes, ..Tuning::default() })
+        self.open_tuned(AppenderOptions { segment_bytes, ..AppenderOptions::default() })
     }
 
-    pub(super) fn open_tuned(&self, tuning: Tuning) -> Result<FileLog, OpenError> {
-        let salt = |first: u64| Salt(first.wrapping_mul(0x9E37_79B9_7F4A_7C15));
-        FileLog::open_with(Arc::new(self.clone()), Tuning { salt, ..tuning })
+    pub(super) fn open_tuned(&self, tuning: AppenderOptions) -> Result<FileLog, OpenError> {
+        let salt = |first: u64| ChecksumSalt(first.wrapping_mul(0x9E37_79B9_7F4A_7C15));
+        FileLog::open_with(Arc::new(self.clone()), AppenderOptions { salt, ..tuning })
     }
 
     /// Keeps a random part of the unsynced sectors, lengths and names.

@@ -6,7 +6,7 @@ use blockraft_types::{HardState, LogIndex, Term};
 
 use super::disk::Disk;
 use super::history::{BIRTH, BUSY, append, batch, content};
-use crate::frame::{Change, Frame, HEADER_BYTES, Salt, Size, decode_entry};
+use crate::frame::{GroupChange, Frame, HEADER_BYTES, ChecksumSalt, EntrySize, decode_entry};
 use crate::segment::SegmentName;
 
 #[test]
@@ -16,7 +16,7 @@ fn mutated_tables_give_a_consistent_log_or_none() {
     let entries = batch(BUSY, BIRTH, Term(1), 9).entries;
     let mut state = LogState::empty(HardState::default(), BIRTH);
     entries.iter().for_each(|entry| state.append(entry).unwrap());
-    let frame = Frame::encode(SALT, 1, 1, &[Change { group: BUSY, state, entries: entries.iter().collect() }]);
+    let frame = Frame::encode(SALT, 1, 1, &[GroupChange { group: BUSY, state, entries: entries.iter().collect() }]);
     let stored: Vec<u8> = frame.parts()[1..].iter().flat_map(|part| part.to_vec()).collect();
     check_parser(&[postcard::to_vec(&frame.table).unwrap()], |table| {
         let table = sealed(table);
@@ -40,8 +40,8 @@ fn mutated_heads_belong_to_one_index_and_one_segment() {
     let index = LogIndex(2);
     check_parser(&[postcard::to_vec(&entries[1].head).unwrap()], |head| {
         let stored = sealed(head).into();
-        let size = Size { head_bytes: head.len() as u32 + 16, body_bytes: 0 };
-        assert_eq!(decode_entry(Salt(SALT.0 + 1), index, size, &stored), None);
+        let size = EntrySize { head_bytes: head.len() as u32 + 16, body_bytes: 0 };
+        assert_eq!(decode_entry(ChecksumSalt(SALT.0 + 1), index, size, &stored), None);
         decode_entry(SALT, index, size, &stored).inspect(|entry| assert_eq!(entry.head.position.index, index)).is_some()
     });
 }
@@ -58,4 +58,4 @@ fn sealed(bytes: &[u8]) -> Vec<u8> {
     [bytes, SALT.digest(bytes).as_bytes()].concat()
 }
 
-const SALT: Salt = Salt(0x1234_5678_9abc_def0);
+const SALT: ChecksumSalt = ChecksumSalt(0x1234_5678_9abc_def0);

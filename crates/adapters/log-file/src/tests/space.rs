@@ -9,7 +9,7 @@ use blockraft_types::{LogIndex, Term};
 
 use super::disk::{Call, Disk};
 use super::history::{BIRTH, BUSY, IDLE, append, batch, content};
-use crate::appender::Tuning;
+use crate::appender::AppenderOptions;
 use crate::store::FileLog;
 
 #[test]
@@ -45,7 +45,7 @@ fn large_entries_are_written_once_even_between_small_ones() {
 
 #[test]
 fn a_short_log_takes_little_space_however_much_has_passed_through_it() {
-    let (_disk, mut log) = two_groups(Tuning::default().segment_bytes);
+    let (_disk, mut log) = two_groups(AppenderOptions::default().segment_bytes);
     for _ in 0..16 {
         append(&mut log, BUSY, 256 << 10).unwrap();
         append(&mut log, BUSY, 256 << 10).unwrap();
@@ -128,7 +128,7 @@ fn the_entries_of_a_lagging_group_are_copied_in_steps_that_keep_up_with_the_garb
     // Small compactions copy the minimum, and large ones a quarter of what they drop.
     for (appends, copied_bytes_max) in [(1, 2_000), (20, 12_000)] {
         let disk = Disk::new(0);
-        let tuning = Tuning { segment_bytes: SEGMENT_BYTES, copy_bytes: 1000, ..Tuning::default() };
+        let tuning = AppenderOptions { segment_bytes: SEGMENT_BYTES, copy_bytes: 1000, ..AppenderOptions::default() };
         let mut log = disk.open_tuned(tuning).unwrap();
         log.create_group(BUSY, BIRTH).unwrap();
         log.create_group(IDLE, BIRTH).unwrap();

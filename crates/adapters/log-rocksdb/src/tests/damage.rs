@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use blockraft_log::{LogReader, LogStore, ReadError};
 use blockraft_types::{GroupId, HardState, LogIndex, LostTail, NodeId, Position, Term};
 
-use super::scribe::{self, BIRTH, GROUP, SMALL, Scribe};
+use super::scribe::{self, BIRTH, GROUP, SMALL, TestWriter};
 use crate::audit::audit;
 use crate::config::OPEN_FILES_MAX;
 #[cfg(mutations)]
@@ -19,7 +19,7 @@ use crate::{engine, key, watermark};
 
 /// Opens a damaged log, which has to be whole, cut short and aware of the loss, or refused. Returns the name of the
 /// outcome, for counting.
-fn verdict(folder: &Path, scribe: &Scribe) -> &'static str {
+fn verdict(folder: &Path, scribe: &TestWriter) -> &'static str {
     match scribe::open_although(folder) {
         Ok(log) if scribe.is_kept_by(&log) => "whole",
         Ok(log) if scribe.is_cut_short_in(&log) => "cut short",
@@ -136,7 +136,7 @@ fn a_database_from_the_past_is_noticed_by_what_it_lacks() {
     let (folder, log) = scribe::born();
     drop(log);
     let newborn = scribe::copy(folder.path());
-    let mut scribe = Scribe::new();
+    let mut scribe = TestWriter::new();
     let mut log = RocksLog::open(folder.path()).expect("closed well");
     log.persist(vec![scribe.vote(4, 2), scribe.entries(4, 3, 9)]).expect("persisted");
     drop(log);
@@ -162,7 +162,7 @@ fn a_database_from_the_past_is_noticed_by_what_it_lacks() {
 #[test]
 fn a_log_from_before_a_truncation_is_cut_short_although_it_is_longer() {
     let (folder, mut log) = scribe::born();
-    let mut scribe = Scribe::new();
+    let mut scribe = TestWriter::new();
     log.persist(vec![scribe.vote(1, 1), scribe.entries(1, 9, 9)]).expect("persisted");
     drop(log);
     let before = scribe::copy(folder.path());
@@ -179,7 +179,7 @@ fn a_log_from_before_a_truncation_is_cut_short_although_it_is_longer() {
 #[test]
 fn a_lost_vote_alone_is_a_loss_too() {
     let (folder, mut log) = scribe::born();
-    let mut scribe = Scribe::new();
+    let mut scribe = TestWriter::new();
     log.persist(vec![scribe.vote(1, 1), scribe.entries(1, 2, 9)]).expect("persisted");
     drop(log);
     let before = scribe::copy(folder.path());
@@ -206,8 +206,8 @@ fn a_group_that_vanished_is_noticed() {
 #[test]
 fn a_log_with_another_entry_where_it_acknowledged_one_is_refused() {
     let (folder, mut log) = scribe::born();
-    let mut scribe = Scribe::new();
-    let mut other = Scribe::new();
+    let mut scribe = TestWriter::new();
+    let mut other = TestWriter::new();
     log.persist(vec![scribe.entries(1, 5, 9)]).expect("persisted");
     drop(log);
     let (elsewhere, mut log) = scribe::born();
@@ -274,7 +274,7 @@ fn an_audit_finds_what_does_not_belong() {
     let spoils: [(&str, Spoil); 5] = [
         ("a gap", |db| db.delete(key::entry(GROUP, LogIndex(10))).expect("deleted")),
         ("an entry behind the end", |db| {
-            let scribe = &mut Scribe::new();
+            let scribe = &mut TestWriter::new();
             let entry = scribe.entries(9, 60, 1).entries.pop().expect("sixty");
             db.put(key::entry(GROUP, entry.head.position.index), encode_entry(GROUP, &entry)).expect("put");
         }),

@@ -12,11 +12,11 @@ use blockraft_types::{
     Membership, NodeId, Position, Term,
 };
 
-use super::scribe::{self, GROUP, Scribe};
-use crate::directory::{Format, read_format};
+use super::scribe::{self, GROUP, TestWriter};
+use crate::directory::{FormatRecord, read_format};
 use crate::record::{GroupRecord, decode_entry, encode_entry};
 use crate::store::RocksLog;
-use crate::watermark::{self, Mark, Stage, Testimony, Watermark};
+use crate::watermark::{self, WatermarkRecord, CreationStage, WatermarkContents, Watermark};
 
 fn golden(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("golden").join(name)
@@ -110,8 +110,8 @@ fn values_are_read_whole_or_not_at_all() {
 #[test]
 fn a_watermark_of_version_1_reads_and_writes_as_ever() {
     let folder = tempfile::tempdir().expect("a temporary directory");
-    let mark = Mark {
-        stage: Stage::Live,
+    let mark = WatermarkRecord {
+        stage: CreationStage::Live,
         hard_state: HardState { term: Term(5), voted_for: Some(NodeId(2)) },
         position: Position { term: Term(4), index: LogIndex(99) },
         lost_tail: None,
@@ -121,14 +121,14 @@ fn a_watermark_of_version_1_reads_and_writes_as_ever() {
     let path = watermark::path(folder.path(), GROUP);
     let bytes = agreed("watermark.v1", &fs::read(&path).expect("readable"));
     fs::write(path, bytes).expect("writable");
-    assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), Testimony::Mark(mark));
+    assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), WatermarkContents::Mark(mark));
 }
 
 #[test]
 fn a_watermark_of_version_2_reads_and_writes_as_ever() {
     let folder = tempfile::tempdir().expect("a temporary directory");
-    let mark = Mark {
-        stage: Stage::Live,
+    let mark = WatermarkRecord {
+        stage: CreationStage::Live,
         hard_state: HardState { term: Term(5), voted_for: Some(NodeId(2)) },
         position: Position { term: Term(4), index: LogIndex(80) },
         lost_tail: Some(LostTail { term: Term(5), index: LogIndex(99) }),
@@ -138,12 +138,12 @@ fn a_watermark_of_version_2_reads_and_writes_as_ever() {
     let path = watermark::path(folder.path(), GROUP);
     let bytes = agreed("watermark.v2", &fs::read(&path).expect("readable"));
     fs::write(path, bytes).expect("writable");
-    assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), Testimony::Mark(mark));
+    assert_eq!(watermark::read(folder.path(), GROUP).expect("readable"), WatermarkContents::Mark(mark));
 }
 
 #[test]
 fn a_directory_written_by_version_1_opens() {
-    let mut scribe = Scribe::new();
+    let mut scribe = TestWriter::new();
     let writes = [scribe.vote(3, 1), scribe.entries(3, 9, 40), scribe.truncation(8), scribe.entries(4, 2, 10)];
     let path = golden("directory.v1");
     if blessing(&path) {
@@ -163,7 +163,7 @@ fn a_directory_written_by_version_1_opens() {
     drop(log);
     let record = |folder: &Path| fs::read(folder.join("FORMAT")).expect("readable");
     assert_eq!(record(copy.path()), record(today.path()), "the version record is no longer what this program writes");
-    assert_eq!(read_format(copy.path()).expect("readable"), Format::Ours);
+    assert_eq!(read_format(copy.path()).expect("readable"), FormatRecord::Ours);
     let log = RocksLog::open(copy.path()).expect("a log of version 1");
     assert!(scribe.is_kept_by(&log), "{:?}", log.load(GROUP));
 }

@@ -7,16 +7,16 @@ use blockraft_test_inputs::check_parser;
 use blockraft_types::LogIndex;
 
 use super::scribe::GROUP;
-use crate::key::{self, Key};
+use crate::key::{self, ParsedKey};
 use crate::record::{GroupRecord, decode_entry, encode_entry};
-use crate::watermark::{self, MARK_BYTES, Testimony};
+use crate::watermark::{self, MARK_BYTES, WatermarkContents};
 
 #[test]
 fn mutated_keys_have_one_encoding() {
     check_parser(&[&key::entry(GROUP, LogIndex(300))[..], &key::group(GROUP)], |bytes| {
         match key::parse(bytes) {
-            Some(Key::Entry(group, index)) => assert_eq!(key::entry(group, index), bytes),
-            Some(Key::Group(group)) => assert_eq!(key::group(group), bytes),
+            Some(ParsedKey::Entry(group, index)) => assert_eq!(key::entry(group, index), bytes),
+            Some(ParsedKey::Group(group)) => assert_eq!(key::group(group), bytes),
             None => return false,
         }
         true
@@ -66,7 +66,7 @@ fn mutated_watermarks_have_a_lost_tail_in_version_2_only() {
             slot[..end].copy_from_slice(&sealed);
         }
         file.write_all_at(&slot, 0).unwrap();
-        let Testimony::Mark(mark) = watermark::read(folder.path(), GROUP).unwrap() else { return false };
+        let WatermarkContents::Mark(mark) = watermark::read(folder.path(), GROUP).unwrap() else { return false };
         assert_eq!(mark.lost_tail.is_some(), slot[8..12] == [2, 0, 0, 0]);
         true
     });

@@ -6,7 +6,7 @@ use blockraft_log::LogStore;
 use blockraft_log_file::FileLog;
 use blockraft_types::{GroupId, LogIndex};
 
-use super::scribe::{self, BIRTH, GROUP, SMALL, Scribe};
+use super::scribe::{self, BIRTH, GROUP, SMALL, TestWriter};
 use crate::open::{FormatError, OpenError};
 use crate::store::RocksLog;
 use crate::watermark::Watermark;
@@ -87,7 +87,7 @@ fn write_ahead_logs_are_not_recycled() {
     let (folder, log) = scribe::born();
     drop(log);
     let mut log = RocksLog::open_with(folder.path(), SMALL).expect("closed well");
-    let mut scribe = Scribe::new();
+    let mut scribe = TestWriter::new();
     // The files stay open, so that the file system reuses no inode.
     let mut seen = std::collections::BTreeMap::new();
     let mut inodes = std::collections::BTreeSet::new();

@@ -6,7 +6,7 @@ use std::fs;
 use blockraft_log::{Anchor, LogStore};
 use blockraft_types::{LogIndex, LostTail, Position, Term};
 
-use super::scribe::{self, GROUP, SMALL, Scribe};
+use super::scribe::{self, GROUP, SMALL, TestWriter};
 use crate::config::OPEN_FILES_MAX;
 use crate::store::RocksLog;
 use crate::{SalvageError, engine, key, watermark};
@@ -57,7 +57,7 @@ fn a_log_in_use_is_not_salvaged_and_a_whole_one_is_not_damaged() {
 /// state machine at `applied`. Returns the indexes of the new log's anchor and last entry.
 fn salvaged_after_flip(place: impl Fn(&[u8]) -> usize, applied: usize) -> (u64, u64) {
     let (folder, mut log) = scribe::born();
-    let mut scribe = Scribe::new();
+    let mut scribe = TestWriter::new();
     log.persist(vec![scribe.vote(2, 3), scribe.entries(1, 60, 1_000)]).expect("persisted");
     drop(log);
     drop(RocksLog::open(folder.path()).expect("closed well"));
@@ -109,7 +109,7 @@ fn a_flipped_byte_in_the_footer_leaves_an_empty_log_at_the_applied_position() {
 #[test]
 fn a_loss_outlasts_the_reset_to_an_applied_position_of_a_term_that_the_log_has_lost() {
     let (folder, mut log) = scribe::born();
-    let mut scribe = Scribe::new();
+    let mut scribe = TestWriter::new();
     log.persist(vec![scribe.vote(2, 3), scribe.entries(1, 3, 10)]).expect("persisted");
     drop(log);
     let position = Position { term: Term(5), index: LogIndex(9) };

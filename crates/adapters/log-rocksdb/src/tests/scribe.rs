@@ -18,12 +18,12 @@ pub(super) const BIRTH: Anchor = Anchor { position: Position::ZERO, chain: Chain
 
 /// The writer of a group's log, with all that was written.
 #[derive(Clone, Debug)]
-pub(super) struct Scribe {
+pub(super) struct TestWriter {
     pub(super) hard_state: HardState,
     pub(super) entries: Vec<Entry>,
 }
 
-impl Scribe {
+impl TestWriter {
     pub(super) fn new() -> Self {
         Self { hard_state: HardState::default(), entries: Vec::new() }
     }
@@ -97,9 +97,9 @@ pub(super) fn born() -> (tempfile::TempDir, RocksLog) {
 }
 
 /// A closed log, with older entries in a table file and newer entries in the write-ahead log.
-pub(super) fn written() -> (tempfile::TempDir, Scribe) {
+pub(super) fn written() -> (tempfile::TempDir, TestWriter) {
     let (folder, mut log) = born();
-    let mut scribe = Scribe::new();
+    let mut scribe = TestWriter::new();
     log.persist(vec![scribe.vote(1, 1), scribe.entries(1, 20, 50)]).expect("persisted");
     drop(log);
     let mut log = RocksLog::open(folder.path()).expect("closed well");

@@ -8,12 +8,12 @@ use blockraft_log::suite::{self, Directory, TailLoss};
 use super::scribe;
 use crate::store::RocksLog;
 
-struct Folder {
+struct TestDirectory {
     log: tempfile::TempDir,
     remembered: RefCell<Option<tempfile::TempDir>>,
 }
 
-impl Directory for Folder {
+impl Directory for TestDirectory {
     fn open(&self) -> Box<dyn LogStore> {
         Box::new(scribe::open_although(self.log.path()).expect("it was formatted and closed well"))
     }
@@ -34,7 +34,7 @@ fn the_rocksdb_log_keeps_every_claim_of_the_seam() {
     let verdict = suite::run(&|| {
         let folder = tempfile::tempdir().expect("a temporary directory");
         RocksLog::format(folder.path()).expect("it is empty");
-        Box::new(Folder { log: folder, remembered: RefCell::default() })
+        Box::new(TestDirectory { log: folder, remembered: RefCell::default() })
     });
     assert_eq!(verdict, Ok(()));
 }

@@ -5,7 +5,7 @@ use std::fs;
 use blockraft_log::{CompactError, CreateGroupError, LoadError, LogStore, PersistError, ReadError, ResetError};
 use blockraft_types::{GroupId, LogIndex};
 
-use super::scribe::{self, BIRTH, GROUP, Scribe};
+use super::scribe::{self, BIRTH, GROUP, TestWriter};
 #[cfg(mutations)]
 use crate::mutations;
 use crate::store::RocksLog;
@@ -14,7 +14,7 @@ use crate::store::RocksLog;
 fn a_failed_write_is_final_and_loses_nothing_acknowledged() {
     let (folder, mut log) = scribe::born();
     let reader = log.reader();
-    let mut scribe = Scribe::new();
+    let mut scribe = TestWriter::new();
     log.persist(vec![scribe.vote(1, 1), scribe.entries(1, 5, 100)]).expect("persisted");
     // The database loses its directory: the next write-ahead log or table file can't be made.
     let (home, away) = (folder.path().join("db"), folder.path().join("away"));

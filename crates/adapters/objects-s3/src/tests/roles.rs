@@ -3,8 +3,8 @@
 use blockraft_objects::ErrorKind;
 use object_store::client::{HttpErrorKind, HttpRequest, HttpRequestBody, HttpService};
 
-use crate::connection::{Connection, Route};
-use crate::failure::Server;
+use crate::connection::{Connection, ProxyMode};
+use crate::failure::ServerInfo;
 use crate::tests::mock::{Mock, open};
 
 #[tokio::test]
@@ -70,7 +70,7 @@ async fn an_expired_token_is_an_outage_only_under_a_role() {
 #[tokio::test]
 async fn a_connection_reaches_only_its_own_server() {
     let (own, other) = (Mock::new().await, Mock::new().await);
-    let connection = Connection::new(&own.url().parse().unwrap(), Route::Direct, None, Server::new(own.url())).unwrap();
+    let connection = Connection::new(&own.url().parse().unwrap(), ProxyMode::Direct, None, ServerInfo::new(own.url())).unwrap();
     let call = |mock: &Mock| {
         let mut request = HttpRequest::new(HttpRequestBody::empty());
         *request.uri_mut() = mock.url().parse().unwrap();

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use redb::{Builder, RepairSession, StorageBackend};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::checked::Checked;
+use crate::checked::ChecksummedFile;
 use crate::table::RedbTable;
 use crate::tests::disk::{Disk, batch, content, expected};
 
@@ -76,7 +76,7 @@ fn a_crash_at_any_write_keeps_all_flushed_batches_and_needs_no_full_repair() {
             }
         }
         for survives in tears.into_iter().skip(calls % 2).step_by(2) {
-            let file = Checked::open(disk.torn(survives)).unwrap();
+            let file = ChecksummedFile::open(disk.torn(survives)).unwrap();
             Builder::new().set_repair_callback(RepairSession::abort).create_with_backend(file).unwrap();
             let found = content(&disk.torn(survives).table().unwrap()).unwrap();
             assert!((flushed..=4).any(|batches| found == expected(batches)), "after {calls} calls");
@@ -150,7 +150,7 @@ fn damage_under_an_open_table_is_an_error_and_not_an_absent_key() {
 #[test]
 fn pages_and_checksums_have_golden_places_across_groups() {
     let disk = Disk::holding(&[]);
-    let file = Checked::create(disk.clone()).unwrap();
+    let file = ChecksummedFile::create(disk.clone()).unwrap();
     for (pages, stored) in [(1, 2), (512, 513), (513, 515), (1024, 1026), (1025, 1028)] {
         file.set_len(pages * 4096).unwrap();
         assert_eq!((file.len().unwrap(), disk.len().unwrap()), (pages * 4096, stored * 4096));
@@ -169,7 +169,7 @@ fn pages_and_checksums_have_golden_places_across_groups() {
 #[test]
 fn a_large_write_is_synced_in_parts() {
     let disk = Disk::holding(&[]);
-    let file = Checked::create(disk.clone()).unwrap();
+    let file = ChecksummedFile::create(disk.clone()).unwrap();
     file.set_len(21 << 20).unwrap();
     file.write(4096, &vec![1; 20 << 20]).unwrap();
     let durable = &disk.file().durable;

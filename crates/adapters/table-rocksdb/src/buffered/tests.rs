@@ -14,11 +14,11 @@ use blockraft_table::{Change, KeyRange, MemoryTable};
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
-use super::{Arc, BufferedTable, FlushError, Mutex, ReadError, Table, Value, View, WriteBatch, WriteError};
+use super::{Arc, BufferedTable, FlushError, Mutex, ReadError, Table, BufferedValue, View, WriteBatch, WriteError};
 
-struct Place(MemoryTable, usize);
+struct TestDirectory(MemoryTable, usize);
 
-impl Directory for Place {
+impl Directory for TestDirectory {
     fn open(&self) -> Box<dyn Table> {
         Box::new(buffer(self.0.clone(), self.1))
     }
@@ -69,9 +69,9 @@ fn buffer<T: Table>(table: T, bytes_max: usize) -> BufferedTable<T> {
     BufferedTable::over(table, write_copies, bytes_max)
 }
 
-fn write_copies<T: Table>(table: &T, changes: &[(&[u8], Value<'_>)]) -> Result<(), WriteError> {
+fn write_copies<T: Table>(table: &T, changes: &[(&[u8], BufferedValue<'_>)]) -> Result<(), WriteError> {
     assert!(changes.is_sorted_by(|(left, _), (right, _)| left < right));
-    let change = |(key, value): &(&[u8], Value<'_>)| match value {
+    let change = |(key, value): &(&[u8], BufferedValue<'_>)| match value {
         Some(value) => Change::Set { key: key.to_vec(), value: value.to_vec() },
         None => Change::Remove { key: key.to_vec() },
     };
@@ -104,7 +104,7 @@ fn fill<T: Table>(table: &BufferedTable<T>, first: u64) -> u64 {
 #[test]
 fn it_keeps_every_claim_of_the_seam() {
     for bytes_max in [0, 100, 1_000, usize::MAX] {
-        suite::run(&|| Box::new(Place(MemoryTable::new(), bytes_max))).unwrap();
+        suite::run(&|| Box::new(TestDirectory(MemoryTable::new(), bytes_max))).unwrap();
     }
 }
 
@@ -204,7 +204,7 @@ fn a_panic_of_the_thread_is_reported() {
 fn one_thread_passes_all_full_buffers_on_and_ends_with_the_table() {
     static WRITERS: Mutex<Vec<ThreadId>> = Mutex::new(Vec::new());
     let table = Arc::new(MemoryTable::new());
-    let write = |table: &Arc<MemoryTable>, changes: &[(&[u8], Value<'_>)]| {
+    let write = |table: &Arc<MemoryTable>, changes: &[(&[u8], BufferedValue<'_>)]| {
         WRITERS.lock().push(thread::current().id());
         write_copies(table, changes)
     };

@@ -7,14 +7,14 @@ use std::path::Path;
 use blockraft_platform::Errno;
 use blockraft_table::table::ReadError;
 
-use super::Health;
+use super::DatabaseHealth;
 
 /// Reads through so many failures. Returns whether the read succeeded, and whether the index is condemned.
 fn read(folder: &Path, errno: Errno, failures: u32) -> (bool, bool) {
-    let (health, reads) = (Health::of(&folder.join("index")), Cell::new(0));
+    let (health, reads) = (DatabaseHealth::of(&folder.join("index")), Cell::new(0));
     let failure = || ReadError { source: format!("IO error: While pread: {}", io::Error::from(errno)).into() };
     let read = health.read(|| if reads.replace(reads.get() + 1) < failures { Err(failure()) } else { Ok(()) });
-    assert_eq!(Health::of(health.path()).is_damaged(), health.is_damaged(), "the next process disagrees");
+    assert_eq!(DatabaseHealth::of(health.path()).is_damaged(), health.is_damaged(), "the next process disagrees");
     (read.is_ok(), health.is_damaged())
 }
 

@@ -11,13 +11,13 @@ use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use rocksdb::perf::{PerfContext, PerfMetric, PerfStatsLevel, set_perf_stats};
 use tempfile::TempDir;
 
-use super::{KeyFilter, RETRY_KEYS_PER_BYTE, SCANNED_PER_KEY, Scanned};
+use super::{KeyFilter, RETRY_KEYS_PER_BYTE, SCANNED_PER_KEY, ScanOutcome};
 use crate::table::SKIPPED_KEYS_MAX;
-use crate::{BufferedTable, Missing, Options, RocksTable};
+use crate::{BufferedTable, IfMissing, Options, RocksTable};
 
 fn table_of(numbers: Range<u64>) -> (TempDir, RocksTable) {
     let folder = tempfile::tempdir().unwrap();
-    let table = RocksTable::open(folder.path(), &Options::default(), Missing::Made).unwrap().behind(1);
+    let table = RocksTable::open(folder.path(), &Options::default(), IfMissing::Made).unwrap().behind(1);
     set(&table, numbers);
     (folder, table)
 }
@@ -122,11 +122,11 @@ fn a_table_with_too_many_keys_is_seldom_scanned() {
     let (filter, mut scanned) = (KeyFilter::new(1_024..=1_024), 0);
     let written = 10 * 1_024 * RETRY_KEYS_PER_BYTE as u64;
     for number in 0..written {
-        let endless = |_: &[u8], count, bloom: &super::Bloom| {
+        let endless = |_: &[u8], count, bloom: &super::BloomFilter| {
             assert_eq!(count, SCANNED_PER_KEY);
             (scanned..).take(count).for_each(|number| bloom.insert(&key(written + number)));
             scanned += count as u64;
-            Scanned::Until(Vec::new())
+            ScanOutcome::Until(Vec::new())
         };
         filter.write([key(number).as_slice()].into_iter(), || (), endless, || 0);
         assert!(!filter.excludes(b"not scanned yet"));

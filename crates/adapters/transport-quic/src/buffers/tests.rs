@@ -1,10 +1,10 @@
 use std::collections::BTreeMap;
 
-use super::{Buffer, IDLE_BYTES_MAX, Idle, REUSED_BYTES_MIN};
+use super::{PooledBuffer, IDLE_BYTES_MAX, IdleBuffers, REUSED_BYTES_MIN};
 
 #[test]
 fn idle_buffers_are_used_again_by_transfers_of_their_length_and_are_bounded() {
-    let mut idle = Idle { by_capacity: BTreeMap::new(), capacity: 0 };
+    let mut idle = IdleBuffers { by_capacity: BTreeMap::new(), capacity: 0 };
     idle.give_back(vec![7; 1_000_000]);
     assert_eq!(idle.take(1_000_001), None, "it is too small");
     assert_eq!(idle.take(500_000), None, "half of it would be wasted");
@@ -21,7 +21,7 @@ fn idle_buffers_are_used_again_by_transfers_of_their_length_and_are_bounded() {
 fn bytes_outlive_the_buffer_and_are_those_that_were_written() {
     for length in [1, REUSED_BYTES_MIN - 1, REUSED_BYTES_MIN, 300_000] {
         for seed in [1, 2] {
-            let mut buffer = Buffer::for_bytes(length);
+            let mut buffer = PooledBuffer::for_bytes(length);
             assert_eq!(buffer.len(), 0);
             buffer.extend(&vec![seed; length]);
             let bytes = buffer.freeze();

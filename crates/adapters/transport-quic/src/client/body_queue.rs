@@ -17,7 +17,7 @@ pub(crate) struct BodyQueue {
 
 /// The right to write a body. Keep it until the answer.
 #[derive(Debug, Default)]
-pub(crate) struct Place<'a> {
+pub(crate) struct BodyPermit<'a> {
     writing: Option<MutexGuard<'a, ()>>,
     _overtaking: Option<SemaphorePermit<'a>>,
 }
@@ -30,21 +30,21 @@ impl Default for BodyQueue {
 
 impl BodyQueue {
     /// Waits until a body of `bytes` may be written.
-    pub(crate) async fn enter(&self, bytes: usize) -> Place<'_> {
+    pub(crate) async fn enter(&self, bytes: usize) -> BodyPermit<'_> {
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
         if bytes <= UNCOUNTED_BYTES_MAX {
-            return Place::default();
+            return BodyPermit::default();
         }
         if bytes <= OVERTAKING_BYTES_MAX / 2
             && let Ok(permit) = self.overtaking.try_acquire_many(bytes)
         {
-            return Place { writing: None, _overtaking: Some(permit) };
+            return BodyPermit { writing: None, _overtaking: Some(permit) };
         }
-        Place { writing: Some(self.writing.lock().await), _overtaking: None }
+        BodyPermit { writing: Some(self.writing.lock().await), _overtaking: None }
     }
 }
 
-impl Place<'_> {
+impl BodyPermit<'_> {
     /// Lets the next body follow.
     pub(crate) fn written(&mut self) {
         self.writing = None;
@@ -62,9 +62,9 @@ mod tests {
     use std::pin::pin;
     use std::task::{Context, Poll, Waker};
 
-    use super::{BodyQueue, Place};
+    use super::{BodyQueue, BodyPermit};
 
-    fn enter_now(queue: &BodyQueue, bytes: usize) -> Option<Place<'_>> {
+    fn enter_now(queue: &BodyQueue, bytes: usize) -> Option<BodyPermit<'_>> {
         match pin!(queue.enter(bytes)).poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(place) => Some(place),
             Poll::Pending => None,

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::address_race::{look_up, race};
 use crate::client::body_queue::BodyQueue;
-use crate::endpoint::{self, Purpose, ResetKey};
+use crate::endpoint::{self, ConnectionPurpose, ResetKey};
 use crate::frame::{Preamble, StreamError, read_bytes, read_end};
 use crate::limits::QuicLimits;
 use crate::lost_keys::KeyFingerprint;
@@ -166,7 +166,7 @@ impl ClientConnection {
             };
             let endpoint = endpoint::endpoint(unspecified, &ResetKey::random(), None, limits);
             let (endpoint, _released) = endpoint.map_err(dial)?;
-            let config = endpoint::client_config(tls.clone(), Purpose::Client, limits);
+            let config = endpoint::client_config(tls.clone(), ConnectionPurpose::Client, limits);
             let config = config.map_err(|error| dial(std::io::Error::other(error)))?;
             let connecting = endpoint.connect_with(config, remote, handshake::SERVER_NAME);
             let connecting = connecting.map_err(|error| dial(std::io::Error::other(error)))?;
@@ -252,7 +252,7 @@ impl ClientConnection {
         }
         let mut place = self.bodies.enter(body.len()).await;
         let (send, receive) = self.connection.open_bi().await.map_err(|_| RequestError::NotSent)?;
-        let mut exchange = Exchange { send, receive, answered: false };
+        let mut exchange = InFlightRequest { send, receive, answered: false };
         let sent = exchange.ask(header, body).await;
         place.written();
         match sent {
@@ -318,13 +318,13 @@ impl ClientConnection {
 }
 
 /// A request under way; dropping it early cancels the request at both ends.
-struct Exchange {
+struct InFlightRequest {
     send: SendStream,
     receive: RecvStream,
     answered: bool,
 }
 
-impl Exchange {
+impl InFlightRequest {
     async fn ask(&mut self, header: Bytes, body: Bytes) -> Result<(), WriteError> {
         self.send.write_all(&Preamble::of(&header, &body).encode()).await?;
         // The node acts on a complete request, finished or not, so nothing may fail after the last byte.
@@ -352,7 +352,7 @@ impl Exchange {
     }
 }
 
-impl Drop for Exchange {
+impl Drop for InFlightRequest {
     fn drop(&mut self) {
         if !self.answered {
             let _gone = self.send.reset(StreamCode::Cancelled.code());

@@ -20,11 +20,11 @@ use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use crate::client::connection::StreamCode;
-use crate::client::request_room::{ReadError, RequestRoom, Taken};
-use crate::endpoint::{Purpose, widen};
+use crate::client::request_room::{ReadError, RequestBudget, RequestPermit};
+use crate::endpoint::{ConnectionPurpose, widen};
 use crate::frame::{Preamble, read_end};
 use crate::limits::QuicLimits;
-use crate::lost_keys::LostKeys;
+use crate::lost_keys::RevokedKeys;
 use crate::peer::handshake;
 use crate::refusal::Refusal;
 use crate::subject::{ClientName, Subject};
@@ -60,7 +60,7 @@ pub struct Responder {
     answered: bool,
     answer_time_max: Duration,
     under_way: TaskTracker,
-    _room: Option<Taken>,
+    _room: Option<RequestPermit>,
 }
 
 /// Why an answer didn't go out.
@@ -172,20 +172,20 @@ impl fmt::Debug for Responder {
 
 /// Admission of client connections, and room for their requests.
 #[derive(Debug)]
-pub(crate) struct Admissions {
+pub(crate) struct ClientAdmission {
     cluster: ClusterId,
     limits: QuicLimits,
-    lost_keys: LostKeys,
+    lost_keys: RevokedKeys,
     connections: Arc<Mutex<BTreeMap<IpAddr, usize>>>,
-    room: Arc<RequestRoom>,
+    room: Arc<RequestBudget>,
     requests: mpsc::Sender<ClientRequest>,
     closed: CancellationToken,
     /// Answers between the call of `respond` and their arrival.
     pub(crate) under_way: TaskTracker,
 }
 
-impl Admissions {
-    pub(crate) fn new(cluster: ClusterId, limits: &QuicLimits, lost_keys: LostKeys) -> (Self, ClientListener) {
+impl ClientAdmission {
+    pub(crate) fn new(cluster: ClusterId, limits: &QuicLimits, lost_keys: RevokedKeys) -> (Self, ClientListener) {
         let (requests, receiver) = mpsc::channel(REQUESTS_QUEUED_MAX);
         let closed = CancellationToken::new();
         let admissions = Self {
@@ -193,7 +193,7 @@ impl Admissions {
             limits: *limits,
             lost_keys,
             connections: Arc::default(),
-            room: Arc::new(RequestRoom::new(limits.client_request_bytes_max)),
+            room: Arc::new(RequestBudget::new(limits.client_request_bytes_max)),
             requests,
             closed: closed.clone(),
             under_way: TaskTracker::new(),
@@ -210,7 +210,7 @@ impl Admissions {
         let key = handshake::key(connection)?;
         self.lost_keys.check(&key)?;
         let _place = self.place(connection.remote_address().ip()).ok_or(Refusal::TooMany)?;
-        widen(connection, Purpose::Client);
+        widen(connection, ConnectionPurpose::Client);
         tracing::debug!(%client, remote = %connection.remote_address(), "client_connected");
         let mut serving = JoinSet::new();
         let accepting = async {
@@ -235,7 +235,7 @@ impl Admissions {
         self.closed.cancel();
     }
 
-    fn place(&self, address: IpAddr) -> Option<Place> {
+    fn place(&self, address: IpAddr) -> Option<ConnectionPermit> {
         let mut connections = self.connections.lock();
         let total: usize = connections.values().sum();
         let of_address = connections.entry(address).or_default();
@@ -245,17 +245,17 @@ impl Admissions {
             return None;
         }
         *of_address += 1;
-        Some(Place { connections: Arc::clone(&self.connections), address })
+        Some(ConnectionPermit { connections: Arc::clone(&self.connections), address })
     }
 }
 
 /// The place of a client connection within the limits.
-struct Place {
+struct ConnectionPermit {
     connections: Arc<Mutex<BTreeMap<IpAddr, usize>>>,
     address: IpAddr,
 }
 
-impl Drop for Place {
+impl Drop for ConnectionPermit {
     fn drop(&mut self) {
         let mut connections = self.connections.lock();
         if let Some(of_address) = connections.get_mut(&self.address) {
@@ -271,7 +271,7 @@ async fn serve_request(
     (mut send, mut receive): (SendStream, RecvStream),
     client: ClientName,
     requests: &mpsc::Sender<ClientRequest>,
-    room: &RequestRoom,
+    room: &RequestBudget,
     under_way: TaskTracker,
     limits: &QuicLimits,
 ) {
@@ -306,9 +306,9 @@ async fn serve_request(
 async fn read_request(
     receive: &mut RecvStream,
     client: &ClientName,
-    room: &RequestRoom,
+    room: &RequestBudget,
     patience: Duration,
-) -> Result<(Bytes, Bytes, Option<Taken>), ReadError> {
+) -> Result<(Bytes, Bytes, Option<RequestPermit>), ReadError> {
     let slow = |_elapsed| ReadError::Slow;
     let preamble = timeout(patience, Preamble::read(receive, BULK_HEADER_BYTES_MAX, BULK_BODY_BYTES_MAX));
     let preamble = preamble.await.map_err(slow)??;

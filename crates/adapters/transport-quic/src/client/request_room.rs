@@ -16,30 +16,30 @@ use quinn::RecvStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
-use crate::buffers::Buffer;
+use crate::buffers::PooledBuffer;
 use crate::frame::StreamError;
 use crate::subject::ClientName;
 
 /// The room for requests of a node.
 #[derive(Debug)]
-pub(crate) struct RequestRoom {
+pub(crate) struct RequestBudget {
     bytes_max: u32,
     all: Arc<Semaphore>,
-    clients: Mutex<BTreeMap<ClientName, Weak<Share>>>,
+    clients: Mutex<BTreeMap<ClientName, Weak<ClientBudget>>>,
     waiting: AtomicUsize,
 }
 
 /// The state shared by all requests of a client.
 #[derive(Debug)]
-struct Share {
+struct ClientBudget {
     room: Arc<Semaphore>,
     received_bytes: AtomicU64,
 }
 
 /// The room of a request.
 #[derive(Debug)]
-pub(crate) struct Taken {
-    share: Arc<Share>,
+pub(crate) struct RequestPermit {
+    share: Arc<ClientBudget>,
     _of_client: OwnedSemaphorePermit,
     _of_all: OwnedSemaphorePermit,
 }
@@ -53,21 +53,21 @@ pub(crate) enum ReadError {
     Broken,
 }
 
-impl RequestRoom {
+impl RequestBudget {
     pub(crate) fn new(bytes_max: u32) -> Self {
         let all = Arc::new(Semaphore::new(bytes_max as usize));
         Self { bytes_max, all, clients: Mutex::default(), waiting: AtomicUsize::new(0) }
     }
 
     /// Waits for room for `bytes` bytes. A request that is longer than a client's half takes the whole half.
-    pub(crate) async fn take(&self, client: &ClientName, bytes: u64) -> Taken {
+    pub(crate) async fn take(&self, client: &ClientName, bytes: u64) -> RequestPermit {
         let share = self.share(client);
         let charge = |bytes_max: u32| u32::try_from(bytes).unwrap_or(u32::MAX).clamp(1, bytes_max);
-        let _waiting = Waiting::new(&self.waiting);
+        let _waiting = WaitingRequest::new(&self.waiting);
         let open = "nobody closes the room";
         let of_client = Arc::clone(&share.room).acquire_many_owned(charge(self.bytes_max / 2)).await.expect(open);
         let of_all = Arc::clone(&self.all).acquire_many_owned(charge(self.bytes_max)).await.expect(open);
-        Taken { share, _of_client: of_client, _of_all: of_all }
+        RequestPermit { share, _of_client: of_client, _of_all: of_all }
     }
 
     /// Reads exactly `bytes` bytes of a request with room `taken`, and gives up when no bytes come for `stillness_max`.
@@ -75,10 +75,10 @@ impl RequestRoom {
         &self,
         receive: &mut RecvStream,
         bytes: usize,
-        taken: &Taken,
+        taken: &RequestPermit,
         stillness_max: Duration,
     ) -> Result<Bytes, ReadError> {
-        let mut buffer = Buffer::for_bytes(bytes);
+        let mut buffer = PooledBuffer::for_bytes(bytes);
         let received = || taken.share.received_bytes.load(Ordering::Relaxed);
         let (mut looked, mut before) = (Instant::now(), received());
         let (mut moved, mut moved_at) = (0, looked);
@@ -104,12 +104,12 @@ impl RequestRoom {
         Ok(buffer.freeze())
     }
 
-    fn share(&self, client: &ClientName) -> Arc<Share> {
+    fn share(&self, client: &ClientName) -> Arc<ClientBudget> {
         let mut clients = self.clients.lock();
         clients.get(client).and_then(Weak::upgrade).unwrap_or_else(|| {
             clients.retain(|_, share| 0 < share.strong_count());
             let room = Arc::new(Semaphore::new((self.bytes_max / 2) as usize));
-            let share = Arc::new(Share { room, received_bytes: AtomicU64::new(0) });
+            let share = Arc::new(ClientBudget { room, received_bytes: AtomicU64::new(0) });
             clients.insert(client.clone(), Arc::downgrade(&share));
             share
         })
@@ -123,16 +123,16 @@ impl From<StreamError> for ReadError {
 }
 
 /// A request waiting for room.
-struct Waiting<'a>(&'a AtomicUsize);
+struct WaitingRequest<'a>(&'a AtomicUsize);
 
-impl<'a> Waiting<'a> {
+impl<'a> WaitingRequest<'a> {
     fn new(waiting: &'a AtomicUsize) -> Self {
         waiting.fetch_add(1, Ordering::Relaxed);
         Self(waiting)
     }
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for WaitingRequest<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }

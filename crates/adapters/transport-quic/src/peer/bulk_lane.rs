@@ -34,7 +34,7 @@ pub(crate) struct BulkLane {
     pub(crate) connection: Connection,
     /// Streams of received transfers. Their resets wait for the next transfer and share its datagrams, which saves a
     /// datagram and its acknowledgement.
-    spent: Arc<Mutex<Vec<Abandoned>>>,
+    spent: Arc<Mutex<Vec<ResetOnDrop>>>,
 }
 
 impl BulkLane {
@@ -47,7 +47,7 @@ impl BulkLane {
         self.spent.lock().clear();
         let lost = BulkError::Lost { peer };
         let stream = self.connection.open_uni().await.map_err(|_| lost)?;
-        let mut stream = Abandoned { stream };
+        let mut stream = ResetOnDrop { stream };
         let told = match stream.write(transfer).await {
             Ok(()) => stream.stream.stopped().await.map_err(|_| lost)?.ok_or(lost)?,
             Err(WriteError::Stopped(code)) => code,
@@ -106,11 +106,11 @@ async fn receive(stream: &mut RecvStream, budget: &BulkBudget, patience: Duratio
 
 /// A stream that is reset on drop; quinn would finish the stream.
 #[derive(Debug)]
-struct Abandoned {
+struct ResetOnDrop {
     stream: SendStream,
 }
 
-impl Abandoned {
+impl ResetOnDrop {
     async fn write(&mut self, Bulk { header, body }: Bulk) -> Result<(), WriteError> {
         self.stream.write_all(&Preamble::of(&header, &body).encode()).await?;
         self.stream.write_chunk(header).await?;
@@ -118,7 +118,7 @@ impl Abandoned {
     }
 }
 
-impl Drop for Abandoned {
+impl Drop for ResetOnDrop {
     fn drop(&mut self) {
         let _already_stopped = self.stream.reset(VarInt::from_u32(0));
     }

@@ -5,10 +5,10 @@ use quinn::ConnectionError;
 
 use crate::peer::handshake::DialError;
 use crate::refusal::{Refusal, UPGRADE_ADVICE};
-use crate::trust::{HandshakeFailure, Trust};
+use crate::trust::{HandshakeFailure, TrustSource};
 
 /// The cause, or `None` if another connection took the dial's place.
-pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -> Option<ConnectFailure> {
+pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: TrustSource) -> Option<ConnectFailure> {
     use ConnectFailure::{NotAdmitted, Other};
     use DialError::{RefusedByPeer, RefusedByUs};
     let another_node = || Some(Other(format!("another node responds at {address}")));
@@ -30,8 +30,8 @@ pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: Trust) -
             (Some(HandshakeFailure::NotValidNow), _) => {
                 "its certificate or this node's has expired or isn't valid yet, or a clock is wrong"
             }
-            (Some(HandshakeFailure::Untrusted), Trust::SharedSecret) => "it has another secret",
-            (Some(HandshakeFailure::Untrusted), Trust::Issued) => "it has another cluster's secret or CA",
+            (Some(HandshakeFailure::Untrusted), TrustSource::SharedSecret) => "it has another secret",
+            (Some(HandshakeFailure::Untrusted), TrustSource::Issued) => "it has another cluster's secret or CA",
             (Some(HandshakeFailure::Busy), _) => "it has too many handshakes in progress",
             (None, _) => return Some(Other(format!("the handshake failed: {error}"))),
         },

@@ -10,33 +10,33 @@ use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use crate::address_race::{look_up, race};
-use crate::handshakes::Handshakes;
+use crate::handshakes::HandshakeLimiter;
 use crate::hello::Lane;
 use crate::limits::QuicLimits;
 use crate::peer::backoff::Backoff;
 use crate::peer::connect_failure::describe;
-use crate::peer::handshake::{DialError, Ourselves, SERVER_NAME, subject};
-use crate::peer::link::Route;
-use crate::peer::pairing::Pair;
-use crate::refusal::{Refusal, Refusals};
+use crate::peer::handshake::{DialError, LocalIdentity, SERVER_NAME, subject};
+use crate::peer::link::LinkRoute;
+use crate::peer::pairing::ConnectionPair;
+use crate::refusal::{Refusal, RefusalCounter};
 use crate::subject::Subject;
-use crate::trust::Trust;
+use crate::trust::TrustSource;
 
 /// What the transport lends to a dial.
-pub(crate) struct Dialling<'a> {
-    pub(crate) ourselves: &'a Ourselves,
+pub(crate) struct DialContext<'a> {
+    pub(crate) ourselves: &'a LocalIdentity,
     /// `None` once the transport is closed.
     pub(crate) endpoint: &'a Mutex<Option<quinn::Endpoint>>,
     /// The address of the endpoint.
     pub(crate) local: SocketAddr,
     pub(crate) configs: &'a Mutex<DialConfigs>,
-    pub(crate) connections: &'a Connections<Route>,
-    pub(crate) handshakes: &'a Handshakes,
-    pub(crate) refusals: &'a Refusals,
+    pub(crate) connections: &'a Connections<LinkRoute>,
+    pub(crate) handshakes: &'a HandshakeLimiter,
+    pub(crate) refusals: &'a RefusalCounter,
     /// Why the last dial of each disconnected peer failed.
     pub(crate) failures: &'a Mutex<BTreeMap<NodeId, ConnectFailure>>,
     pub(crate) limits: &'a QuicLimits,
-    pub(crate) trust: Trust,
+    pub(crate) trust: TrustSource,
 }
 
 /// Configurations of outgoing connections.
@@ -46,13 +46,13 @@ pub(crate) struct DialConfigs {
     pub(crate) bulk: quinn::ClientConfig,
 }
 
-impl Dialling<'_> {
+impl DialContext<'_> {
     /// Keeps a connection to `node` alive until the future is dropped. `carry` gets every new connection.
     pub(crate) async fn keep_connected(
         &self,
         node: NodeId,
         address: &PeerAddress,
-        carry: impl Fn(Connection<Route>, Pair) + Send + Sync,
+        carry: impl Fn(Connection<LinkRoute>, ConnectionPair) + Send + Sync,
     ) {
         let mut backoff = Backoff::new(self.limits.dial_pause_max);
         let mut is_told = false;
@@ -82,7 +82,7 @@ impl Dialling<'_> {
         }
     }
 
-    async fn dial(&self, node: NodeId, address: &PeerAddress) -> Result<(Connection<Route>, Pair), DialError> {
+    async fn dial(&self, node: NodeId, address: &PeerAddress) -> Result<(Connection<LinkRoute>, ConnectionPair), DialError> {
         let addresses = look_up(address).await.map_err(DialError::Lookup)?;
         self.handshakes.set_member(node, &addresses);
         // Only the winner sends a Hello: a second one would replace the first connection at the peer.
@@ -196,11 +196,11 @@ impl Dialling<'_> {
         node: NodeId,
         control: quinn::Connection,
         bulk: quinn::Connection,
-    ) -> Result<(Connection<Route>, Pair), DialError> {
+    ) -> Result<(Connection<LinkRoute>, ConnectionPair), DialError> {
         let dial = rand::random();
         let lane = |connection, lane| self.ourselves.greet(connection, node, (lane, dial));
         let (control, bulk) = tokio::try_join!(lane(control, Lane::Control), lane(bulk, Lane::Bulk))?;
-        let pair = Pair { control, bulk };
+        let pair = ConnectionPair { control, bulk };
         let peer = pair.control.hello.peer();
         if pair.bulk.hello.peer() != peer {
             pair.close(Refusal::HelloDisagrees);

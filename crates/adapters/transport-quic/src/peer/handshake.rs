@@ -14,23 +14,23 @@ use rustls_pki_types::CertificateDer;
 use thiserror::Error;
 
 use crate::hello::{HELLO_BYTES_MAX, Hello, Lane};
-use crate::lost_keys::{KeyFingerprint, LostKeys};
+use crate::lost_keys::{KeyFingerprint, RevokedKeys};
 use crate::policy::IdentityPolicy;
 use crate::refusal::Refusal;
 use crate::subject::Subject;
 
 /// The node's own identity, versions and policy.
 #[derive(Clone, Debug)]
-pub(crate) struct Ourselves {
+pub(crate) struct LocalIdentity {
     pub(crate) cluster: ClusterId,
     pub(crate) peer: Peer,
     pub(crate) wire_versions: RangeInclusive<u16>,
     pub(crate) policy: Arc<dyn IdentityPolicy>,
-    pub(crate) lost_keys: LostKeys,
+    pub(crate) lost_keys: RevokedKeys,
 }
 
 /// A connection of a pair, after the peer's Hello was received and accepted.
-pub(crate) struct Half {
+pub(crate) struct LaneConnection {
     pub(crate) connection: Connection,
     pub(crate) send: SendStream,
     pub(crate) receive: RecvStream,
@@ -62,14 +62,14 @@ pub(crate) enum DialError {
     TimedOut,
 }
 
-impl Ourselves {
+impl LocalIdentity {
     /// Sends our Hello on one lane of a dial and waits for the peer's.
     pub(crate) async fn greet(
         &self,
         connection: Connection,
         node: NodeId,
         (lane, dial): (Lane, u64),
-    ) -> Result<Half, DialError> {
+    ) -> Result<LaneConnection, DialError> {
         let greeting = async {
             let (mut send, mut receive) = connection.open_bi().await.map_err(|_| Refusal::MalformedHello)?;
             self.say(&mut send, lane, dial).await?;
@@ -84,7 +84,7 @@ impl Ourselves {
             Ok((send, receive, hello))
         };
         match greeting.await {
-            Ok((send, receive, hello)) => Ok(Half { connection, send, receive, hello }),
+            Ok((send, receive, hello)) => Ok(LaneConnection { connection, send, receive, hello }),
             Err(refusal) => match connection.close_reason() {
                 Some(reason) => {
                     let refusal = Refusal::of(&reason);
@@ -102,12 +102,12 @@ impl Ourselves {
     }
 
     /// Receives the Hello of a node that dialled us. Our own Hello is the answer once both lanes are connected.
-    pub(crate) async fn accept(&self, connection: Connection) -> Result<Half, Refusal> {
+    pub(crate) async fn accept(&self, connection: Connection) -> Result<LaneConnection, Refusal> {
         let (send, mut receive) =
             connection.accept_bi().await.map_err(|_| Refusal::of_greeting(connection.close_reason()))?;
         let hello = hear(&mut receive).await.map_err(|_| Refusal::of_greeting(connection.close_reason()))?;
         self.judge(&connection, &hello)?;
-        Ok(Half { connection, send, receive, hello })
+        Ok(LaneConnection { connection, send, receive, hello })
     }
 
     /// Sends our Hello.
@@ -172,7 +172,7 @@ impl Ourselves {
     }
 }
 
-impl fmt::Debug for Half {
+impl fmt::Debug for LaneConnection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Half").field("hello", &self.hello).finish_non_exhaustive()
     }

@@ -6,27 +6,27 @@ use blockraft_transport::limits::FRAME_BYTES_MAX;
 use quinn::{RecvStream, SendStream};
 use tokio::task::JoinSet;
 
-use crate::endpoint::{Purpose, widen};
+use crate::endpoint::{ConnectionPurpose, widen};
 use crate::frame::read_bytes;
 use crate::limits::QuicLimits;
-use crate::lost_keys::LostKeys;
+use crate::lost_keys::RevokedKeys;
 use crate::peer::bulk_lane::BulkLane;
-use crate::peer::pairing::Pair;
+use crate::peer::pairing::ConnectionPair;
 use crate::peer::{bulk_lane, handshake};
 use crate::refusal::Refusal;
 
 /// The parts of a link that transfers and status reports use.
 #[derive(Clone, Debug)]
-pub(crate) struct Route {
+pub(crate) struct LinkRoute {
     pub(crate) control: quinn::Connection,
     pub(crate) bulk: BulkLane,
     /// The newest version of the messages above the transport that the peer speaks.
     pub(crate) wire_version_max: u16,
 }
 
-impl Pair {
-    pub(crate) fn route(&self) -> Route {
-        Route {
+impl ConnectionPair {
+    pub(crate) fn route(&self) -> LinkRoute {
+        LinkRoute {
             control: self.control.connection.clone(),
             bulk: BulkLane::new(self.bulk.connection.clone()),
             wire_version_max: self.control.hello.wire_version_max,
@@ -41,14 +41,14 @@ impl Pair {
 
 /// Carries frames and transfers until the link ends, closes both connections, and returns the reason.
 pub(crate) async fn carry(
-    link: Connection<Route>,
-    mut pair: Pair,
+    link: Connection<LinkRoute>,
+    mut pair: ConnectionPair,
     budget: BulkBudget,
     limits: &QuicLimits,
-    lost_keys: &LostKeys,
+    lost_keys: &RevokedKeys,
 ) -> String {
-    widen(&pair.control.connection, Purpose::Control);
-    widen(&pair.bulk.connection, Purpose::Bulk);
+    widen(&pair.control.connection, ConnectionPurpose::Control);
+    widen(&pair.bulk.connection, ConnectionPurpose::Bulk);
     let (control, bulk) = (pair.control.connection.clone(), pair.bulk.connection.clone());
     let lost = async {
         // The lanes have different keys if the peer renewed its certificate between the two dials.
@@ -73,7 +73,7 @@ pub(crate) async fn carry(
     why
 }
 
-async fn write_frames(link: &Connection<Route>, send: &mut SendStream) -> String {
+async fn write_frames(link: &Connection<LinkRoute>, send: &mut SendStream) -> String {
     while let Some(frame) = link.next_frame().await {
         let length = u32::try_from(frame.len()).expect("frames are checked against their limit").to_be_bytes();
         let written = match send.write_all(&length).await {
@@ -87,7 +87,7 @@ async fn write_frames(link: &Connection<Route>, send: &mut SendStream) -> String
     "replaced, forgotten or closed here".to_owned()
 }
 
-async fn read_frames(link: &Connection<Route>, receive: &mut RecvStream) -> String {
+async fn read_frames(link: &Connection<LinkRoute>, receive: &mut RecvStream) -> String {
     loop {
         let mut length = [0; 4];
         if let Err(error) = receive.read_exact(&mut length).await {

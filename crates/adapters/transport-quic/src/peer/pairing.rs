@@ -9,26 +9,26 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::hello::Lane;
-use crate::peer::handshake::Half;
+use crate::peer::handshake::LaneConnection;
 use crate::refusal::Refusal;
 
 /// Halves waiting for their counterparts, bounded by the limit of simultaneous handshakes.
 #[derive(Debug, Default)]
-pub(crate) struct Pairing {
-    waiting: Mutex<BTreeMap<Dial, Waiting>>,
+pub(crate) struct LanePairing {
+    waiting: Mutex<BTreeMap<DialKey, UnpairedLane>>,
 }
 
 /// The two connections of a dial.
 #[derive(Debug)]
-pub(crate) struct Pair {
-    pub(crate) control: Half,
-    pub(crate) bulk: Half,
+pub(crate) struct ConnectionPair {
+    pub(crate) control: LaneConnection,
+    pub(crate) bulk: LaneConnection,
 }
 
-impl Pairing {
+impl LanePairing {
     /// Joins a half with its counterpart. The second half to arrive gets the pair. The first gets `None` once paired,
     /// or is closed when no counterpart arrives in time.
-    pub(crate) async fn meet(&self, half: Half, patience: Duration) -> Result<Option<Pair>, Refusal> {
+    pub(crate) async fn meet(&self, half: LaneConnection, patience: Duration) -> Result<Option<ConnectionPair>, Refusal> {
         let dial = (half.hello.peer(), half.hello.dial);
         let taken = {
             let mut waiting = self.waiting.lock();
@@ -38,7 +38,7 @@ impl Pairing {
                 return pair(first.half, half).map(Some);
             }
             let (sender, taken) = oneshot::channel();
-            waiting.insert(dial, Waiting { half, taken: sender });
+            waiting.insert(dial, UnpairedLane { half, taken: sender });
             taken
         };
         if timeout(patience, taken).await.is_ok() {
@@ -60,18 +60,18 @@ impl Pairing {
     }
 }
 
-type Dial = (Peer, u64);
+type DialKey = (Peer, u64);
 
 #[derive(Debug)]
-struct Waiting {
-    half: Half,
+struct UnpairedLane {
+    half: LaneConnection,
     taken: oneshot::Sender<()>,
 }
 
-fn pair(first: Half, second: Half) -> Result<Pair, Refusal> {
+fn pair(first: LaneConnection, second: LaneConnection) -> Result<ConnectionPair, Refusal> {
     match (first.hello.lane, second.hello.lane) {
-        (Lane::Control, Lane::Bulk) => Ok(Pair { control: first, bulk: second }),
-        (Lane::Bulk, Lane::Control) => Ok(Pair { control: second, bulk: first }),
+        (Lane::Control, Lane::Bulk) => Ok(ConnectionPair { control: first, bulk: second }),
+        (Lane::Bulk, Lane::Control) => Ok(ConnectionPair { control: second, bulk: first }),
         (Lane::Control, Lane::Control) | (Lane::Bulk, Lane::Bulk) => {
             Refusal::ProtocolViolation.close(&first.connection);
             Refusal::ProtocolViolation.close(&second.connection);

@@ -71,7 +71,7 @@ pub enum CredentialsError {
 
 /// Parsed [`Credentials`].
 #[derive(Debug)]
-pub(crate) struct Parsed {
+pub(crate) struct ParsedCredentials {
     /// The certificate comes first.
     pub(crate) certificates: Vec<CertificateDer<'static>>,
     pub(crate) key: PrivateKeyDer<'static>,
@@ -162,7 +162,7 @@ impl Credentials {
     pub fn check_for_node(&self, node: Subject) -> Result<(), CredentialsError> {
         self.check_subject(node)?;
         self.check_time()?;
-        let Parsed { certificates, key, authorities } = self.parse()?;
+        let ParsedCredentials { certificates, key, authorities } = self.parse()?;
         let mut trusted = RootCertStore::empty();
         for authority in authorities {
             trusted.add(authority)?;
@@ -183,9 +183,9 @@ impl Credentials {
         format!("{}\n{}", self.key_pem.trim_end(), self.certificate_pem)
     }
 
-    pub(crate) fn parse(&self) -> Result<Parsed, CredentialsError> {
+    pub(crate) fn parse(&self) -> Result<ParsedCredentials, CredentialsError> {
         let key = PrivateKeyDer::from_pem_slice(self.key_pem.as_bytes());
-        Ok(Parsed {
+        Ok(ParsedCredentials {
             certificates: certificates("certificate", &self.certificate_pem)?,
             key: key.map_err(|source| CredentialsError::Pem { part: "key", source })?,
             authorities: certificates("authority", &self.authority_pem)?,

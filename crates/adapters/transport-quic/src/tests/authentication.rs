@@ -9,10 +9,10 @@ use blockraft_types::{ClusterId, Incarnation, NodeId};
 use tokio::task::JoinSet;
 
 use crate::client::connection::{ClientConnection, ConnectError};
-use crate::endpoint::{self, Purpose, ResetKey};
+use crate::endpoint::{self, ConnectionPurpose, ResetKey};
 use crate::hello::{Hello, Lane};
-use crate::peer::handshake::{Half, SERVER_NAME};
-use crate::peer::pairing::Pairing;
+use crate::peer::handshake::{LaneConnection, SERVER_NAME};
+use crate::peer::pairing::LanePairing;
 use crate::pki::authority::{Authority, Validity};
 use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::policy::{IdentityPolicy, IdentityRefusal};
@@ -29,7 +29,7 @@ async fn raw(
     protocol: &[u8],
 ) -> Result<(quinn::Endpoint, quinn::Connection), quinn::ConnectionError> {
     let tls = tls::config::client(credentials, CLUSTER, protocol).unwrap();
-    let config = endpoint::client_config(tls, Purpose::Bulk, &limits()).unwrap();
+    let config = endpoint::client_config(tls, ConnectionPurpose::Bulk, &limits()).unwrap();
     raw_with(node, config).await
 }
 
@@ -204,7 +204,7 @@ async fn a_lone_lane_is_blamed_only_if_its_dialler_keeps_it_open() {
     let server = tls::config::server(&cluster.credentials(peer(1, 1)), CLUSTER).unwrap();
     let (server, dialler) = (bind(Some(endpoint::server_config(server, &limits).unwrap())), bind(None));
     let tls = tls::config::client(&cluster.credentials(peer(2, 1)), CLUSTER, tls::config::PEER_ALPN).unwrap();
-    let config = endpoint::client_config(tls, Purpose::Bulk, &limits).unwrap();
+    let config = endpoint::client_config(tls, ConnectionPurpose::Bulk, &limits).unwrap();
     let settled = Some(Refusal::Settled.code());
     for (close, expected) in [(None, Refusal::MalformedHello), (settled, Refusal::Settled), (Some(0), Refusal::Closing)]
     {
@@ -219,8 +219,8 @@ async fn a_lone_lane_is_blamed_only_if_its_dialler_keeps_it_open() {
             dialled.close(code.into(), &[]);
             soon("a close", connection.closed()).await;
         }
-        let half = Half { connection, send, receive, hello: Hello::new(CLUSTER, peer(2, 1), Lane::Bulk, 1, &(1..=1)) };
-        assert_eq!(Pairing::default().meet(half, Duration::ZERO).await.unwrap_err(), expected);
+        let half = LaneConnection { connection, send, receive, hello: Hello::new(CLUSTER, peer(2, 1), Lane::Bulk, 1, &(1..=1)) };
+        assert_eq!(LanePairing::default().meet(half, Duration::ZERO).await.unwrap_err(), expected);
     }
 }
 
@@ -274,7 +274,7 @@ async fn whoever_shows_no_certificate_is_refused() {
     let with = tls::config::client(&cluster.credentials(peer(2, 1)), CLUSTER, tls::config::PEER_ALPN).unwrap();
     let mut without = with.clone();
     without.client_auth_cert_resolver = Arc::new(NoCertificate);
-    let config = endpoint::client_config(without, Purpose::Control, &limits()).unwrap();
+    let config = endpoint::client_config(without, ConnectionPurpose::Control, &limits()).unwrap();
     if let Ok((_endpoint, connection)) = raw_with(&node, config).await {
         assert_eq!(Refusal::of(&soon("a close", connection.closed()).await), Some(Refusal::Handshake));
     }
@@ -566,7 +566,7 @@ async fn early_data_and_resumption_are_refused_on_a_second_connection_too() {
     // A client that tries to resume and to send early data.
     eager.enable_early_data = true;
     eager.resumption = rustls::client::Resumption::in_memory_sessions(8);
-    let config = endpoint::client_config(eager, Purpose::Control, &limits()).unwrap();
+    let config = endpoint::client_config(eager, ConnectionPurpose::Control, &limits()).unwrap();
     for _ in 0..2 {
         let limits = limits();
         let endpoint = endpoint::endpoint(loopback(), &ResetKey::from_bytes([9; 64]), None, &limits).unwrap().0;

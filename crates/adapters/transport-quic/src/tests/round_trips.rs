@@ -12,10 +12,10 @@ use rustls::crypto::CryptoProvider;
 use rustls::version::TLS13;
 use rustls::{CipherSuite, ClientConfig, NamedGroup, RootCertStore, ServerConfig};
 
-use crate::endpoint::{self, Purpose};
+use crate::endpoint::{self, ConnectionPurpose};
 use crate::peer::handshake::SERVER_NAME;
 use crate::pki::authority::{AUTHORITY_DAYS, Authority, SUBJECT_DAYS, Validity};
-use crate::pki::credentials::{Credentials, Parsed};
+use crate::pki::credentials::{Credentials, ParsedCredentials};
 use crate::provider::provider;
 use crate::tests::harness::{CLUSTER, limits, peer, subject};
 use crate::tls::config::{PEER_ALPN, client, server};
@@ -65,7 +65,7 @@ fn member_of_0_7_0(credentials: &Credentials) -> (ClientConfig, ServerConfig) {
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
     provider.kx_groups.retain(|group| [NamedGroup::X25519, NamedGroup::secp256r1].contains(&group.name()));
     let provider = Arc::new(provider);
-    let Parsed { certificates, key, authorities } = credentials.parse().unwrap();
+    let ParsedCredentials { certificates, key, authorities } = credentials.parse().unwrap();
     let mut trusted = RootCertStore::empty();
     trusted.add_parsable_certificates(authorities);
     let authorities = Arc::new(trusted);
@@ -87,7 +87,7 @@ fn member_of_0_7_0(credentials: &Credentials) -> (ClientConfig, ServerConfig) {
 /// The round trips until the dialler may send data. Panics unless each end accepts the other.
 fn round_trips(client: ClientConfig, server: ServerConfig) -> usize {
     let now = Instant::now();
-    let client = endpoint::client_config(client, Purpose::Control, &limits()).unwrap();
+    let client = endpoint::client_config(client, ConnectionPurpose::Control, &limits()).unwrap();
     let mut dialler = End::new(None, now);
     let mut listener = End::new(Some(endpoint::server_config(server, &limits()).unwrap()), now);
     dialler.connection = Some(dialler.endpoint.connect(now, client, remote(), SERVER_NAME).unwrap().1);

@@ -12,7 +12,7 @@ use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig, SupportedProtocolVersion};
 use rustls_pki_types::CertificateDer;
 
-use crate::pki::credentials::{Credentials, CredentialsError, Parsed};
+use crate::pki::credentials::{Credentials, CredentialsError, ParsedCredentials};
 use crate::provider::provider;
 use crate::tls::verifier::{MemberVerifier, NodeVerifier};
 
@@ -25,7 +25,7 @@ pub const CLIENT_ALPN: &[u8] = b"blockraft-client/1";
 /// The dialled end, for both protocols; whether a certificate may speak the chosen protocol is decided after the
 /// handshake.
 pub(crate) fn server(credentials: &Credentials, cluster: ClusterId) -> Result<ServerConfig, CredentialsError> {
-    let Parsed { certificates, key, authorities } = credentials.parse()?;
+    let ParsedCredentials { certificates, key, authorities } = credentials.parse()?;
     let provider = provider();
     let verifier = MemberVerifier::new(cluster, trusting(authorities)?, Arc::clone(&provider))?;
     let mut config = ServerConfig::builder_with_provider(provider)
@@ -45,7 +45,7 @@ pub(crate) fn client(
     cluster: ClusterId,
     protocol: &[u8],
 ) -> Result<ClientConfig, CredentialsError> {
-    let Parsed { certificates, key, authorities } = credentials.parse()?;
+    let ParsedCredentials { certificates, key, authorities } = credentials.parse()?;
     let provider = provider();
     let verifier = NodeVerifier { cluster, authorities: trusting(authorities)?, provider: Arc::clone(&provider) };
     let mut config = ClientConfig::builder_with_provider(provider)

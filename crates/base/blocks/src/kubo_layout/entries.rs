@@ -14,11 +14,11 @@ use crate::kubo_layout::sharding::Sharding;
 #[derive(Debug)]
 pub struct Entries {
     rest: Option<ReadDir>,
-    level: Level,
+    level: DirectoryLevel,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Level {
+enum DirectoryLevel {
     Root,
     Shard,
 }
@@ -29,7 +29,7 @@ impl Entries {
     /// # Errors
     /// The directory can't be read.
     pub fn of_root(root: &Path) -> io::Result<Self> {
-        Ok(Self { rest: Some(fs::read_dir(root)?), level: Level::Root })
+        Ok(Self { rest: Some(fs::read_dir(root)?), level: DirectoryLevel::Root })
     }
 
     /// Lists the entries of a shard directory that have the extension of a block's file.
@@ -37,7 +37,7 @@ impl Entries {
     /// # Errors
     /// `NotADirectory` for a file. Otherwise the directory can't be read, or a link leads nowhere.
     pub fn of_shard(shard: &Path) -> io::Result<Self> {
-        Ok(Self { rest: Some(fs::read_dir(shard)?), level: Level::Shard })
+        Ok(Self { rest: Some(fs::read_dir(shard)?), level: DirectoryLevel::Shard })
     }
 }
 
@@ -54,7 +54,7 @@ impl Iterator for Entries {
                 }
             };
             let is_ignored = entry.name().as_encoded_bytes().starts_with(b".") || entry.name() == LOST_AND_FOUND;
-            if !is_ignored && (self.level == Level::Root || entry.has_block_extension()) {
+            if !is_ignored && (self.level == DirectoryLevel::Root || entry.has_block_extension()) {
                 return Some(Ok(entry));
             }
         }

@@ -11,12 +11,12 @@ use crate::kubo_layout::names::{EXTENSION, OWNER, README, SHARDING, encode_key};
 /// The function in a `SHARDING` file: which characters of a key name its directory.
 #[derive(Clone, Copy, Debug)]
 pub struct Sharding {
-    function: Function,
+    function: ShardFunction,
     width: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Function {
+enum ShardFunction {
     Prefix,
     Suffix,
     NextToLast,
@@ -28,9 +28,9 @@ impl Sharding {
     pub fn parse(text: &str) -> Option<Self> {
         let (name, width) = text.trim().strip_prefix(VERSION_1)?.split_once('/')?;
         let function = match name {
-            "prefix" => Function::Prefix,
-            "suffix" => Function::Suffix,
-            "next-to-last" => Function::NextToLast,
+            "prefix" => ShardFunction::Prefix,
+            "suffix" => ShardFunction::Suffix,
+            "next-to-last" => ShardFunction::NextToLast,
             _ => return None,
         };
         Some(Self { function, width: width.parse::<u8>().ok().filter(|width| *width != 0)?.into() })
@@ -46,23 +46,23 @@ impl Sharding {
 
     /// Where the file of a block belongs.
     #[must_use]
-    pub fn place(self, cid: &Cid) -> Place {
+    pub fn place(self, cid: &Cid) -> BlockPaths {
         let key = encode_key(cid);
         let width = self.width;
         let last = |key: &str| format!("{:_>width$}", key.get(key.len().saturating_sub(width)..).unwrap_or_default());
         let shard = match self.function {
-            Function::Prefix => format!("{key:_<width$.width$}"),
-            Function::Suffix => last(&key),
-            Function::NextToLast => last(key.get(..key.len().saturating_sub(1)).unwrap_or_default()),
+            ShardFunction::Prefix => format!("{key:_<width$.width$}"),
+            ShardFunction::Suffix => last(&key),
+            ShardFunction::NextToLast => last(key.get(..key.len().saturating_sub(1)).unwrap_or_default()),
         };
-        Place { file: format!("{shard}/{key}{EXTENSION}"), shard }
+        BlockPaths { file: format!("{shard}/{key}{EXTENSION}"), shard }
     }
 }
 
 /// The paths of a block, relative to the store's directory.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct Place {
+pub struct BlockPaths {
     /// The shard directory.
     pub shard: String,
     /// The file, including its shard directory.

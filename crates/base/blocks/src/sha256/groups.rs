@@ -2,17 +2,17 @@
 
 use std::sync::LazyLock;
 
-use crate::sha256::lanes::{Alone, Lanes};
+use crate::sha256::lanes::{ScalarHasher, SimdSupport};
 use crate::sha256::library::{self, Digest, knows_sha256};
 use crate::sha256::single;
 
 /// The digests of the messages, in order; `None` if this processor hashes one message after the other.
 pub(super) fn of_many(messages: &[&[u8]]) -> Option<Vec<Digest>> {
-    let alone = if knows_sha256() { Alone::InHardware } else { Alone::InSoftware };
+    let alone = if knows_sha256() { ScalarHasher::InHardware } else { ScalarHasher::InSoftware };
     LANES.map(|lanes| in_lanes(lanes, alone, messages))
 }
 
-fn in_lanes(lanes: Lanes, alone: Alone, messages: &[&[u8]]) -> Vec<Digest> {
+fn in_lanes(lanes: SimdSupport, alone: ScalarHasher, messages: &[&[u8]]) -> Vec<Digest> {
     // A group takes as long as its longest message.
     let mut sorted: Vec<(usize, &[u8])> = messages.iter().copied().enumerate().collect();
     sorted.sort_by_key(|(_, message)| message.len());
@@ -29,7 +29,7 @@ fn in_lanes(lanes: Lanes, alone: Alone, messages: &[&[u8]]) -> Vec<Digest> {
 }
 
 /// Hashes at most as many messages as there are lanes.
-fn of_group(lanes: Lanes, alone: Alone, messages: &[&[u8]]) -> Vec<Digest> {
+fn of_group(lanes: SimdSupport, alone: ScalarHasher, messages: &[&[u8]]) -> Vec<Digest> {
     if lanes.pays(messages, alone) {
         lanes.of_group(messages)
     } else {
@@ -38,12 +38,12 @@ fn of_group(lanes: Lanes, alone: Alone, messages: &[&[u8]]) -> Vec<Digest> {
 }
 
 /// The fastest lanes that compute correct digests; none if they can't beat the processor's SHA instructions.
-static LANES: LazyLock<Option<Lanes>> = LazyLock::new(|| {
+static LANES: LazyLock<Option<SimdSupport>> = LazyLock::new(|| {
     // `avx512fp16` marks Intel's servers since Sapphire Rapids, where sixteen lanes take half the time of these
     // instructions. Earlier processors with both may split each wide operation in two. A debug build's lanes are slow.
     let beat_hardware = std::arch::is_x86_feature_detected!("avx512fp16") && !cfg!(debug_assertions);
     let may_pay = !knows_sha256() || beat_hardware;
-    Lanes::available().find(|lanes| may_pay && are_sound(lanes.count(), |group| lanes.of_group(group)))
+    SimdSupport::available().find(|lanes| may_pay && are_sound(lanes.count(), |group| lanes.of_group(group)))
 });
 
 /// Whether `of_group` computes correct digests for messages with lengths around the borders of SHA-256's blocks. Groups

@@ -22,33 +22,33 @@ use pulp::x86::{V3, V4};
 use pulp::{Simd, WithSimd, u32x8};
 
 use crate::sha256::library::Digest;
-use crate::sha256::standard::{Padded, ROUNDS, STATE, next_word, transposed};
+use crate::sha256::standard::{PaddedMessage, ROUNDS, STATE, next_word, transposed};
 
 /// Hashes one message.
 pub(super) fn of(avx512: V4, message: &[u8]) -> Digest {
-    Simd::vectorize(avx512, Message { avx512, message })
+    Simd::vectorize(avx512, Avx512HashJob { avx512, message })
 }
 
 /// A message to be hashed. [`Simd::vectorize`] has the compiler use AVX-512 for the code of [`WithSimd`].
-struct Message<'a> {
+struct Avx512HashJob<'a> {
     avx512: V4,
     message: &'a [u8],
 }
 
 /// `K[t] + W[t]` for each round `t` of eight blocks.
-type Schedules = [[u32; 8]; 64];
+type MessageSchedules = [[u32; 8]; 64];
 
 /// Six vectors, for `t` from -3 to 2. The half `e` counts in the first four vectors, and the half `a` in the last four.
-type State = [__m128i; 6];
+type StateVectors = [__m128i; 6];
 
-impl WithSimd for Message<'_> {
+impl WithSimd for Avx512HashJob<'_> {
     type Output = Digest;
 
     #[inline(always)]
     fn with_simd<Enabled: Simd>(self, _: Enabled) -> Digest {
-        let (simd, message) = (self.avx512, Padded::new(self.message));
+        let (simd, message) = (self.avx512, PaddedMessage::new(self.message));
         let [a, b, c, d, e, f, g, h] = STATE;
-        let mut state: State = [halves(h, 0), halves(g, 0), halves(f, d), halves(e, c), halves(0, b), halves(0, a)];
+        let mut state: StateVectors = [halves(h, 0), halves(g, 0), halves(f, d), halves(e, c), halves(0, b), halves(0, a)];
         let mut schedules = [[0; 8]; 64];
         for first in (0..message.blocks()).step_by(8) {
             schedule(*simd, &message, first, &mut schedules);
@@ -63,7 +63,7 @@ impl WithSimd for Message<'_> {
 
 /// Computes the schedules of eight blocks, from the block `first` on.
 #[inline(always)]
-fn schedule(simd: V3, message: &Padded<'_>, first: usize, schedules: &mut Schedules) {
+fn schedule(simd: V3, message: &PaddedMessage<'_>, first: usize, schedules: &mut MessageSchedules) {
     let mut blocks = [&[0; 64]; 8];
     for (number, block) in (first..).zip(&mut blocks) {
         *block = message.block(number).unwrap_or(block);
@@ -86,7 +86,7 @@ fn schedule(simd: V3, message: &Padded<'_>, first: usize, schedules: &mut Schedu
 
 /// The state after the block whose schedule stands in `lane`.
 #[inline(always)]
-fn compress(simd: V4, state: State, schedules: &Schedules, lane: usize) -> State {
+fn compress(simd: V4, state: StateVectors, schedules: &MessageSchedules, lane: usize) -> StateVectors {
     let [fourth, third, second, first, with_b, with_a] = state;
     let mut last = [first, second, third, fourth];
     // The half `a` has no rounds in the first two steps, and the half `e` none in the last two.

@@ -10,11 +10,11 @@ use pulp::x86::{V3, V4};
 use pulp::{Simd, WithSimd};
 
 use crate::sha256::library::Digest;
-use crate::sha256::standard::{Block, Padded, ROUNDS, STATE, next_word, rotate, transposed};
+use crate::sha256::standard::{MessageBlock, PaddedMessage, ROUNDS, STATE, next_word, rotate, transposed};
 
 /// The vector instructions of a processor.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Lanes {
+pub(crate) enum SimdSupport {
     /// Eight lanes.
     Avx2(V3),
     /// Sixteen lanes. Instructions for rotations and for logic with three inputs halve the work, also for eight lanes.
@@ -23,13 +23,13 @@ pub(crate) enum Lanes {
 
 /// How a processor hashes a message without lanes.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Alone {
+pub(crate) enum ScalarHasher {
     InSoftware,
     /// With SHA instructions.
     InHardware,
 }
 
-impl Lanes {
+impl SimdSupport {
     /// The kinds that this processor has, the fastest first.
     pub(crate) fn available() -> impl Iterator<Item = Self> {
         [V4::try_new().map(Self::Avx512), V3::try_new().map(Self::Avx2)].into_iter().flatten()
@@ -45,15 +45,15 @@ impl Lanes {
 
     /// Whether the messages take less time as a group than one after the other. A group takes as long as its longest
     /// message does in a lane, which is longer than hashing that message alone.
-    pub(crate) fn pays(self, messages: &[&[u8]], alone: Alone) -> bool {
+    pub(crate) fn pays(self, messages: &[&[u8]], alone: ScalarHasher) -> bool {
         let lengths = || messages.iter().map(|message| message.len());
         let longest = lengths().max().unwrap_or(0);
         let is_narrow = messages.len() <= V3::U32_LANES;
         let bytes_min = match (self, alone) {
-            (Self::Avx512(_), Alone::InSoftware) if is_narrow => longest.saturating_add(longest / 4 * 3),
-            (Self::Avx512(_) | Self::Avx2(_), Alone::InSoftware) => longest.saturating_mul(3),
-            (Self::Avx512(_), Alone::InHardware) => longest.saturating_mul(if is_narrow { 6 } else { 10 }),
-            (Self::Avx2(_), Alone::InHardware) => return false,
+            (Self::Avx512(_), ScalarHasher::InSoftware) if is_narrow => longest.saturating_add(longest / 4 * 3),
+            (Self::Avx512(_) | Self::Avx2(_), ScalarHasher::InSoftware) => longest.saturating_mul(3),
+            (Self::Avx512(_), ScalarHasher::InHardware) => longest.saturating_mul(if is_narrow { 6 } else { 10 }),
+            (Self::Avx2(_), ScalarHasher::InHardware) => return false,
         };
         bytes_min <= lengths().sum()
     }
@@ -61,27 +61,27 @@ impl Lanes {
     /// The digests of at most [`count`](Self::count) messages, in order.
     pub(crate) fn of_group(self, messages: &[&[u8]]) -> Vec<Digest> {
         match self {
-            Self::Avx2(avx2) => Simd::vectorize(avx2, Group { vectors: avx2, avx2, messages }),
+            Self::Avx2(avx2) => Simd::vectorize(avx2, MessageGroup { vectors: avx2, avx2, messages }),
             // The short vectors are faster, and don't lower the processor's clock as much.
             Self::Avx512(avx512) if messages.len() <= V3::U32_LANES => {
-                Simd::vectorize(avx512, Group { vectors: *avx512, avx2: *avx512, messages })
+                Simd::vectorize(avx512, MessageGroup { vectors: *avx512, avx2: *avx512, messages })
             }
-            Self::Avx512(avx512) => Simd::vectorize(avx512, Group { vectors: avx512, avx2: *avx512, messages }),
+            Self::Avx512(avx512) => Simd::vectorize(avx512, MessageGroup { vectors: avx512, avx2: *avx512, messages }),
         }
     }
 }
 
 /// Messages to be hashed in `vectors`, with all instructions that the caller of [`WithSimd`] enables.
-struct Group<'a, S> {
+struct MessageGroup<'a, S> {
     vectors: S,
     avx2: V3,
     messages: &'a [&'a [u8]],
 }
 
-impl<S: Simd> Group<'_, S> {
+impl<S: Simd> MessageGroup<'_, S> {
     /// The sixteen words of each lane's block.
     #[inline(always)]
-    fn words<'a>(&self, block: impl Fn(usize) -> &'a Block) -> [S::u32s; 16] {
+    fn words<'a>(&self, block: impl Fn(usize) -> &'a MessageBlock) -> [S::u32s; 16] {
         let mut words = [self.vectors.splat_u32s(0); 16];
         let parts = S::U32_LANES / 8;
         for part in 0..parts {
@@ -94,21 +94,21 @@ impl<S: Simd> Group<'_, S> {
     }
 }
 
-impl<S: Simd> WithSimd for Group<'_, S> {
+impl<S: Simd> WithSimd for MessageGroup<'_, S> {
     type Output = Vec<Digest>;
 
     #[inline(always)]
     fn with_simd<Enabled: Simd>(self, _: Enabled) -> Vec<Digest> {
         let simd = self.vectors;
-        let messages: Vec<Padded<'_>> = self.messages.iter().map(|message| Padded::new(message)).collect();
+        let messages: Vec<PaddedMessage<'_>> = self.messages.iter().map(|message| PaddedMessage::new(message)).collect();
         let zero = simd.splat_u32s(0);
         let mut state = STATE.map(|word| simd.splat_u32s(word));
         // Up to the end of the shortest message, no lane needs a check of its own. Idle lanes repeat the first message.
-        let wholes: [&[Block]; V4::U32_LANES] =
+        let wholes: [&[MessageBlock]; V4::U32_LANES] =
             from_fn(|lane| messages.get(lane).or(messages.first()).map_or(&[][..], |message| message.whole));
         let shared = wholes.iter().map(|whole| whole.len()).min().unwrap_or(0);
         #[expect(clippy::needless_range_loop, reason = "the number picks a block within each of the lanes")]
-        for number in 0..messages.iter().map(Padded::blocks).max().unwrap_or(0) {
+        for number in 0..messages.iter().map(PaddedMessage::blocks).max().unwrap_or(0) {
             let (words, goes_on) = if number < shared {
                 (self.words(|lane| &wholes[lane][number]), simd.splat_u32s(u32::MAX))
             } else {

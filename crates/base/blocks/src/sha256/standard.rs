@@ -7,15 +7,15 @@ use pulp::bytemuck::cast;
 use pulp::x86::V3;
 
 /// A message in blocks. The last one or two hold the end of the message, the padding and the length.
-pub(super) struct Padded<'a> {
-    pub(super) whole: &'a [Block],
-    end: [Block; 2],
+pub(super) struct PaddedMessage<'a> {
+    pub(super) whole: &'a [MessageBlock],
+    end: [MessageBlock; 2],
     end_blocks: usize,
 }
 
-pub(super) type Block = [u8; 64];
+pub(super) type MessageBlock = [u8; 64];
 
-impl<'a> Padded<'a> {
+impl<'a> PaddedMessage<'a> {
     pub(super) fn new(message: &'a [u8]) -> Self {
         let (whole, rest) = message.as_chunks();
         let mut end = [[0; 64]; 2];
@@ -32,7 +32,7 @@ impl<'a> Padded<'a> {
         self.whole.len() + self.end_blocks
     }
 
-    pub(super) fn block(&self, number: usize) -> Option<&Block> {
+    pub(super) fn block(&self, number: usize) -> Option<&MessageBlock> {
         let at_end = || self.end.iter().take(self.end_blocks).nth(number - self.whole.len());
         self.whole.get(number).or_else(at_end)
     }
@@ -40,7 +40,7 @@ impl<'a> Padded<'a> {
 
 /// The sixteen big-endian words of eight blocks, each block in a lane.
 #[inline(always)]
-pub(super) fn transposed<'a>(simd: V3, block: impl Fn(usize) -> &'a Block) -> [__m256i; 16] {
+pub(super) fn transposed<'a>(simd: V3, block: impl Fn(usize) -> &'a MessageBlock) -> [__m256i; 16] {
     let avx2 = simd.avx2;
     let big_endian: __m256i = cast([[3_u8, 2, 1, 0, 7, 6, 5, 4, 11, 10, 9, 8, 15, 14, 13, 12]; 2]);
     let mut words = [big_endian; 16];

@@ -19,7 +19,7 @@ use crate::suite::{OpenFailure, Violation};
 
 /// The results of a crash test without violations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Survived {
+pub struct CrashTestReport {
     /// How many times the child was killed.
     pub kills: u64,
     /// How many acknowledged puts were in effect afterwards.
@@ -62,9 +62,9 @@ pub fn kill_and_check(
     rounds: u64,
     mut child: impl FnMut(u64) -> Command,
     mut open: impl FnMut() -> Result<Arc<dyn BlockStore>, OpenFailure>,
-) -> Result<Survived, Violation> {
+) -> Result<CrashTestReport, Violation> {
     let mut acknowledged = BTreeMap::new();
-    let mut survived = Survived::default();
+    let mut survived = CrashTestReport::default();
     for round in 0..rounds {
         // Kills hit a child's first moments as well as its steady work.
         let lines = 1 + (round * 37) % 211;
@@ -75,9 +75,9 @@ pub fn kill_and_check(
         for (n, said) in &acknowledged {
             let found = block_on(store.get(*numbered(*n).multihash())).map_err(|error| broken(round, &error))?;
             match (said, found) {
-                (Said::Put, Lookup::Present(_)) => kept += 1,
-                (Said::Deleted, Lookup::Absent) => gone += 1,
-                (Said::Trying, Lookup::Present(_) | Lookup::Absent) => {}
+                (LastChildReport::Put, Lookup::Present(_)) => kept += 1,
+                (LastChildReport::Deleted, Lookup::Absent) => gone += 1,
+                (LastChildReport::Trying, Lookup::Present(_) | Lookup::Absent) => {}
                 (said, found) => return Err(broken(round, &format!("block {n}: it was {said:?}, and is {found:?}"))),
             }
         }
@@ -88,13 +88,13 @@ pub fn kill_and_check(
 
 /// The last report of a child about a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Said {
+enum LastChildReport {
     Put,
     Trying,
     Deleted,
 }
 
-fn run_until(mut command: Command, lines: u64, acknowledged: &mut BTreeMap<u64, Said>) -> io::Result<()> {
+fn run_until(mut command: Command, lines: u64, acknowledged: &mut BTreeMap<u64, LastChildReport>) -> io::Result<()> {
     let mut child = command.stdout(Stdio::piped()).spawn()?;
     let output = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
     let mut heard = 0;
@@ -115,12 +115,12 @@ fn run_until(mut command: Command, lines: u64, acknowledged: &mut BTreeMap<u64, 
     if heard < lines { Err(io::Error::other("the child ended before it was killed")) } else { Ok(()) }
 }
 
-fn parse(line: &str) -> Option<(u64, Said)> {
+fn parse(line: &str) -> Option<(u64, LastChildReport)> {
     let (verb, n) = line.split_once(' ')?;
     let said = match verb {
-        "put" => Said::Put,
-        "try" => Said::Trying,
-        "del" => Said::Deleted,
+        "put" => LastChildReport::Put,
+        "try" => LastChildReport::Trying,
+        "del" => LastChildReport::Deleted,
         _ => return None,
     };
     Some((n.parse().ok()?, said))

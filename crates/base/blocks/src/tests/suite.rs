@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use async_trait::async_trait;
 use futures::executor::block_on;
 
-use crate::fault::{Faults, Syncs};
+use crate::fault::{FaultConfig, SyncBehavior};
 use crate::suite::{self, Damage, OpenFailure, Persistence, StoreFactory, Violation};
 use crate::{
     Block, BlockStore, DeleteOutcome, FaultyStore, Lookup, MemoryStore, Multihash, Page, PutOutcome, ReadError,
@@ -15,8 +15,8 @@ use crate::{
 
 /// A memory store that survives its handle, with injected faults and mistakes.
 struct Remembering {
-    faults: Faults,
-    mistake: Mistake,
+    faults: FaultConfig,
+    mistake: Mutation,
 }
 
 #[async_trait]
@@ -48,7 +48,7 @@ impl StoreFactory for Remembering {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Mistake {
+enum Mutation {
     None,
     SaysCreatedTwice,
     SaysDeletedTwice,
@@ -67,12 +67,12 @@ enum Mistake {
 #[derive(Debug)]
 struct WrongStore {
     inner: FaultyStore,
-    mistake: Mistake,
+    mistake: Mutation,
     closed: AtomicBool,
 }
 
 impl WrongStore {
-    fn makes(&self, mistake: Mistake) -> bool {
+    fn makes(&self, mistake: Mutation) -> bool {
         self.mistake == mistake
     }
 }
@@ -80,23 +80,23 @@ impl WrongStore {
 #[async_trait]
 impl BlockStore for WrongStore {
     async fn put_many(&self, blocks: &[Block]) -> Result<Vec<PutOutcome>, WriteError> {
-        if self.makes(Mistake::WorksOnWhenClosed) && self.closed.load(Ordering::SeqCst) {
+        if self.makes(Mutation::WorksOnWhenClosed) && self.closed.load(Ordering::SeqCst) {
             return Ok(vec![PutOutcome::Created; blocks.len()]);
         }
         let outcomes = self.inner.put_many(blocks).await;
-        if matches!(outcomes, Err(WriteError::Full { .. })) && self.makes(Mistake::RefusesDeletesWhenFull) {
+        if matches!(outcomes, Err(WriteError::Full { .. })) && self.makes(Mutation::RefusesDeletesWhenFull) {
             self.closed.store(true, Ordering::SeqCst);
         }
         let outcomes = outcomes?;
-        Ok(if self.makes(Mistake::SaysCreatedTwice) { vec![PutOutcome::Created; outcomes.len()] } else { outcomes })
+        Ok(if self.makes(Mutation::SaysCreatedTwice) { vec![PutOutcome::Created; outcomes.len()] } else { outcomes })
     }
 
     async fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
         let mut lookups = self.inner.get_many(multihashes).await?;
-        if self.makes(Mistake::AnswersBackwards) {
+        if self.makes(Mutation::AnswersBackwards) {
             lookups.reverse();
         }
-        if self.makes(Mistake::CallsDamageAbsent) {
+        if self.makes(Mutation::CallsDamageAbsent) {
             for lookup in lookups.iter_mut().filter(|lookup| **lookup == Lookup::Damaged) {
                 *lookup = Lookup::Absent;
             }
@@ -109,34 +109,34 @@ impl BlockStore for WrongStore {
     }
 
     async fn delete_many(&self, multihashes: &[Multihash]) -> Result<Vec<DeleteOutcome>, WriteError> {
-        if self.makes(Mistake::RefusesDeletesWhenFull) && self.closed.load(Ordering::SeqCst) {
+        if self.makes(Mutation::RefusesDeletesWhenFull) && self.closed.load(Ordering::SeqCst) {
             return Err(WriteError::Full { free_bytes: 0, reserve_bytes: 0 });
         }
-        if self.makes(Mistake::ForgetsDeletes) {
+        if self.makes(Mutation::ForgetsDeletes) {
             let present = self.inner.has_many(multihashes).await.map_err(|_| WriteError::Closed)?;
             let outcome = |present: &bool| if *present { DeleteOutcome::Deleted } else { DeleteOutcome::Absent };
             return Ok(present.iter().map(outcome).collect());
         }
         let outcomes = self.inner.delete_many(multihashes).await?;
         let deleted = vec![DeleteOutcome::Deleted; outcomes.len()];
-        Ok(if self.makes(Mistake::SaysDeletedTwice) { deleted } else { outcomes })
+        Ok(if self.makes(Mutation::SaysDeletedTwice) { deleted } else { outcomes })
     }
 
     async fn list(&self, after: Option<Multihash>, limit: usize) -> Result<Page, ReadError> {
         let mut page = self.inner.list(after, limit).await?;
-        if self.makes(Mistake::ListsTheCursorAgain)
+        if self.makes(Mutation::ListsTheCursorAgain)
             && let Some(entry) = page.entries.first().copied()
         {
             page.entries.insert(0, entry);
         }
-        if self.makes(Mistake::EndsListingsEarly) && after.is_some() {
+        if self.makes(Mutation::EndsListingsEarly) && after.is_some() {
             page.next = None;
         }
         Ok(page)
     }
 
     async fn count(&self) -> Result<u64, ReadError> {
-        Ok(self.inner.count().await? + u64::from(self.makes(Mistake::CountsOneMore)))
+        Ok(self.inner.count().await? + u64::from(self.makes(Mutation::CountsOneMore)))
     }
 
     fn vouched(&self) -> Option<&dyn VouchedStore> {
@@ -156,7 +156,7 @@ impl BlockStore for WrongStore {
 #[async_trait]
 impl VouchedStore for WrongStore {
     async fn put_vouched(&self, blocks: &[VouchedBlock]) -> Result<Vec<PutOutcome>, WriteError> {
-        if self.makes(Mistake::ForgetsVouchedPuts) {
+        if self.makes(Mutation::ForgetsVouchedPuts) {
             return Ok(vec![PutOutcome::Created; blocks.len()]);
         }
         let hashed = blocks.iter().map(|block| block.clone().verify());
@@ -170,7 +170,7 @@ impl VouchedStore for WrongStore {
     async fn get_vouched(&self, multihash: Multihash) -> Result<Option<VouchedBlock>, ReadError> {
         Ok(match self.get(multihash).await? {
             Lookup::Present(block) => Some(block.into()),
-            Lookup::Damaged if self.makes(Mistake::VouchesForDamage) => {
+            Lookup::Damaged if self.makes(Mutation::VouchesForDamage) => {
                 VouchedBlock::receive(multihash, "", crc32c::crc32c(b"")).ok()
             }
             Lookup::Damaged | Lookup::Absent => None,
@@ -178,44 +178,44 @@ impl VouchedStore for WrongStore {
     }
 }
 
-fn verdict(faults: Faults, mistake: Mistake) -> Result<(), Violation> {
+fn verdict(faults: FaultConfig, mistake: Mutation) -> Result<(), Violation> {
     block_on(suite::run(&Remembering { faults, mistake }))
 }
 
 #[test]
 fn the_memory_store_passes() {
-    verdict(Faults::default(), Mistake::None).unwrap();
+    verdict(FaultConfig::default(), Mutation::None).unwrap();
 }
 
 #[test]
 fn every_wrong_store_is_flagged() {
     for mistake in [
-        Mistake::SaysCreatedTwice,
-        Mistake::SaysDeletedTwice,
-        Mistake::AnswersBackwards,
-        Mistake::CallsDamageAbsent,
-        Mistake::ListsTheCursorAgain,
-        Mistake::EndsListingsEarly,
-        Mistake::CountsOneMore,
-        Mistake::ForgetsDeletes,
-        Mistake::WorksOnWhenClosed,
-        Mistake::RefusesDeletesWhenFull,
-        Mistake::ForgetsVouchedPuts,
-        Mistake::VouchesForDamage,
+        Mutation::SaysCreatedTwice,
+        Mutation::SaysDeletedTwice,
+        Mutation::AnswersBackwards,
+        Mutation::CallsDamageAbsent,
+        Mutation::ListsTheCursorAgain,
+        Mutation::EndsListingsEarly,
+        Mutation::CountsOneMore,
+        Mutation::ForgetsDeletes,
+        Mutation::WorksOnWhenClosed,
+        Mutation::RefusesDeletesWhenFull,
+        Mutation::ForgetsVouchedPuts,
+        Mutation::VouchesForDamage,
     ] {
-        assert!(verdict(Faults::default(), mistake).is_err(), "{mistake:?} was not flagged");
+        assert!(verdict(FaultConfig::default(), mistake).is_err(), "{mistake:?} was not flagged");
     }
 }
 
 #[test]
 fn swallowed_syncs_are_flagged_as_loss() {
-    let violation = verdict(Faults { syncs: Syncs::Swallowed, ..Faults::default() }, Mistake::None).unwrap_err();
+    let violation = verdict(FaultConfig { syncs: SyncBehavior::Swallowed, ..FaultConfig::default() }, Mutation::None).unwrap_err();
     assert!(["any history matches a map", "what was acknowledged survives without closing"].contains(&violation.check));
 }
 
 #[test]
 fn damaged_reads_and_failed_writes_are_flagged() {
-    assert!(verdict(Faults { damaged_reads: 50, ..Faults::default() }, Mistake::None).is_err());
-    assert!(verdict(Faults { failed_writes: 20, ..Faults::default() }, Mistake::None).is_err());
-    assert!(verdict(Faults { full_puts: 50, ..Faults::default() }, Mistake::None).is_err());
+    assert!(verdict(FaultConfig { damaged_reads: 50, ..FaultConfig::default() }, Mutation::None).is_err());
+    assert!(verdict(FaultConfig { failed_writes: 20, ..FaultConfig::default() }, Mutation::None).is_err());
+    assert!(verdict(FaultConfig { full_puts: 50, ..FaultConfig::default() }, Mutation::None).is_err());
 }

@@ -16,7 +16,7 @@ pub fn open_format<E>(
     engine: Engine,
     latest: u32,
     create: impl FnOnce() -> Result<(), E>,
-) -> Result<Result<u32, E>, Refusal> {
+) -> Result<Result<u32, E>, OpenRefusal> {
     let names = volume.names()?;
     if !names.iter().any(|name| name == FORMAT) {
         let was_interrupted = names.iter().any(|name| name == UNFINISHED);
@@ -36,11 +36,11 @@ pub fn open_format<E>(
         |error: io::Error| io::Error::new(error.kind(), format!("the file `{FORMAT}` can't be read: {error}"));
     let record = volume.read(FORMAT, RECORD_BYTES_MAX).map_err(unreadable)?;
     if is_of_other_engine(engine, &record) {
-        return Err(Refusal::Foreign);
+        return Err(OpenRefusal::Foreign);
     }
     let found = version(engine, &record).ok_or_else(|| without_record(&names, "is empty or garbled"))?;
     if latest < found {
-        return Err(Refusal::Newer { found });
+        return Err(OpenRefusal::Newer { found });
     }
     // At every start, since the process that renamed the file may have been killed before this sync.
     volume.sync()?;
@@ -48,11 +48,11 @@ pub fn open_format<E>(
 }
 
 /// The refusal of a directory with the files `names`, none of which is the version record of any engine.
-fn without_record(names: &[String], defect: &str) -> Refusal {
+fn without_record(names: &[String], defect: &str) -> OpenRefusal {
     if names.iter().any(|name| Engine::is_log_file(name)) {
-        Refusal::Damaged(format!("its version record, the file `{FORMAT}`, {defect}").into())
+        OpenRefusal::Damaged(format!("its version record, the file `{FORMAT}`, {defect}").into())
     } else {
-        Refusal::Foreign
+        OpenRefusal::Foreign
     }
 }
 
@@ -67,7 +67,7 @@ pub fn raise_format(volume: &dyn Volume, engine: Engine, version: u32) -> io::Re
 /// Why a directory wasn't opened. Each engine has its own public error, which says what to do.
 #[derive(Debug)]
 #[expect(clippy::exhaustive_enums, reason = "only our own crates of the same version use it")]
-pub enum Refusal {
+pub enum OpenRefusal {
     /// The log is open already.
     Locked,
     /// The directory holds the log of another engine, or something else.
@@ -83,7 +83,7 @@ pub enum Refusal {
     Io(io::Error),
 }
 
-impl From<io::Error> for Refusal {
+impl From<io::Error> for OpenRefusal {
     fn from(error: io::Error) -> Self {
         Self::Io(error)
     }

@@ -6,7 +6,7 @@ use std::path::{self, Path, PathBuf};
 
 use blockraft_platform::{DataPath, FileExt, LockFile, open_lock_file, sync_directory};
 
-use crate::directory::format::{LOCK, Refusal};
+use crate::directory::format::{LOCK, OpenRefusal};
 use crate::directory::volume::{Volume, VolumeFile};
 
 /// A log's directory. Dropping it releases the lock.
@@ -17,19 +17,19 @@ pub struct Directory {
     lock: File,
     _data: DataPath,
     path: PathBuf,
-    reconcile: Reconcile,
+    reconcile: ReconcileFn,
 }
 
 /// `reconcile` of `blockraft-page-cache` for a whole file. That crate is on the same layer, so the engines pass it in.
-pub type Reconcile = fn(&File) -> io::Result<()>;
+pub type ReconcileFn = fn(&File) -> io::Result<()>;
 
 impl Directory {
     /// Creates the directory if it is missing, and locks it without waiting.
-    pub fn lock(path: &Path, reconcile: Reconcile) -> Result<Self, Refusal> {
+    pub fn lock(path: &Path, reconcile: ReconcileFn) -> Result<Self, OpenRefusal> {
         fs::create_dir_all(path)?;
         let lock = if cfg!(windows) { open_lock_file(&path.join(LOCK))? } else { File::open(path)? };
         let refusal = |error| match error {
-            TryLockError::WouldBlock => Refusal::Locked,
+            TryLockError::WouldBlock => OpenRefusal::Locked,
             TryLockError::Error(error) => error.into(),
         };
         lock.try_lock().map_err(refusal)?;
@@ -94,7 +94,7 @@ pub(crate) fn names(path: &Path) -> io::Result<Vec<String>> {
 #[derive(Debug)]
 struct OpenFile {
     file: File,
-    reconcile: Reconcile,
+    reconcile: ReconcileFn,
 }
 
 impl VolumeFile for OpenFile {

@@ -5,7 +5,7 @@ use std::io::{self, IoSlice};
 use blockraft_types::BodyDigest;
 
 use crate::directory::engine::Engine;
-use crate::directory::format::Refusal;
+use crate::directory::format::OpenRefusal;
 use crate::directory::volume::{Volume, VolumeFile};
 
 /// A lower limit for the number of writes in a log. Without it, a damaged last write would look like a torn one.
@@ -24,10 +24,10 @@ impl Watermark {
     }
 
     /// Reads the watermark. Call [`confirm`](Self::confirm) before changing the log.
-    pub fn open(volume: &dyn Volume, engine: Engine) -> Result<Self, Refusal> {
+    pub fn open(volume: &dyn Volume, engine: Engine) -> Result<Self, OpenRefusal> {
         let refusal = |error: io::Error| match error.kind() {
             io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof => {
-                Refusal::Damaged("the watermark is missing or too short".into())
+                OpenRefusal::Damaged("the watermark is missing or too short".into())
             }
             _ => error.into(),
         };
@@ -35,25 +35,25 @@ impl Watermark {
         let mut bytes = encode(0);
         file.read_at(&mut bytes, 0).map_err(refusal)?;
         let writes = bytes.first_chunk().copied().map(u64::from_le_bytes).filter(|writes| encode(*writes) == bytes);
-        Ok(Self { file, writes: writes.ok_or_else(|| Refusal::Damaged("the watermark is corrupt".into()))? })
+        Ok(Self { file, writes: writes.ok_or_else(|| OpenRefusal::Damaged("the watermark is corrupt".into()))? })
     }
 
     /// Refuses a log that has fewer writes than were acknowledged. All `found` writes must be durable.
-    pub fn confirm(&mut self, found: u64) -> Result<(), Refusal> {
+    pub fn confirm(&mut self, found: u64) -> Result<(), OpenRefusal> {
         if found < self.writes {
             let loss = format!("{} transactions were acknowledged, but only {found} are left", self.writes);
-            return Err(Refusal::Damaged(loss.into()));
+            return Err(OpenRefusal::Damaged(loss.into()));
         }
         // The member will rely on all that it finds, acknowledged or not.
-        self.raise(found, Urgency::Now)?;
+        self.raise(found, SyncUrgency::Now)?;
         Ok(())
     }
 
     /// Records that the log holds `writes` durable writes. Call it before each receipt. Returns the number of syncs.
-    pub fn raise(&mut self, writes: u64, urgency: Urgency) -> io::Result<u64> {
+    pub fn raise(&mut self, writes: u64, urgency: SyncUrgency) -> io::Result<u64> {
         self.file.write_at(&mut [IoSlice::new(&encode(writes))], 0)?;
         self.writes = writes;
-        if urgency == Urgency::MayLag && !writes.is_multiple_of(LAG_MAX) {
+        if urgency == SyncUrgency::MayLag && !writes.is_multiple_of(LAG_MAX) {
             return Ok(0);
         }
         self.file.sync().map(|()| 1)
@@ -63,7 +63,7 @@ impl Watermark {
 /// When a raised watermark must be durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "only our own crates of the same version use it")]
-pub enum Urgency {
+pub enum SyncUrgency {
     /// Before the receipt. This is needed for each new group, term or vote.
     Now,
     /// Within 32 writes.

@@ -14,7 +14,7 @@ use crate::store::LogStore;
 
 /// The expected log of a group. A plain list, so that the model shares no logic with [`LogState`].
 #[derive(Clone, Debug)]
-pub(super) struct Author {
+pub(super) struct ModelLog {
     pub(super) group: GroupId,
     pub(super) hard_state: HardState,
     pub(super) anchor: Anchor,
@@ -23,7 +23,7 @@ pub(super) struct Author {
     number: u64,
 }
 
-impl Author {
+impl ModelLog {
     pub(super) fn new(group: u32) -> Self {
         let mut chain = [0xA5; 16];
         chain[..4].copy_from_slice(&group.to_be_bytes());

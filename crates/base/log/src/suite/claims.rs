@@ -2,16 +2,16 @@
 
 use blockraft_types::{EntryKind, HardState, LogIndex, LostTail, NodeId, PersistNumber, Position, Term};
 
-use super::author::{Author, ok, same};
+use super::author::{ModelLog, ok, same};
 use super::directory::{Directory, PowerCut, TailLoss};
 use crate::batch::Batch;
 use crate::reader::ReadError;
-use crate::state::{Anchor, Misfit};
+use crate::state::{Anchor, InvalidChange};
 use crate::store::{CompactError, CreateGroupError, PersistError, ResetError};
 
-type Claim = fn(&dyn Directory) -> Result<(), String>;
+type ClaimCheck = fn(&dyn Directory) -> Result<(), String>;
 
-pub(super) const CLAIMS: &[(&str, Claim)] = &[
+pub(super) const CLAIMS: &[(&str, ClaimCheck)] = &[
     ("a_new_group_is_empty_after_its_anchor", a_new_group_is_empty_after_its_anchor),
     ("a_group_is_made_once", a_group_is_made_once),
     ("a_group_that_is_not_here_is_named", a_group_that_is_not_here_is_named),
@@ -36,7 +36,7 @@ pub(super) const CLAIMS: &[(&str, Claim)] = &[
 
 fn a_new_group_is_empty_after_its_anchor(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let author = Author::born(3, store.as_mut())?;
+    let author = ModelLog::born(3, store.as_mut())?;
     author.check(store.as_ref())?;
     same("the groups", &store.groups(), &vec![author.group])?;
     drop(store);
@@ -45,7 +45,7 @@ fn a_new_group_is_empty_after_its_anchor(directory: &dyn Directory) -> Result<()
 
 fn a_group_is_made_once(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(3, store.as_mut())?;
+    let mut author = ModelLog::born(3, store.as_mut())?;
     author.fill(store.as_mut(), 1, 2)?;
     match store.create_group(author.group, author.anchor) {
         Err(CreateGroupError::Exists { group }) => same("the group named", &group, &author.group)?,
@@ -56,8 +56,8 @@ fn a_group_is_made_once(directory: &dyn Directory) -> Result<(), String> {
 
 fn a_group_that_is_not_here_is_named(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut here = Author::born(1, store.as_mut())?;
-    let mut stranger = Author::new(2);
+    let mut here = ModelLog::born(1, store.as_mut())?;
+    let mut stranger = ModelLog::new(2);
     same("load", &ok("load", store.load(stranger.group))?, &None)?;
     let (fits, foreign) = (filled(&mut here.clone(), 1), filled(&mut stranger, 1));
     match store.persist(vec![fits, foreign]) {
@@ -83,7 +83,7 @@ fn a_group_that_is_not_here_is_named(directory: &dyn Directory) -> Result<(), St
 
 fn what_was_persisted_comes_back(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(0, store.as_mut())?;
+    let mut author = ModelLog::born(0, store.as_mut())?;
     let mut batch = author.batch();
     author.vote(&mut batch, 1, Some(1));
     author.append_membership(&mut batch, 1, 3);
@@ -112,8 +112,8 @@ fn what_was_persisted_comes_back(directory: &dyn Directory) -> Result<(), String
 
 fn every_batch_gets_its_receipt_in_order(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut one = Author::born(1, store.as_mut())?;
-    let mut two = Author::born(2, store.as_mut())?;
+    let mut one = ModelLog::born(1, store.as_mut())?;
+    let mut two = ModelLog::born(2, store.as_mut())?;
     let batches = vec![filled(&mut two, 1), filled(&mut one, 1), filled(&mut two, 2), filled(&mut two, 1)];
     let receipts = ok("persist", store.persist(batches))?;
     let seen: Vec<_> = receipts.iter().map(|receipt| (receipt.group(), receipt.number())).collect();
@@ -129,7 +129,7 @@ fn groups_do_not_mix(directory: &dyn Directory) -> Result<(), String> {
     let ids = [u32::MAX, 0, 256, 1, 255];
     let mut authors = Vec::new();
     for id in ids {
-        authors.push(Author::born(id, store.as_mut())?);
+        authors.push(ModelLog::born(id, store.as_mut())?);
     }
     for round in 1..=3 {
         let mut batches = Vec::new();
@@ -161,7 +161,7 @@ fn one_call_syncs_once_however_many_batches(directory: &dyn Directory) -> Result
     let mut store = directory.open();
     let mut authors = Vec::new();
     for id in 0..8 {
-        authors.push(Author::born(id, store.as_mut())?);
+        authors.push(ModelLog::born(id, store.as_mut())?);
     }
     let before = store.totals();
     let batches = (0..64).map(|nth| filled(&mut authors[nth % 8], 4)).collect();
@@ -180,7 +180,7 @@ fn one_call_syncs_once_however_many_batches(directory: &dyn Directory) -> Result
 
 fn an_empty_call_writes_nothing(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let author = Author::born(1, store.as_mut())?;
+    let author = ModelLog::born(1, store.as_mut())?;
     let before = store.totals();
     same("the receipts", &ok("persist", store.persist(Vec::new()))?.len(), &0)?;
     same("the totals", &store.totals(), &before)?;
@@ -189,7 +189,7 @@ fn an_empty_call_writes_nothing(directory: &dyn Directory) -> Result<(), String>
 
 fn a_truncation_drops_the_tail(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(1, store.as_mut())?;
+    let mut author = ModelLog::born(1, store.as_mut())?;
     author.fill(store.as_mut(), 1, 5)?;
     author.fill(store.as_mut(), 2, 5)?;
     let mut batch = author.batch();
@@ -212,7 +212,7 @@ fn a_truncation_drops_the_tail(directory: &dyn Directory) -> Result<(), String> 
 
 fn a_truncation_reaches_batches_of_the_same_call(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(1, store.as_mut())?;
+    let mut author = ModelLog::born(1, store.as_mut())?;
     author.fill(store.as_mut(), 1, 4)?;
     let appended = filled(&mut author, 6);
     let mut into_it = author.batch();
@@ -230,7 +230,7 @@ fn a_truncation_reaches_batches_of_the_same_call(directory: &dyn Directory) -> R
 
 fn a_truncation_beyond_the_end_drops_nothing(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(1, store.as_mut())?;
+    let mut author = ModelLog::born(1, store.as_mut())?;
     for from in [1, 4, 99, u64::MAX] {
         let mut batch = author.batch();
         author.truncate(&mut batch, from);
@@ -245,8 +245,8 @@ fn a_truncation_beyond_the_end_drops_nothing(directory: &dyn Directory) -> Resul
 
 fn what_does_not_fit_is_refused_whole(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(1, store.as_mut())?;
-    let mut other = Author::born(2, store.as_mut())?;
+    let mut author = ModelLog::born(1, store.as_mut())?;
+    let mut other = ModelLog::born(2, store.as_mut())?;
     author.fill(store.as_mut(), 2, 5)?;
     ok("compact", store.compact(author.group, LogIndex(2)))?;
     author.compacted(2);
@@ -294,7 +294,7 @@ fn what_does_not_fit_is_refused_whole(directory: &dyn Directory) -> Result<(), S
 
 fn a_hard_state_never_goes_back(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(1, store.as_mut())?;
+    let mut author = ModelLog::born(1, store.as_mut())?;
     for (term, voted_for) in [(3, None), (3, Some(2)), (3, Some(2)), (4, Some(1)), (9, None)] {
         let mut batch = author.batch();
         author.vote(&mut batch, term, voted_for);
@@ -319,7 +319,7 @@ fn a_hard_state_never_goes_back(directory: &dyn Directory) -> Result<(), String>
 
 fn a_compaction_moves_the_anchor(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(1, store.as_mut())?;
+    let mut author = ModelLog::born(1, store.as_mut())?;
     for term in [1, 2, 5] {
         let mut batch = author.batch();
         author.append_membership(&mut batch, term, term);
@@ -345,7 +345,7 @@ fn a_compaction_moves_the_anchor(directory: &dyn Directory) -> Result<(), String
 
 fn a_log_compacted_to_its_end_goes_on(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(1, store.as_mut())?;
+    let mut author = ModelLog::born(1, store.as_mut())?;
     for round in 1..=3 {
         author.fill(store.as_mut(), round, 3)?;
         let end = author.last_index();
@@ -361,7 +361,7 @@ fn a_log_compacted_to_its_end_goes_on(directory: &dyn Directory) -> Result<(), S
 
 fn a_reset_begins_anew_and_keeps_the_vote(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(1, store.as_mut())?;
+    let mut author = ModelLog::born(1, store.as_mut())?;
     let mut batch = author.batch();
     author.vote(&mut batch, 40, Some(2));
     author.persist(store.as_mut(), batch)?;
@@ -383,7 +383,7 @@ fn a_reset_begins_anew_and_keeps_the_vote(directory: &dyn Directory) -> Result<(
 
 fn reads_are_bounded_and_never_empty_handed(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(1, store.as_mut())?;
+    let mut author = ModelLog::born(1, store.as_mut())?;
     let mut batch = author.batch();
     for bytes in [10, 0, 300, 5_000, 1, 1, 64, 0] {
         author.append(&mut batch, 1, &vec![7; bytes]);
@@ -404,7 +404,7 @@ fn reads_are_bounded_and_never_empty_handed(directory: &dyn Directory) -> Result
 
 fn a_reader_sees_what_is_persisted_after_it_was_made(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(1, store.as_mut())?;
+    let mut author = ModelLog::born(1, store.as_mut())?;
     let reader = store.reader();
     for count in 1..=3 {
         author.fill(store.as_mut(), 1, count)?;
@@ -416,7 +416,7 @@ fn a_reader_sees_what_is_persisted_after_it_was_made(directory: &dyn Directory) 
 
 fn what_has_a_receipt_survives_a_power_cut(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(1, store.as_mut())?;
+    let mut author = ModelLog::born(1, store.as_mut())?;
     for round in 1..=4 {
         let mut batch = author.batch();
         author.vote(&mut batch, round, Some(1));
@@ -441,7 +441,7 @@ fn what_has_a_receipt_survives_a_power_cut(directory: &dyn Directory) -> Result<
 
 fn a_lost_tail_is_told_until_it_is_made_good(directory: &dyn Directory) -> Result<(), String> {
     let mut store = directory.open();
-    let mut author = Author::born(1, store.as_mut())?;
+    let mut author = ModelLog::born(1, store.as_mut())?;
     let mut batch = author.batch();
     author.vote(&mut batch, 3, Some(2));
     author.persist(store.as_mut(), batch)?;
@@ -507,7 +507,7 @@ fn a_lost_tail_is_told_until_it_is_made_good(directory: &dyn Directory) -> Resul
 }
 
 /// A batch with `count` more commands of the author's last term.
-fn filled(author: &mut Author, count: u64) -> Batch {
+fn filled(author: &mut ModelLog, count: u64) -> Batch {
     let mut batch = author.batch();
     let term = author.last().position.term.0.max(1);
     for _ in 0..count {
@@ -525,11 +525,11 @@ fn elsewhere() -> Anchor {
 fn refused<T: std::fmt::Debug>(what: &str, verdict: Result<T, PersistError>, expected: &str) -> Result<(), String> {
     let name = match &verdict {
         Err(PersistError::Misfit { source, .. }) => match source {
-            Misfit::HardStateRegressed { .. } => "HardState",
-            Misfit::TruncatesCompacted { .. } => "TruncatesCompacted",
-            Misfit::OutOfOrder { .. } => "OutOfOrder",
-            Misfit::BreaksChain { .. } => "BreaksChain",
-            Misfit::ForeignBody { .. } => "ForeignBody",
+            InvalidChange::HardStateRegressed { .. } => "HardState",
+            InvalidChange::TruncatesCompacted { .. } => "TruncatesCompacted",
+            InvalidChange::OutOfOrder { .. } => "OutOfOrder",
+            InvalidChange::BreaksChain { .. } => "BreaksChain",
+            InvalidChange::ForeignBody { .. } => "ForeignBody",
         },
         _ => "none",
     };

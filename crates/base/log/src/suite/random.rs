@@ -2,10 +2,10 @@
 
 use blockraft_types::{LogIndex, Position, Term};
 
-use super::author::{Author, ok, same};
+use super::author::{ModelLog, ok, same};
 use super::directory::{Directory, PowerCut};
 use crate::batch::Batch;
-use crate::chance::Chance;
+use crate::chance::SeededRng;
 use crate::state::Anchor;
 use crate::store::LogStore;
 
@@ -17,11 +17,11 @@ pub(super) fn check(directory: &dyn Directory, seed: u64) -> Result<(), String> 
 }
 
 fn operate(directory: &dyn Directory, seed: u64) -> Result<(), String> {
-    let mut chance = Chance::new(seed);
+    let mut chance = SeededRng::new(seed);
     let mut store = directory.open();
     let mut authors = Vec::new();
     for id in 0..GROUPS {
-        authors.push(Author::born(id, store.as_mut())?);
+        authors.push(ModelLog::born(id, store.as_mut())?);
     }
     for _ in 0..OPERATIONS {
         let chosen = chance.below(authors.len() as u64) as usize;
@@ -48,7 +48,7 @@ fn operate(directory: &dyn Directory, seed: u64) -> Result<(), String> {
     authors.iter().try_for_each(|author| author.check(store.as_ref()))
 }
 
-fn persist(authors: &mut [Author], chance: &mut Chance, store: &mut dyn LogStore) -> Result<(), String> {
+fn persist(authors: &mut [ModelLog], chance: &mut SeededRng, store: &mut dyn LogStore) -> Result<(), String> {
     let count = 1 + chance.below(5);
     let mut batches = Vec::new();
     for _ in 0..count {
@@ -61,7 +61,7 @@ fn persist(authors: &mut [Author], chance: &mut Chance, store: &mut dyn LogStore
     same("the receipts", &receipts, &tickets)
 }
 
-fn random_batch(author: &mut Author, chance: &mut Chance) -> Batch {
+fn random_batch(author: &mut ModelLog, chance: &mut SeededRng) -> Batch {
     let mut batch = author.batch();
     if chance.one_in(3) {
         let current = author.hard_state;
@@ -86,14 +86,14 @@ fn random_batch(author: &mut Author, chance: &mut Chance) -> Batch {
     batch
 }
 
-fn compact(author: &mut Author, chance: &mut Chance, store: &mut dyn LogStore) -> Result<(), String> {
+fn compact(author: &mut ModelLog, chance: &mut SeededRng, store: &mut dyn LogStore) -> Result<(), String> {
     let through = chance.below(author.last_index() + 1);
     let anchor = ok("compact", store.compact(author.group, LogIndex(through)))?;
     author.compacted(through);
     same("the anchor", &anchor, &author.anchor)
 }
 
-fn reset(author: &mut Author, chance: &mut Chance, store: &mut dyn LogStore) -> Result<(), String> {
+fn reset(author: &mut ModelLog, chance: &mut SeededRng, store: &mut dyn LogStore) -> Result<(), String> {
     let last = author.last();
     let index = LogIndex((last.position.index.0 + chance.below(9)).saturating_sub(3));
     let anchor = Anchor { position: Position { term: Term(last.position.term.0 + 1), index }, chain: last.chain };
@@ -101,7 +101,7 @@ fn reset(author: &mut Author, chance: &mut Chance, store: &mut dyn LogStore) -> 
     ok("reset", store.reset(author.group, anchor))
 }
 
-fn read(author: &Author, chance: &mut Chance, store: &dyn LogStore) -> Result<(), String> {
+fn read(author: &ModelLog, chance: &mut SeededRng, store: &dyn LogStore) -> Result<(), String> {
     let first = author.anchor.position.index.0 + 1 + chance.below(author.entries.len() as u64 + 2);
     let last = first + chance.below(9);
     author.check_read(store, LogIndex(first), LogIndex(last), chance.below(900))

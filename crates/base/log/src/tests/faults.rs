@@ -8,7 +8,7 @@ use blockraft_types::{
 };
 
 use crate::batch::Batch;
-use crate::faulty::{FailingWrite, FaultyLog, LogFaults, Reached};
+use crate::faulty::{FailingWrite, FaultyLog, LogFaults, PersistedPart};
 use crate::memory::MemoryDisk;
 use crate::reader::ReadError;
 use crate::state::Anchor;
@@ -28,7 +28,7 @@ fn term_on(disk: &MemoryDisk) -> Term {
 
 #[test]
 fn after_a_failed_write_every_call_says_poisoned() {
-    for (reached, term) in [(Reached::Nothing, 1), (Reached::Everything, 2)] {
+    for (reached, term) in [(PersistedPart::Nothing, 1), (PersistedPart::Everything, 2)] {
         let disk = MemoryDisk::new();
         let faults = LogFaults::none();
         let mut log = FaultyLog::new(disk.open(), faults.clone());

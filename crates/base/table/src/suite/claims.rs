@@ -12,9 +12,9 @@ use crate::page::PageLimit;
 use crate::suite::directory::Directory;
 use crate::table::{Change, KeyRange, Pair, Table, View, WriteBatch};
 
-type Check = fn(&dyn Directory) -> Result<(), String>;
+type ClaimCheck = fn(&dyn Directory) -> Result<(), String>;
 
-pub(super) const CLAIMS: &[(&str, Check)] = &[
+pub(super) const CLAIMS: &[(&str, ClaimCheck)] = &[
     ("a new table is empty", a_new_table_is_empty),
     ("a batch is visible once it was written", a_batch_is_visible_once_it_was_written),
     ("the last change of a key in a batch stays", the_last_change_of_a_key_in_a_batch_stays),
@@ -202,7 +202,7 @@ fn a_power_cut_leaves_whole_batches_in_order(directory: &dyn Directory) -> Resul
 fn a_table_does_what_an_ordered_map_does(directory: &dyn Directory) -> Result<(), String> {
     let mut table = directory.open();
     let mut map: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
-    let mut dice = Dice(SplitMix64::seed_from_u64(7));
+    let mut dice = TestRng(SplitMix64::seed_from_u64(7));
     for round in 0..400u32 {
         let mut changes = Vec::new();
         for _ in 0..dice.below(6) {
@@ -248,9 +248,9 @@ fn a_table_does_what_an_ordered_map_does(directory: &dyn Directory) -> Result<()
 }
 
 /// A small pseudo-random generator with a fixed seed, for reproducible results.
-struct Dice(SplitMix64);
+struct TestRng(SplitMix64);
 
-impl Dice {
+impl TestRng {
     /// A number below the small number `bound`.
     fn below(&mut self, bound: u64) -> usize {
         (self.0.next_u64() % bound) as usize

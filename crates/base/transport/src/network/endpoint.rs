@@ -10,7 +10,7 @@ use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
 use crate::bulk_inbox::{BulkInbox, BulkSlot};
 use crate::inbox::Inbox;
-use crate::network::switchboard::{BulkRoute, PlugNumber, Receivers, Wiring};
+use crate::network::switchboard::{BulkRoute, EndpointId, EndpointReceivers, SharedNetworkState};
 use crate::peer::Peer;
 use crate::policy::IdentityPolicy;
 use crate::send::SendError;
@@ -22,15 +22,15 @@ use crate::transport::{Incoming, Transport};
 /// A bulk transfer waits for room at the receiver, without a time limit.
 #[derive(Debug)]
 pub struct Endpoint {
-    wiring: Wiring,
+    wiring: SharedNetworkState,
     peer: Peer,
-    plug: PlugNumber,
-    receivers: Arc<Receivers>,
+    plug: EndpointId,
+    receivers: Arc<EndpointReceivers>,
 }
 
 impl Endpoint {
-    pub(crate) fn start(wiring: Wiring, peer: Peer, policy: Option<Arc<dyn IdentityPolicy>>) -> Self {
-        let receivers = Receivers { control: Inbox::new(CONTROL_BYTES_MAX), bulk: BulkInbox::new(BULK_BYTES_MAX) };
+    pub(crate) fn start(wiring: SharedNetworkState, peer: Peer, policy: Option<Arc<dyn IdentityPolicy>>) -> Self {
+        let receivers = EndpointReceivers { control: Inbox::new(CONTROL_BYTES_MAX), bulk: BulkInbox::new(BULK_BYTES_MAX) };
         let receivers = Arc::new(receivers);
         let plug = wiring.lock().plug(peer, Arc::clone(&receivers), policy);
         Self { wiring, peer, plug, receivers }
@@ -52,7 +52,7 @@ impl Transport for Endpoint {
 
     async fn bulk(&self, to: NodeId, transfer: Bulk) -> Result<(), BulkError> {
         transfer.check_size()?;
-        let flight = Flight::start(self, to, transfer.bytes())?;
+        let flight = InFlightTransfer::start(self, to, transfer.bytes())?;
         let slot = flight.land(transfer.bytes()).await.ok_or(BulkError::Lost { peer: to })?;
         let mut switchboard = self.wiring.lock();
         if flight.route.ended.is_cancelled() || switchboard.is_cut(self.peer.node, to) {
@@ -101,14 +101,14 @@ impl Drop for Endpoint {
 }
 
 /// A transfer on its way; dropping it subtracts the bytes from the status.
-struct Flight<'a> {
+struct InFlightTransfer<'a> {
     endpoint: &'a Endpoint,
     target: NodeId,
     bytes: u64,
     route: BulkRoute,
 }
 
-impl<'a> Flight<'a> {
+impl<'a> InFlightTransfer<'a> {
     fn start(endpoint: &'a Endpoint, target: NodeId, bytes: usize) -> Result<Self, BulkError> {
         let bytes = bytes as u64;
         let mut switchboard = endpoint.wiring.lock();
@@ -126,7 +126,7 @@ impl<'a> Flight<'a> {
     }
 }
 
-impl Drop for Flight<'_> {
+impl Drop for InFlightTransfer<'_> {
     fn drop(&mut self) {
         let Endpoint { wiring, peer, plug, .. } = self.endpoint;
         wiring.lock().bulk_ended(peer.node, *plug, self.target, self.bytes);

@@ -19,16 +19,16 @@ use crate::status::PeerStatus;
 
 /// A switchboard shared by a network and its endpoints.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Wiring(Arc<Mutex<Switchboard>>);
+pub(crate) struct SharedNetworkState(Arc<Mutex<NetworkState>>);
 
 // Each change leaves the state whole, so it may be used after a panic.
-impl UnwindSafe for Wiring {}
-impl RefUnwindSafe for Wiring {}
+impl UnwindSafe for SharedNetworkState {}
+impl RefUnwindSafe for SharedNetworkState {}
 
 /// The state of a network.
 #[derive(Debug, Default)]
-pub(crate) struct Switchboard {
-    plugs: BTreeMap<NodeId, Plug>,
+pub(crate) struct NetworkState {
+    plugs: BTreeMap<NodeId, AttachedEndpoint>,
     plugged: u64,
     cut: BTreeSet<(NodeId, NodeId)>,
     apart: BTreeSet<(NodeId, NodeId)>,
@@ -36,14 +36,14 @@ pub(crate) struct Switchboard {
 
 /// An endpoint's receiving side, shared with the endpoint.
 #[derive(Debug)]
-pub(crate) struct Receivers {
+pub(crate) struct EndpointReceivers {
     pub(crate) control: Inbox,
     pub(crate) bulk: BulkInbox,
 }
 
 /// The number of an endpoint in the network, which prevents an endpoint from acting for its successor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct PlugNumber(u64);
+pub(crate) struct EndpointId(u64);
 
 /// The parts of a link that a bulk transfer uses.
 #[derive(Debug)]
@@ -54,21 +54,21 @@ pub(crate) struct BulkRoute {
 }
 
 #[derive(Debug)]
-struct Plug {
-    number: PlugNumber,
+struct AttachedEndpoint {
+    number: EndpointId,
     peer: Peer,
-    receivers: Arc<Receivers>,
+    receivers: Arc<EndpointReceivers>,
     policy: Option<Arc<dyn IdentityPolicy>>,
-    ports: BTreeMap<NodeId, Port>,
+    ports: BTreeMap<NodeId, PeerPort>,
     /// The peers that refused the last dial as removed. The network has no clock, so each send dials them again.
     removed_by: BTreeSet<NodeId>,
 }
 
 /// The state of an endpoint for a single peer.
 #[derive(Debug, Default)]
-struct Port {
+struct PeerPort {
     address: Option<PeerAddress>,
-    link: Option<Link>,
+    link: Option<LinkSender>,
     frames_sent: u64,
     frames_dropped: u64,
     bulk_bytes_in_flight: u64,
@@ -77,35 +77,35 @@ struct Port {
 
 /// The sending half of a connection.
 #[derive(Debug)]
-struct Link {
+struct LinkSender {
     sender: FrameSender,
     target: Peer,
     budget: BulkBudget,
     ended: CancellationToken,
 }
 
-impl Wiring {
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Switchboard> {
+impl SharedNetworkState {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, NetworkState> {
         self.0.lock()
     }
 }
 
-impl Switchboard {
+impl NetworkState {
     pub(crate) fn plug(
         &mut self,
         peer: Peer,
-        receivers: Arc<Receivers>,
+        receivers: Arc<EndpointReceivers>,
         policy: Option<Arc<dyn IdentityPolicy>>,
-    ) -> PlugNumber {
+    ) -> EndpointId {
         if let Some(plug) = self.plugs.get(&peer.node) {
             let number = plug.number;
             self.unplug(peer.node, number);
         }
         self.plugged += 1;
-        let number = PlugNumber(self.plugged);
+        let number = EndpointId(self.plugged);
         self.plugs.insert(
             peer.node,
-            Plug { number, peer, receivers, policy, ports: BTreeMap::new(), removed_by: BTreeSet::new() },
+            AttachedEndpoint { number, peer, receivers, policy, ports: BTreeMap::new(), removed_by: BTreeSet::new() },
         );
         let others: Vec<NodeId> = self.plugs.keys().copied().collect();
         for other in others {
@@ -114,7 +114,7 @@ impl Switchboard {
         number
     }
 
-    pub(crate) fn unplug(&mut self, node: NodeId, number: PlugNumber) {
+    pub(crate) fn unplug(&mut self, node: NodeId, number: EndpointId) {
         if !self.is_plugged(node, number) {
             return;
         }
@@ -131,7 +131,7 @@ impl Switchboard {
     pub(crate) fn set_address(
         &mut self,
         node: NodeId,
-        number: PlugNumber,
+        number: EndpointId,
         target: NodeId,
         address: Option<PeerAddress>,
     ) {
@@ -151,7 +151,7 @@ impl Switchboard {
     pub(crate) fn send(
         &mut self,
         node: NodeId,
-        number: PlugNumber,
+        number: EndpointId,
         target: NodeId,
         frame: Bytes,
     ) -> Result<(), SendError> {
@@ -188,21 +188,21 @@ impl Switchboard {
         Some(BulkRoute { budget: link.budget.clone(), ended: link.ended.clone() })
     }
 
-    pub(crate) fn bulk_ended(&mut self, node: NodeId, number: PlugNumber, target: NodeId, bytes: u64) {
+    pub(crate) fn bulk_ended(&mut self, node: NodeId, number: EndpointId, target: NodeId, bytes: u64) {
         let port = self.plug_of(node, number).and_then(|plug| plug.ports.get_mut(&target));
         if let Some(port) = port {
             port.bulk_bytes_in_flight = port.bulk_bytes_in_flight.saturating_sub(bytes);
         }
     }
 
-    pub(crate) fn bulk_arrived(&mut self, node: NodeId, number: PlugNumber, target: NodeId) {
+    pub(crate) fn bulk_arrived(&mut self, node: NodeId, number: EndpointId, target: NodeId) {
         let port = self.plug_of(node, number).and_then(|plug| plug.ports.get_mut(&target));
         if let Some(port) = port {
             port.bulks_sent += 1;
         }
     }
 
-    pub(crate) fn is_plugged(&self, node: NodeId, number: PlugNumber) -> bool {
+    pub(crate) fn is_plugged(&self, node: NodeId, number: EndpointId) -> bool {
         self.plugs.get(&node).is_some_and(|plug| plug.number == number)
     }
 
@@ -210,7 +210,7 @@ impl Switchboard {
         self.cut.contains(&(source, target))
     }
 
-    pub(crate) fn peers(&self, node: NodeId, number: PlugNumber) -> Vec<PeerStatus> {
+    pub(crate) fn peers(&self, node: NodeId, number: EndpointId) -> Vec<PeerStatus> {
         let plug = self.plugs.get(&node).filter(|plug| plug.number == number);
         let ports = plug.into_iter().flat_map(|plug| &plug.ports);
         ports
@@ -249,7 +249,7 @@ impl Switchboard {
 
     fn connect(&mut self, one: NodeId, other: NodeId) {
         let wants = |node, target| {
-            let port = self.plugs.get(&node).and_then(|plug: &Plug| plug.ports.get(&target));
+            let port = self.plugs.get(&node).and_then(|plug: &AttachedEndpoint| plug.ports.get(&target));
             port.is_some_and(|port| port.address.is_some())
         };
         let linked =
@@ -281,7 +281,7 @@ impl Switchboard {
             return;
         }
         let ended = CancellationToken::new();
-        let links = [(first, second), (second, first)].map(|(source, target)| Link {
+        let links = [(first, second), (second, first)].map(|(source, target)| LinkSender {
             sender: target.receivers.control.open(source.peer),
             target: target.peer,
             budget: target.receivers.bulk.budget(source.peer),
@@ -303,7 +303,7 @@ impl Switchboard {
         }
     }
 
-    fn plug_of(&mut self, node: NodeId, number: PlugNumber) -> Option<&mut Plug> {
+    fn plug_of(&mut self, node: NodeId, number: EndpointId) -> Option<&mut AttachedEndpoint> {
         self.plugs.get_mut(&node).filter(|plug| plug.number == number)
     }
 }

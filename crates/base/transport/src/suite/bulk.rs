@@ -20,7 +20,7 @@ use crate::transport::Incoming;
 pub async fn transfers_arrive_whole_and_under_their_senders_name(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     let transfers: Vec<Bulk> = (0..50).map(|number| patterned(number, number * number * 200)).collect();
-    let mut tasks: Vec<Task> = Vec::new();
+    let mut tasks: Vec<BoxFuture> = Vec::new();
     for transfer in &transfers {
         let source = &two;
         tasks.push(Box::pin(async move {
@@ -55,7 +55,7 @@ pub async fn the_largest_transfer_arrives_and_one_byte_more_is_refused(fixture: 
         of(BULK_HEADER_BYTES_MAX, BULK_BODY_BYTES_MAX),
     ];
     for transfer in carried {
-        let tasks: [Task; 2] = [
+        let tasks: [BoxFuture; 2] = [
             Box::pin(async {
                 let sent = within(fixture, "a large transfer", two.transport.bulk(NodeId(1), transfer.clone())).await;
                 assert_eq!(sent, Ok(()));
@@ -129,7 +129,7 @@ pub async fn an_unread_bulk_lane_costs_other_peers_nothing(fixture: &impl Fixtur
 pub async fn a_dropped_transfer_arrives_whole_or_never_and_gives_its_credit_back(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     let transfer = |number| patterned(number, 300_000);
-    let tasks: [Task; 2] = [
+    let tasks: [BoxFuture; 2] = [
         Box::pin(async {
             for number in 0..100 {
                 drop_after_polls(number % 7, two.transport.bulk(NodeId(1), transfer(number))).await;
@@ -156,12 +156,12 @@ pub async fn a_dropped_transfer_arrives_whole_or_never_and_gives_its_credit_back
     assert!(status.iter().all(|status| status.bulk_bytes_in_flight == 0), "credit is missing");
 }
 
-type Task<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
+type BoxFuture<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
 
 /// Sends twice the unread bound and counts the received bytes; ends only when all transfers were received.
 async fn flood(fixture: &impl Fixture, source: &Started, target: NodeId, received_bytes: &AtomicUsize) {
     let transfers = 2 * fixture.bulk_unread_bytes_max() / (1 << 20);
-    let mut tasks: Vec<Task<'_>> = Vec::new();
+    let mut tasks: Vec<BoxFuture<'_>> = Vec::new();
     for number in 0..transfers {
         tasks.push(Box::pin(async move {
             let transfer = patterned(number, 1 << 20);
@@ -179,7 +179,7 @@ async fn flood(fixture: &impl Fixture, source: &Started, target: NodeId, receive
 }
 
 async fn recovers(fixture: &impl Fixture, receiver: &Started, sender: &Started) {
-    let tasks: [Task; 2] = [
+    let tasks: [BoxFuture; 2] = [
         Box::pin(async {
             let send = async {
                 while sender.transport.bulk(receiver_id(), patterned(1_000, 100)).await.is_err() {

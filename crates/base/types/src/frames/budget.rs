@@ -4,18 +4,18 @@
 //! allocate a multiple of the bytes sent.
 
 use crate::frames::frame::DecodeError;
-use crate::frames::kind::Kind;
+use crate::frames::kind::FrameKind;
 
 /// The rest of a frame's budget.
 #[derive(Debug)]
-pub(crate) struct Budget {
-    kind: Kind,
+pub(crate) struct FrameBudget {
+    kind: FrameKind,
     frame_bytes: usize,
     rest: usize,
 }
 
-impl Budget {
-    pub(crate) const fn of_frame(kind: Kind, frame_bytes: usize) -> Self {
+impl FrameBudget {
+    pub(crate) const fn of_frame(kind: FrameKind, frame_bytes: usize) -> Self {
         Self { kind, frame_bytes, rest: frame_bytes.saturating_mul(4).saturating_add(64 * 1024) }
     }
 

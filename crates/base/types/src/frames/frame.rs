@@ -8,7 +8,7 @@
 //!  +--------+------+---------+----------------+--------------+----------------+-----------+
 //! ```
 //!
-//! The prelude tells a reader of a stream how much to read, and is checked against the kind's [`Limits`] before any
+//! The prelude tells a reader of a stream how much to read, and is checked against the kind's [`FrameLimits`] before any
 //! allocation. The bodies never pass through serde: encoding borrows them, decoding slices the frame.
 
 use alloc::vec;
@@ -22,7 +22,7 @@ use serde::de::DeserializeOwned;
 use thiserror::Error;
 
 use crate::frames::header::{HeaderReader, HeaderWriter};
-use crate::frames::kind::{Kind, Limits};
+use crate::frames::kind::{FrameKind, FrameLimits};
 
 /// An encoded frame, whose bodies are not copied.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub struct Frame {
 /// The first [`PRELUDE_BYTES`] of a frame, checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Prelude {
-    kind: Kind,
+    kind: FrameKind,
     header_bytes: u32,
     body_bytes: u32,
 }
@@ -49,7 +49,7 @@ pub enum EncodeError {
     #[error("a {kind} frame with {header_bytes} header bytes and {body_bytes} body bytes is over its limit")]
     TooLarge {
         /// The kind of the frame.
-        kind: Kind,
+        kind: FrameKind,
         /// How large the header is.
         header_bytes: u64,
         /// How large the bodies are together.
@@ -69,7 +69,7 @@ pub enum EncodeError {
     #[error("decoding {frame_bytes} bytes of a {kind} frame would take more than 4 times their memory and 64 KiB")]
     Memory {
         /// The kind of the frame.
-        kind: Kind,
+        kind: FrameKind,
         /// How large the frame would be.
         frame_bytes: u64,
     },
@@ -77,13 +77,13 @@ pub enum EncodeError {
     #[error("the bodies do not match the header of the {kind} frame")]
     Bodies {
         /// The kind of the frame.
-        kind: Kind,
+        kind: FrameKind,
     },
     /// The value refused to be serialised.
     #[error("serialising the header of a {kind} frame")]
     Header {
         /// The kind of the frame.
-        kind: Kind,
+        kind: FrameKind,
         /// The error of postcard.
         #[source]
         source: SerializerError<Infallible, Infallible>,
@@ -118,15 +118,15 @@ pub enum DecodeError {
     #[error("expected a {expected} frame and got a {found} frame")]
     WrongKind {
         /// The expected kind.
-        expected: Kind,
+        expected: FrameKind,
         /// The kind of the frame.
-        found: Kind,
+        found: FrameKind,
     },
     /// This release doesn't read the version.
     #[error("version {found} of {kind} frames is not supported, only version {supported} is")]
     Version {
         /// The kind of the frame.
-        kind: Kind,
+        kind: FrameKind,
         /// The version of the frame.
         found: u8,
         /// The supported version.
@@ -136,7 +136,7 @@ pub enum DecodeError {
     #[error("a {kind} frame with {header_bytes} header bytes and {body_bytes} body bytes is over its limit")]
     TooLarge {
         /// The kind of the frame.
-        kind: Kind,
+        kind: FrameKind,
         /// The announced header.
         header_bytes: u32,
         /// The announced bodies.
@@ -146,7 +146,7 @@ pub enum DecodeError {
     #[error("{bytes} trailing bytes after the {kind} frame")]
     Trailing {
         /// The kind of the frame.
-        kind: Kind,
+        kind: FrameKind,
         /// How many bytes too many.
         bytes: u64,
     },
@@ -154,7 +154,7 @@ pub enum DecodeError {
     #[error("reading the header of a {kind} frame")]
     Header {
         /// The kind of the frame.
-        kind: Kind,
+        kind: FrameKind,
         /// The error of postcard.
         #[source]
         source: DeserializerError<UnexpectedEnd, Infallible>,
@@ -163,7 +163,7 @@ pub enum DecodeError {
     #[error("{bytes} trailing bytes after the value in the header of a {kind} frame")]
     HeaderTrailing {
         /// The kind of the frame.
-        kind: Kind,
+        kind: FrameKind,
         /// How many bytes too many.
         bytes: u64,
     },
@@ -171,7 +171,7 @@ pub enum DecodeError {
     #[error("the bodies of the {kind} frame have other lengths than its header says")]
     Bodies {
         /// The kind of the frame.
-        kind: Kind,
+        kind: FrameKind,
     },
     /// More elements than a frame may hold.
     #[error("{found} {what} in one frame, at most {max} are allowed")]
@@ -187,7 +187,7 @@ pub enum DecodeError {
     #[error("decoding {frame_bytes} bytes of a {kind} frame would take more than 4 times their memory and 64 KiB")]
     Memory {
         /// The kind of the frame.
-        kind: Kind,
+        kind: FrameKind,
         /// How large the frame is.
         frame_bytes: u64,
     },
@@ -238,7 +238,7 @@ impl Prelude {
         if [m0, m1] != MAGIC {
             return Err(DecodeError::Magic { found: [m0, m1] });
         }
-        let kind = Kind::of_number(kind).ok_or(DecodeError::UnknownKind { found: kind })?;
+        let kind = FrameKind::of_number(kind).ok_or(DecodeError::UnknownKind { found: kind })?;
         if version != kind.version() {
             return Err(DecodeError::Version { kind, found: version, supported: kind.version() });
         }
@@ -252,7 +252,7 @@ impl Prelude {
 
     /// The kind of the frame.
     #[must_use]
-    pub const fn kind(&self) -> Kind {
+    pub const fn kind(&self) -> FrameKind {
         self.kind
     }
 
@@ -289,16 +289,16 @@ impl Prelude {
 ///
 /// # Examples
 /// ```
-/// use blockraft_types::frames::{Kind, frame};
+/// use blockraft_types::frames::{FrameKind, frame};
 /// use bytes::Bytes;
 ///
-/// let frame = frame::encode(Kind::Exchange, &(7u64, "a header"), vec![Bytes::from_static(b"a body")])?;
-/// let (header, body) = frame::decode::<(u64, String)>(Kind::Exchange, frame.into_contiguous())?;
+/// let frame = frame::encode(FrameKind::Exchange, &(7u64, "a header"), vec![Bytes::from_static(b"a body")])?;
+/// let (header, body) = frame::decode::<(u64, String)>(FrameKind::Exchange, frame.into_contiguous())?;
 /// assert_eq!(header, (7, "a header".to_owned()));
 /// assert_eq!(body, "a body");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-pub fn encode<T: Serialize + ?Sized>(kind: Kind, value: &T, bodies: Vec<Bytes>) -> Result<Frame, EncodeError> {
+pub fn encode<T: Serialize + ?Sized>(kind: FrameKind, value: &T, bodies: Vec<Bytes>) -> Result<Frame, EncodeError> {
     let header = header_writer().put(value).map_err(|source| EncodeError::Header { kind, source })?;
     seal(kind, header, bodies)
 }
@@ -307,7 +307,7 @@ pub fn encode<T: Serialize + ?Sized>(kind: Kind, value: &T, bodies: Vec<Bytes>) 
 ///
 /// # Errors
 /// The bytes are not exactly one frame of `kind`, in the supported version, with a header of type `T`.
-pub fn decode<T: DeserializeOwned>(kind: Kind, frame: Bytes) -> Result<(T, Bytes), DecodeError> {
+pub fn decode<T: DeserializeOwned>(kind: FrameKind, frame: Bytes) -> Result<(T, Bytes), DecodeError> {
     let opened = open(kind, frame)?;
     let mut reader = HeaderReader::new(&opened.header);
     let value = reader.take().map_err(|source| DecodeError::Header { kind, source })?;
@@ -321,7 +321,7 @@ pub fn decode<T: DeserializeOwned>(kind: Kind, frame: Bytes) -> Result<(T, Bytes
 ///
 /// # Errors
 /// As [`decode`]; the cut must be exactly behind the header.
-pub fn decode_parts<T: DeserializeOwned>(kind: Kind, head: Bytes, tail: Bytes) -> Result<(T, Bytes), DecodeError> {
+pub fn decode_parts<T: DeserializeOwned>(kind: FrameKind, head: Bytes, tail: Bytes) -> Result<(T, Bytes), DecodeError> {
     let opened = open_parts(kind, head, tail)?;
     let mut reader = HeaderReader::new(&opened.header);
     let value = reader.take().map_err(|source| DecodeError::Header { kind, source })?;
@@ -333,7 +333,7 @@ pub fn decode_parts<T: DeserializeOwned>(kind: Kind, head: Bytes, tail: Bytes) -
 ///
 /// # Errors
 /// The bytes don't begin like a frame.
-pub fn kind(frame: &[u8]) -> Result<Kind, DecodeError> {
+pub fn kind(frame: &[u8]) -> Result<FrameKind, DecodeError> {
     let prelude = frame
         .first_chunk::<PRELUDE_BYTES>()
         .ok_or(DecodeError::Short { needed: PRELUDE_BYTES as u64, found: frame.len() as u64 })?;
@@ -341,29 +341,29 @@ pub fn kind(frame: &[u8]) -> Result<Kind, DecodeError> {
 }
 
 /// The parts of a frame, with the header not yet read.
-pub(crate) struct Opened {
+pub(crate) struct FrameParts {
     pub(crate) header: Bytes,
     pub(crate) body: Bytes,
 }
 
-pub(crate) fn open(expected: Kind, mut frame: Bytes) -> Result<Opened, DecodeError> {
+pub(crate) fn open(expected: FrameKind, mut frame: Bytes) -> Result<FrameParts, DecodeError> {
     let prelude = prelude_of(expected, &frame, frame.len() as u64)?;
     let mut header = frame.split_off(PRELUDE_BYTES);
     let body = header.split_off(prelude.header_bytes as usize);
-    Ok(Opened { header, body })
+    Ok(FrameParts { header, body })
 }
 
-fn open_parts(expected: Kind, mut head: Bytes, tail: Bytes) -> Result<Opened, DecodeError> {
+fn open_parts(expected: FrameKind, mut head: Bytes, tail: Bytes) -> Result<FrameParts, DecodeError> {
     let prelude = prelude_of(expected, &head, head.len() as u64 + tail.len() as u64)?;
     let header = head.split_off(PRELUDE_BYTES);
     if header.len() as u64 != u64::from(prelude.header_bytes) {
         return Err(DecodeError::Bodies { kind: expected });
     }
-    Ok(Opened { header, body: tail })
+    Ok(FrameParts { header, body: tail })
 }
 
 /// The prelude of a frame of `frame_bytes` bytes that begins with `head`.
-fn prelude_of(expected: Kind, head: &Bytes, frame_bytes: u64) -> Result<Prelude, DecodeError> {
+fn prelude_of(expected: FrameKind, head: &Bytes, frame_bytes: u64) -> Result<Prelude, DecodeError> {
     let Some(prelude) = head.first_chunk::<PRELUDE_BYTES>() else {
         return Err(DecodeError::Short { needed: PRELUDE_BYTES as u64, found: frame_bytes });
     };
@@ -381,7 +381,7 @@ fn prelude_of(expected: Kind, head: &Bytes, frame_bytes: u64) -> Result<Prelude,
     Ok(prelude)
 }
 
-pub(crate) fn end_of_header(kind: Kind, reader: &HeaderReader<'_>) -> Result<(), DecodeError> {
+pub(crate) fn end_of_header(kind: FrameKind, reader: &HeaderReader<'_>) -> Result<(), DecodeError> {
     match reader.rest_bytes() {
         0 => Ok(()),
         bytes => Err(DecodeError::HeaderTrailing { kind, bytes: bytes as u64 }),
@@ -393,7 +393,7 @@ pub(crate) fn header_writer() -> HeaderWriter {
     HeaderWriter::behind(vec![0; PRELUDE_BYTES])
 }
 
-pub(crate) fn seal(kind: Kind, header: HeaderWriter, bodies: Vec<Bytes>) -> Result<Frame, EncodeError> {
+pub(crate) fn seal(kind: FrameKind, header: HeaderWriter, bodies: Vec<Bytes>) -> Result<Frame, EncodeError> {
     let mut head = header.into_bytes();
     let header_bytes = (head.len() - PRELUDE_BYTES) as u64;
     let body_bytes = bodies.iter().map(|body| body.len() as u64).sum::<u64>();
@@ -416,7 +416,7 @@ pub fn at_most(what: &'static str, found: usize, max: usize) -> Result<(), Encod
     Ok(())
 }
 
-fn fits(limits: Limits, header_bytes: u64, body_bytes: u64) -> bool {
+fn fits(limits: FrameLimits, header_bytes: u64, body_bytes: u64) -> bool {
     header_bytes <= limits.header_bytes_max.into()
         && body_bytes <= limits.body_bytes_max.into()
         && PRELUDE_BYTES as u64 + header_bytes + body_bytes <= limits.frame_bytes_max.into()

@@ -4,7 +4,7 @@ use core::fmt;
 
 /// The kind of a frame, encoded in its third byte by a number that never changes its meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Kind {
+pub enum FrameKind {
     /// Messages of consensus between two members, of one or of many groups: see [`raft`](crate::frames::raft).
     Raft,
     /// Questions between nodes outside of consensus: see [`node`](crate::frames::node).
@@ -19,7 +19,7 @@ pub enum Kind {
 
 /// The size limits of a frame, checked before any allocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
+pub struct FrameLimits {
     /// Bytes of the postcard header.
     pub header_bytes_max: u32,
     /// Bytes of the raw bodies.
@@ -34,7 +34,7 @@ pub const CONTROL_FRAME_BYTES_MAX: u32 = 4 * MIB + 64 * KIB;
 /// The most bytes of bodies in a client's or the data plane's frame: one block of the largest format.
 pub const BULK_BODY_BYTES_MAX: u32 = 64 * MIB;
 
-impl Kind {
+impl FrameKind {
     /// All kinds, ordered by number.
     pub const ALL: [Self; 5] = [Self::Raft, Self::Node, Self::ClientRequest, Self::ClientResponse, Self::Exchange];
 
@@ -66,14 +66,14 @@ impl Kind {
 
     /// The size limits of a frame of this kind.
     #[must_use]
-    pub const fn limits(self) -> Limits {
+    pub const fn limits(self) -> FrameLimits {
         match self {
-            Self::Raft | Self::Node => Limits {
+            Self::Raft | Self::Node => FrameLimits {
                 header_bytes_max: CONTROL_FRAME_BYTES_MAX,
                 body_bytes_max: CONTROL_FRAME_BYTES_MAX,
                 frame_bytes_max: CONTROL_FRAME_BYTES_MAX,
             },
-            Self::ClientRequest | Self::ClientResponse | Self::Exchange => Limits {
+            Self::ClientRequest | Self::ClientResponse | Self::Exchange => FrameLimits {
                 header_bytes_max: MIB,
                 body_bytes_max: BULK_BODY_BYTES_MAX,
                 frame_bytes_max: BULK_BODY_BYTES_MAX + MIB + 64 * KIB,
@@ -82,7 +82,7 @@ impl Kind {
     }
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for FrameKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Raft => "raft",

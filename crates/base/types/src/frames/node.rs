@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::frames::change::WireChange;
 use crate::frames::frame::{self, DecodeError, EncodeError};
-use crate::frames::kind::Kind;
+use crate::frames::kind::FrameKind;
 use crate::{ChangeRefusal, GroupId, LogIndex, MembershipChange, NodeId, Position, RemoteTicket, Term};
 
 /// Any question or answer between two nodes.
@@ -34,9 +34,9 @@ pub enum NodeMessage {
     /// The outcome of a change of members.
     ChangeMembersReply(ChangeMembersReply),
     /// The question how far the asker had come, as far as the peer has seen.
-    Recall(Recall),
+    Recall(HighWaterQuery),
     /// How far the asker had come.
-    RecallReply(RecallReply),
+    RecallReply(HighWaterReply),
 }
 
 /// Commands for the leader of one term.
@@ -117,7 +117,7 @@ pub struct ReadIndex {
 
 /// What a follower may add to a [`ReadIndex`]: its state after the read began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct AskerState {
+pub struct RequesterState {
     /// The follower's term.
     pub term: Term,
     /// The last entry that the follower has applied.
@@ -197,16 +197,16 @@ pub enum ChangeMembersResult {
 /// Consensus waits for the answers, because the asker may run from a copy of its data directory, or on a disk that has
 /// gone back in time. The ticket identifies the asker's boot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Recall {
+pub struct HighWaterQuery {
     /// The group of the question.
     pub group: GroupId,
     /// The ticket of the question.
     pub ticket: RemoteTicket,
 }
 
-/// The answer to [`Recall`]: what the asker was seen to have made durable in earlier boots, or zeros.
+/// The answer to [`HighWaterQuery`]: what the asker was seen to have made durable in earlier boots, or zeros.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct RecallReply {
+pub struct HighWaterReply {
     /// The group of the question.
     pub group: GroupId,
     /// The ticket of the question.
@@ -230,7 +230,7 @@ pub fn encode(message: &NodeMessage) -> Result<Bytes, EncodeError> {
 /// As [`encode`], without copying the body.
 pub fn encode_frame(message: &NodeMessage) -> Result<frame::Frame, EncodeError> {
     let (header, body) = WireNodeMessage::split(message);
-    frame::encode(Kind::Node, &header, Vec::from_iter(body))
+    frame::encode(FrameKind::Node, &header, Vec::from_iter(body))
 }
 
 /// Reads a frame; commands and outcomes are slices of it.
@@ -245,17 +245,17 @@ pub fn decode(frame: Bytes) -> Result<NodeMessage, DecodeError> {
 ///
 /// # Errors
 /// As [`encode`].
-pub fn encode_with_state(question: ReadIndex, state: AskerState) -> Result<Bytes, EncodeError> {
+pub fn encode_with_state(question: ReadIndex, state: RequesterState) -> Result<Bytes, EncodeError> {
     let header = WireNodeMessage::ReadIndexWithState(question, state);
-    frame::encode(Kind::Node, &header, Vec::new()).map(frame::Frame::into_contiguous)
+    frame::encode(FrameKind::Node, &header, Vec::new()).map(frame::Frame::into_contiguous)
 }
 
 /// As [`decode`], and returns the asker's state if a question for a read index has one.
 ///
 /// # Errors
 /// As [`decode`].
-pub fn decode_with_state(frame: Bytes) -> Result<(NodeMessage, Option<AskerState>), DecodeError> {
-    let (header, body) = frame::decode::<WireNodeMessage>(Kind::Node, frame)?;
+pub fn decode_with_state(frame: Bytes) -> Result<(NodeMessage, Option<RequesterState>), DecodeError> {
+    let (header, body) = frame::decode::<WireNodeMessage>(FrameKind::Node, frame)?;
     let state = if let WireNodeMessage::ReadIndexWithState(_, state) = header { Some(state) } else { None };
     Ok((header.join(body)?, state))
 }
@@ -271,9 +271,9 @@ enum WireNodeMessage {
     ReadIndexReply(ReadIndexReply),
     ChangeMembers { group: GroupId, ticket: RemoteTicket, change: WireChange },
     ChangeMembersReply(ChangeMembersReply),
-    Recall(Recall),
-    RecallReply(RecallReply),
-    ReadIndexWithState(ReadIndex, AskerState),
+    Recall(HighWaterQuery),
+    RecallReply(HighWaterReply),
+    ReadIndexWithState(ReadIndex, RequesterState),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -338,6 +338,6 @@ impl WireNodeMessage {
             Self::Recall(message) => NodeMessage::Recall(message),
             Self::RecallReply(message) => NodeMessage::RecallReply(message),
         };
-        if body.is_empty() { Ok(message) } else { Err(DecodeError::Bodies { kind: Kind::Node }) }
+        if body.is_empty() { Ok(message) } else { Err(DecodeError::Bodies { kind: FrameKind::Node }) }
     }
 }

@@ -11,10 +11,10 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::entry::EntryHead;
-use crate::frames::budget::Budget;
+use crate::frames::budget::FrameBudget;
 use crate::frames::frame::{self, DecodeError, EncodeError, Frame};
 use crate::frames::header::{BodyReader, HeaderReader};
-use crate::frames::kind::Kind;
+use crate::frames::kind::FrameKind;
 use crate::kind::EntryKind;
 use crate::message::{
     AppendEntries, AppendEntriesReply, Heartbeat, HeartbeatReply, InstallSnapshot, InstallSnapshotReply, RequestVote,
@@ -54,7 +54,7 @@ pub fn encode(messages: &[RaftMessage]) -> Result<Bytes, EncodeError> {
 
 /// As [`encode`], without copying the bodies.
 pub fn encode_frame(messages: &[RaftMessage]) -> Result<Frame, EncodeError> {
-    let serialise = |source| EncodeError::Header { kind: Kind::Raft, source };
+    let serialise = |source| EncodeError::Header { kind: FrameKind::Raft, source };
     frame::at_most("messages", messages.len(), MESSAGES_MAX)?;
     frame::at_most("heads", messages.iter().map(|message| heads_of(&message.message).len()).sum(), HEADS_MAX)?;
     let mut header = frame::header_writer().put(&(messages.len() as u32)).map_err(serialise)?;
@@ -64,7 +64,7 @@ pub fn encode_frame(messages: &[RaftMessage]) -> Result<Frame, EncodeError> {
         let fit = heads.len() == own.len()
             && heads.iter().zip(own).all(|(head, body)| body.len() as u64 == u64::from(head.body_bytes));
         if !fit {
-            return Err(EncodeError::Bodies { kind: Kind::Raft });
+            return Err(EncodeError::Bodies { kind: FrameKind::Raft });
         }
         header = header.put(group).map_err(serialise)?.put(&WireMessage::of(message)).map_err(serialise)?;
         for head in heads {
@@ -72,8 +72,8 @@ pub fn encode_frame(messages: &[RaftMessage]) -> Result<Frame, EncodeError> {
         }
         bodies.extend(own.iter().cloned());
     }
-    let frame = frame::seal(Kind::Raft, header, bodies)?;
-    let mut budget = Budget::of_frame(Kind::Raft, frame.frame_bytes());
+    let frame = frame::seal(FrameKind::Raft, header, bodies)?;
+    let mut budget = FrameBudget::of_frame(FrameKind::Raft, frame.frame_bytes());
     budget
         .charge_vec::<RaftMessage>(messages.len())
         .and_then(|()| {
@@ -82,7 +82,7 @@ pub fn encode_frame(messages: &[RaftMessage]) -> Result<Frame, EncodeError> {
                 heads.iter().try_for_each(|head| charge_head(head, &mut budget))
             })
         })
-        .map_err(|_| EncodeError::Memory { kind: Kind::Raft, frame_bytes: frame.frame_bytes() as u64 })?;
+        .map_err(|_| EncodeError::Memory { kind: FrameKind::Raft, frame_bytes: frame.frame_bytes() as u64 })?;
     Ok(frame)
 }
 
@@ -94,8 +94,8 @@ pub fn encode_frame(messages: &[RaftMessage]) -> Result<Frame, EncodeError> {
 /// The bytes are not exactly one frame of the right kind in the supported version; the lengths of the bodies don't add
 /// up; the frame has too many messages or heads.
 pub fn decode(frame: Bytes) -> Result<Vec<RaftMessage>, DecodeError> {
-    let mut budget = Budget::of_frame(Kind::Raft, frame.len());
-    let opened = frame::open(Kind::Raft, frame)?;
+    let mut budget = FrameBudget::of_frame(FrameKind::Raft, frame.len());
+    let opened = frame::open(FrameKind::Raft, frame)?;
     let mut reader = HeaderReader::new(&opened.header);
     let mut tail = BodyReader::new(opened.body);
     let count = counted("messages", take::<u32>(&mut reader)?, MESSAGES_MAX)?;
@@ -122,10 +122,10 @@ pub fn decode(frame: Bytes) -> Result<Vec<RaftMessage>, DecodeError> {
         };
         messages.push(RaftMessage { group, message, bodies });
     }
-    frame::end_of_header(Kind::Raft, &reader)?;
+    frame::end_of_header(FrameKind::Raft, &reader)?;
     match tail.rest_bytes() {
         0 => Ok(messages),
-        _ => Err(DecodeError::Bodies { kind: Kind::Raft }),
+        _ => Err(DecodeError::Bodies { kind: FrameKind::Raft }),
     }
 }
 
@@ -133,7 +133,7 @@ fn take_entries(
     count: usize,
     reader: &mut HeaderReader<'_>,
     tail: &mut BodyReader,
-    budget: &mut Budget,
+    budget: &mut FrameBudget,
 ) -> Result<(Vec<EntryHead>, Vec<Bytes>), DecodeError> {
     charge_entries(count, budget)?;
     let mut heads = Vec::with_capacity(count);
@@ -141,18 +141,18 @@ fn take_entries(
     for _ in 0..count {
         let head: EntryHead = take(reader)?;
         charge_head(&head, budget)?;
-        bodies.push(tail.take(head.body_bytes.into()).ok_or(DecodeError::Bodies { kind: Kind::Raft })?);
+        bodies.push(tail.take(head.body_bytes.into()).ok_or(DecodeError::Bodies { kind: FrameKind::Raft })?);
         heads.push(head);
     }
     Ok((heads, bodies))
 }
 
-fn charge_entries(count: usize, budget: &mut Budget) -> Result<(), DecodeError> {
+fn charge_entries(count: usize, budget: &mut FrameBudget) -> Result<(), DecodeError> {
     budget.charge_vec::<EntryHead>(count)?;
     budget.charge_vec::<Bytes>(count)
 }
 
-fn charge_head(head: &EntryHead, budget: &mut Budget) -> Result<(), DecodeError> {
+fn charge_head(head: &EntryHead, budget: &mut FrameBudget) -> Result<(), DecodeError> {
     match &head.kind {
         EntryKind::Membership(membership) => budget.charge(membership_bytes(membership)),
         EntryKind::Blank | EntryKind::Command => Ok(()),
@@ -236,7 +236,7 @@ fn heads_of(message: &Message) -> &[EntryHead] {
 }
 
 fn take<T: serde::de::DeserializeOwned>(reader: &mut HeaderReader<'_>) -> Result<T, DecodeError> {
-    reader.take().map_err(|source| DecodeError::Header { kind: Kind::Raft, source })
+    reader.take().map_err(|source| DecodeError::Header { kind: FrameKind::Raft, source })
 }
 
 fn counted(what: &'static str, found: u32, max: usize) -> Result<usize, DecodeError> {

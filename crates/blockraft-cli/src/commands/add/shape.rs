@@ -5,13 +5,13 @@ use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_files::TreeOptions;
 use blockraft_files::dag::metadata::Metadata;
-use blockraft_files::dag::profile::{Leaves, Profile};
-use blockraft_files::dag::recipe::{Layout, Recipe, RecipeError};
+use blockraft_files::dag::profile::{LeafFormat, Profile};
+use blockraft_files::dag::recipe::{DagLayout, UnixFsOptions, UnixFsOptionsError};
 use blockraft_files::dag::unixfs::UnixFsTime;
 use blockraft_input::{date, size, value};
 use clap::{Args, ValueEnum, value_parser};
 
-use crate::exit::Failure;
+use crate::exit::CommandError;
 use crate::typed;
 
 #[derive(Debug, Args)]
@@ -81,13 +81,13 @@ enum ProfileName {
 }
 
 impl ShapeArguments {
-    pub(super) fn options(&self) -> Result<TreeOptions, Failure> {
-        let mut recipe = self.recipe().map_err(|error| Failure::usage(error.to_string()))?;
+    pub(super) fn options(&self) -> Result<TreeOptions, CommandError> {
+        let mut recipe = self.recipe().map_err(|error| CommandError::usage(error.to_string()))?;
         if recipe.profile.cid_version == CidVersion::V0 && self.hash != HashCode::Sha2_256 {
-            return Err(Failure::usage("a CIDv0 is always sha2-256").hint("use --cid-version 1"));
+            return Err(CommandError::usage("a CIDv0 is always sha2-256").hint("use --cid-version 1"));
         }
         if matches!((self.mtime, self.mtime_nsecs), (Some((_, 1..)), Some(_))) {
-            return Err(Failure::usage("--mtime has a part of a second already").hint("leave --mtime-nsecs out"));
+            return Err(CommandError::usage("--mtime has a part of a second already").hint("leave --mtime-nsecs out"));
         }
         let modified =
             self.mtime.map(|(seconds, part)| UnixFsTime { seconds, nanoseconds: self.mtime_nsecs.unwrap_or(part) });
@@ -95,25 +95,25 @@ impl ShapeArguments {
         let has_metadata = self.preserve_mode || self.preserve_mtime || !metadata.is_empty();
         recipe.profile.leaves = match (self.raw_leaves, has_metadata) {
             (Some(true), true) => {
-                return Err(Failure::usage("raw leaves can't hold a mode or a time").hint("leave --raw-leaves out"));
+                return Err(CommandError::usage("raw leaves can't hold a mode or a time").hint("leave --raw-leaves out"));
             }
-            (Some(true), false) => Leaves::Raw,
-            (Some(false), _) | (None, true) => Leaves::DagPb,
+            (Some(true), false) => LeafFormat::Raw,
+            (Some(false), _) | (None, true) => LeafFormat::DagPb,
             (None, false) => recipe.profile.leaves,
         };
         let options = TreeOptions::with_recipe(recipe).metadata(metadata);
         Ok(options.preserve_mode(self.preserve_mode).preserve_time(self.preserve_mtime))
     }
 
-    fn recipe(&self) -> Result<Recipe, RecipeError> {
-        let mut recipe = Recipe::from(match self.profile {
+    fn recipe(&self) -> Result<UnixFsOptions, UnixFsOptionsError> {
+        let mut recipe = UnixFsOptions::from(match self.profile {
             _ if self.cid_version == Some(0) => Profile::UNIXFS_V0_2015,
             ProfileName::KuboV1 => Profile::KUBO_CID_V1,
             ProfileName::UnixfsV0 => Profile::UNIXFS_V0_2015,
             ProfileName::UnixfsV1 => Profile::UNIXFS_V1_2025,
         });
         recipe.hash = self.hash;
-        recipe.layout = if self.trickle { Layout::Trickle } else { Layout::Balanced };
+        recipe.layout = if self.trickle { DagLayout::Trickle } else { DagLayout::Balanced };
         // The nodes may have a lower limit, and then refuse the blocks.
         recipe.set_chunker(self.chunker.as_deref().unwrap_or_default(), BLOCK_BYTES_MAX as usize)?;
         if let Some(links) = self.max_file_links {

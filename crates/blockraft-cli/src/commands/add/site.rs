@@ -5,13 +5,13 @@ use blockraft_files::{AddedEntry, EntryKind};
 use blockraft_http::redirects_warnings;
 use blockraft_input::shown::escaped;
 
-use crate::exit::Failure;
+use crate::exit::CommandError;
 use crate::output::Output;
 
 /// Refuses a root that is a symbolic link, since a site would serve the link's text. The root is the last entry.
-pub(super) fn refuse_link(entries: &[AddedEntry]) -> Result<(), Failure> {
+pub(super) fn refuse_link(entries: &[AddedEntry]) -> Result<(), CommandError> {
     let Some(link) = entries.last().filter(|root| root.kind == EntryKind::Link) else { return Ok(()) };
-    Err(Failure::usage(format!("{} is a symbolic link, so the reference wasn't changed", shown(link)))
+    Err(CommandError::usage(format!("{} is a symbolic link, so the reference wasn't changed", shown(link)))
         .hint("name the link's target, or add a trailing slash if it links to a directory"))
 }
 

@@ -1,11 +1,11 @@
 //! `blockraft backup create`.
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_client::GraphError;
+use blockraft_client::DagError;
 use blockraft_input::shown::escaped;
 use blockraft_protocol::health::catalog_fault;
 use blockraft_server::backup::ClusterSource;
-use blockraft_server::backup::repository::{BackupError, Created, OnLack};
+use blockraft_server::backup::repository::{BackupError, CreatedBackup, OnMissingBlocks};
 use clap::Args;
 use serde_json::json;
 
@@ -13,13 +13,13 @@ use crate::commands::backup::ls;
 use crate::commands::backup::target::{LockArgument, TargetArgument};
 use crate::commands::status::asked::reports;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, CommandError, causes};
 use crate::output::Output;
 use crate::size;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct Arguments {
+pub(crate) struct CreateArguments {
     #[command(flatten)]
     target: TargetArgument,
     #[command(flatten)]
@@ -29,22 +29,22 @@ pub(crate) struct Arguments {
 }
 
 pub(super) async fn run(
-    Arguments { target, locks, connection }: Arguments,
+    CreateArguments { target, locks, connection }: CreateArguments,
     output: &mut Output,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, CommandError> {
     let client = connection.connect().await?;
     target.create(output)?;
     let (repository, progress) = target.open(output).await?;
     let mut source = ClusterSource::new(client.clone(), connection.config()?.cluster);
     let repository = locks.apply(repository);
-    let created = repository.create_with(&mut source, OnLack::GoOn).await;
+    let created = repository.create_with(&mut source, OnMissingBlocks::GoOn).await;
     progress.finish();
     let nodes = client.status_all().await;
     let fault = catalog_fault(&reports(&client, &nodes).await);
-    let Created { backup, new_blocks, written_bytes, lost, reread_bytes, damaged_packs, .. } =
+    let CreatedBackup { backup, new_blocks, written_bytes, lost, reread_bytes, damaged_packs, .. } =
         created.map_err(|error| match (&error, &fault) {
             (BackupError::Source(cause), Some(fault))
-                if matches!(cause.downcast_ref(), Some(GraphError::Unavailable(_))) =>
+                if matches!(cause.downcast_ref(), Some(DagError::Unavailable(_))) =>
             {
                 target.failure(&error).hint(format!("a member whose catalog may be wrong refuses backups; {fault}"))
             }
@@ -101,7 +101,7 @@ pub(super) async fn run(
     );
     let hint = "`blockraft scrub` lists their pins and how to repair them; `backup restore --accept-data-loss` restores \
         all other blocks";
-    Err(Failure::new(Exit::Failed, message).hint(hint))
+    Err(CommandError::new(Exit::Failed, message).hint(hint))
 }
 
 const AFTER_HELP: &str = "\

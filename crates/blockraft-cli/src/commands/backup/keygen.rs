@@ -7,26 +7,26 @@ use blockraft_transport_quic::pki::files::write_secret;
 use clap::Args;
 use serde_json::json;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::{key_file, typed};
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct Arguments {
+pub(crate) struct KeygenArguments {
     /// The key file to create, or `-` for standard output. An existing file is never overwritten
     #[arg(value_parser = typed::path())]
     file: PathBuf,
 }
 
-pub(super) fn run(Arguments { file }: &Arguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(super) fn run(KeygenArguments { file }: &KeygenArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let (shown, key) = (file.display().to_string(), EncryptionKey::generate().to_key_file());
     if file == Path::new("-") {
         key_file::restrict_stdout()?;
         output.line(key.trim_end(), || json!({ "file": shown, "key": key }))?;
     } else {
         write_secret(file, key.as_bytes())
-            .map_err(|error| Failure::failed(format_args!("creating the key file {shown}"), &error))?;
+            .map_err(|error| CommandError::failed(format_args!("creating the key file {shown}"), &error))?;
         output.line(&shown, || json!({ "file": shown }))?;
     }
     output.remark("Keep a copy away from the cluster and the backups. Without this key, no backup can be restored.");

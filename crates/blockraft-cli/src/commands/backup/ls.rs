@@ -3,25 +3,25 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Cid;
-use blockraft_blocks::stand_in::StandIn;
+use blockraft_blocks::stand_in::IdentityPlaceholder;
 use blockraft_catalog::dump::DumpPage;
 use blockraft_catalog::{FOLDERS_REFERENCE, Owner, PinMode, PinRoot};
 use blockraft_files::BlockAccess;
 use blockraft_input::shown::escaped;
-use blockraft_server::backup::repository::{Backup, BackupError, Repository};
+use blockraft_server::backup::repository::{BackupManifest, BackupError, Repository};
 use clap::Args;
 use futures::TryStreamExt;
 use serde_json::{Value, json};
 
 use crate::commands::backup::target::{TargetArgument, parse_id};
 use crate::commands::reference::is_reserved;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::size;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct Arguments {
+pub(crate) struct BackupLsArguments {
     #[command(flatten)]
     target: TargetArgument,
     /// List the complete pins and the references of this backup or restore point
@@ -36,15 +36,15 @@ pub(crate) struct Arguments {
 }
 
 pub(super) async fn run(
-    Arguments { target, id, points, long }: Arguments,
+    BackupLsArguments { target, id, points, long }: BackupLsArguments,
     output: &mut Output,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, CommandError> {
     let target = target.for_reading(output).await?;
     let (repository, _) = target.open(output).await?;
     let failed = |error| target.failure(&error);
     if let Some(id) = id {
         let backup = repository.find(Some(&id)).await.map_err(failed)?;
-        let (mut pages, mut roots) = (repository.catalog(&backup), Roots { repository: &repository, blocks: None });
+        let (mut pages, mut roots) = (repository.catalog(&backup), PinRootResolver { repository: &repository, blocks: None });
         while let Some(page) = pages.try_next().await.map_err(failed)? {
             for (cid, kind, owner, name) in entries(&page, &mut roots).await? {
                 let owner = owner.as_ref().map(Owner::as_str);
@@ -84,7 +84,7 @@ pub(super) async fn run(
     } else {
         output.remark(encryption(&repository));
     }
-    for backup @ Backup { id, cluster, formation, blocks, bytes, .. } in &listing.backups {
+    for backup @ BackupManifest { id, cluster, formation, blocks, bytes, .. } in &listing.backups {
         let bytes = size::human(*bytes);
         let has_twin = listing.backups.iter().any(|other| other.cluster == *cluster && other.formation != *formation);
         let formation =
@@ -107,21 +107,21 @@ pub(super) const fn encryption(repository: &Repository) -> &'static str {
 }
 
 pub(super) fn object(
-    Backup { id, cluster, formation, time, position, blocks, bytes, lost_blocks, swarm_keys, .. }: &Backup,
+    BackupManifest { id, cluster, formation, time, position, blocks, bytes, lost_blocks, swarm_keys, .. }: &BackupManifest,
     repository: &Repository,
 ) -> Value {
     json!({ "id": id, "cluster": cluster, "formation": formation, "time": time, "index": position.index.0, "blocks": blocks, "bytes": bytes, "lost_blocks": lost_blocks, "encrypted": repository.is_encrypted(), "has_keys": swarm_keys.is_some() })
 }
 
 /// Finds the CIDs of pins. The catalog has only the stand-in of an identity CID.
-struct Roots<'a> {
+struct PinRootResolver<'a> {
     repository: &'a Repository,
     /// Opened at the first stand-in.
     blocks: Option<Arc<dyn BlockAccess>>,
 }
 
-impl Roots<'_> {
-    async fn cid_of(&mut self, root: PinRoot) -> Result<Cid, Failure> {
+impl PinRootResolver<'_> {
+    async fn cid_of(&mut self, root: PinRoot) -> Result<Cid, CommandError> {
         const ATTEMPT: &str = "reading the root of a pin";
         if !root.is_stand_in() {
             return Ok(root.cid());
@@ -129,12 +129,12 @@ impl Roots<'_> {
         let blocks = match &self.blocks {
             Some(blocks) => blocks,
             None => {
-                self.blocks.insert(self.repository.blocks().await.map_err(|error| Failure::failed(ATTEMPT, &error))?)
+                self.blocks.insert(self.repository.blocks().await.map_err(|error| CommandError::failed(ATTEMPT, &error))?)
             }
         };
         let vertex = root.vertex();
-        let found = blocks.get_blocks(&[vertex.multihash]).await.map_err(|error| Failure::failed(ATTEMPT, &error))?;
-        let identity = found.into_iter().flatten().find_map(|block| StandIn::identity_cid(&block, vertex.codec));
+        let found = blocks.get_blocks(&[vertex.multihash]).await.map_err(|error| CommandError::failed(ATTEMPT, &error))?;
+        let identity = found.into_iter().flatten().find_map(|block| IdentityPlaceholder::identity_cid(&block, vertex.codec));
         Ok(identity.unwrap_or_else(|| root.cid()))
     }
 }
@@ -142,9 +142,9 @@ impl Roots<'_> {
 /// The CID, type, owner and name of each pin and reference.
 async fn entries(
     page: &DumpPage,
-    roots: &mut Roots<'_>,
-) -> Result<Vec<(Cid, &'static str, Option<Owner>, String)>, Failure> {
-    let unread = |error| Failure::failed("reading the catalog of the backup", &error);
+    roots: &mut PinRootResolver<'_>,
+) -> Result<Vec<(Cid, &'static str, Option<Owner>, String)>, CommandError> {
+    let unread = |error| CommandError::failed("reading the catalog of the backup", &error);
     let mut pins = Vec::new();
     for pin in page.pins().map_err(unread)? {
         let kind = if pin.mode == PinMode::Direct { "direct" } else { "recursive" };

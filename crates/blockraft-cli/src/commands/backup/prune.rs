@@ -3,19 +3,19 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use blockraft_server::backup::repository::{BackupError, Listing, Pruned, Repository, Retention};
+use blockraft_server::backup::repository::{BackupError, Listing, PruneReport, Repository, RetentionPolicy};
 use clap::{ArgGroup, Args, value_parser};
 use serde_json::json;
 
 use crate::commands::backup::target::{LockArgument, TargetArgument, parse_id};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::size;
 use crate::typed;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP, group = ArgGroup::new("rule").required(true).multiple(true))]
-pub(crate) struct Arguments {
+pub(crate) struct PruneArguments {
     #[command(flatten)]
     target: TargetArgument,
     /// Keep the newest COUNT backups of each cluster
@@ -37,9 +37,9 @@ pub(crate) struct Arguments {
     locks: LockArgument,
 }
 
-pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exit, Failure> {
-    let Arguments { target, keep_last, keep_days, remove, across_restores, dry_run, locks } = arguments;
-    let mut retention = remove.into_iter().fold(Retention::default(), Retention::remove);
+pub(super) async fn run(arguments: PruneArguments, output: &mut Output) -> Result<Exit, CommandError> {
+    let PruneArguments { target, keep_last, keep_days, remove, across_restores, dry_run, locks } = arguments;
+    let mut retention = remove.into_iter().fold(RetentionPolicy::default(), RetentionPolicy::remove);
     if let Some(count) = keep_last {
         retention = retention.keep_last(count as usize);
     }
@@ -65,7 +65,7 @@ pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exi
             None => output.warn("backups may have been removed before the failure; check with `blockraft backup ls`"),
         }
     }
-    let Pruned { removed, kept, freed_bytes, kept_for_keys, .. } = pruned.map_err(|error| target.failure(&error))?;
+    let PruneReport { removed, kept, freed_bytes, kept_for_keys, .. } = pruned.map_err(|error| target.failure(&error))?;
     let (verb, freed) = if dry_run { ("would be removed", None) } else { ("removed", Some(freed_bytes)) };
     let lines: String = removed.iter().map(|id| format!("{id}  {verb}\n")).collect();
     let space = freed.map(|bytes| format!("; freed: {}", size::human(bytes))).unwrap_or_default();

@@ -7,8 +7,8 @@ use blockraft_blocks::Cid;
 use blockraft_input::shell::{ShellCommand, word};
 use blockraft_input::shown::escaped;
 use blockraft_server::address;
-use blockraft_server::backup::repository::{BackupError, OnLack, Search};
-use blockraft_server::backup::{RestoreOptions, Restored, Takeover, restore, s3_opener};
+use blockraft_server::backup::repository::{BackupError, OnMissingBlocks, IntactSearchOptions};
+use blockraft_server::backup::{RestoreOptions, RestoreOutcome, BucketTakeover, restore, s3_opener};
 use blockraft_server::data_dir::DataDirError;
 use blockraft_server::init::InitError;
 use blockraft_transport::PeerAddress;
@@ -21,14 +21,14 @@ use crate::commands::bucket::parse_target;
 use crate::commands::cluster_config::read_lists;
 use crate::commands::pin::expiry;
 use crate::connection::{ConnectionArguments, parse_cid};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::size;
 use crate::typed;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP, group = ArgGroup::new("into").required(true))]
-pub(crate) struct Arguments {
+pub(crate) struct RestoreArguments {
     #[command(flatten)]
     target: TargetArgument,
     /// The backup to restore. Defaults to the newest backup or intact restore point; with --root, to the newest one that
@@ -78,30 +78,30 @@ pub(crate) struct Arguments {
     connection: ConnectionArguments,
 }
 
-pub(super) async fn run(mut arguments: Arguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(super) async fn run(mut arguments: RestoreArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let target = &arguments.target.clone().for_reading(output).await?;
     if let Some(time) = arguments.at {
         arguments.id = Some(target.id_at(time, output).await?);
     }
-    let Arguments { id, data, root, connection, .. } = &arguments;
+    let RestoreArguments { id, data, root, connection, .. } = &arguments;
     match (data, root) {
         (Some(folder), _) => new_node(&arguments, target, folder, output).await,
         (_, Some(root)) => restore_root::run(target, id.as_deref(), root, &arguments.pins, connection, output).await,
-        _ => Err(Failure::usage("specify --data or --root")),
+        _ => Err(CommandError::usage("specify --data or --root")),
     }
 }
 
 async fn new_node(
-    arguments: &Arguments,
+    arguments: &RestoreArguments,
     target: &TargetArgument,
     folder: &Path,
     output: &mut Output,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, CommandError> {
     let denylists = read_lists(&arguments.denylist)?;
     let (repository, progress) = target.open(output).await?;
-    let mut search = Search::default();
+    let mut search = IntactSearchOptions::default();
     search.up_to.clone_from(&arguments.id);
-    search.on_lack = if arguments.accept_data_loss { OnLack::GoOn } else { OnLack::Fail };
+    search.on_lack = if arguments.accept_data_loss { OnMissingBlocks::GoOn } else { OnMissingBlocks::Fail };
     let id = arguments.id.as_deref().filter(|_| arguments.at.is_none());
     let mut backup =
         state::choose(&repository, id, (&search, arguments.take_over), output).await.map_err(|error| match error {
@@ -113,9 +113,9 @@ async fn new_node(
     options.address.clone_from(&arguments.address);
     options.bucket.clone_from(&arguments.bucket);
     if arguments.take_over {
-        let unfit = || Failure::usage("--take-over needs a cluster's own prefix, such as s3://bucket/prefix/FOLDER");
+        let unfit = || CommandError::usage("--take-over needs a cluster's own prefix, such as s3://bucket/prefix/FOLDER");
         let (bucket, name) = target.split().ok_or_else(unfit)?;
-        let mut takeover = Takeover::new(name);
+        let mut takeover = BucketTakeover::new(name);
         takeover.wait = arguments.wait.map_or(takeover.wait, Duration::from_secs);
         output.remark(format_args!(
             "Checking that the original cluster is stopped: it has {} s to respond to each probe.",
@@ -137,14 +137,14 @@ async fn new_node(
         restored = restore(&repository, &backup, folder, &options).await;
     }
     progress.finish();
-    let Restored { lack, bucket_folder, abandoned_folder, is_pin_expiry_paused, .. } = restored.map_err(|error| {
-        let failure = Failure::failed(format_args!("restoring {} into {}", backup.id, folder.display()), &error);
+    let RestoreOutcome { lack, bucket_folder, abandoned_folder, is_pin_expiry_paused, .. } = restored.map_err(|error| {
+        let failure = CommandError::failed(format_args!("restoring {} into {}", backup.id, folder.display()), &error);
         match (error.find_cause(), error.find_cause()) {
             (Some(BackupError::Incomplete { .. } | BackupError::Lost { .. }), _) => failure.hint(LACKS_BLOCKS),
             (Some(BackupError::Damaged { key, .. }), _) if key.ends_with("keys") => {
                 failure.hint("restore without --with-keys, or choose another backup with --id")
             }
-            (Some(cause), _) => Failure { hint: target.failure(cause).hint, ..failure },
+            (Some(cause), _) => CommandError { hint: target.failure(cause).hint, ..failure },
             (_, Some(InitError::Folder(DataDirError::Exists { .. }))) => {
                 failure.hint("a restore creates a new cluster: name a directory without the files of a node")
             }
@@ -160,7 +160,7 @@ async fn new_node(
     // The original may have stored a point, and stopped, while the restore read the catalog.
     if arguments.take_over
         && repository.find(None).await.is_ok_and(|newest| newest.id != backup.id)
-        && let Ok(Some(newest)) = repository.newest_intact(&Search::default()).await.map(|intact| intact.state)
+        && let Ok(Some(newest)) = repository.newest_intact(&IntactSearchOptions::default()).await.map(|intact| intact.state)
         && backup.id < newest.id
     {
         output.warn(format_args!(

@@ -15,11 +15,11 @@ use crate::commands::backup::target::TargetArgument;
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::file_failure::file_failure;
 use crate::interrupt::await_imports_of;
 use crate::output::Output;
-use crate::progress::Progress;
+use crate::progress::TransferProgress;
 use crate::{size, span, typed};
 
 #[derive(Debug, Args)]
@@ -45,7 +45,7 @@ pub(super) async fn run(
     RootArguments { recursive, owner, no_owner, publish }: &RootArguments,
     connection: &ConnectionArguments,
     output: &mut Output,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, CommandError> {
     let attempt = format!("restoring {root}");
     let failed = |error| match error {
         RootRestoreError::Backup(error) => target.failure(&error),
@@ -53,16 +53,16 @@ pub(super) async fn run(
         RootRestoreError::Import(error) => file_failure(&attempt, &error),
         RootRestoreError::Export(error) => file_failure(&attempt, &error)
             .hint("`blockraft backup ls TARGET --id ID` lists the roots of a backup; `backup verify` finds damage"),
-        RootRestoreError::Refused(..) => Failure::failed(&attempt, &error).hint(
+        RootRestoreError::Refused(..) => CommandError::failed(&attempt, &error).hint(
             "remove the cause and restore again; if a plain pin was set above, `blockraft pin rm --nameless CID` \
              then removes it",
         ),
         RootRestoreError::SeveralOwners(_) => {
-            Failure::usage(error.to_string()).hint("choose whose pins to restore, with --owner NAME or --no-owner")
+            CommandError::usage(error.to_string()).hint("choose whose pins to restore, with --owner NAME or --no-owner")
         }
-        RootRestoreError::NotPinnedBy(_) => Failure { exit: Exit::Absent, ..Failure::failed(&attempt, &error) }
+        RootRestoreError::NotPinnedBy(_) => CommandError { exit: Exit::Absent, ..CommandError::failed(&attempt, &error) }
             .hint("choose a state with --at or --id; `blockraft backup ls TARGET --id ID --long` shows the owners"),
-        error => Failure::failed(&attempt, &error),
+        error => CommandError::failed(&attempt, &error),
     };
     let (repository, _) = target.open(output).await?;
     let client = connection.connect().await?;
@@ -82,7 +82,7 @@ pub(super) async fn run(
     }
 
     await_imports_of(&client);
-    let (mut record, progress) = (CidMap::new(&MemoryBudget::default()), Progress::new(None, output.format()));
+    let (mut record, progress) = (CidMap::new(&MemoryBudget::default()), TransferProgress::new(None, output.format()));
     let mut outcomes = Vec::new();
     let mut note = |pin: &RestoredPin, outcome| outcomes.push((pin.clone(), outcome));
     let written = plan.run_reporting(&client, Some(&mut record), &|done| progress.show(done), &mut note).await;

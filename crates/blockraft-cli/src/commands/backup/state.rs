@@ -1,6 +1,6 @@
 //! Chooses the state for `blockraft backup restore --data`, and tells what was skipped.
 
-use blockraft_server::backup::repository::{Backup, BackupError, Intact, Repository, Search};
+use blockraft_server::backup::repository::{BackupManifest, BackupError, NewestIntactState, Repository, IntactSearchOptions};
 
 use crate::output::Output;
 
@@ -10,14 +10,14 @@ use crate::output::Output;
 pub(super) async fn choose(
     repository: &Repository,
     id: Option<&str>,
-    (search, is_takeover): (&Search, bool),
+    (search, is_takeover): (&IntactSearchOptions, bool),
     output: &Output,
-) -> Result<Backup, BackupError> {
+) -> Result<BackupManifest, BackupError> {
     let newest = repository.find(id.or(search.up_to.as_deref())).await;
     if id.is_some() || !newest.as_ref().map_or_else(BackupError::is_damage, |state| state.is_checkpoint) {
         return newest;
     }
-    let Intact { state, skipped, .. } = repository.newest_intact(search).await?;
+    let NewestIntactState { state, skipped, .. } = repository.newest_intact(search).await?;
     let count = skipped.len();
     let lacks_blocks =
         skipped.iter().any(|(_, it)| matches!(it, BackupError::Incomplete { .. } | BackupError::Lost { .. }));

@@ -5,19 +5,19 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use blockraft_client::GraphError;
+use blockraft_client::DagError;
 use blockraft_input::value;
 use blockraft_objects_s3::{S3Settings, Target};
 use blockraft_protocol::client::GiveUpReason;
-use blockraft_server::backup::repository::{BackupError, EncryptionKey, Patience, Repository};
+use blockraft_server::backup::repository::{BackupError, EncryptionKey, OutageRetry, Repository};
 use blockraft_server::backup::s3_settings;
 use blockraft_transport_quic::pki::files::{ReadSecretError, read_secret};
 use clap::Args;
 
 use crate::commands::bucket::parse_target;
-use crate::exit::{Failure, of_graph};
+use crate::exit::{CommandError, of_graph};
 use crate::output::Output;
-use crate::progress::Progress;
+use crate::progress::TransferProgress;
 use crate::typed;
 
 #[derive(Clone, Debug, Args)]
@@ -64,7 +64,7 @@ impl TargetArgument {
     }
 
     /// As [`located`](Self::located), with a warning if the cluster has left that prefix.
-    pub(super) async fn for_reading(self, output: &Output) -> Result<Self, Failure> {
+    pub(super) async fn for_reading(self, output: &Output) -> Result<Self, CommandError> {
         let found = self.located(output).await?;
         // The states can be read without the notice.
         let moved = found.repository(output, None).await?.moved_to().await.unwrap_or_default();
@@ -80,7 +80,7 @@ impl TargetArgument {
     }
 
     /// The place to read from: the target, or the only folder of a cluster in a target without backups.
-    async fn located(self, output: &Output) -> Result<Self, Failure> {
+    async fn located(self, output: &Output) -> Result<Self, CommandError> {
         let (repository, failure) = (self.repository(output, None).await?, |error| self.failure(&error));
         let Some(name) = repository.find_cluster_folder().await.map_err(failure)? else {
             // The backups can be read without this hint.
@@ -111,16 +111,16 @@ impl TargetArgument {
     }
 
     /// Opens the repository, with a bar that shows its progress.
-    pub(crate) async fn open(&self, output: &Output) -> Result<(Repository, Progress), Failure> {
-        let progress = Progress::new(Some(0), output.format());
+    pub(crate) async fn open(&self, output: &Output) -> Result<(Repository, TransferProgress), CommandError> {
+        let progress = TransferProgress::new(Some(0), output.format());
         let (repository, bar) = (self.repository(output, Some(progress.clone())).await?, progress.clone());
         Ok((repository.on_progress(move |done, total| bar.reach_of(done, total)), progress))
     }
 
-    async fn repository(&self, output: &Output, bar: Option<Progress>) -> Result<Repository, Failure> {
+    async fn repository(&self, output: &Output, bar: Option<TransferProgress>) -> Result<Repository, CommandError> {
         let store = self.target.open(self.settings()?).map_err(|error| self.failure(&error.into()))?;
         let format = output.format();
-        let patience = Patience::new(Duration::from_secs(self.access.retry_for), move |error, left| {
+        let patience = OutageRetry::new(Duration::from_secs(self.access.retry_for), move |error, left| {
             let text = format!("{error}. Trying again for up to {:.0} s (--retry-for)", left.as_secs_f64());
             let warn = || Output::new(format).warn(&text);
             bar.as_ref().map_or_else(warn, |bar| bar.suspend(warn));
@@ -136,7 +136,7 @@ impl TargetArgument {
         }
     }
 
-    fn encryption_keys(&self, output: &Output) -> Result<&[EncryptionKey], Failure> {
+    fn encryption_keys(&self, output: &Output) -> Result<&[EncryptionKey], CommandError> {
         let Some(file) = &self.access.encryption_key else { return Ok(&[]) };
         if let Some(known) = self.access.encryption_keys.get() {
             return Ok(known);
@@ -145,12 +145,12 @@ impl TargetArgument {
         Ok(self.access.encryption_keys.get_or_init(|| keys))
     }
 
-    pub(super) fn settings(&self) -> Result<&S3Settings, Failure> {
+    pub(super) fn settings(&self) -> Result<&S3Settings, CommandError> {
         let settings = match (self.access.settings.get(), &self.access.keys) {
             (Some(known), _) => return Ok(known),
             (None, None) => S3Settings::from_variables(|name| std::env::var(name).ok()),
             (None, Some(_)) if !self.target.is_bucket() => {
-                return Err(Failure::usage("--keys is for S3 credentials, but the target is a directory"));
+                return Err(CommandError::usage("--keys is for S3 credentials, but the target is a directory"));
             }
             (None, Some(file)) => s3_settings(file).map_err(|error| self.failure(&error.into()))?,
         };
@@ -158,7 +158,7 @@ impl TargetArgument {
     }
 
     /// The id of the last backup or restore point up to `time`.
-    pub(super) async fn id_at(&self, time: u64, output: &Output) -> Result<String, Failure> {
+    pub(super) async fn id_at(&self, time: u64, output: &Output) -> Result<String, CommandError> {
         let repository = self.repository(output, None).await?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         if let Ok(newest) = repository.find_at(u64::MAX).await
@@ -184,19 +184,19 @@ impl TargetArgument {
     }
 
     /// Makes a missing folder.
-    pub(super) fn create(&self, output: &Output) -> Result<(), Failure> {
+    pub(super) fn create(&self, output: &Output) -> Result<(), CommandError> {
         // A bad key file leaves no directory behind.
         self.encryption_keys(output)?;
         self.target.create(self.settings()?).map(drop).map_err(|error| self.failure(&error.into()))
     }
 
-    pub(crate) fn failure(&self, error: &BackupError) -> Failure {
-        let failure = Failure::failed(format_args!("backups in {}", self.target), error);
+    pub(crate) fn failure(&self, error: &BackupError) -> CommandError {
+        let failure = CommandError::failed(format_args!("backups in {}", self.target), error);
         match error {
             BackupError::Source(cause) => match cause.downcast_ref() {
-                Some(GraphError::Refused { reason: GiveUpReason::Forbidden, .. }) => failure
+                Some(DagError::Refused { reason: GiveUpReason::Forbidden, .. }) => failure
                     .hint("only the client `admin` may make backups; pass its credentials directory with --client"),
-                Some(cause) => Failure { exit: of_graph(cause), ..failure },
+                Some(cause) => CommandError { exit: of_graph(cause), ..failure },
                 None => failure.hint(
                     "a lost block is skipped only if all members answer: check `blockraft status`, and start or \
                     remove the members that are down",
@@ -241,9 +241,9 @@ impl LockArgument {
     }
 }
 
-fn read_keys(file: &Path, output: &Output) -> Result<Vec<EncryptionKey>, Failure> {
+fn read_keys(file: &Path, output: &Output) -> Result<Vec<EncryptionKey>, CommandError> {
     let failed = |error: &(dyn std::error::Error + 'static)| {
-        Failure::failed(format_args!("reading the key file {}", file.display()), error)
+        CommandError::failed(format_args!("reading the key file {}", file.display()), error)
             .hint("name the key file of these backups; for a new location, `blockraft backup keygen FILE` creates one")
     };
     let text = File::open(file).and_then(|file| blockraft_input::text::read(file, KEY_FILE_BYTES_MAX));

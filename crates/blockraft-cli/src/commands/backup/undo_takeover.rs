@@ -1,17 +1,17 @@
 //! `blockraft backup undo-takeover`.
 
 use blockraft_input::shell::ShellCommand;
-use blockraft_server::backup::{Takeover, s3_opener};
+use blockraft_server::backup::{BucketTakeover, s3_opener};
 use clap::Args;
 use serde_json::json;
 
 use crate::commands::backup::target::TargetArgument;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct Arguments {
+pub(crate) struct UndoTakeoverArguments {
     #[command(flatten)]
     target: TargetArgument,
     /// Give up everything that was written to the new cluster
@@ -19,17 +19,17 @@ pub(crate) struct Arguments {
     accept_data_loss: bool,
 }
 
-pub(super) async fn run(arguments: Arguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(super) async fn run(arguments: UndoTakeoverArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let target = arguments.target.for_reading(output).await?;
-    let unfit = || Failure::usage("name the cluster's own prefix, such as s3://bucket/prefix/FOLDER");
+    let unfit = || CommandError::usage("name the cluster's own prefix, such as s3://bucket/prefix/FOLDER");
     let (bucket, name) = target.split().ok_or_else(unfit)?;
-    let (takeover, opener) = (Takeover::new(name), s3_opener(target.settings()?.clone()));
+    let (takeover, opener) = (BucketTakeover::new(name), s3_opener(target.settings()?.clone()));
     output.remark(format_args!(
         "Checking that the new cluster is stopped: it has {} s to respond.",
         takeover.wait.as_secs()
     ));
     let undone = takeover.undo(&*opener, &bucket, arguments.accept_data_loss).await;
-    undone.map_err(|error| Failure::failed("undoing the takeover", error.as_ref()))?;
+    undone.map_err(|error| CommandError::failed("undoing the takeover", error.as_ref()))?;
     output.line("undone", || json!({ "outcome": "undone" }))?;
     output.flush()?;
     output.remark(format_args!(

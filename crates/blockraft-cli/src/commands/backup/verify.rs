@@ -1,18 +1,18 @@
 //! `blockraft backup verify`.
 
 use blockraft_input::shown::escaped;
-use blockraft_server::backup::repository::{BackupError, Depth, Verified};
+use blockraft_server::backup::repository::{BackupError, VerifyDepth, VerifyReport};
 use clap::Args;
 use serde_json::json;
 
 use crate::commands::backup::ls;
 use crate::commands::backup::target::TargetArgument;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
-pub(crate) struct Arguments {
+pub(crate) struct VerifyArguments {
     #[command(flatten)]
     target: TargetArgument,
     /// Do not read blocks. Check only for missing or truncated packs, and for damaged catalogs and indexes
@@ -23,17 +23,17 @@ pub(crate) struct Arguments {
     repair: bool,
 }
 
-pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: &mut Output) -> Result<Exit, Failure> {
+pub(super) async fn run(VerifyArguments { target, quick, repair }: VerifyArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let target = target.for_reading(output).await?;
     let (repository, progress) = target.open(output).await?;
     let depth = match (quick, repair) {
-        (true, _) => Depth::Names,
-        (_, true) => Depth::Repair,
-        _ => Depth::Blocks,
+        (true, _) => VerifyDepth::Names,
+        (_, true) => VerifyDepth::Repair,
+        _ => VerifyDepth::Blocks,
     };
     let verified = repository.verify(depth).await;
     progress.finish();
-    let Verified { backups, damaged, fallback, missing_keys, .. } = verified.map_err(|error| target.failure(&error))?;
+    let VerifyReport { backups, damaged, fallback, missing_keys, .. } = verified.map_err(|error| target.failure(&error))?;
     for (id, result) in &backups {
         let error = result.as_ref().err().map(ToString::to_string);
         let keys = missing_keys.get(id).map(Vec::as_slice).unwrap_or_default();
@@ -76,7 +76,7 @@ pub(super) async fn run(Arguments { target, quick, repair }: Arguments, output: 
     };
     let is_of_cluster = repository.is_cluster_folder().await.map_err(|error| target.failure(&error))?;
     let hint = if is_of_cluster { OF_A_CLUSTER.to_owned() } else { hint };
-    Err(Failure::new(Exit::Failed, message).hint(hint))
+    Err(CommandError::new(Exit::Failed, message).hint(hint))
 }
 
 const OF_A_CLUSTER: &str = "\

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 
 /// The load of a measurement.
 #[derive(Debug)]
-pub(super) struct Load {
+pub(super) struct BenchLoad {
     /// Assigned to the tasks in turn.
     pub(super) clients: Vec<Client>,
     pub(super) tasks: usize,
@@ -27,48 +27,48 @@ pub(super) struct Load {
 
 /// The measured operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Operation {
+pub(super) enum BenchOperation {
     Put,
     Get,
 }
 
 /// The result of a measurement.
 #[derive(Clone, Debug)]
-pub(super) struct Measured {
-    pub(super) operation: Operation,
+pub(super) struct BenchResult {
+    pub(super) operation: BenchOperation,
     pub(super) block_bytes: usize,
     pub(super) failed: u64,
     /// The times of the successful operations.
-    pub(super) times: Times,
+    pub(super) times: LatencyHistogram,
     /// The duration of the measurement.
     pub(super) took: Duration,
 }
 
 /// A histogram of times in steps of 5 %, small even for millions of times.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Times {
+pub(super) struct LatencyHistogram {
     count: u64,
     steps: BTreeMap<u32, u64>,
 }
 
 /// Random bytes, from which each number makes a different block.
 #[derive(Debug)]
-struct Material {
+struct BlockGenerator {
     bytes: Vec<u8>,
 }
 
 /// The shared state of the tasks of one measurement.
 #[derive(Debug, Default)]
-struct Shared {
+struct BenchState {
     next: AtomicU64,
     failed: AtomicU64,
-    times: Mutex<Times>,
+    times: Mutex<LatencyHistogram>,
 }
 
-impl Load {
+impl BenchLoad {
     /// Puts blocks, and returns the names of all blocks that may be present now.
-    pub(super) async fn put(&self) -> (Measured, Vec<Multihash>) {
-        let (material, names) = (Arc::new(Material::new(self.block_bytes)), Arc::new(Mutex::new(Vec::new())));
+    pub(super) async fn put(&self) -> (BenchResult, Vec<Multihash>) {
+        let (material, names) = (Arc::new(BlockGenerator::new(self.block_bytes)), Arc::new(Mutex::new(Vec::new())));
         let begun = Arc::clone(&names);
         let put = move |client: Client, number: u64| {
             let (material, begun) = (Arc::clone(&material), Arc::clone(&begun));
@@ -80,13 +80,13 @@ impl Load {
                 client.put(block).await.ok().map(|_| started.elapsed())
             }
         };
-        let measured = self.measure(Operation::Put, self.blocks_max, put).await;
+        let measured = self.measure(BenchOperation::Put, self.blocks_max, put).await;
         let names = core::mem::take(&mut *names.lock());
         (measured, names)
     }
 
     /// Gets the named blocks, over and over.
-    pub(super) async fn get(&self, names: &[Multihash]) -> Measured {
+    pub(super) async fn get(&self, names: &[Multihash]) -> BenchResult {
         let names: Arc<[Multihash]> = names.into();
         let count = if names.is_empty() { 0 } else { u64::MAX };
         let get = move |client: Client, number: u64| {
@@ -96,16 +96,16 @@ impl Load {
                 client.get(name?, Consistency::default()).await.ok()?.map(|_| started.elapsed())
             }
         };
-        self.measure(Operation::Get, count, get).await
+        self.measure(BenchOperation::Get, count, get).await
     }
 
     /// Repeats `perform` until the time is over, `count` operations have begun, or `is_over` is set.
-    async fn measure<F, D>(&self, operation: Operation, count: u64, perform: F) -> Measured
+    async fn measure<F, D>(&self, operation: BenchOperation, count: u64, perform: F) -> BenchResult
     where
         F: Fn(Client, u64) -> D + Clone + Send + Sync + 'static,
         D: Future<Output = Option<Duration>> + Send,
     {
-        let shared = Arc::new(Shared::default());
+        let shared = Arc::new(BenchState::default());
         let (begun, time) = (Instant::now(), self.time);
         let mut tasks = JoinSet::new();
         for client in self.clients.iter().cycle().take(if self.clients.is_empty() { 0 } else { self.tasks }) {
@@ -127,18 +127,18 @@ impl Load {
         while tasks.join_next().await.is_some() {}
         let times = core::mem::take(&mut *shared.times.lock());
         let failed = shared.failed.load(Ordering::Relaxed);
-        Measured { operation, block_bytes: self.block_bytes, failed, times, took: begun.elapsed() }
+        BenchResult { operation, block_bytes: self.block_bytes, failed, times, took: begun.elapsed() }
     }
 }
 
-impl Measured {
+impl BenchResult {
     /// Successful operations per second.
     pub(super) fn rate(&self) -> f64 {
         self.times.count as f64 / self.took.as_secs_f64().max(1e-9)
     }
 }
 
-impl Times {
+impl LatencyHistogram {
     pub(super) fn add(&mut self, time: Duration) {
         let micros = time.as_micros().max(1) as f64;
         self.count += 1;
@@ -157,7 +157,7 @@ impl Times {
     }
 }
 
-impl Material {
+impl BlockGenerator {
     fn new(block_bytes: usize) -> Self {
         let mut bytes = vec![0; block_bytes.max(BLOCK_BYTES_MIN)];
         rand::rng().fill_bytes(&mut bytes);
@@ -183,25 +183,25 @@ const STEP: f64 = 1.05;
 mod tests {
     use core::time::Duration;
 
-    use super::{BLOCK_BYTES_MIN, Material, Measured, Operation, Times};
+    use super::{BLOCK_BYTES_MIN, BlockGenerator, BenchResult, BenchOperation, LatencyHistogram};
 
     #[test]
     fn no_two_blocks_are_equal() {
-        let [one, other] = [Material::new(BLOCK_BYTES_MIN), Material::new(BLOCK_BYTES_MIN)];
+        let [one, other] = [BlockGenerator::new(BLOCK_BYTES_MIN), BlockGenerator::new(BLOCK_BYTES_MIN)];
         assert_ne!(one.block(1), one.block(2));
         assert_ne!(one.block(1), other.block(1));
     }
 
     #[test]
     fn throughput_and_latency_count_what_succeeded() {
-        let mut times = Times::default();
+        let mut times = LatencyHistogram::default();
         (1..=200).map(Duration::from_millis).for_each(|time| times.add(time));
         for (share, ms) in [(0.5, 100.0), (0.99, 198.0)] {
             let found = times.quantile(share).as_secs_f64() * 1e3;
             assert!((ms..=ms * 1.051).contains(&found), "{share}: {found}");
         }
-        assert_eq!(Times::default().quantile(0.5), Duration::ZERO);
+        assert_eq!(LatencyHistogram::default().quantile(0.5), Duration::ZERO);
         let took = Duration::from_secs(4);
-        assert_eq!(Measured { operation: Operation::Put, block_bytes: 1, failed: 3, times, took }.rate(), 50.0);
+        assert_eq!(BenchResult { operation: BenchOperation::Put, block_bytes: 1, failed: 3, times, took }.rate(), 50.0);
     }
 }

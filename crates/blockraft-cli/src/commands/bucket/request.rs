@@ -5,14 +5,14 @@ use blockraft_input::shown::escaped;
 use blockraft_protocol::client::GiveUpReason;
 use blockraft_types::NodeId;
 
-use crate::exit::{Exit, Failure, of_unavailable};
+use crate::exit::{Exit, CommandError, of_unavailable};
 
 /// The node that answered, and the status after the request.
 pub(super) async fn ask(
     client: &Client,
     attempt: &str,
     operation: &BucketOperation,
-) -> Result<(NodeId, BucketStatus), Failure> {
+) -> Result<(NodeId, BucketStatus), CommandError> {
     let asked = client.bucket(operation).await;
     let may_be_lost = matches!(asked, Err(BucketError::Failed { .. }))
         && matches!(operation, BucketOperation::Attach(_) | BucketOperation::Move(_) | BucketOperation::MoveIfFound(_))
@@ -23,7 +23,7 @@ pub(super) async fn ask(
     asked.map_err(|error| failure(attempt, &error)).map_err(|it| if may_be_lost { it.hint(LOST_BUCKET) } else { it })
 }
 
-pub(super) fn failure(attempt: &str, error: &BucketError) -> Failure {
+pub(super) fn failure(attempt: &str, error: &BucketError) -> CommandError {
     let (exit, hint) = match error {
         BucketError::Unavailable(unavailable) => (of_unavailable(unavailable), None),
         BucketError::Unknown { .. } => (Exit::Unknown, Some("it is safe to run the command again")),
@@ -32,9 +32,9 @@ pub(super) fn failure(attempt: &str, error: &BucketError) -> Failure {
         }
         _ => (Exit::Failed, None),
     };
-    Failure {
+    CommandError {
         hint: hint.map(str::to_owned),
-        ..Failure::new(exit, format!("{attempt}: {}", escaped(error))).caused_by(error)
+        ..CommandError::new(exit, format!("{attempt}: {}", escaped(error))).caused_by(error)
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use crate::commands::bucket::report::{DAMAGE_CURE, blocks, troubles};
 use crate::commands::bucket::request::{LOST_BUCKET, ask};
 use crate::connection::ConnectionArguments;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::size;
 
@@ -26,31 +26,31 @@ pub(crate) struct WorkArguments {
 
 /// Work that the cluster goes on with by itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Work {
+pub(super) enum BucketWork {
     Checkpoint,
     Purge,
     Detach,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum WorkState {
     UnderWay,
     Done,
     /// Why the work will never be done.
     Ended(&'static str),
 }
 
-impl Work {
+impl BucketWork {
     pub(super) async fn run(
         self,
         client: &Client,
         arguments: &WorkArguments,
         output: &mut Output,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), CommandError> {
         let (_, begun) = ask(client, &format!("beginning the {}", self.name()), &self.operation()).await?;
-        let is_left = arguments.no_wait && self.state(&begun, &begun) == State::UnderWay;
+        let is_left = arguments.no_wait && self.state(&begun, &begun) == WorkState::UnderWay;
         if !is_left {
-            let mut farewell = Farewell { work: Some(self), output };
+            let mut farewell = InterruptNotice { work: Some(self), output };
             let waited = self.wait(client, &begun, output).await;
             farewell.work = None;
             waited?;
@@ -67,20 +67,20 @@ impl Work {
         Ok(())
     }
 
-    async fn wait(self, client: &Client, begun: &BucketStatus, output: &Output) -> Result<(), Failure> {
+    async fn wait(self, client: &Client, begun: &BucketStatus, output: &Output) -> Result<(), CommandError> {
         let attempt = format!("waiting for the {}", self.name());
         let (mut now, mut warned, mut shown, mut show_at) = (begun.clone(), Vec::new(), String::new(), Instant::now());
         loop {
             match self.state(begun, &now) {
-                State::UnderWay => {}
-                State::Done if self == Self::Checkpoint && 0 < now.damaged_packs => {
+                WorkState::UnderWay => {}
+                WorkState::Done if self == Self::Checkpoint && 0 < now.damaged_packs => {
                     let message = format!("the checkpoint is stored, but needs damaged packs: {}", now.damaged_packs);
-                    return Err(Failure::new(Exit::Failed, message).hint(DAMAGE_CURE));
+                    return Err(CommandError::new(Exit::Failed, message).hint(DAMAGE_CURE));
                 }
-                State::Done => return Ok(()),
-                State::Ended(why) => {
+                WorkState::Done => return Ok(()),
+                WorkState::Ended(why) => {
                     let hint = Some("see `blockraft bucket status`".to_owned());
-                    return Err(Failure { hint, ..Failure::new(Exit::Failed, format!("{attempt}: {why}")) });
+                    return Err(CommandError { hint, ..CommandError::new(Exit::Failed, format!("{attempt}: {why}")) });
                 }
             }
             let progress = self.progress(&now);
@@ -96,27 +96,27 @@ impl Work {
             warned = troubles;
             sleep(PAUSE).await;
             let asked = ask(client, &attempt, &BucketOperation::Status).await;
-            (_, now) = asked.map_err(|failure| Failure { exit: Exit::Unknown, ..failure }.hint(self.goes_on()))?;
+            (_, now) = asked.map_err(|failure| CommandError { exit: Exit::Unknown, ..failure }.hint(self.goes_on()))?;
         }
     }
 
     /// The state of the work, whose request was answered with `begun`.
-    fn state(self, begun: &BucketStatus, now: &BucketStatus) -> State {
+    fn state(self, begun: &BucketStatus, now: &BucketStatus) -> WorkState {
         match self {
             // After a takeover or a move, a completed detach also changes the reported prefix.
-            Self::Detach if now.phase == BucketPhase::None => State::Done,
-            _ if now.folder != begun.folder => State::Ended("the cluster has another bucket now"),
+            Self::Detach if now.phase == BucketPhase::None => WorkState::Done,
+            _ if now.folder != begun.folder => WorkState::Ended("the cluster has another bucket now"),
             Self::Detach => match now.phase {
-                BucketPhase::Detaching => State::UnderWay,
-                _ => State::Ended("`blockraft bucket attach` has cancelled it"),
+                BucketPhase::Detaching => WorkState::UnderWay,
+                _ => WorkState::Ended("`blockraft bucket attach` has cancelled it"),
             },
             // A detachment sets all numbers to zero, perhaps before the request is answered.
-            _ if now.phase == BucketPhase::None => State::Ended("the bucket was detached"),
-            Self::Checkpoint if begun.checkpoint_wanted <= now.checkpoint_done => State::Done,
-            Self::Purge if begun.purge_wanted <= now.purge_done => State::Done,
-            Self::Purge if now.purge_wanted < begun.purge_wanted => State::Ended("a forced recovery has cancelled it"),
-            _ if now.phase == BucketPhase::Attached => State::UnderWay,
-            _ => State::Ended("the bucket is being detached"),
+            _ if now.phase == BucketPhase::None => WorkState::Ended("the bucket was detached"),
+            Self::Checkpoint if begun.checkpoint_wanted <= now.checkpoint_done => WorkState::Done,
+            Self::Purge if begun.purge_wanted <= now.purge_done => WorkState::Done,
+            Self::Purge if now.purge_wanted < begun.purge_wanted => WorkState::Ended("a forced recovery has cancelled it"),
+            _ if now.phase == BucketPhase::Attached => WorkState::UnderWay,
+            _ => WorkState::Ended("the bucket is being detached"),
         }
     }
 
@@ -161,12 +161,12 @@ impl Work {
 }
 
 /// Says that the work goes on, when a signal drops the wait.
-struct Farewell<'a> {
-    work: Option<Work>,
+struct InterruptNotice<'a> {
+    work: Option<BucketWork>,
     output: &'a Output,
 }
 
-impl Drop for Farewell<'_> {
+impl Drop for InterruptNotice<'_> {
     fn drop(&mut self) {
         if let Some(work) = self.work {
             self.output.warn(work.goes_on());
@@ -182,7 +182,7 @@ const PROGRESS_PAUSE: Duration = Duration::from_secs(3);
 
 #[cfg(test)]
 mod tests {
-    use super::{BucketPhase, BucketStatus, State, Work};
+    use super::{BucketPhase, BucketStatus, WorkState, BucketWork};
 
     fn status(phase: BucketPhase, wanted: u64, done: u64) -> BucketStatus {
         let mut status = BucketStatus::default();
@@ -195,8 +195,8 @@ mod tests {
     fn a_detach_is_done_once_there_is_no_bucket_whatever_the_prefix_was() {
         let mut begun = status(BucketPhase::Detaching, 0, 0);
         begun.folder = "/inherited".to_owned();
-        assert_eq!(Work::Detach.state(&begun, &status(BucketPhase::None, 0, 0)), State::Done);
-        assert!(matches!(Work::Detach.state(&begun, &status(BucketPhase::Detaching, 0, 0)), State::Ended(_)));
+        assert_eq!(BucketWork::Detach.state(&begun, &status(BucketPhase::None, 0, 0)), WorkState::Done);
+        assert!(matches!(BucketWork::Detach.state(&begun, &status(BucketPhase::Detaching, 0, 0)), WorkState::Ended(_)));
     }
 
     #[test]
@@ -204,14 +204,14 @@ mod tests {
         let (begun, gone) = (status(BucketPhase::Attached, 5, 2), status(BucketPhase::None, 0, 0));
         let mut other = status(BucketPhase::Attached, 9, 9);
         other.folder = "/other".to_owned();
-        for work in [Work::Checkpoint, Work::Purge] {
-            assert_eq!(work.state(&begun, &status(BucketPhase::Attached, 9, 4)), State::UnderWay);
-            assert_eq!(work.state(&begun, &status(BucketPhase::Attached, 9, 5)), State::Done);
+        for work in [BucketWork::Checkpoint, BucketWork::Purge] {
+            assert_eq!(work.state(&begun, &status(BucketPhase::Attached, 9, 4)), WorkState::UnderWay);
+            assert_eq!(work.state(&begun, &status(BucketPhase::Attached, 9, 5)), WorkState::Done);
             for now in [&status(BucketPhase::Detaching, 5, 2), &gone, &other] {
-                assert!(matches!(work.state(&begun, now), State::Ended(_)), "{now:?}");
+                assert!(matches!(work.state(&begun, now), WorkState::Ended(_)), "{now:?}");
             }
-            assert!(matches!(work.state(&gone, &gone), State::Ended(_)));
+            assert!(matches!(work.state(&gone, &gone), WorkState::Ended(_)));
         }
-        assert!(matches!(Work::Purge.state(&begun, &status(BucketPhase::Attached, 2, 2)), State::Ended(_)));
+        assert!(matches!(BucketWork::Purge.state(&begun, &status(BucketPhase::Attached, 2, 2)), WorkState::Ended(_)));
     }
 }

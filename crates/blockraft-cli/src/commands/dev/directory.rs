@@ -9,7 +9,7 @@ use blockraft_server::Server;
 use blockraft_server::data_dir::DataDir;
 use blockraft_server::init;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::local_http::{API_PORT, GATEWAY_PORT, HttpPorts, PortArguments, successive};
 use crate::output::Output;
 
@@ -19,11 +19,11 @@ pub(super) fn open(
     base_port: Option<u16>,
     http: PortArguments,
     output: &Output,
-) -> Result<(File, Vec<PathBuf>), Failure> {
+) -> Result<(File, Vec<PathBuf>), CommandError> {
     if data_dirs(dir).is_empty() {
         create(dir, base_port, http, output)?;
     }
-    let failed = |error| Failure::failed(format_args!("opening {}", dir.display()), &error);
+    let failed = |error| CommandError::failed(format_args!("opening {}", dir.display()), &error);
     let lock = File::open(dir).map_err(failed)?;
     lock.try_lock().map_err(|error| match error {
         TryLockError::WouldBlock => refusal(format!("the cluster in {} is already running", dir.display())),
@@ -43,7 +43,7 @@ fn data_dirs(dir: &Path) -> Vec<PathBuf> {
     BTreeMap::from_iter(numbered).into_values().collect()
 }
 
-fn create(dir: &Path, base_port: Option<u16>, http: PortArguments, output: &Output) -> Result<(), Failure> {
+fn create(dir: &Path, base_port: Option<u16>, http: PortArguments, output: &Output) -> Result<(), CommandError> {
     let udp = |port| UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
     let tcp = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
     let base_port = choose("--base-port", base_port, BASE_PORT, udp, output)?;
@@ -53,7 +53,7 @@ fn create(dir: &Path, base_port: Option<u16>, http: PortArguments, output: &Outp
     let ports = successive("--base-port", base_port, NODES)?;
     let addresses: Vec<_> = ports.map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)).into()).collect();
     let formed = init::form(dir.to_owned(), &addresses).map_err(|error| {
-        Failure::failed(format_args!("creating a cluster in {}", dir.display()), &error)
+        CommandError::failed(format_args!("creating a cluster in {}", dir.display()), &error)
             .hint("name a new or empty directory with --dir")
     })?;
     http.write(&formed)
@@ -66,7 +66,7 @@ fn choose(
     default: u16,
     is_free: fn(u16) -> bool,
     output: &Output,
-) -> Result<u16, Failure> {
+) -> Result<u16, CommandError> {
     let wanted = given.unwrap_or(default);
     let Some(taken) = successive(flag, wanted, NODES)?.find(|port| !is_free(*port)) else { return Ok(wanted) };
     let mut others = (default..).step_by(10).take(if given.is_some() { 0 } else { 50 });
@@ -77,20 +77,20 @@ fn choose(
 }
 
 /// Refuses a port option that would have no effect, because the cluster exists.
-fn check_unchanged(dir: &Path, key: &str, port: u16) -> Result<(), Failure> {
+fn check_unchanged(dir: &Path, key: &str, port: u16) -> Result<(), CommandError> {
     let report = Server::builder(dir.join("node-1")).read_settings();
-    let report = report.map_err(|error| Failure::failed("reading the settings of node 1", &error))?;
+    let report = report.map_err(|error| CommandError::failed("reading the settings of node 1", &error))?;
     let setting = report.settings.iter().find(|setting| setting.key == key);
     match setting.and_then(|setting| setting.value.as_ref()?.as_str()).unwrap_or("off") {
         address if address.ends_with(&format!(":{port}")) => Ok(()),
-        address => Err(Failure::usage(format!("the cluster in {} already has {key} = {address}", dir.display())).hint(
+        address => Err(CommandError::usage(format!("the cluster in {} already has {key} = {address}", dir.display())).hint(
             "port options apply only to a new cluster; to change HTTP ports, edit blockraft.toml in each node's directory",
         )),
     }
 }
 
-fn refusal(message: String) -> Failure {
-    Failure::new(Exit::Failed, message)
+fn refusal(message: String) -> CommandError {
+    CommandError::new(Exit::Failed, message)
 }
 
 const NODES: usize = 3;
@@ -99,11 +99,11 @@ const BASE_PORT: u16 = 4001;
 #[cfg(test)]
 mod tests {
     use super::choose;
-    use crate::output::{Format, Output};
+    use crate::output::{OutputFormat, Output};
 
     #[test]
     fn a_taken_default_port_is_skipped_and_a_taken_given_port_is_refused() {
-        let chosen = |given| choose("--port", given, 100, |port| port != 102, &Output::new(Format::Json)).ok();
+        let chosen = |given| choose("--port", given, 100, |port| port != 102, &Output::new(OutputFormat::Json)).ok();
         assert_eq!([None, Some(100), Some(103), Some(65_534)].map(chosen), [Some(110), None, Some(103), None]);
     }
 }

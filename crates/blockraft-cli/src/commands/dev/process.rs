@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 
 /// A node that runs as a child process.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub(super) struct NodeProcess {
 
 /// What a node prints once it listens, and its process id.
 #[derive(Debug, Deserialize, Serialize)]
-pub(super) struct Serving {
+pub(super) struct ServingNode {
     pub(super) node: u64,
     #[serde(default)]
     pub(super) pid: u32,
@@ -34,8 +34,8 @@ pub(super) struct Serving {
 }
 
 impl NodeProcess {
-    pub(super) fn start(data_dir: PathBuf) -> Result<Self, Failure> {
-        Self::spawn(&data_dir).map_err(|error| Failure::failed(format_args!("starting {}", data_dir.display()), &error))
+    pub(super) fn start(data_dir: PathBuf) -> Result<Self, CommandError> {
+        Self::spawn(&data_dir).map_err(|error| CommandError::failed(format_args!("starting {}", data_dir.display()), &error))
     }
 
     fn spawn(data_dir: &Path) -> io::Result<Self> {
@@ -52,13 +52,13 @@ impl NodeProcess {
     }
 
     /// Waits until the node listens.
-    pub(super) async fn serving(&mut self) -> Result<Serving, Failure> {
+    pub(super) async fn serving(&mut self) -> Result<ServingNode, CommandError> {
         let mut line = String::new();
         if let (Some(pid), Some(stdout)) = (self.child.id(), &mut self.child.stdout)
             && BufReader::new(stdout).read_line(&mut line).await.is_ok()
             && let Ok(serving) = serde_json::from_str(&line)
         {
-            return Ok(Serving { pid, ..serving });
+            return Ok(ServingNode { pid, ..serving });
         }
         self.stdin = None;
         Err(self.failure().await)
@@ -72,7 +72,7 @@ impl NodeProcess {
     }
 
     /// Stops the node cleanly, unless it has already exited.
-    pub(super) async fn stop(&mut self) -> Result<(), Failure> {
+    pub(super) async fn stop(&mut self) -> Result<(), CommandError> {
         let was_running = matches!(self.child.try_wait(), Ok(None));
         self.stdin = None;
         self.exited().await;
@@ -83,13 +83,13 @@ impl NodeProcess {
         }
     }
 
-    pub(super) async fn kill(&mut self) -> Result<(), Failure> {
+    pub(super) async fn kill(&mut self) -> Result<(), CommandError> {
         let _already_exited = self.child.start_kill();
         self.stop().await
     }
 
     /// Waits until the process has exited, and returns its own error.
-    pub(super) async fn failure(&mut self) -> Failure {
+    pub(super) async fn failure(&mut self) -> CommandError {
         let mut message = self.exited().await;
         if let Some((_, error)) = self.log_tail().unwrap_or_default().rsplit_once("\nerror: ") {
             message = format!("{message}\n{}", error.trim_end());
@@ -97,7 +97,7 @@ impl NodeProcess {
         let is_removed = self.child.wait().await.is_ok_and(|status| status.code() == Some(Exit::Removed.code().into()));
         let hint =
             format!("the node's HTTP ports and other settings are in {}/blockraft.toml", self.data_dir.display());
-        Failure::new(if is_removed { Exit::Removed } else { Exit::Failed }, message).hint(hint)
+        CommandError::new(if is_removed { Exit::Removed } else { Exit::Failed }, message).hint(hint)
     }
 
     /// The last lines that this process has logged, after a line break.

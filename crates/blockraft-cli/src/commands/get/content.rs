@@ -7,21 +7,21 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_client::ClientAccess;
 use blockraft_files::dag::node::UnixFsNode;
 use blockraft_files::dag::path::ContentPath;
-use blockraft_files::disk::{Existing, RestoreError, Restored, restore, resume_with};
+use blockraft_files::disk::{Existing, RestoreError, RestoreSummary, restore, resume_with};
 use blockraft_files::{BlockAccess, Content, cat, open, resolve};
 use blockraft_input::shown::escaped;
 use futures::StreamExt;
 use serde_json::json;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::file_failure::file_failure;
-use crate::output::{Format, Output};
+use crate::output::{OutputFormat, Output};
 use crate::output_file::{FORCE_HINT, OutputStream};
-use crate::progress::Progress;
+use crate::progress::TransferProgress;
 use crate::size;
 
 /// Whether `root` is a file, and not a directory or a symbolic link.
-pub(super) async fn is_file(access: &ClientAccess, root: &Cid) -> Result<bool, Failure> {
+pub(super) async fn is_file(access: &ClientAccess, root: &Cid) -> Result<bool, CommandError> {
     let content = open(access, root).await.map_err(|error| file_failure(format_args!("getting {root}"), &error))?;
     Ok(matches!(content, Content::File { .. }))
 }
@@ -32,7 +32,7 @@ pub(super) async fn print(
     path: ContentPath,
     stream: &mut OutputStream,
     output: &mut Output,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let shown = path.to_string();
     let attempt = format!("getting {}", escaped(&shown));
     let root = resolve(access, path).await.map_err(|error| file_failure(&attempt, &error))?;
@@ -55,16 +55,16 @@ pub(super) async fn write(
     existing: Existing,
     resumes: bool,
     output: &mut Output,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let name = last_name(&path);
     let to = to.unwrap_or(&name);
     let shown = path.to_string();
     let attempt = format!("getting {}", escaped(&shown));
     let root = resolve(access, path).await.map_err(|error| file_failure(&attempt, &error))?;
     // A resumed download counts only the bytes that it writes, and their total is unknown.
-    let shows_total = Progress::is_visible(output.format()) && !(resumes && to.try_exists().unwrap_or(true));
+    let shows_total = TransferProgress::is_visible(output.format()) && !(resumes && to.try_exists().unwrap_or(true));
     let total = if shows_total { total_bytes(access, &root).await } else { None };
-    let progress = Progress::new(total, output.format());
+    let progress = TransferProgress::new(total, output.format());
     let access = access.clone().reading_ahead();
     let watch = |bytes| progress.advance(bytes);
     let (mut skipped, mut exit, mut hint) = (0_u64, Exit::Done, None);
@@ -83,7 +83,7 @@ pub(super) async fn write(
         restore(&access, root, to, existing, &watch).await
     };
     progress.finish();
-    let Restored { files, bytes, found_bytes, has_skipped_metadata, .. } =
+    let RestoreSummary { files, bytes, found_bytes, has_skipped_metadata, .. } =
         restored.map_err(|error| failure(to, &name, &error))?;
     let to = to.display().to_string();
     let noun = if files == 1 { "file" } else { "files" };
@@ -96,18 +96,18 @@ pub(super) async fn write(
     }
     if 0 < skipped {
         let noun = if skipped == 1 { "entry" } else { "entries" };
-        return Err(Failure {
+        return Err(CommandError {
             hint,
-            ..Failure::new(exit, format!("{} is incomplete: {skipped} {noun} failed", escaped(&to)))
+            ..CommandError::new(exit, format!("{} is incomplete: {skipped} {noun} failed", escaped(&to)))
         });
     }
     report(&shown, &to, files, bytes, output)
 }
 
-fn report(path: &str, to: &str, files: u64, bytes: u64, output: &mut Output) -> Result<(), Failure> {
+fn report(path: &str, to: &str, files: u64, bytes: u64, output: &mut Output) -> Result<(), CommandError> {
     match output.format() {
-        Format::Text => Ok(()),
-        Format::Json => output.line("", || json!({ "path": path, "output": to, "files": files, "bytes": bytes })),
+        OutputFormat::Text => Ok(()),
+        OutputFormat::Json => output.line("", || json!({ "path": path, "output": to, "files": files, "bytes": bytes })),
     }
 }
 
@@ -130,13 +130,13 @@ fn is_disk_unusable(error: &RestoreError) -> bool {
 }
 
 /// The failure to write the file or folder `name` as `target`.
-pub(super) fn failure(target: &Path, name: &Path, error: &RestoreError) -> Failure {
+pub(super) fn failure(target: &Path, name: &Path, error: &RestoreError) -> CommandError {
     // The unfinished copy beside the target is gone, so entries are named by their final paths.
     let attempt = |path: &Path| {
         let path: PathBuf = target.iter().chain(path.iter().skip(target.iter().count())).collect();
         format!("writing {}", escaped(path.display()))
     };
-    let failure = Failure::failed(attempt(target), error);
+    let failure = CommandError::failed(attempt(target), error);
     match error {
         RestoreError::FileExists => failure.hint(FORCE_HINT),
         RestoreError::FolderExists => failure.hint(format!(
@@ -146,12 +146,12 @@ pub(super) fn failure(target: &Path, name: &Path, error: &RestoreError) -> Failu
         )),
         RestoreError::TooManyEntries => failure.hint("get the subdirectories one at a time"),
         RestoreError::Read { path, source } => file_failure(attempt(path), &**source),
-        RestoreError::Write { path, source } => Failure::failed(attempt(path), source),
+        RestoreError::Write { path, source } => CommandError::failed(attempt(path), source),
         RestoreError::OtherContent { path } => {
-            Failure::failed(attempt(path), &io::Error::other("it has other content")).hint("replace it with --force")
+            CommandError::failed(attempt(path), &io::Error::other("it has other content")).hint("replace it with --force")
         }
         RestoreError::OtherKind { path } => {
-            Failure::failed(attempt(path), &io::Error::other("another kind of entry is there"))
+            CommandError::failed(attempt(path), &io::Error::other("another kind of entry is there"))
                 .hint("name another place with --output, or move the entry away")
         }
         _ => failure,

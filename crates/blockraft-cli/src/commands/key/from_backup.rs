@@ -3,13 +3,13 @@
 use blockraft_client::{KeyList, NodeId, PrivateKey, SELF_KEY};
 use blockraft_input::shown::escaped;
 use blockraft_objects_s3::Target;
-use blockraft_server::backup::repository::{Backup, BackupError, Repository};
+use blockraft_server::backup::repository::{BackupManifest, BackupError, Repository};
 use blockraft_server::internal::SwarmKey;
 use blockraft_swarm::ipns_name_of;
 use clap::Args;
 
 use crate::commands::backup::target::{AccessArguments, TargetArgument, parse_id};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::typed;
@@ -41,8 +41,8 @@ pub(super) struct SavedKey {
 
 impl BackupArguments {
     /// The keys with the name or IPNS name `only`, or all keys. Those of newer backups come first.
-    pub(super) async fn read(&self, only: Option<&str>, output: &Output) -> Result<Vec<SavedKey>, Failure> {
-        let target = self.backup.clone().ok_or_else(|| Failure::usage("specify a key file or --backup"))?;
+    pub(super) async fn read(&self, only: Option<&str>, output: &Output) -> Result<Vec<SavedKey>, CommandError> {
+        let target = self.backup.clone().ok_or_else(|| CommandError::usage("specify a key file or --backup"))?;
         let target = TargetArgument::new(target, self.access.clone());
         let (repository, _) = target.open(output).await?;
         let (newest, keys) = self.keys_in(&repository).await.map_err(|error| target.failure(&error))?;
@@ -50,7 +50,7 @@ impl BackupArguments {
         if keys.is_empty() {
             let message = format!("backup {} has no readable peer or IPNS keys", newest.id);
             let hint = "only encrypted backups have keys; `blockraft backup ls TARGET --json` shows which, for --id";
-            return Err(Failure::new(Exit::Failed, message).hint(hint));
+            return Err(CommandError::new(Exit::Failed, message).hint(hint));
         }
         let Some(only) = only else {
             for key in &newest.missing_keys {
@@ -62,13 +62,13 @@ impl BackupArguments {
         keys.retain(|key| key.name == only || key.id == only);
         if keys.is_empty() {
             let hint = format!("choose among {names}, or select an older backup with --id");
-            return Err(Failure::new(Exit::Absent, format!("the backup has no key {only:?}")).hint(hint));
+            return Err(CommandError::new(Exit::Absent, format!("the backup has no key {only:?}")).hint(hint));
         }
         Ok(keys)
     }
 
     /// The chosen backup and its keys. Without --id, earlier backups supply the keys that the newest is missing.
-    async fn keys_in(&self, repository: &Repository) -> Result<(Backup, Vec<SwarmKey>), BackupError> {
+    async fn keys_in(&self, repository: &Repository) -> Result<(BackupManifest, Vec<SwarmKey>), BackupError> {
         // This fails unless the backups are one history.
         let newest = repository.find(self.id.as_deref()).await?;
         let mut keys = repository.swarm_keys(&newest).await?;
@@ -82,12 +82,12 @@ impl BackupArguments {
 }
 
 impl SavedKey {
-    fn of(key: &SwarmKey) -> Result<Self, Failure> {
+    fn of(key: &SwarmKey) -> Result<Self, CommandError> {
         let (is_peer_key, NodeId(holder)) = (key.name == SELF_KEY, key.holder);
         let name = if is_peer_key { format!("former-node-{holder}") } else { key.name.clone() };
         let parsed = ipns_name_of(key.expose()).ok().zip(PrivateKey::new(key.expose().to_vec()));
         let Some((id, private)) = parsed else {
-            let failure = Failure::new(Exit::Failed, format!("the key {name:?} has an unknown format"));
+            let failure = CommandError::new(Exit::Failed, format!("the key {name:?} has an unknown format"));
             return Err(failure.hint("use the release that made the backup"));
         };
         Ok(Self { name, id, private, is_peer_key })

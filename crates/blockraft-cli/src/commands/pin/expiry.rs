@@ -6,7 +6,7 @@ use blockraft_blocks::Cid;
 use blockraft_client::{Client, ClusterTime};
 use blockraft_input::{date, duration};
 
-use crate::exit::Failure;
+use crate::exit::CommandError;
 use crate::span;
 
 /// When a pin or token expires.
@@ -20,7 +20,7 @@ pub(crate) enum Expiry {
 
 /// An expiry by the cluster's time.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Deadline {
+pub(crate) struct ExpiryDeadline {
     /// Milliseconds since 1970.
     pub(crate) time: u64,
     /// The cluster's time at `asked`.
@@ -30,25 +30,25 @@ pub(crate) struct Deadline {
 
 impl Expiry {
     /// Counts a duration from the cluster's time, and refuses a date that has passed by it. `None` is never.
-    pub(crate) async fn resolve(self, client: &Client) -> Result<Option<Deadline>, Failure> {
+    pub(crate) async fn resolve(self, client: &Client) -> Result<Option<ExpiryDeadline>, CommandError> {
         if self == Self::Never { Ok(None) } else { self.deadline(client.cluster_time().await) }
     }
 
-    fn deadline(self, now: ClusterTime) -> Result<Option<Deadline>, Failure> {
+    fn deadline(self, now: ClusterTime) -> Result<Option<ExpiryDeadline>, CommandError> {
         let time = match self {
             Self::Never => return Ok(None),
             Self::At(time) if time <= now.now() => {
                 let now = span::utc(now.now() / 1_000);
-                return Err(Failure::usage(format!("the expiry has passed: the cluster's time is {now}")));
+                return Err(CommandError::usage(format!("the expiry has passed: the cluster's time is {now}")));
             }
             Self::At(time) => time,
             Self::After(lifetime) => now.expiry_after(lifetime),
         };
-        Ok(Some(Deadline { time, start: now.now(), asked: Instant::now() }))
+        Ok(Some(ExpiryDeadline { time, start: now.now(), asked: Instant::now() }))
     }
 }
 
-impl Deadline {
+impl ExpiryDeadline {
     pub(crate) fn left(self) -> Duration {
         Duration::from_millis(self.time.saturating_sub(self.start)).saturating_sub(self.asked.elapsed())
     }
@@ -85,7 +85,7 @@ fn parse_at(text: &str, now: Duration) -> Result<Expiry, String> {
 }
 
 /// Says when a pin expires, so that a mistaken unit is noticed.
-pub(crate) fn told(cid: &Cid, deadline: Deadline) -> String {
+pub(crate) fn told(cid: &Cid, deadline: ExpiryDeadline) -> String {
     let (left, time) = (deadline.left(), deadline.time);
     format!("The pin of {cid} expires in {}, at {}.", span::human(left.as_secs()), span::utc(time / 1_000))
 }

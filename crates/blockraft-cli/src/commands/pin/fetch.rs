@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use blockraft_blocks::Cid;
 use blockraft_catalog::Owner;
 use blockraft_client::{
-    Client, FetchOrder, FetchPhase, FetchStatus, PinExtent, PinId, PinOptions, PinOutcome, PinSet, SwarmError,
+    Client, FetchRequestOutcome, FetchPhase, FetchStatus, PinExtent, PinId, PinOptions, PinOutcome, PinSet, SwarmError,
 };
 use blockraft_input::shell::ShellCommand;
 use blockraft_input::shown::escaped;
@@ -15,11 +15,11 @@ use futures::{StreamExt, stream};
 use serde_json::{Value, json};
 
 use crate::commands::pin::outcome::{print_outcome, word_of};
-use crate::exit::{Exit, Failure, causes};
+use crate::exit::{Exit, CommandError, causes};
 use crate::output::Output;
-use crate::reach::Reach;
+use crate::reach::Reachability;
 use crate::swarm_failure::exit_of;
-use crate::tally::Tally;
+use crate::tally::BlockCounter;
 
 /// Orders all fetches, and then follows them. Each result is printed when it is known.
 pub(super) async fn add(
@@ -30,23 +30,23 @@ pub(super) async fn add(
     options: &PinOptions,
     origins: &[String],
     output: &mut Output,
-) -> Result<Exit, Failure> {
-    let (reach, mut placed, mut exit) = (Reach::default(), Vec::new(), Exit::Done);
-    let notice = Notice { options, owner, unfinished: Cell::new(0), output: Output::new(output.format()) };
+) -> Result<Exit, CommandError> {
+    let (reach, mut placed, mut exit) = (Reachability::default(), Vec::new(), Exit::Done);
+    let notice = FetchNotice { options, owner, unfinished: Cell::new(0), output: Output::new(output.format()) };
     let mut cids = core::pin::pin!(reach.while_there(roots));
     while let Some(cid) = cids.next().await {
         // An order without an answer may have been placed.
         notice.unfinished.set(placed.len() + 1);
-        let ordered = Tally::new(output.format()).of_pin(client, cid, pins.add_or_fetch(cid, options, origins)).await;
+        let ordered = BlockCounter::new(output.format()).of_pin(client, cid, pins.add_or_fetch(cid, options, origins)).await;
         let result = match ordered {
-            Ok(FetchOrder::Placed(pin)) => {
+            Ok(FetchRequestOutcome::Placed(pin)) => {
                 placed.push((cid, pin));
                 continue;
             }
-            Ok(FetchOrder::Needless(outcome)) => Ok(word_of(outcome)),
+            Ok(FetchRequestOutcome::Needless(outcome)) => Ok(word_of(outcome)),
             Err(error) => {
                 reach.heard(exit_of(&error));
-                Err(Failure::new(exit_of(&error), causes(&error)).caused_by(&error))
+                Err(CommandError::new(exit_of(&error), causes(&error)).caused_by(&error))
             }
         };
         notice.unfinished.set(placed.len());
@@ -54,14 +54,14 @@ pub(super) async fn add(
         output.flush()?;
     }
     reach.report(roots.len(), output);
-    let watch = Watch { tally: Tally::new(output.format()), totals: Cell::default(), notice };
+    let watch = FetchDisplay { tally: BlockCounter::new(output.format()), totals: Cell::default(), notice };
     let mut ends = stream::iter(placed).map(|(cid, pin)| watch.follow(client, cid, pin)).buffer_unordered(FOLLOWED_MAX);
     while let Some((cid, ended)) = ends.next().await {
         let is_lost = ended.as_ref().is_err_and(|error| exit_of(error) == Exit::Unreachable);
         let result = ended.map(|()| word_of(PinOutcome::Pinned)).map_err(|error| match error {
-            SwarmError::Unfetched { .. } => Failure::new(exit_of(&error), causes(&error)),
+            SwarmError::Unfetched { .. } => CommandError::new(exit_of(&error), causes(&error)),
             error => {
-                Failure::new(Exit::Unknown, format!("the fetch continues, but can't be followed: {}", causes(&error)))
+                CommandError::new(Exit::Unknown, format!("the fetch continues, but can't be followed: {}", causes(&error)))
             }
         });
         watch.notice.unfinished.set(watch.notice.unfinished.get().saturating_sub(1));
@@ -77,14 +77,14 @@ pub(super) async fn add(
 }
 
 /// What the user sees of the fetches.
-struct Watch<'a> {
-    tally: Tally,
+struct FetchDisplay<'a> {
+    tally: BlockCounter,
     /// The blocks and bytes of all followed pins.
     totals: Cell<(u64, u64)>,
-    notice: Notice<'a>,
+    notice: FetchNotice<'a>,
 }
 
-impl Watch<'_> {
+impl FetchDisplay<'_> {
     async fn follow<'a>(&self, client: &Client, cid: &'a Cid, pin: PinId) -> (&'a Cid, Result<(), SwarmError>) {
         let (mut counted, mut moved, mut said) = ((0, 0), Instant::now(), None);
         let look = |status: &FetchStatus| {
@@ -108,7 +108,7 @@ impl Watch<'_> {
 }
 
 /// Tells, when the command ends early, that its fetches go on.
-struct Notice<'a> {
+struct FetchNotice<'a> {
     options: &'a PinOptions,
     owner: Option<&'a Owner>,
     unfinished: Cell<usize>,
@@ -116,7 +116,7 @@ struct Notice<'a> {
     output: Output,
 }
 
-impl Drop for Notice<'_> {
+impl Drop for FetchNotice<'_> {
     fn drop(&mut self) {
         if 0 < self.unfinished.get() {
             self.output.warn(advice(self.options, self.owner));

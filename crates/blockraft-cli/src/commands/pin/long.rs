@@ -6,19 +6,19 @@ use blockraft_input::size;
 use serde_json::json;
 
 use crate::commands::pin::outcome::extent_name;
-use crate::exit::Failure;
-use crate::output::{Format, Output};
+use crate::exit::CommandError;
+use crate::output::{OutputFormat, Output};
 use crate::span;
 
-pub(super) fn print_heading(output: &mut Output) -> Result<(), Failure> {
-    if output.format() != Format::Text {
+pub(super) fn print_heading(output: &mut Output) -> Result<(), CommandError> {
+    if output.format() != OutputFormat::Text {
         return Ok(());
     }
     output.line(columns(["CID", "TYPE", "OWNER", "SIZE", "AGE", "EXPIRES", "STATE", "NAME"]), || json!(null))
 }
 
 /// `now` is in seconds since 1970.
-pub(super) fn print(pin: &PinRow, now: u64, output: &mut Output) -> Result<(), Failure> {
+pub(super) fn print(pin: &PinRow, now: u64, output: &mut Output) -> Result<(), CommandError> {
     let (cid, extent) = (pin.cid.to_string(), extent_name(pin.extent));
     let [owner, size, age, expires] = [
         pin.owner.as_ref().map(|owner| escaped(owner).to_string()),

@@ -5,22 +5,22 @@ use blockraft_client::{PinExtent, PinOutcome};
 use blockraft_input::shown::escaped;
 use serde_json::json;
 
-use crate::exit::{Exit, Failure};
-use crate::output::{Format, Output};
+use crate::exit::{Exit, CommandError};
+use crate::output::{OutputFormat, Output};
 
 /// Prints the word for a success, or the text of a failure. Returns the root's exit code.
 pub(super) fn print_outcome(
     cid: &Cid,
     extent: PinExtent,
-    result: Result<&str, Failure>,
+    result: Result<&str, CommandError>,
     output: &mut Output,
-) -> Result<Exit, Failure> {
+) -> Result<Exit, CommandError> {
     let (word, exit, error) = match result {
         Ok(word) => (word, Exit::Done, None),
         Err(failure) => {
             let (exit, error) = (failure.exit, failure.message.clone());
-            output.complain_of(&Failure { message: format!("{cid}: {}", escaped(&error)), ..failure });
-            if output.format() == Format::Text {
+            output.complain_of(&CommandError { message: format!("{cid}: {}", escaped(&error)), ..failure });
+            if output.format() == OutputFormat::Text {
                 return Ok(exit);
             }
             (if exit == Exit::Unknown { "unknown" } else { "failed" }, exit, Some(error))

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::PinRoot;
-use blockraft_client::{ClusterTime, GraphError, PinEdit, PinExtent, PinOptions, PinRow, PinSearch, PinSet};
+use blockraft_client::{ClusterTime, DagError, PinEdit, PinExtent, PinOptions, PinRow, PinSearch, PinSet};
 use blockraft_input::shell::ShellCommand;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use serde_json::json;
 use tokio::time::sleep;
 
 use crate::commands::pin::outcome::extent_name;
-use crate::exit::{Exit, Failure, of_graph};
+use crate::exit::{Exit, CommandError, of_graph};
 use crate::output::Output;
 
 pub(super) fn is_overdue(pin: &PinRow, now: ClusterTime) -> bool {
@@ -24,8 +24,8 @@ pub(super) async fn renew_overdue(
     time: Option<u64>,
     now: ClusterTime,
     output: &mut Output,
-) -> Result<Exit, Failure> {
-    let failed = |error| Failure { exit: of_graph(&error), ..Failure::failed("renewing overdue pins", &error) };
+) -> Result<Exit, CommandError> {
+    let failed = |error| CommandError { exit: of_graph(&error), ..CommandError::failed("renewing overdue pins", &error) };
     let renewals = rows(pins).try_filter(|pin| std::future::ready(is_overdue(pin, now))).map_ok(|pin| async move {
         let mut options = PinOptions::new(pin.extent).named(pin.name.as_str());
         options.is_exact = true;
@@ -80,9 +80,9 @@ fn selector(pin: &PinRow) -> String {
     options.to_string()
 }
 
-fn rows(pins: &PinSet) -> impl Stream<Item = Result<PinRow, GraphError>> {
+fn rows(pins: &PinSet) -> impl Stream<Item = Result<PinRow, DagError>> {
     let pages = stream::try_unfold(Some(PinSearch::default()), move |search| async move {
-        let Some(mut search) = search else { return Ok::<_, GraphError>(None) };
+        let Some(mut search) = search else { return Ok::<_, DagError>(None) };
         let page = pins.search(&search).await?;
         search.after = page.next;
         Ok(Some((stream::iter(page.pins).map(Ok), search.after.is_some().then_some(search))))

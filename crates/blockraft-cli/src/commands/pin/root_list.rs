@@ -7,28 +7,28 @@ use blockraft_input::text;
 use tokio::io::AsyncReadExt;
 
 use crate::connection::parse_path;
-use crate::exit::Failure;
+use crate::exit::CommandError;
 
 /// Reads the whole list, so that a bad line is found before any change.
-pub(super) async fn read() -> Result<Vec<ContentPath>, Failure> {
+pub(super) async fn read() -> Result<Vec<ContentPath>, CommandError> {
     let mut bytes = Vec::new();
     if !std::io::stdin().is_terminal() {
         let read = tokio::io::stdin().take(LIST_BYTES_MAX + 1).read_to_end(&mut bytes).await;
-        read.map_err(|error| Failure::failed("reading standard input", &error))?;
+        read.map_err(|error| CommandError::failed("reading standard input", &error))?;
     }
     if LIST_BYTES_MAX < bytes.len() as u64 {
-        return Err(Failure::usage(format!("the list has more than {LIST_BYTES_MAX} bytes")).hint("split the list"));
+        return Err(CommandError::usage(format!("the list has more than {LIST_BYTES_MAX} bytes")).hint("split the list"));
     }
     let text =
-        text::read(&bytes[..], LIST_BYTES_MAX).map_err(|error| Failure::usage(format!("standard input: {error}")))?;
+        text::read(&bytes[..], LIST_BYTES_MAX).map_err(|error| CommandError::usage(format!("standard input: {error}")))?;
     let mut roots = Vec::new();
     for (place, line) in text.lines().enumerate() {
         if !line.trim().is_empty() {
-            let wrong = |reason| Failure::usage(format!("line {} of standard input: {reason}", place + 1)).hint(FORM);
+            let wrong = |reason| CommandError::usage(format!("line {} of standard input: {reason}", place + 1)).hint(FORM);
             roots.push(parse_path(line).map_err(wrong)?);
         }
     }
-    if roots.is_empty() { Err(Failure::usage("no CID was given").hint(FORM)) } else { Ok(roots) }
+    if roots.is_empty() { Err(CommandError::usage("no CID was given").hint(FORM)) } else { Ok(roots) }
 }
 
 const FORM: &str = "name CIDs as arguments, or give one a line on standard input, as `pin ls --quiet` prints them";

@@ -4,7 +4,7 @@ use blockraft_catalog::Owner;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_client::PinEdit;
 use blockraft_input::shown::escaped;
-use blockraft_protocol::client::graph::Note;
+use blockraft_protocol::client::graph::PinNote;
 use clap::Args;
 
 use crate::output::Output;
@@ -32,7 +32,7 @@ impl NewValues {
         let (mut edit, owner) = (PinEdit::default(), self.set_owner.as_ref().map(Owner::to_string));
         edit.owner = (self.clear_owner || owner.is_some()).then_some(owner);
         warn_of_repeated_keys("--set-meta", &self.set_meta, output);
-        let meta = Vec::from_iter(self.set_meta.into_iter().map(|(key, value)| Note { key, value }));
+        let meta = Vec::from_iter(self.set_meta.into_iter().map(|(key, value)| PinNote { key, value }));
         edit.meta = (self.clear_meta || !meta.is_empty()).then_some(meta);
         edit
     }

@@ -6,23 +6,23 @@
 use blockraft_blocks::HashCode;
 use tokio::sync::mpsc;
 
-use super::pieces::{self, Files, Piece, PieceError, Unwanted};
+use super::pieces::{self, InputFiles, FilePiece, PieceError, ReceiverClosed};
 
 /// Pieces and read errors, in the order of the files.
-pub(super) type Pieces = Vec<Result<Piece, PieceError>>;
+pub(super) type PieceBatch = Vec<Result<FilePiece, PieceError>>;
 
 /// A stream of batches: while one waits to be taken, the next is gathered.
 #[derive(Debug)]
-pub(super) struct Batches {
-    batches: mpsc::Receiver<Pieces>,
+pub(super) struct BatchStream {
+    batches: mpsc::Receiver<PieceBatch>,
 }
 
-impl Batches {
+impl BatchStream {
     /// Begins to read the files in a separate thread.
-    pub(super) fn read(files: Files, chunk: Option<u64>, hash: HashCode) -> Self {
+    pub(super) fn read(files: InputFiles, chunk: Option<u64>, hash: HashCode) -> Self {
         let (sender, batches) = mpsc::channel(1);
         tokio::task::spawn_blocking(move || {
-            let mut gathering = Gathering { sender, batch: Pieces::new(), bytes: 0 };
+            let mut gathering = BatchBuilder { sender, batch: PieceBatch::new(), bytes: 0 };
             let read = pieces::read(files, chunk, hash, |piece| gathering.add(piece));
             // An error means that the receiver is gone, so no error needs to be reported.
             let _ = read.and_then(|()| gathering.finish());
@@ -31,19 +31,19 @@ impl Batches {
     }
 
     /// The next batch, never empty; `None` after the last.
-    pub(super) async fn next(&mut self) -> Option<Pieces> {
+    pub(super) async fn next(&mut self) -> Option<PieceBatch> {
         self.batches.recv().await
     }
 }
 
-struct Gathering {
-    sender: mpsc::Sender<Pieces>,
-    batch: Pieces,
+struct BatchBuilder {
+    sender: mpsc::Sender<PieceBatch>,
+    batch: PieceBatch,
     bytes: usize,
 }
 
-impl Gathering {
-    fn add(&mut self, piece: Result<Piece, PieceError>) -> Result<(), Unwanted> {
+impl BatchBuilder {
+    fn add(&mut self, piece: Result<FilePiece, PieceError>) -> Result<(), ReceiverClosed> {
         self.bytes += piece.as_ref().map_or(0, |piece| piece.block.bytes().len());
         self.batch.push(piece);
         let full = BATCH_BYTES_MAX <= self.bytes || BATCH_PIECES_MAX <= self.batch.len();
@@ -51,13 +51,13 @@ impl Gathering {
         if full || wanted { self.send() } else { Ok(()) }
     }
 
-    fn finish(mut self) -> Result<(), Unwanted> {
+    fn finish(mut self) -> Result<(), ReceiverClosed> {
         if self.batch.is_empty() { Ok(()) } else { self.send() }
     }
 
-    fn send(&mut self) -> Result<(), Unwanted> {
+    fn send(&mut self) -> Result<(), ReceiverClosed> {
         self.bytes = 0;
-        self.sender.blocking_send(std::mem::take(&mut self.batch)).map_err(|_| Unwanted)
+        self.sender.blocking_send(std::mem::take(&mut self.batch)).map_err(|_| ReceiverClosed)
     }
 }
 

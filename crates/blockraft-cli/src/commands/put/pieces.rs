@@ -9,18 +9,18 @@ use blockraft_blocks::{Block, HashCode};
 use blockraft_input::shown::escaped;
 use thiserror::Error;
 
-use crate::exit::Failure;
+use crate::exit::CommandError;
 
 /// The files to put, in order.
 #[derive(Debug)]
-pub(super) struct Files {
-    sources: Vec<Source>,
+pub(super) struct InputFiles {
+    sources: Vec<InputSource>,
     /// The total length of the files; unknown with standard input.
     pub(super) bytes: Option<u64>,
 }
 
 #[derive(Debug)]
-enum Source {
+enum InputSource {
     File(PathBuf),
     /// An entry of a folder that is neither a file nor a link to a file.
     NoFile(PathBuf),
@@ -31,7 +31,7 @@ enum Source {
 
 /// A block, with the file and the offset of its bytes.
 #[derive(Debug)]
-pub(super) struct Piece {
+pub(super) struct FilePiece {
     pub(super) source: String,
     pub(super) offset: u64,
     pub(super) block: Block,
@@ -65,53 +65,53 @@ pub(super) enum PieceError {
 /// Finds all files to put: in folders in the order of their names, including files behind links.
 ///
 /// Links to folders aren't followed, because they may form a cycle.
-pub(super) fn find(paths: &[PathBuf], recursive: bool) -> Result<Files, Failure> {
+pub(super) fn find(paths: &[PathBuf], recursive: bool) -> Result<InputFiles, CommandError> {
     let mut sources = Vec::new();
     let mut bytes = Some(0);
     if paths.is_empty() {
-        sources.push(Source::Stdin);
+        sources.push(InputSource::Stdin);
         bytes = None;
     }
     for path in paths {
         if path == Path::new("-") {
-            sources.push(Source::Stdin);
+            sources.push(InputSource::Stdin);
             bytes = None;
             continue;
         }
         let metadata = match fs::metadata(path) {
             Ok(metadata) => metadata,
             Err(error) if 1 < paths.len() => {
-                sources.push(Source::Unreadable(path.clone(), error));
+                sources.push(InputSource::Unreadable(path.clone(), error));
                 continue;
             }
-            Err(error) => return Err(Failure::failed(format_args!("putting {}", escaped(path.display())), &error)),
+            Err(error) => return Err(CommandError::failed(format_args!("putting {}", escaped(path.display())), &error)),
         };
         if metadata.is_dir() && !recursive {
             let hint = "--recursive puts every file below it";
             let message = format!("putting {}: it is a directory", escaped(path.display()));
-            return Err(Failure::usage(message).hint(hint));
+            return Err(CommandError::usage(message).hint(hint));
         }
         let mut found = Vec::new();
         if metadata.is_dir() {
             walk(path, &mut found);
         } else {
-            found.push((Source::File(path.clone()), metadata.len()));
+            found.push((InputSource::File(path.clone()), metadata.len()));
         }
         for (source, length) in found {
             bytes = bytes.map(|bytes| bytes + length);
             sources.push(source);
         }
     }
-    Ok(Files { sources, bytes })
+    Ok(InputFiles { sources, bytes })
 }
 
-fn walk(folder: &Path, found: &mut Vec<(Source, u64)>) {
+fn walk(folder: &Path, found: &mut Vec<(InputSource, u64)>) {
     let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {
         let mut entries = match fs::read_dir(&folder).and_then(Iterator::collect::<io::Result<Vec<_>>>) {
             Ok(entries) => entries,
             Err(error) => {
-                found.push((Source::Unreadable(folder, error), 0));
+                found.push((InputSource::Unreadable(folder, error), 0));
                 continue;
             }
         };
@@ -124,9 +124,9 @@ fn walk(folder: &Path, found: &mut Vec<(Source, u64)>) {
                 continue;
             }
             found.push(match fs::metadata(&path) {
-                Ok(metadata) if metadata.is_file() => (Source::File(path), metadata.len()),
-                Err(error) if error.kind() != io::ErrorKind::NotFound => (Source::Unreadable(path, error), 0),
-                Ok(_) | Err(_) => (Source::NoFile(path), 0),
+                Ok(metadata) if metadata.is_file() => (InputSource::File(path), metadata.len()),
+                Err(error) if error.kind() != io::ErrorKind::NotFound => (InputSource::Unreadable(path, error), 0),
+                Ok(_) | Err(_) => (InputSource::NoFile(path), 0),
             });
         }
         folders.extend(below.into_iter().rev());
@@ -134,22 +134,22 @@ fn walk(folder: &Path, found: &mut Vec<(Source, u64)>) {
 }
 
 /// The receiver wants no further pieces.
-pub(super) struct Unwanted;
+pub(super) struct ReceiverClosed;
 
-/// Reads and cuts all files, and passes each piece to `take` until `take` returns [`Unwanted`].
+/// Reads and cuts all files, and passes each piece to `take` until `take` returns [`ReceiverClosed`].
 pub(super) fn read(
-    files: Files,
+    files: InputFiles,
     chunk: Option<u64>,
     hash: HashCode,
-    take: impl FnMut(Result<Piece, PieceError>) -> Result<(), Unwanted>,
-) -> Result<(), Unwanted> {
-    let mut unnamed = Unnamed { hash, pieces: Vec::new(), bytes: 0, take };
+    take: impl FnMut(Result<FilePiece, PieceError>) -> Result<(), ReceiverClosed>,
+) -> Result<(), ReceiverClosed> {
+    let mut unnamed = UnhashedPieces { hash, pieces: Vec::new(), bytes: 0, take };
     files.sources.into_iter().try_for_each(|source| read_source(source, chunk, &mut unnamed))?;
     unnamed.name_all()
 }
 
 /// Pieces that aren't hashed yet: hashing many at once takes little more time than a single hash.
-struct Unnamed<F> {
+struct UnhashedPieces<F> {
     hash: HashCode,
     /// The file name, the offset in the file, and the bytes of each piece.
     pieces: Vec<(String, u64, Vec<u8>)>,
@@ -157,39 +157,39 @@ struct Unnamed<F> {
     take: F,
 }
 
-impl<F: FnMut(Result<Piece, PieceError>) -> Result<(), Unwanted>> Unnamed<F> {
-    fn add(&mut self, source: String, offset: u64, bytes: Vec<u8>) -> Result<(), Unwanted> {
+impl<F: FnMut(Result<FilePiece, PieceError>) -> Result<(), ReceiverClosed>> UnhashedPieces<F> {
+    fn add(&mut self, source: String, offset: u64, bytes: Vec<u8>) -> Result<(), ReceiverClosed> {
         self.bytes += bytes.len();
         self.pieces.push((source, offset, bytes));
         let is_full = UNNAMED_BYTES_MAX <= self.bytes || UNNAMED_MAX <= self.pieces.len();
         if is_full { self.name_all() } else { Ok(()) }
     }
 
-    fn name_all(&mut self) -> Result<(), Unwanted> {
+    fn name_all(&mut self) -> Result<(), ReceiverClosed> {
         self.bytes = 0;
         let (places, bodies): (Vec<_>, Vec<_>) =
             self.pieces.drain(..).map(|(source, offset, bytes)| ((source, offset), bytes)).unzip();
         let mut named = places.into_iter().zip(Block::hash_many(self.hash, bodies));
-        named.try_for_each(|((source, offset), block)| (self.take)(Ok(Piece { source, offset, block })))
+        named.try_for_each(|((source, offset), block)| (self.take)(Ok(FilePiece { source, offset, block })))
     }
 
-    fn fail(&mut self, error: PieceError) -> Result<(), Unwanted> {
+    fn fail(&mut self, error: PieceError) -> Result<(), ReceiverClosed> {
         self.name_all()?;
         (self.take)(Err(error))
     }
 }
 
-fn read_source<F: FnMut(Result<Piece, PieceError>) -> Result<(), Unwanted>>(
-    source: Source,
+fn read_source<F: FnMut(Result<FilePiece, PieceError>) -> Result<(), ReceiverClosed>>(
+    source: InputSource,
     chunk: Option<u64>,
-    unnamed: &mut Unnamed<F>,
-) -> Result<(), Unwanted> {
-    let is_stdin = matches!(source, Source::Stdin);
+    unnamed: &mut UnhashedPieces<F>,
+) -> Result<(), ReceiverClosed> {
+    let is_stdin = matches!(source, InputSource::Stdin);
     let (name, opened): (_, io::Result<Box<dyn Read>>) = match source {
-        Source::File(path) => (path.display().to_string(), File::open(path).map(|file| Box::new(file) as _)),
-        Source::NoFile(path) => return unnamed.fail(PieceError::NoFile { name: path.display().to_string() }),
-        Source::Unreadable(path, error) => (path.display().to_string(), Err(error)),
-        Source::Stdin => ("-".to_owned(), Ok(Box::new(io::stdin().lock()))),
+        InputSource::File(path) => (path.display().to_string(), File::open(path).map(|file| Box::new(file) as _)),
+        InputSource::NoFile(path) => return unnamed.fail(PieceError::NoFile { name: path.display().to_string() }),
+        InputSource::Unreadable(path, error) => (path.display().to_string(), Err(error)),
+        InputSource::Stdin => ("-".to_owned(), Ok(Box::new(io::stdin().lock()))),
     };
     let mut reader = match opened {
         Ok(reader) => reader,

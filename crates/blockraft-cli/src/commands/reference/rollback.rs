@@ -1,7 +1,7 @@
 //! Moves a reference back to a tenant's version, without a pin of the operator.
 
 use blockraft_blocks::Cid;
-use blockraft_client::{Client, Consistency, GraphError, PinExtent, PinSearch, Reference, ReferenceChange};
+use blockraft_client::{Client, Consistency, DagError, PinExtent, PinSearch, Reference, ReferenceChange};
 
 use crate::commands::pin::{NAME_BYTES_MAX, open_import};
 use crate::removals::is_same_root;
@@ -14,13 +14,13 @@ pub(super) async fn to_tenant_version(
     name: &str,
     expected: Option<&Cid>,
     target: &Cid,
-) -> Result<Option<Cid>, GraphError> {
+) -> Result<Option<Cid>, DagError> {
     for _ in 0..ATTEMPTS_MAX {
         let Some(Reference { current, history }) = client.reference(name, Consistency::Linearizable).await? else {
             return Ok(None);
         };
         if expected.is_some_and(|expected| *expected != current.target) {
-            return Err(GraphError::ReferenceDiffers);
+            return Err(DagError::ReferenceDiffers);
         }
         let is_version = history.iter().chain([&current]).any(|setting| is_same_root(&setting.target, target));
         if !is_version || !is_pinned_by_deployer(client, name, target).await? {
@@ -37,17 +37,17 @@ pub(super) async fn to_tenant_version(
         import.end().await;
         match published {
             Ok(()) => return Ok(Some(before)),
-            Err(GraphError::ReferenceDiffers) => {}
+            Err(DagError::ReferenceDiffers) => {}
             // The tenant has removed its pin meanwhile, or the member runs release 0.7.0, which needs the operator's pin.
-            Err(GraphError::Impossible { .. }) => return Ok(None),
+            Err(DagError::Impossible { .. }) => return Ok(None),
             Err(error) => return Err(error),
         }
     }
-    Err(GraphError::ReferenceDiffers)
+    Err(DagError::ReferenceDiffers)
 }
 
 /// Whether a tenant that may move the reference has a complete recursive pin of `root`.
-async fn is_pinned_by_deployer(client: &Client, name: &str, root: &Cid) -> Result<bool, GraphError> {
+async fn is_pinned_by_deployer(client: &Client, name: &str, root: &Cid) -> Result<bool, DagError> {
     let tenants = tenants_of(client, root).await?;
     let mut after: Option<String> = None;
     // Owners are listed in the order of their names.
@@ -64,7 +64,7 @@ async fn is_pinned_by_deployer(client: &Client, name: &str, root: &Cid) -> Resul
 }
 
 /// The owners of the complete recursive pins of `root`.
-async fn tenants_of(client: &Client, root: &Cid) -> Result<Vec<String>, GraphError> {
+async fn tenants_of(client: &Client, root: &Cid) -> Result<Vec<String>, DagError> {
     let mut tenants = Vec::new();
     let mut search = PinSearch::default();
     search.text = root.to_string();

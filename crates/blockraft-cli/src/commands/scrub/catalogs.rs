@@ -9,7 +9,7 @@ use futures::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use crate::commands::status::asked::{Asked, leads};
+use crate::commands::status::asked::{QueriedMember, leads};
 use crate::output::Output;
 
 #[derive(Debug, Args)]
@@ -25,13 +25,13 @@ pub(super) struct CatalogArguments {
 }
 
 /// A comparison that has ended.
-pub(super) struct Catalogs {
+pub(super) struct CatalogComparisonResult {
     scope: AuditScope,
     audit: Result<CatalogAudit, InspectError>,
 }
 
 impl CatalogArguments {
-    pub(super) async fn compare(&self, client: &Client, members: &[Asked]) -> Catalogs {
+    pub(super) async fn compare(&self, client: &Client, members: &[QueriedMember]) -> CatalogComparisonResult {
         let scope = match (self.holds, self.accept_counts) {
             (true, _) => AuditScope::Holds,
             (false, true) => AuditScope::AcceptCounts,
@@ -45,7 +45,7 @@ impl CatalogArguments {
         if audit.as_ref().is_ok_and(|audit| has_difference(audit) && !has_recount(audit)) {
             audit = follow(client, &reached, AuditScope::Holds).await.or(audit);
         }
-        Catalogs { scope, audit }
+        CatalogComparisonResult { scope, audit }
     }
 }
 
@@ -84,7 +84,7 @@ fn has_recount(audit: &CatalogAudit) -> bool {
     audit.members.iter().any(|(_, finding)| matches!(finding, AuditFinding::Read { faults: Some(_), .. }))
 }
 
-impl Catalogs {
+impl CatalogComparisonResult {
     /// Whether all was checked and found right.
     pub(super) fn is_sound(&self) -> bool {
         let is_equal = |audit: &CatalogAudit| audit.members.iter().all(|(node, _)| self.state(*node) == EQUAL);
@@ -157,14 +157,14 @@ mod tests {
     use blockraft_client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
     use blockraft_types::NodeId;
 
-    use super::Catalogs;
+    use super::CatalogComparisonResult;
 
     /// The state of node 2 beside a sound node 1, and whether the scrub passes.
     fn judged(digest: u8, faults: u64, alarm: Option<CatalogAlarm>) -> (&'static str, bool) {
         let read = |digest, faults| AuditFinding::Read { digest: [digest; 16], faults: Some(faults) };
         let mut audit = CatalogAudit::default();
         (audit.members, audit.alarm) = (vec![(NodeId(1), read(1, 0)), (NodeId(2), read(digest, faults))], alarm);
-        let catalogs = Catalogs { scope: AuditScope::Holds, audit: Ok(audit) };
+        let catalogs = CatalogComparisonResult { scope: AuditScope::Holds, audit: Ok(audit) };
         (catalogs.state(NodeId(2)), catalogs.is_sound())
     }
 

@@ -12,19 +12,19 @@ use futures::future::join_all;
 
 use crate::commands::cluster_config;
 use crate::commands::pin::failure;
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, CommandError};
 
 #[derive(Debug, Default)]
-pub(super) struct Losses {
+pub(super) struct LostBlocks {
     /// The [`LISTED_MAX`] blocks with the lowest names, so that each has the reports of all members.
-    pub(super) blocks: BTreeMap<Multihash, Loss>,
+    pub(super) blocks: BTreeMap<Multihash, LostBlock>,
     pub(super) has_more: bool,
     /// The blocks read and the pins and references noted so far.
     steps: usize,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Loss {
+pub(super) struct LostBlock {
     /// The members without a good copy.
     pub(super) nodes: BTreeSet<u64>,
     /// The root and the name of each pin.
@@ -34,7 +34,7 @@ pub(super) struct Loss {
     pub(super) denylist: Option<String>,
 }
 
-impl Losses {
+impl LostBlocks {
     pub(super) fn note(&mut self, node: NodeId, names: &[Multihash]) {
         for name in names {
             self.blocks.entry(*name).or_default().nodes.insert(node.0);
@@ -53,7 +53,7 @@ impl Losses {
     }
 
     /// Finds the pins and references of the blocks. After a failure, the findings so far stay.
-    pub(super) async fn trace(&mut self, client: &Client) -> Result<(), Failure> {
+    pub(super) async fn trace(&mut self, client: &Client) -> Result<(), CommandError> {
         for (name, key) in denylist_blocks(client).await.map_err(cluster_config::failure)? {
             self.blocks.entry(name).and_modify(|loss| loss.denylist = Some(key));
         }
@@ -81,7 +81,7 @@ impl Losses {
         Ok(())
     }
 
-    async fn trace_references(&mut self, client: &Client) -> Result<(), Failure> {
+    async fn trace_references(&mut self, client: &Client) -> Result<(), CommandError> {
         let mut after: Option<String> = None;
         loop {
             let page = client.references("", after.as_deref(), u32::MAX, Consistency::Confirmed).await;
@@ -99,7 +99,7 @@ impl Losses {
         }
     }
 
-    fn note_pin(&mut self, name: Multihash, pin: &NamedPin) -> Result<(), Failure> {
+    fn note_pin(&mut self, name: Multihash, pin: &NamedPin) -> Result<(), CommandError> {
         // Listings differ in the spelling of roots.
         let root = pin.root.multihash().map(|root| Cid::v1(pin.root.codec(), *root).to_string());
         let root = root.unwrap_or_else(|| pin.root.to_string());
@@ -108,12 +108,12 @@ impl Losses {
     }
 
     /// The listed blocks in the graph of `root`, except those that only another listed block links to.
-    async fn below(&mut self, client: &Client, root: &Cid) -> Result<BTreeSet<Multihash>, Failure> {
+    async fn below(&mut self, client: &Client, root: &Cid) -> Result<BTreeSet<Multihash>, CommandError> {
         let (mut found, mut seen, mut unread) = (BTreeSet::new(), HashSet::new(), Vec::new());
         let mut linked = vec![root.clone()];
         loop {
             let cids = stored(std::mem::take(&mut linked), LinksLimits::NONE);
-            for cid in cids.map_err(|error| Failure::failed("reading links", &error))? {
+            for cid in cids.map_err(|error| CommandError::failed("reading links", &error))? {
                 let Some(&name) = cid.multihash() else { continue };
                 if self.blocks.contains_key(&name) {
                     found.insert(name);
@@ -128,7 +128,7 @@ impl Losses {
             let batch = unread.split_off(unread.len().saturating_sub(READS_MAX));
             let blocks = join_all(batch.iter().map(|(_, name)| client.get(name, Consistency::Confirmed))).await;
             for ((codec, _), block) in batch.iter().zip(blocks) {
-                if let Some(block) = block.map_err(|error| Failure::failed("reading links", &error))? {
+                if let Some(block) = block.map_err(|error| CommandError::failed("reading links", &error))? {
                     // No pin reaches through a block whose links can't be decoded.
                     linked.extend(links(*codec, block.bytes(), LinksLimits::NONE).unwrap_or_default());
                 }
@@ -136,13 +136,13 @@ impl Losses {
         }
     }
 
-    fn step(&mut self) -> Result<(), Failure> {
+    fn step(&mut self) -> Result<(), CommandError> {
         self.steps += 1;
         if self.steps <= STEPS_MAX {
             return Ok(());
         }
         let message = format!("the search ended after {STEPS_MAX} blocks, pins and references");
-        Err(Failure::new(Exit::Failed, message))
+        Err(CommandError::new(Exit::Failed, message))
     }
 }
 

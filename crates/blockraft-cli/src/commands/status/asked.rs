@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use blockraft_client::internal::reports::observe;
-pub(crate) use blockraft_client::internal::reports::{Asked, group, leads, of_leader, of_node, reports};
+pub(crate) use blockraft_client::internal::reports::{QueriedMember, group, leads, of_leader, of_node, reports};
 use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, BucketStatus, Client, PutTimes};
-use blockraft_protocol::health::{Names, Observations};
+use blockraft_protocol::health::{NodeNames, ClusterObservations};
 use blockraft_server::backup::last_backup_lacks_keys;
 use blockraft_server::cluster_settings::{differences, is_pin_expiry_paused};
 use blockraft_server::internal::recorded_names;
@@ -16,28 +16,28 @@ use futures::future::join_all;
 use tokio::time::timeout;
 
 use crate::connection::ConnectionArguments;
-use crate::exit::Failure;
+use crate::exit::CommandError;
 
 /// The status of the bucket, from the nodes that know of one.
-pub(crate) type Buckets = BTreeMap<NodeId, BucketStatus>;
+pub(crate) type BucketStatuses = BTreeMap<NodeId, BucketStatus>;
 
 /// The answers of all nodes to one round of requests.
 #[derive(Debug, Default)]
-pub(crate) struct Heard {
-    pub(crate) nodes: Vec<Asked>,
+pub(crate) struct StatusResponses {
+    pub(crate) nodes: Vec<QueriedMember>,
     /// The number of days until the certificate of each answering node ends.
     pub(crate) certificate_days: BTreeMap<NodeId, i64>,
     /// The times of the stages of puts, as far as reported.
     pub(crate) put_times: BTreeMap<NodeId, PutTimes>,
-    pub(crate) seen: Observations,
+    pub(crate) seen: ClusterObservations,
     /// The settings in which members differ, as sentences.
     pub(crate) differences: Vec<String>,
     pub(crate) is_expiry_paused: bool,
     pub(crate) backup_lacks_keys: bool,
-    pub(crate) recorded: Names,
+    pub(crate) recorded: NodeNames,
 }
 
-pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failure> {
+pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<StatusResponses, CommandError> {
     let client = connection.connect().await?;
     let mut nodes = client.status_all().await;
     let days = |node| Some((node, client.certificate_of(node)?.days_left()));
@@ -62,11 +62,11 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<Heard, Failu
         Ok(Err(_)) | Err(_) => vec!["the members' settings weren't compared: ask again".to_owned()],
     };
     client.close().await;
-    Ok(Heard { backup_lacks_keys, nodes, certificate_days, put_times, seen, differences, is_expiry_paused, recorded })
+    Ok(StatusResponses { backup_lacks_keys, nodes, certificate_days, put_times, seen, differences, is_expiry_paused, recorded })
 }
 
 /// Replaces each status with the later one in the node's report, so that the table agrees with the verdict.
-fn update_statuses(nodes: &mut [Asked], seen: &Observations) {
+fn update_statuses(nodes: &mut [QueriedMember], seen: &ClusterObservations) {
     for (member, status) in nodes {
         let earlier = status.as_mut().ok().and_then(|status| status.groups.first_mut());
         let (Some(earlier), Some(later)) = (earlier, seen.report(member.node).and_then(|it| it.group())) else {
@@ -87,14 +87,14 @@ pub(crate) async fn has_lost_blocks(client: &Client) -> bool {
     seen.members.iter().filter_map(|it| it.report.as_ref().ok()?.health).any(|health| 0 < health.unrepairable)
 }
 
-pub(crate) async fn buckets(client: &Client, nodes: &[Asked]) -> Buckets {
+pub(crate) async fn buckets(client: &Client, nodes: &[QueriedMember]) -> BucketStatuses {
     let answered = nodes.iter().filter(|(_, status)| status.is_ok()).map(|(member, _)| member.node);
     let told = join_all(answered.map(|node| async move { Some((node, client.bucket_status_of(node).await.ok()?)) }));
     told.await.into_iter().flatten().filter(|(_, status)| status.phase != BucketPhase::None).collect()
 }
 
 /// The bucket in the view of the node that is furthest ahead.
-pub(crate) fn newest_bucket<'a>(nodes: &[Asked], buckets: &'a Buckets) -> Option<&'a BucketStatus> {
+pub(crate) fn newest_bucket<'a>(nodes: &[QueriedMember], buckets: &'a BucketStatuses) -> Option<&'a BucketStatus> {
     buckets.get(&furthest(nodes)?.node)
 }
 

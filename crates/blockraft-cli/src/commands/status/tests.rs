@@ -1,6 +1,6 @@
-use blockraft_client::{Member, NodeStatus};
-use blockraft_protocol::client::{Connection, GroupStatus, MemberKind, MemberStatus, Reserve};
-use blockraft_protocol::health::Names;
+use blockraft_client::{MemberAddress, NodeStatus};
+use blockraft_protocol::client::{Connection, GroupStatus, MemberKind, MemberStatus, QuorumReserve};
+use blockraft_protocol::health::NodeNames;
 use blockraft_types::{ClusterId, GroupId, Incarnation, LogIndex, LostTail, NodeId, Position, Role, Term};
 use serde_json::json;
 
@@ -32,12 +32,12 @@ fn node(group: GroupStatus) -> NodeStatus {
 #[test]
 fn a_node_that_lost_the_end_of_its_log_is_said_to_give_no_vote() {
     let well = follower();
-    assert_eq!(remarks(&well, &Names::default()), [""; 0]);
+    assert_eq!(remarks(&well, &NodeNames::default()), [""; 0]);
     let lost = GroupStatus { lost_tail: Some(LostTail { term: Term(4), index: LogIndex(37) }), ..follower() };
-    let said = remarks(&lost, &Names::default());
+    let said = remarks(&lost, &NodeNames::default());
     assert!(said[0].contains("gives no vote") && said[0].contains("entry 37"), "{said:?}");
 
-    let member = Member { node: NodeId(1), address: "127.0.0.1:4001".parse().unwrap() };
+    let member = MemberAddress { node: NodeId(1), address: "127.0.0.1:4001".parse().unwrap() };
     assert_eq!(object(&member, &Ok(node(well)), 40)["lost_tail"], json!(null));
     assert_eq!(object(&member, &Ok(node(lost)), 40)["lost_tail"], json!({ "term": 4, "index": 37 }));
 }
@@ -53,15 +53,15 @@ fn a_leader_with_too_few_voters_close_says_who_lacks_how_much() {
         payload_lag_bytes: Some(5 << 30),
     };
     let leader = |reserve| GroupStatus { reserve, members: vec![member], ..follower() };
-    let said = remarks(&leader(Some(Reserve::Short { far: vec![NodeId(3)] })), &Names::default());
+    let said = remarks(&leader(Some(QuorumReserve::Short { far: vec![NodeId(3)] })), &NodeNames::default());
     assert!(said[0].ends_with("node 3 (lacks 20 entries, 5.0 GiB at most)"), "{said:?}");
-    for fine in [None, Some(Reserve::Enough), Some(Reserve::Impossible)] {
-        assert_eq!(remarks(&leader(fine), &Names::default()), [""; 0]);
+    for fine in [None, Some(QuorumReserve::Enough), Some(QuorumReserve::Impossible)] {
+        assert_eq!(remarks(&leader(fine), &NodeNames::default()), [""; 0]);
     }
 
-    let node_1 = Member { node: NodeId(1), address: "127.0.0.1:4001".parse().unwrap() };
+    let node_1 = MemberAddress { node: NodeId(1), address: "127.0.0.1:4001".parse().unwrap() };
     let far = |reserve| object(&node_1, &Ok(node(leader(reserve))), 40)["far"].clone();
-    assert_eq!(far(Some(Reserve::Short { far: vec![NodeId(3)] })), json!([3]));
-    assert_eq!(far(Some(Reserve::Enough)), json!([]));
+    assert_eq!(far(Some(QuorumReserve::Short { far: vec![NodeId(3)] })), json!([3]));
+    assert_eq!(far(Some(QuorumReserve::Enough)), json!([]));
     assert_eq!(far(None), json!(null));
 }

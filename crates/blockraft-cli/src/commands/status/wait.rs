@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use blockraft_protocol::health::{State, Verdict};
+use blockraft_protocol::health::{HealthState, HealthVerdict};
 use blockraft_types::{NodeId, Term};
 
-use crate::commands::status::asked::{Asked, Heard, ask, group};
+use crate::commands::status::asked::{QueriedMember, StatusResponses, ask, group};
 use crate::connection::ConnectionArguments;
-use crate::exit::Failure;
+use crate::exit::CommandError;
 
 /// Asks until every node answers and all name the same leader, or with `needs_health` until the cluster is healthy.
 ///
@@ -16,10 +16,10 @@ pub(crate) async fn until_ready(
     connection: &ConnectionArguments,
     time_max: Duration,
     needs_health: bool,
-) -> Result<(Heard, Option<String>), Failure> {
+) -> Result<(StatusResponses, Option<String>), CommandError> {
     let begun = Instant::now();
-    let lack_of = |heard: &Heard| match needs_health {
-        true => (Verdict::of(&heard.seen).state != State::Healthy)
+    let lack_of = |heard: &StatusResponses| match needs_health {
+        true => (HealthVerdict::of(&heard.seen).state != HealthState::Healthy)
             .then(|| "the cluster did not become healthy in time".to_owned()),
         false => lack(heard.nodes.iter().map(known)),
     };
@@ -36,15 +36,15 @@ pub(crate) async fn until_ready(
 }
 
 /// The leader that a node reports, if any, and the node's term.
-type Known = (Option<NodeId>, Term);
+type ReportedLeader = (Option<NodeId>, Term);
 
-fn known((member, status): &Asked) -> (NodeId, Option<Known>) {
+fn known((member, status): &QueriedMember) -> (NodeId, Option<ReportedLeader>) {
     let group = status.as_ref().ok().and_then(group);
     (member.node, group.map(|group| (group.leader, group.term)))
 }
 
 /// Why the cluster isn't ready, or `None` if it is.
-fn lack(answers: impl IntoIterator<Item = (NodeId, Option<Known>)>) -> Option<String> {
+fn lack(answers: impl IntoIterator<Item = (NodeId, Option<ReportedLeader>)>) -> Option<String> {
     let mut agreed = None;
     for (node, known) in answers {
         let Some((leader, term)) = known else {

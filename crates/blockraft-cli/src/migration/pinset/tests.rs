@@ -1,10 +1,10 @@
 //! Pinsets of all versions, as people save them.
 
-use blockraft_node::Order;
+use blockraft_node::PinRequest;
 use blockraft_test_inputs::check_parser;
 use serde_json::{Map, Value, json};
 
-use crate::migration::foreign_pin::{ForeignPin, Kind};
+use crate::migration::foreign_pin::{ForeignPin, ForeignPinKind};
 use crate::migration::json_objects::JsonObjects;
 use crate::migration::pinset::{fill, list};
 
@@ -25,11 +25,11 @@ fn each_layout_and_encoding_gives_the_same_pins() {
     let lines = objects.clone().map(|object| object.to_string());
     let array = json!(objects);
     let expected = [
-        ("a", Kind::Recursive, None),
-        ("b", Kind::Recursive, None),
-        ("c", Kind::Direct, Some(2_500)),
-        ("d", Kind::Recursive, None),
-        ("e", Kind::Shard, None),
+        ("a", ForeignPinKind::Recursive, None),
+        ("b", ForeignPinKind::Recursive, None),
+        ("c", ForeignPinKind::Direct, Some(2_500)),
+        ("d", ForeignPinKind::Recursive, None),
+        ("e", ForeignPinKind::Shard, None),
     ];
     for text in [lines.join("\n"), lines.join("\r\n"), array.to_string(), format!("{array:#}")] {
         let marked = format!("\u{feff}{text}");
@@ -94,7 +94,7 @@ fn only_text_before_the_first_object_is_skipped() {
 fn other_pin_lists_are_read_or_named() {
     let read = pins(r#"{"Cid":"a","Type":"direct"} {"Cid":"b","Type":"indirect"} {"Cid":"c","Name":"n"}"#);
     let found: Vec<_> = read.iter().map(|pin| (pin.kind, pin.name.as_str(), pin.flaw.is_some())).collect();
-    assert_eq!(found, [(Kind::Direct, "", false), (Kind::Shard, "", false), (Kind::Recursive, "n", false)]);
+    assert_eq!(found, [(ForeignPinKind::Direct, "", false), (ForeignPinKind::Shard, "", false), (ForeignPinKind::Recursive, "n", false)]);
     assert!(pins(r#"{"cid":"a","metadata":{"size":5}}"#)[0].flaw.as_ref().unwrap().contains("\"size\""));
     for (text, cause) in [
         (r#"{"Keys":{"a":{}}}"#, "--stream"),
@@ -129,7 +129,7 @@ fn each_field_is_kept_or_named() {
     ] {
         assert_eq!(read(object), Ok((meta, dropped.to_owned())));
     }
-    assert!(read(json!({ "cid": "a", "meta": { (Order::EXPIRY_KEY): "1h" } })).unwrap().1.contains("expire_at"));
+    assert!(read(json!({ "cid": "a", "meta": { (PinRequest::EXPIRY_KEY): "1h" } })).unwrap().1.contains("expire_at"));
     assert!(
         read(json!({ "cid": "a", "meta": { "k": "v" }, "metadata": { "k": "w" } })).unwrap_err().contains("different")
     );

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use blockraft_blocks::{Block, Codec, HashCode};
 
-use crate::migration::rpc::Rpc;
-use crate::migration::sources::{Miss, OnSilence, Search, Sources};
+use crate::migration::rpc::KuboRpc;
+use crate::migration::sources::{FetchFailure, OnSilence, BlockSearch, KuboSources};
 
 #[tokio::test]
 async fn a_slow_kubo_comes_first_only_if_the_quick_one_is_busy_or_lacks_the_pin() {
-    let rpc = Rpc::new("http://127.0.0.1:1").unwrap();
-    let (sources, search) = (Sources::new(&[rpc.clone(), rpc], 1), Search::new(OnSilence::Wait));
+    let rpc = KuboRpc::new("http://127.0.0.1:1").unwrap();
+    let (sources, search) = (KuboSources::new(&[rpc.clone(), rpc], 1), BlockSearch::new(OnSilence::Wait));
     let (slow, quick, first) = (0, 1, || sources.order(&search)[0].0);
     *sources.all[slow].pace.lock() = Duration::from_millis(100);
     *sources.all[quick].pace.lock() = Duration::from_millis(10);
@@ -26,9 +26,9 @@ async fn a_slow_kubo_comes_first_only_if_the_quick_one_is_busy_or_lacks_the_pin(
 }
 
 /// A server that sends `response(head)` to each request, and closes the connection.
-fn server(response: impl Fn(&str) -> String + Send + 'static) -> Rpc {
+fn server(response: impl Fn(&str) -> String + Send + 'static) -> KuboRpc {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let rpc = Rpc::new(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
+    let rpc = KuboRpc::new(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
     std::thread::spawn(move || {
         for mut stream in listener.incoming().map_while(Result::ok) {
             let lines = BufReader::new(&stream).lines().map_while(Result::ok);
@@ -62,9 +62,9 @@ async fn each_call_names_why_a_server_is_unusable() {
         (trailer.to_owned(), "disk failure", false),
     ] {
         let rpc = server(move |_| response.clone());
-        let sources = Sources::new(std::slice::from_ref(&rpc), 100);
-        let miss = sources.block(&cid, &Search::new(OnSilence::Wait)).await.unwrap_err();
-        assert_eq!(matches!(miss, Miss::AllGone(_)), is_gone, "{miss:?}");
+        let sources = KuboSources::new(std::slice::from_ref(&rpc), 100);
+        let miss = sources.block(&cid, &BlockSearch::new(OnSilence::Wait)).await.unwrap_err();
+        assert_eq!(matches!(miss, FetchFailure::AllGone(_)), is_gone, "{miss:?}");
         let listing = rpc.pins("direct", &mut Vec::<u8>::new()).await.unwrap_err();
         for text in [format!("{miss:?}"), listing.to_string(), rpc.mutable_root().await.unwrap_err().to_string()] {
             assert!(text.contains(cause), "{cause}: {text}");
@@ -79,7 +79,7 @@ async fn a_server_that_hangs_up_is_gone_unless_it_supplies_another_block() {
     for is_alive in [false, true] {
         let rpc = server(move |head| if is_alive && head.contains("bafkqaaa") { http(200, "") } else { String::new() });
         let cid = Block::hash(HashCode::Sha2_256, "a").cid(Codec::RAW);
-        let miss = Sources::new(&[rpc], 1).block(&cid, &Search::new(OnSilence::Wait)).await.unwrap_err();
-        assert_eq!(matches!(miss, Miss::AllGone(_)), !is_alive, "{miss:?}");
+        let miss = KuboSources::new(&[rpc], 1).block(&cid, &BlockSearch::new(OnSilence::Wait)).await.unwrap_err();
+        assert_eq!(matches!(miss, FetchFailure::AllGone(_)), !is_alive, "{miss:?}");
     }
 }

@@ -3,11 +3,11 @@
 use std::fs::File;
 use std::io::{self, Read, Seek, Write};
 
-use blockraft_catalog::cold::{Merge, MergeStep};
+use blockraft_catalog::cold::{DumpMerger, MergeStep};
 use blockraft_catalog::dump::DumpPage;
 use blockraft_node_core::packs::chunk::{frame, key, take_page};
 use blockraft_node_core::packs::layout::read;
-use blockraft_node_core::packs::manifest::{self, Backup, Layer, digest};
+use blockraft_node_core::packs::manifest::{self, BackupManifest, DumpLayer, digest};
 use blockraft_objects::ObjectStore;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -15,12 +15,12 @@ use futures::{StreamExt, TryStreamExt, stream};
 use crate::backup::repository::error::BackupError;
 
 /// Keeps a dump in a temporary file, so that the node can close its view before the blocks are copied.
-pub(crate) struct Spool {
+pub(crate) struct DumpSpool {
     file: File,
     chunk_lengths: Vec<usize>,
 }
 
-impl Spool {
+impl DumpSpool {
     pub(crate) fn new() -> io::Result<Self> {
         Ok(Self { file: tempfile::tempfile()?, chunk_lengths: Vec::new() })
     }
@@ -51,14 +51,14 @@ impl Spool {
 /// The pages of a backup, in order.
 pub(crate) fn pages<'a>(
     store: &'a dyn ObjectStore,
-    backup: &'a Backup,
+    backup: &'a BackupManifest,
 ) -> BoxStream<'a, Result<DumpPage, BackupError>> {
     let mut layers: Vec<_> = backup.layers().into_iter().map(|layer| layer_pages(store, backup, layer)).collect();
     if layers.len() == 1 {
         return layers.remove(0);
     }
     let newer = move |_| BackupError::Newer { key: manifest::key(&backup.id) };
-    let merged = stream::try_unfold((Merge::new(layers.len()), layers), move |(mut merge, mut layers)| async move {
+    let merged = stream::try_unfold((DumpMerger::new(layers.len()), layers), move |(mut merge, mut layers)| async move {
         loop {
             match merge.step().map_err(newer)? {
                 MergeStep::Needs(layer) => merge.feed(layers[layer].try_next().await?).map_err(newer)?,
@@ -72,8 +72,8 @@ pub(crate) fn pages<'a>(
 
 fn layer_pages<'a>(
     store: &'a dyn ObjectStore,
-    backup: &'a Backup,
-    Layer { id, chunks, .. }: Layer,
+    backup: &'a BackupManifest,
+    DumpLayer { id, chunks, .. }: DumpLayer,
 ) -> BoxStream<'a, Result<DumpPage, BackupError>> {
     let chunk = move |(key, (length, expected)): (String, (u64, String))| async move {
         let Some(mut rest) = read(store, &key, 0..length).await?.filter(|chunk| digest(chunk) == expected) else {

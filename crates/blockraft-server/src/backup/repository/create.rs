@@ -5,37 +5,37 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::CatalogState;
 use blockraft_catalog::dump::DumpPage;
-use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_types::Position;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::mpsc;
 
-use crate::backup::repository::catalog_chunks::Spool;
+use crate::backup::repository::catalog_chunks::DumpSpool;
 use crate::backup::repository::clock::now;
 use crate::backup::repository::dry_import::DryImport;
-use crate::backup::repository::entries::{Entries, Entry, Order, Sorter};
+use crate::backup::repository::entries::{SortedEntries, BlockEntry, SortKey, EntrySorter};
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::inventory::{Access, Inventory};
-use crate::backup::repository::lock::{Lock, Purpose};
+use crate::backup::repository::inventory::{IndexAccess, PackInventory};
+use crate::backup::repository::lock::{RepositoryLock, LockPurpose};
 use crate::backup::repository::opened::Repository;
-use crate::backup::repository::pack_writer::{Check, PackWriter};
-use crate::backup::repository::recheck::Rechecked;
-use crate::backup::repository::restore::OnLack;
-use crate::backup::repository::source::{Source, SourcePage};
+use crate::backup::repository::pack_writer::{UploadCheck, PackWriter};
+use crate::backup::repository::recheck::RecheckReport;
+use crate::backup::repository::restore::OnMissingBlocks;
+use crate::backup::repository::source::{BackupSource, SourcePage};
 use crate::backup::repository::swarm_keys::KeyStore;
 use crate::backup::repository::{formation, lineage, omitted_keys};
 
 /// A new backup, and its cost.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct Created {
+pub struct CreatedBackup {
     /// The backup.
-    pub backup: Backup,
+    pub backup: BackupManifest,
     /// The number of blocks that were copied.
     pub new_blocks: u64,
     /// The bytes of all new packs, indexes and chunks of the catalog.
     pub written_bytes: u64,
-    /// The first 10,000 of the [lost blocks](Backup::lost_blocks).
+    /// The first 10,000 of the [lost blocks](BackupManifest::lost_blocks).
     pub lost: Vec<Multihash>,
     /// The bytes of the earlier packs that were read again.
     pub reread_bytes: u64,
@@ -44,15 +44,15 @@ pub struct Created {
 }
 
 /// One state of the cluster.
-struct Dump {
+struct CatalogDump {
     state: CatalogState,
     formation: Option<u64>,
     ancestors: BTreeMap<String, Position>,
     /// The names of the cluster's IPNS keys.
     ipns_keys: Vec<String>,
-    spool: Spool,
+    spool: DumpSpool,
     /// The blocks without a copy in the repository, in log order: the blocks of a file then share packs.
-    lacking: Entries,
+    lacking: SortedEntries,
 }
 
 impl Repository {
@@ -65,40 +65,40 @@ impl Repository {
     ///
     /// # Errors
     /// See [`BackupError`].
-    pub async fn create(&self, source: &mut dyn Source) -> Result<Created, BackupError> {
-        self.create_with(source, OnLack::Fail).await
+    pub async fn create(&self, source: &mut dyn BackupSource) -> Result<CreatedBackup, BackupError> {
+        self.create_with(source, OnMissingBlocks::Fail).await
     }
 
-    /// As [`create`](Self::create). With [`OnLack::GoOn`], the backup is made without the blocks that the source has
-    /// [lost](Created::lost).
+    /// As [`create`](Self::create). With [`OnMissingBlocks::GoOn`], the backup is made without the blocks that the source has
+    /// [lost](CreatedBackup::lost).
     ///
     /// # Errors
     /// See [`BackupError`].
-    pub async fn create_with(&self, source: &mut dyn Source, on_lack: OnLack) -> Result<Created, BackupError> {
+    pub async fn create_with(&self, source: &mut dyn BackupSource, on_lack: OnMissingBlocks) -> Result<CreatedBackup, BackupError> {
         self.refuse_bucket().await?;
         self.mark_if_encrypted().await?;
-        let lock = Lock::store(&self.direct, self.patience(), Purpose::Create).await?;
+        let lock = RepositoryLock::store(&self.direct, self.patience(), LockPurpose::Create).await?;
         lock.around(self.lock_lifetime, self.create_locked(source, on_lack, &lock)).await
     }
 
     async fn create_locked(
         &self,
-        source: &mut dyn Source,
-        on_lack: OnLack,
-        lock: &Lock<'_>,
-    ) -> Result<Created, BackupError> {
+        source: &mut dyn BackupSource,
+        on_lack: OnMissingBlocks,
+        lock: &RepositoryLock<'_>,
+    ) -> Result<CreatedBackup, BackupError> {
         let (mut new_blocks, mut written_bytes) = (0, 0);
-        let mut missed = Sorter::new(Order::Name)?.finish()?;
+        let mut missed = EntrySorter::new(SortKey::Name)?.finish()?;
         let start = source.time().await.unwrap_or_else(now);
-        let Rechecked { record, bytes: reread_bytes, damaged: damaged_packs, inventory: mut loaded } =
+        let RecheckReport { record, bytes: reread_bytes, damaged: damaged_packs, inventory: mut loaded } =
             self.recheck(start).await?;
         for _ in 0..PASSES_MAX {
             let inventory = match loaded.take() {
                 Some(inventory) => inventory,
-                None => Inventory::load(&self.store, Access::Write).await?,
+                None => PackInventory::load(&self.store, IndexAccess::Write).await?,
             };
             let time = source.time().await.unwrap_or_else(now);
-            let Some(Dump { state, formation, ancestors, ipns_keys, spool, lacking }) =
+            let Some(CatalogDump { state, formation, ancestors, ipns_keys, spool, lacking }) =
                 read_dump(source, &inventory).await?
             else {
                 continue;
@@ -109,14 +109,14 @@ impl Repository {
             let earlier = std::mem::replace(&mut missed, missing);
             // The next state lacks the deleted blocks, and has few new ones.
             let Some(lost) = missed_twice(&earlier, &missed)? else { continue };
-            if let (Some(&first), OnLack::Fail) = (lost.first(), on_lack) {
+            if let (Some(&first), OnMissingBlocks::Fail) = (lost.first(), on_lack) {
                 return Err(BackupError::Lost { blocks: missed.count, first });
             }
             let (id, CatalogState { position, blocks, bytes, .. }) = (manifest::id(time, rand::random()), state);
             let chunks = spool.upload(&*self.store, &id).await?;
             written_bytes += chunks.iter().map(|(length, _)| length).sum::<u64>();
             let cluster = source.cluster().to_string();
-            let mut backup = Backup::new(id, cluster, time, position, (blocks, bytes));
+            let mut backup = BackupManifest::new(id, cluster, time, position, (blocks, bytes));
             (backup.chunks, backup.formation, backup.lost_blocks) = (chunks, formation, missed.count);
             backup.ancestors = ancestors;
             backup.recheck = Some(record);
@@ -128,14 +128,14 @@ impl Repository {
                 backup.missing_keys = omitted_keys::describe(&ipns_keys, omitted_keys::NO_SWARM);
             }
             self.publish(&backup, lock).await?;
-            return Ok(Created { backup, new_blocks, written_bytes, lost, reread_bytes, damaged_packs });
+            return Ok(CreatedBackup { backup, new_blocks, written_bytes, lost, reread_bytes, damaged_packs });
         }
         Err(BackupError::Outrun)
     }
 
     /// Copies the blocks that the source still has. Returns the others by name, and the bytes written.
-    async fn copy(&self, source: &dyn Source, lacking: &Entries) -> Result<(Entries, u64), BackupError> {
-        let fetch = |batch: std::io::Result<Vec<Entry>>| async move {
+    async fn copy(&self, source: &dyn BackupSource, lacking: &SortedEntries) -> Result<(SortedEntries, u64), BackupError> {
+        let fetch = |batch: std::io::Result<Vec<BlockEntry>>| async move {
             let batch = batch?;
             let wanted = batch.iter().map(|entry| (entry.name, entry.length)).collect();
             let mut blocks = source.blocks(wanted).await.map_err(BackupError::Source)?;
@@ -157,8 +157,8 @@ impl Repository {
             Ok::<_, BackupError>(())
         };
         let packing = async move {
-            let (mut packs, mut bytes) = (PackWriter::new(&self.store, Check::Acknowledged), 0);
-            let mut missing = Sorter::new(Order::Name)?;
+            let (mut packs, mut bytes) = (PackWriter::new(&self.store, UploadCheck::Acknowledged), 0);
+            let mut missing = EntrySorter::new(SortKey::Name)?;
             while let Some(blocks) = answered.recv().await {
                 for (entry, block) in blocks {
                     let Some(block) = block else {
@@ -177,7 +177,7 @@ impl Repository {
     }
 
     /// Stores the manifest. A prune that breaks the lock after the second check sees the manifest.
-    async fn publish(&self, backup: &Backup, lock: &Lock<'_>) -> Result<(), BackupError> {
+    async fn publish(&self, backup: &BackupManifest, lock: &RepositoryLock<'_>) -> Result<(), BackupError> {
         let key = manifest::key(&backup.id);
         let checked = match lock.guard(|| self.direct.put(&key, backup.encode())).await {
             Ok(()) => lock.check().await,
@@ -191,8 +191,8 @@ impl Repository {
 }
 
 /// `None` if the dump was lost before its end.
-async fn read_dump(source: &mut dyn Source, inventory: &Inventory) -> Result<Option<Dump>, BackupError> {
-    let (mut spool, mut lacking, mut copies) = (Spool::new()?, Sorter::new(Order::Place)?, inventory.copies.cursor());
+async fn read_dump(source: &mut dyn BackupSource, inventory: &PackInventory) -> Result<Option<CatalogDump>, BackupError> {
+    let (mut spool, mut lacking, mut copies) = (DumpSpool::new()?, EntrySorter::new(SortKey::Place)?, inventory.copies.cursor());
     let (mut state, mut formation, mut ancestors, mut import) = (None, None, BTreeMap::new(), DryImport::new());
     let mut ipns_keys = Vec::new();
     for number in 0.. {
@@ -210,18 +210,18 @@ async fn read_dump(source: &mut dyn Source, inventory: &Inventory) -> Result<Opt
         for row in page.rows() {
             let (name, length) = (row.multihash, row.row.length);
             if copies.seek(&name)?.is_none() {
-                lacking.push(Entry { name, group: row.row.created.index.0, offset: 0, length })?;
+                lacking.push(BlockEntry { name, group: row.row.created.index.0, offset: 0, length })?;
             }
         }
         spool.push(&bytes)?;
     }
     import.finish().map_err(BackupError::InconsistentSource)?;
     let state = state.ok_or_else(|| BackupError::InconsistentSource("the dump has no state".into()))?;
-    Ok(Some(Dump { state, formation, ancestors, ipns_keys, spool, lacking: lacking.finish()? }))
+    Ok(Some(CatalogDump { state, formation, ancestors, ipns_keys, spool, lacking: lacking.finish()? }))
 }
 
 /// The first blocks of `missed`, if an earlier state missed each with the same row. Such a block wasn't deleted: it is lost.
-fn missed_twice(earlier: &Entries, missed: &Entries) -> std::io::Result<Option<Vec<Multihash>>> {
+fn missed_twice(earlier: &SortedEntries, missed: &SortedEntries) -> std::io::Result<Option<Vec<Multihash>>> {
     let (mut earlier, mut missed, mut lost) = (earlier.cursor(), missed.cursor(), Vec::new());
     while let Some(entry) = missed.next()? {
         if earlier.seek(&entry.name)? != Some(entry) {
@@ -234,7 +234,7 @@ fn missed_twice(earlier: &Entries, missed: &Entries) -> std::io::Result<Option<V
     Ok(Some(lost))
 }
 
-fn joins_request(batch: &[Entry], next: &Entry) -> bool {
+fn joins_request(batch: &[BlockEntry], next: &BlockEntry) -> bool {
     let bytes: u64 = batch.iter().chain([next]).map(|entry| u64::from(entry.length)).sum();
     batch.len() < REQUEST_BLOCKS_MAX && bytes <= REQUEST_BYTES_MAX
 }

@@ -6,22 +6,22 @@ use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{KeyRange, View, WriteBatch};
 use blockraft_types::{ChainDigest, GroupId};
 
-use crate::backup::repository::error::Cause;
+use crate::backup::repository::error::ErrorSource;
 
 /// Checks the pages of one dump, in constant memory.
-pub(crate) struct DryImport(DumpImporter<Discard>);
+pub(crate) struct DryImport(DumpImporter<NullTable>);
 
 impl DryImport {
     pub(crate) fn new() -> Self {
-        let catalog = Catalog::open(Discard, GroupId(0), CHAIN).expect("an empty table opens");
+        let catalog = Catalog::open(NullTable, GroupId(0), CHAIN).expect("an empty table opens");
         Self(DumpImporter::new(catalog.importer()))
     }
 
-    pub(crate) fn put(&mut self, page: &DumpPage) -> Result<(), Cause> {
+    pub(crate) fn put(&mut self, page: &DumpPage) -> Result<(), ErrorSource> {
         Ok(self.0.put(page)?)
     }
 
-    pub(crate) fn finish(self) -> Result<(), Cause> {
+    pub(crate) fn finish(self) -> Result<(), ErrorSource> {
         self.0.seal(CHAIN, &[])?;
         Ok(())
     }
@@ -29,9 +29,9 @@ impl DryImport {
 
 /// A table that stays empty.
 #[derive(Debug)]
-struct Discard;
+struct NullTable;
 
-impl Table for Discard {
+impl Table for NullTable {
     fn view(&self) -> Box<dyn View + '_> {
         Box::new(Self)
     }
@@ -45,7 +45,7 @@ impl Table for Discard {
     }
 }
 
-impl View for Discard {
+impl View for NullTable {
     fn get(&self, _: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
         Ok(None)
     }

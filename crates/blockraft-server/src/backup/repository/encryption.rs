@@ -22,11 +22,11 @@ impl Repository {
         let raw = self.patience().around(self.raw.clone());
         let is_marked = has_notice(&*raw).await?;
         let Some(key) = key else {
-            let mut found = Found::default();
+            let mut found = DirectoryContents::default();
             // Further listings are needed only if there is no manifest.
             for directory in [MANIFESTS, INDEXES] {
                 if !is_marked && !found.has_clear && found.encrypted.is_empty() {
-                    found = Found::within(&*raw, directory).await?;
+                    found = DirectoryContents::within(&*raw, directory).await?;
                 }
             }
             return if is_marked || !found.encrypted.is_empty() { Err(BackupError::KeyMissing) } else { Ok(self) };
@@ -35,7 +35,7 @@ impl Repository {
         let (mut is_encrypted, mut has_clear, mut has_other_key) = (is_marked, false, false);
         // One object that the key decrypts is proof, so no single damaged object locks the operator out.
         for directory in [MANIFESTS, INDEXES, CATALOGS, PACKS] {
-            let found = Found::within(&*raw, directory).await?;
+            let found = DirectoryContents::within(&*raw, directory).await?;
             for name in &found.encrypted {
                 match store.key_matches(name).await? {
                     Some(true) => return Ok(self.encrypting(key)),
@@ -68,13 +68,13 @@ impl Repository {
 
 /// The backup objects in one directory.
 #[derive(Default)]
-struct Found {
+struct DirectoryContents {
     has_clear: bool,
     /// The names of some encrypted objects, without the suffix.
     encrypted: Vec<String>,
 }
 
-impl Found {
+impl DirectoryContents {
     async fn within(raw: &dyn ObjectStore, directory: &str) -> Result<Self, BackupError> {
         let (mut objects, mut found) = (raw.list(directory), Self::default());
         while found.encrypted.len() < SAMPLES_MAX

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 /// A block and its place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Entry {
+pub(crate) struct BlockEntry {
     pub(crate) name: Multihash,
     /// The number of the pack in the inventory. For a block that is still to be copied, the log index of its row.
     pub(crate) group: u64,
@@ -23,15 +23,15 @@ pub(crate) struct Entry {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Order {
+pub(crate) enum SortKey {
     Name,
     Place,
 }
 
 /// Takes entries in any order.
-pub(crate) struct Sorter {
-    order: Order,
-    run: Vec<Entry>,
+pub(crate) struct EntrySorter {
+    order: SortKey,
+    run: Vec<BlockEntry>,
     runs: BufWriter<File>,
     count: u64,
     bytes: u64,
@@ -39,7 +39,7 @@ pub(crate) struct Sorter {
 
 /// Sorted entries.
 #[derive(Clone, Debug)]
-pub(crate) struct Entries {
+pub(crate) struct SortedEntries {
     file: Arc<File>,
     pub(crate) count: u64,
     /// The sum of the lengths.
@@ -47,14 +47,14 @@ pub(crate) struct Entries {
 }
 
 /// Reads a range of entries in order.
-pub(crate) struct Cursor {
-    entries: Entries,
+pub(crate) struct EntryCursor {
+    entries: SortedEntries,
     /// The numbers of the entries that are yet to be returned.
     left: Range<u64>,
-    ahead: std::vec::IntoIter<Entry>,
+    ahead: std::vec::IntoIter<BlockEntry>,
 }
 
-impl Entry {
+impl BlockEntry {
     pub(crate) fn end(&self) -> u64 {
         u64::from(self.offset) + u64::from(self.length)
     }
@@ -66,9 +66,9 @@ impl Entry {
     }
 }
 
-impl Order {
+impl SortKey {
     /// The part of the key that comes before the entry's own order.
-    const fn rank(self, entry: &Entry) -> (u64, u32) {
+    const fn rank(self, entry: &BlockEntry) -> (u64, u32) {
         match self {
             Self::Name => (0, 0),
             Self::Place => (entry.group, entry.offset),
@@ -76,34 +76,34 @@ impl Order {
     }
 }
 
-impl Sorter {
-    pub(crate) fn new(order: Order) -> io::Result<Self> {
+impl EntrySorter {
+    pub(crate) fn new(order: SortKey) -> io::Result<Self> {
         Ok(Self { order, run: Vec::new(), runs: new_file()?, count: 0, bytes: 0 })
     }
 
-    pub(crate) fn push(&mut self, entry: Entry) -> io::Result<()> {
+    pub(crate) fn push(&mut self, entry: BlockEntry) -> io::Result<()> {
         self.run.push(entry);
         self.count += 1;
         self.bytes += u64::from(entry.length);
         if self.run.len() == RUN_ENTRIES { self.end_run() } else { Ok(()) }
     }
 
-    pub(crate) fn finish(mut self) -> io::Result<Entries> {
+    pub(crate) fn finish(mut self) -> io::Result<SortedEntries> {
         self.end_run()?;
         let Self { order, count, bytes, .. } = self;
-        let runs = Entries { file: Arc::new(self.runs.into_inner()?), count, bytes };
+        let runs = SortedEntries { file: Arc::new(self.runs.into_inner()?), count, bytes };
         let run = |first: u64| runs.range(first..count.min(first + RUN_ENTRIES as u64));
-        let mut cursors: Vec<Cursor> = (0..count).step_by(RUN_ENTRIES).map(run).collect();
-        let head = |run: usize, entry: Option<Entry>| entry.map(|entry| Reverse((order.rank(&entry), entry, run)));
+        let mut cursors: Vec<EntryCursor> = (0..count).step_by(RUN_ENTRIES).map(run).collect();
+        let head = |run: usize, entry: Option<BlockEntry>| entry.map(|entry| Reverse((order.rank(&entry), entry, run)));
         let (mut heads, mut merged) = (BinaryHeap::new(), new_file()?);
         for (run, cursor) in cursors.iter_mut().enumerate() {
             heads.extend(head(run, cursor.next()?));
         }
         while let Some(Reverse((_, entry, run))) = heads.pop() {
             entry.write(&mut merged)?;
-            heads.extend(head(run, cursors.get_mut(run).map_or(Ok(None), Cursor::next)?));
+            heads.extend(head(run, cursors.get_mut(run).map_or(Ok(None), EntryCursor::next)?));
         }
-        Ok(Entries { file: Arc::new(merged.into_inner()?), count, bytes })
+        Ok(SortedEntries { file: Arc::new(merged.into_inner()?), count, bytes })
     }
 
     fn end_run(&mut self) -> io::Result<()> {
@@ -112,13 +112,13 @@ impl Sorter {
     }
 }
 
-impl Entries {
-    pub(crate) fn cursor(&self) -> Cursor {
+impl SortedEntries {
+    pub(crate) fn cursor(&self) -> EntryCursor {
         self.range(0..self.count)
     }
 
     /// The entries of one block in a list by name.
-    pub(crate) fn find(&self, name: &Multihash) -> io::Result<Vec<Entry>> {
+    pub(crate) fn find(&self, name: &Multihash) -> io::Result<Vec<BlockEntry>> {
         let (mut first, mut end) = (0, self.count);
         while first < end {
             let middle = first.midpoint(end);
@@ -131,26 +131,26 @@ impl Entries {
         (first..self.count).map_while(named).collect()
     }
 
-    fn range(&self, left: Range<u64>) -> Cursor {
-        Cursor { entries: self.clone(), left, ahead: Vec::new().into_iter() }
+    fn range(&self, left: Range<u64>) -> EntryCursor {
+        EntryCursor { entries: self.clone(), left, ahead: Vec::new().into_iter() }
     }
 }
 
-impl Cursor {
+impl EntryCursor {
     /// The number of the next entry.
     pub(crate) const fn position(&self) -> u64 {
         self.left.start
     }
 
-    pub(crate) fn next(&mut self) -> io::Result<Option<Entry>> {
+    pub(crate) fn next(&mut self) -> io::Result<Option<BlockEntry>> {
         self.next_if(|_| true)
     }
 
-    pub(crate) fn next_if(&mut self, is_wanted: impl FnOnce(&Entry) -> bool) -> io::Result<Option<Entry>> {
+    pub(crate) fn next_if(&mut self, is_wanted: impl FnOnce(&BlockEntry) -> bool) -> io::Result<Option<BlockEntry>> {
         if self.ahead.len() == 0 && !self.left.is_empty() {
             let mut records = vec![0; (self.left.end - self.left.start).min(AHEAD_ENTRIES) as usize * RECORD_BYTES];
             self.entries.file.read_exact_at(&mut records, self.left.start * RECORD_BYTES as u64)?;
-            let entries: Result<Vec<Entry>, _> = records.chunks(RECORD_BYTES).map(postcard::from_bytes).collect();
+            let entries: Result<Vec<BlockEntry>, _> = records.chunks(RECORD_BYTES).map(postcard::from_bytes).collect();
             self.ahead = entries.map_err(io::Error::other)?.into_iter();
         }
         if !self.ahead.as_slice().first().is_some_and(is_wanted) {
@@ -161,7 +161,7 @@ impl Cursor {
     }
 
     /// Moves forward in a list by name, and takes the first entry of the block.
-    pub(crate) fn seek(&mut self, name: &Multihash) -> io::Result<Option<Entry>> {
+    pub(crate) fn seek(&mut self, name: &Multihash) -> io::Result<Option<BlockEntry>> {
         while self.next_if(|entry| entry.name < *name)?.is_some() {}
         self.next_if(|entry| entry.name == *name)
     }
@@ -169,8 +169,8 @@ impl Cursor {
     /// Cuts the entries into batches. `joins` says whether a batch, which isn't empty, takes the next entry.
     pub(crate) fn batches(
         mut self,
-        joins: fn(&[Entry], &Entry) -> bool,
-    ) -> impl Iterator<Item = io::Result<Vec<Entry>>> + use<> {
+        joins: fn(&[BlockEntry], &BlockEntry) -> bool,
+    ) -> impl Iterator<Item = io::Result<Vec<BlockEntry>>> + use<> {
         let mut next = move || {
             let mut batch = Vec::new();
             while let Some(entry) = self.next_if(|entry| batch.is_empty() || joins(&batch, entry))? {

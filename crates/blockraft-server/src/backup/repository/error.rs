@@ -7,7 +7,7 @@ use blockraft_objects::ObjectError;
 use thiserror::Error;
 
 /// The error of a source or a destination.
-pub type Cause = Box<dyn std::error::Error + Send + Sync>;
+pub type ErrorSource = Box<dyn std::error::Error + Send + Sync>;
 
 /// A failed operation. Backups that were whole before, and weren't to be removed, are still whole.
 #[derive(Debug, Error)]
@@ -21,10 +21,10 @@ pub enum BackupError {
     Temporary(#[from] io::Error),
     /// The source failed.
     #[error("reading the cluster")]
-    Source(#[source] Cause),
+    Source(#[source] ErrorSource),
     /// The restored data couldn't be written.
     #[error("writing the restored data")]
-    Destination(#[source] Cause),
+    Destination(#[source] ErrorSource),
     /// Each state of the cluster was gone before all its blocks were copied.
     #[error("the cluster changed faster than it was copied; repeat the backup, which keeps the copied blocks")]
     Outrun,
@@ -120,11 +120,11 @@ pub enum BackupError {
         /// The backup.
         id: String,
         /// The reason for the rejection.
-        source: Cause,
+        source: ErrorSource,
     },
     /// A restore would reject the catalog of the source, so no backup was made.
     #[error("no backup was made, because the node's catalog is inconsistent")]
-    InconsistentSource(#[source] Cause),
+    InconsistentSource(#[source] ErrorSource),
     /// The store is encrypted, and no key was given.
     #[error("the backups are encrypted, and no key was given")]
     KeyMissing,

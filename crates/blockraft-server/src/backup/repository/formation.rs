@@ -11,7 +11,7 @@
 
 use blockraft_catalog::Reserved;
 use blockraft_catalog::dump::DumpPage;
-use blockraft_node_core::packs::manifest::Backup;
+use blockraft_node_core::packs::manifest::BackupManifest;
 
 use crate::backup::repository::lineage;
 
@@ -23,14 +23,14 @@ pub(crate) fn on_page(page: &DumpPage) -> Option<u64> {
 
 /// Whether `next` is of the same formation as `one`, or of a formation that was named after a backup since `one`. That
 /// backup may have gone to another target. A restored cluster continues its original too.
-pub(crate) fn continues(one: &Backup, next: &Backup) -> bool {
+pub(crate) fn continues(one: &BackupManifest, next: &BackupManifest) -> bool {
     let is_named_since = next.formation.is_some_and(|time| (one.time..=next.time).contains(&time));
     let is_same_formation = one.formation == next.formation || (one.formation.is_none() && is_named_since);
     (one.cluster == next.cluster && is_same_formation) || lineage::descends(one, next)
 }
 
-/// The reference whose [record](blockraft_catalog::Target::record) becomes [`Backup::formation`].
+/// The reference whose [record](blockraft_catalog::ReferenceTarget::record) becomes [`BackupManifest::formation`].
 ///
-/// A [`Source`](crate::backup::repository::Source) sets it once, before a dump: to the time of the cluster's last backup, or without one to a
+/// A [`Source`](crate::backup::repository::BackupSource) sets it once, before a dump: to the time of the cluster's last backup, or without one to a
 /// random number.
 pub const FORMATION_REFERENCE: &str = Reserved::Formation.prefix();

@@ -17,14 +17,14 @@ use crate::backup::repository::error::BackupError;
 ///
 /// The states of both histories lie side by side until the old ones are deleted, and their times don't tell them apart.
 #[derive(Clone, Debug, Default)]
-pub struct Histories {
+pub struct HistoryForks {
     /// For each epoch, its last state that an adopted history continues.
     adopted: BTreeMap<u32, String>,
     /// For each epoch, its first state that any other history continues.
     forked: BTreeMap<u32, String>,
 }
 
-impl Histories {
+impl HistoryForks {
     pub(crate) async fn read(store: &dyn ObjectStore) -> Result<Self, BackupError> {
         let (origins, mut histories) = (origins(list(store, FORKS, parse_fork).await?.into_keys()), Self::default());
         if origins.is_empty() {

@@ -13,46 +13,46 @@ use std::sync::Arc;
 use blockraft_blocks::Multihash;
 use blockraft_node_core::packs::chunk;
 use blockraft_node_core::packs::layout::{CATALOGS, MANIFESTS, POINTS, list};
-use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_types::{LogIndex, Position};
 use futures::TryStreamExt;
 
-use crate::backup::repository::entries::{Entries, Order, Sorter};
+use crate::backup::repository::entries::{SortedEntries, SortKey, EntrySorter};
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::inventory::{Access, Inventory};
+use crate::backup::repository::inventory::{IndexAccess, PackInventory};
 use crate::backup::repository::omitted_keys;
 use crate::backup::repository::opened::Repository;
 use crate::backup::repository::points::read_manifest;
-use crate::backup::repository::restore::{Lack, OnLack};
+use crate::backup::repository::restore::{MissingBlocks, OnMissingBlocks};
 
 /// The options of [`Repository::newest_intact`].
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
-pub struct Search {
+pub struct IntactSearchOptions {
     /// Ignores the states that were saved after the one with this id.
     pub up_to: Option<String>,
     /// Ends the search at the first state that isn't beyond this log position.
     pub beyond: Option<Position>,
     /// Whether to read and hash all blocks. By default, the search trusts the indexes.
     pub reads_blocks: bool,
-    /// With [`OnLack::GoOn`], a state only needs an intact catalog.
-    pub on_lack: OnLack,
+    /// With [`OnMissingBlocks::GoOn`], a state only needs an intact catalog.
+    pub on_lack: OnMissingBlocks,
 }
 
 /// The result of [`Repository::newest_intact`].
 #[derive(Debug, Default)]
 #[non_exhaustive]
-pub struct Intact {
+pub struct NewestIntactState {
     /// The newest state that can be restored.
-    pub state: Option<Backup>,
+    pub state: Option<BackupManifest>,
     /// The ids of the later states, newest first, each with its damage.
     pub skipped: Vec<(String, BackupError)>,
 }
 
 /// The blocks of a state that have no good copy.
 #[derive(Default)]
-pub(crate) struct Missing {
-    pub(crate) lack: Lack,
+pub(crate) struct UnrecoverableBlocks {
+    pub(crate) lack: MissingBlocks,
     /// The one that was stored first, with its log index.
     oldest: Option<(LogIndex, Multihash)>,
     /// The names of the state's IPNS keys, which are missing too unless it is encrypted.
@@ -60,7 +60,7 @@ pub(crate) struct Missing {
 }
 
 /// The damage that a search has found. Thousands of points may share it, and their catalogs needn't be read.
-struct Findings {
+struct KnownDamage {
     /// The stored chunks, without those that turned out to be damaged.
     chunks: BTreeMap<String, u64>,
     /// For each epoch, a missing block. The epoch's earlier states contain it too, back to its log index.
@@ -69,16 +69,16 @@ struct Findings {
 
 impl Repository {
     /// The newest checkpoint or restore point that can be restored. Ignores ordinary backups, and
-    /// [discarded](crate::backup::repository::Histories::is_discarded) states other than [`Search::up_to`]. Writes nothing.
+    /// [discarded](crate::backup::repository::HistoryForks::is_discarded) states other than [`IntactSearchOptions::up_to`]. Writes nothing.
     ///
     /// # Errors
     /// The store failed, or a newer release wrote a state. Damage is a result, not an error.
-    pub async fn newest_intact(&self, search: &Search) -> Result<Intact, BackupError> {
+    pub async fn newest_intact(&self, search: &IntactSearchOptions) -> Result<NewestIntactState, BackupError> {
         self.search(search, None).await
     }
 
     /// As [`newest_intact`](Self::newest_intact), for a caller that may already know the good `copies`.
-    pub(crate) async fn search(&self, search: &Search, mut copies: Option<Entries>) -> Result<Intact, BackupError> {
+    pub(crate) async fn search(&self, search: &IntactSearchOptions, mut copies: Option<SortedEntries>) -> Result<NewestIntactState, BackupError> {
         // Manifests are listed first, because they are written last. Most checkpoints have one in each directory.
         let (histories, mut manifests) = (self.histories().await?, BTreeMap::new());
         for directory in [MANIFESTS, POINTS] {
@@ -90,7 +90,7 @@ impl Repository {
             manifests.extend(list(&*self.store, directory, name).await?);
         }
         let chunks = list(&*self.store, CATALOGS, chunk::listed_key).await?;
-        let (mut findings, mut intact) = (Findings { chunks, blocks: BTreeMap::new() }, Intact::default());
+        let (mut findings, mut intact) = (KnownDamage { chunks, blocks: BTreeMap::new() }, NewestIntactState::default());
         while let Some(((id, directory), length)) = manifests.pop_last() {
             let checked = match read_manifest(&*self.store, directory, &id, length).await? {
                 Some(Ok(state)) if search.beyond.is_some_and(|known| state.position <= known) => break,
@@ -106,7 +106,7 @@ impl Repository {
                 _ => continue,
             };
             match checked {
-                Ok(state) => return Ok(Intact { state: Some(state), ..intact }),
+                Ok(state) => return Ok(NewestIntactState { state: Some(state), ..intact }),
                 Err(error) if error.is_damage() => intact.skipped.push((id, error)),
                 Err(error) => return Err(error),
             }
@@ -116,10 +116,10 @@ impl Repository {
 
     async fn check_state(
         &self,
-        state: &Backup,
-        copies: &Entries,
-        on_lack: OnLack,
-        findings: &mut Findings,
+        state: &BackupManifest,
+        copies: &SortedEntries,
+        on_lack: OnMissingBlocks,
+        findings: &mut KnownDamage,
     ) -> Result<(), BackupError> {
         if let Some(key) = state.missing_chunk(&findings.chunks) {
             return Err(BackupError::Damaged { id: state.id.clone(), key });
@@ -132,14 +132,14 @@ impl Repository {
         if let Err(BackupError::Damaged { key, .. }) = &missing {
             findings.chunks.remove(key);
         }
-        let Missing { lack, oldest, .. } = missing?;
+        let UnrecoverableBlocks { lack, oldest, .. } = missing?;
         findings.blocks.extend(oldest.map(|oldest| (epoch.to_owned(), oldest)));
         lack.check(state, on_lack)
     }
 
     /// Checks the catalog as a restore does, and looks for each of its blocks among the good `copies`.
-    pub(crate) async fn missing_blocks(&self, state: &Backup, copies: &Entries) -> Result<Missing, BackupError> {
-        let (mut pages, mut copies, mut missing) = (self.checked_catalog(state), copies.cursor(), Missing::default());
+    pub(crate) async fn missing_blocks(&self, state: &BackupManifest, copies: &SortedEntries) -> Result<UnrecoverableBlocks, BackupError> {
+        let (mut pages, mut copies, mut missing) = (self.checked_catalog(state), copies.cursor(), UnrecoverableBlocks::default());
         while let Some(page) = pages.try_next().await? {
             missing.ipns_keys.extend(omitted_keys::on_page(&page));
             for row in page.rows() {
@@ -153,8 +153,8 @@ impl Repository {
         Ok(missing)
     }
 
-    async fn good_copies(&self, search: &Search) -> Result<Entries, BackupError> {
-        let inventory = Inventory::load(&self.store, Access::Read).await?;
+    async fn good_copies(&self, search: &IntactSearchOptions) -> Result<SortedEntries, BackupError> {
+        let inventory = PackInventory::load(&self.store, IndexAccess::Read).await?;
         if search.reads_blocks {
             self.sound_copies(&inventory, &mut BTreeSet::new()).await
         } else {
@@ -165,11 +165,11 @@ impl Repository {
     /// Hashes all copies. Returns the sound ones by name, and adds the packs of the others to `damaged`.
     pub(crate) async fn sound_copies(
         &self,
-        inventory: &Arc<Inventory>,
+        inventory: &Arc<PackInventory>,
         damaged: &mut BTreeSet<String>,
-    ) -> Result<Entries, BackupError> {
+    ) -> Result<SortedEntries, BackupError> {
         let mut spans = inventory.spans(&by_place(&inventory.copies)?);
-        let (mut sound, mut done) = (Sorter::new(Order::Name)?, 0);
+        let (mut sound, mut done) = (EntrySorter::new(SortKey::Name)?, 0);
         while let Some(span) = spans.try_next().await? {
             for (entry, block) in span {
                 done += u64::from(entry.length);
@@ -184,8 +184,8 @@ impl Repository {
     }
 }
 
-fn by_place(entries: &Entries) -> std::io::Result<Entries> {
-    let (mut cursor, mut sorter) = (entries.cursor(), Sorter::new(Order::Place)?);
+fn by_place(entries: &SortedEntries) -> std::io::Result<SortedEntries> {
+    let (mut cursor, mut sorter) = (entries.cursor(), EntrySorter::new(SortKey::Place)?);
     while let Some(entry) = cursor.next()? {
         sorter.push(entry)?;
     }

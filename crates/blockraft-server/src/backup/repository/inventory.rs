@@ -3,21 +3,21 @@
 use std::sync::Arc;
 
 use blockraft_node_core::packs::index::Index;
-use blockraft_node_core::packs::layout::{INDEXES, PACKS, PackId, Unreadable, list, read};
+use blockraft_node_core::packs::layout::{INDEXES, PACKS, PackId, FormatError, list, read};
 use blockraft_node_core::packs::pack::scan;
 use blockraft_objects::ObjectStore;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::backup::repository::entries::{Entries, Entry, Order, Sorter};
+use crate::backup::repository::entries::{SortedEntries, BlockEntry, SortKey, EntrySorter};
 use crate::backup::repository::error::BackupError;
 
 #[derive(Debug)]
-pub(crate) struct Inventory {
+pub(crate) struct PackInventory {
     pub(crate) store: Arc<dyn ObjectStore>,
-    /// The packs, numbered as [`Entry::group`] says.
-    pub(crate) packs: Vec<Pack>,
+    /// The packs, numbered as [`BlockEntry::group`] says.
+    pub(crate) packs: Vec<StoredPack>,
     /// The copies of blocks, by name. A block may have several copies.
-    pub(crate) copies: Entries,
+    pub(crate) copies: SortedEntries,
     /// Indexes without a pack.
     pub(crate) orphans: Vec<PackId>,
     /// The keys of damaged indexes, and of packs with another length than their index says.
@@ -25,7 +25,7 @@ pub(crate) struct Inventory {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pack {
+pub(crate) struct StoredPack {
     pub(crate) id: PackId,
     pub(crate) bytes: u64,
     pub(crate) index_bytes: u64,
@@ -33,50 +33,50 @@ pub(crate) struct Pack {
 
 /// Whether a rebuilt index is stored.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Access {
+pub(crate) enum IndexAccess {
     Read,
     Write,
 }
 
-impl Inventory {
-    pub(crate) async fn load(store: &Arc<dyn ObjectStore>, access: Access) -> Result<Arc<Self>, BackupError> {
+impl PackInventory {
+    pub(crate) async fn load(store: &Arc<dyn ObjectStore>, access: IndexAccess) -> Result<Arc<Self>, BackupError> {
         let packs = list(&**store, PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
         let mut indexes = list(&**store, INDEXES, PackId::parse).await?;
-        let pack = |(id, bytes)| Pack { id, bytes, index_bytes: indexes.remove(&id).unwrap_or(0) };
-        let packs: Vec<Pack> = packs.into_iter().map(pack).collect();
-        let stored = |(group, pack): (u64, Pack)| async move {
+        let pack = |(id, bytes)| StoredPack { id, bytes, index_bytes: indexes.remove(&id).unwrap_or(0) };
+        let packs: Vec<StoredPack> = packs.into_iter().map(pack).collect();
+        let stored = |(group, pack): (u64, StoredPack)| async move {
             let bytes = read(&**store, &pack.id.index_key(), 0..pack.index_bytes).await?;
             Ok::<_, BackupError>((group, pack, bytes.unwrap_or_default()))
         };
         let mut stored = stream::iter((0..).zip(packs.clone())).map(stored).buffered(READS_MAX);
-        let (mut copies, mut damaged) = (Sorter::new(Order::Name)?, Vec::new());
+        let (mut copies, mut damaged) = (EntrySorter::new(SortKey::Name)?, Vec::new());
         while let Some((group, pack, bytes)) = stored.try_next().await? {
             let index = match Index::decode(&bytes) {
                 Ok(index) => index,
-                Err(Unreadable::Newer) => return Err(BackupError::Newer { key: pack.id.index_key() }),
-                Err(Unreadable::Damaged) => {
+                Err(FormatError::Newer) => return Err(BackupError::Newer { key: pack.id.index_key() }),
+                Err(FormatError::Damaged) => {
                     // A run that was killed leaves packs without an index.
                     damaged.extend((!bytes.is_empty()).then(|| pack.id.index_key()));
                     rebuild(&**store, pack, access).await?
                 }
             };
             damaged.extend((index.pack_bytes != pack.bytes).then(|| pack.id.pack_key()));
-            let entries = index.blocks.into_iter().map(|(name, offset, length)| Entry { name, group, offset, length });
+            let entries = index.blocks.into_iter().map(|(name, offset, length)| BlockEntry { name, group, offset, length });
             entries.filter(|entry| entry.end() <= pack.bytes).try_for_each(|entry| copies.push(entry))?;
         }
         let (store, orphans) = (Arc::clone(store), indexes.into_keys().collect());
         Ok(Arc::new(Self { store, packs, copies: copies.finish()?, orphans, damaged }))
     }
 
-    pub(crate) fn pack_of(&self, entry: &Entry) -> Option<Pack> {
+    pub(crate) fn pack_of(&self, entry: &BlockEntry) -> Option<StoredPack> {
         self.packs.get(usize::try_from(entry.group).ok()?).copied()
     }
 }
 
-async fn rebuild(store: &dyn ObjectStore, pack: Pack, access: Access) -> Result<Index, BackupError> {
+async fn rebuild(store: &dyn ObjectStore, pack: StoredPack, access: IndexAccess) -> Result<Index, BackupError> {
     let Some(bytes) = read(store, &pack.id.pack_key(), 0..pack.bytes).await? else { return Ok(Index::default()) };
     let index = scan(&bytes);
-    if access == Access::Write {
+    if access == IndexAccess::Write {
         store.put(&pack.id.index_key(), index.encode()).await?;
     }
     Ok(index)

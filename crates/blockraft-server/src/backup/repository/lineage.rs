@@ -6,7 +6,7 @@
 
 use blockraft_catalog::Reserved;
 use blockraft_catalog::dump::DumpPage;
-use blockraft_node_core::packs::manifest::Backup;
+use blockraft_node_core::packs::manifest::BackupManifest;
 use blockraft_types::Position;
 
 /// The ancestors whose references are on this page.
@@ -17,12 +17,12 @@ pub(crate) fn on_page(page: &DumpPage) -> impl Iterator<Item = (String, Position
 }
 
 /// Whether the cluster of `next` was restored from `one`, or from a later state of that cluster.
-pub(crate) fn descends(one: &Backup, next: &Backup) -> bool {
+pub(crate) fn descends(one: &BackupManifest, next: &BackupManifest) -> bool {
     one.formation.is_some()
         && one.formation == next.formation
         && next.ancestors.get(&one.cluster).is_some_and(|restored| one.position <= *restored)
 }
 
-/// The prefix of the references that become [`Backup::ancestors`]. The cluster's id follows, and the
-/// [record](blockraft_catalog::Target::record) is the position.
+/// The prefix of the references that become [`BackupManifest::ancestors`]. The cluster's id follows, and the
+/// [record](blockraft_catalog::ReferenceTarget::record) is the position.
 pub(crate) const ANCESTOR_REFERENCES: &str = Reserved::Ancestor.prefix();

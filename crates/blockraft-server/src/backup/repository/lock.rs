@@ -19,31 +19,31 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 use crate::backup::repository::clock::now;
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::patience::Patience;
+use crate::backup::repository::patience::OutageRetry;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum LockPurpose {
     /// Several backups may run at a time.
     Create,
     Prune,
 }
 
 /// A stored object `locks/PURPOSE-TIME-RANDOM`.
-pub(crate) struct Lock<'a> {
+pub(crate) struct RepositoryLock<'a> {
     store: Arc<dyn ObjectStore>,
     /// The store without patience.
     direct: &'a dyn ObjectStore,
-    patience: &'a Patience,
+    patience: &'a OutageRetry,
     begun: Instant,
-    purpose: Purpose,
+    purpose: LockPurpose,
     key: Mutex<String>,
 }
 
-impl<'a> Lock<'a> {
+impl<'a> RepositoryLock<'a> {
     pub(crate) async fn store(
         direct: &'a Arc<dyn ObjectStore>,
-        patience: &'a Patience,
-        purpose: Purpose,
+        patience: &'a OutageRetry,
+        purpose: LockPurpose,
     ) -> Result<Self, BackupError> {
         let (store, begun) = (patience.around(Arc::clone(direct)), Instant::now());
         let key = Mutex::new(put(&*store, purpose).await?);
@@ -96,7 +96,7 @@ impl<'a> Lock<'a> {
     async fn clear_others(&self, lifetime: Duration) -> Result<(), BackupError> {
         let own = self.key.lock().await;
         let (notes, locks) = notes_and_locks(&*self.store).await?;
-        let conflicts = |lock: &Name| lock.key != *own && (lock.word == "prune" || self.purpose == Purpose::Prune);
+        let conflicts = |lock: &LockKey| lock.key != *own && (lock.word == "prune" || self.purpose == LockPurpose::Prune);
         for note in &notes {
             if locks.iter().all(|lock| lock.digits != note.digits) {
                 let _harmless_otherwise = self.direct.delete(&note.key).await;
@@ -134,7 +134,7 @@ impl<'a> Lock<'a> {
         require(&*self.store, &old).await?;
         match self.remove(&old).await {
             // A backup's old locks hinder no other backup, and the next prune removes them.
-            Err(error) if error.kind() == ErrorKind::Refused && self.purpose == Purpose::Create => Ok(()),
+            Err(error) if error.kind() == ErrorKind::Refused && self.purpose == LockPurpose::Create => Ok(()),
             removed => Ok(removed?),
         }
     }
@@ -153,20 +153,20 @@ pub(crate) async fn require_unlocked(store: &dyn ObjectStore, lifetime: Duration
     locks.iter().try_for_each(|lock| lock.require_expired(&notes, now(), lifetime))
 }
 
-async fn notes_and_locks(store: &dyn ObjectStore) -> Result<(Vec<Name>, Vec<Name>), BackupError> {
-    Ok(list(store, LOCKS, Name::parse).await?.into_keys().partition(|name| name.word == SEEN))
+async fn notes_and_locks(store: &dyn ObjectStore) -> Result<(Vec<LockKey>, Vec<LockKey>), BackupError> {
+    Ok(list(store, LOCKS, LockKey::parse).await?.into_keys().partition(|name| name.word == SEEN))
 }
 
 /// The key of a lock, or of the note on when the lock with these digits was first seen.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Name {
+struct LockKey {
     key: String,
     word: String,
     time: u64,
     digits: String,
 }
 
-impl Name {
+impl LockKey {
     fn parse(name: &str) -> Option<Self> {
         let [word @ ("create" | "prune" | SEEN), time, digits] = name.split('-').collect::<Vec<_>>()[..] else {
             return None;
@@ -190,8 +190,8 @@ impl Name {
     }
 }
 
-async fn put(store: &dyn ObjectStore, purpose: Purpose) -> Result<String, BackupError> {
-    let purpose = if purpose == Purpose::Prune { "prune" } else { "create" };
+async fn put(store: &dyn ObjectStore, purpose: LockPurpose) -> Result<String, BackupError> {
+    let purpose = if purpose == LockPurpose::Prune { "prune" } else { "create" };
     let key = format!("{LOCKS}/{purpose}-{}-{:016x}", now(), rand::random::<u64>());
     store.put(&key, Bytes::from_static(b"\n")).await?;
     Ok(key)

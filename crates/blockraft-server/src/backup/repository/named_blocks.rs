@@ -13,22 +13,22 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 
-use crate::backup::repository::entries::Entry;
+use crate::backup::repository::entries::BlockEntry;
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::inventory::{Inventory, Pack};
-use crate::backup::repository::pack_reader::{Span, joins_span};
+use crate::backup::repository::inventory::{PackInventory, StoredPack};
+use crate::backup::repository::pack_reader::{SpanBlocks, joins_span};
 
 pub(crate) struct NamedBlocks {
-    inventory: Arc<Inventory>,
+    inventory: Arc<PackInventory>,
     /// The page that was used last comes first.
-    pages: Mutex<VecDeque<((PackId, u64), Page)>>,
+    pages: Mutex<VecDeque<((PackId, u64), SharedPageRead)>>,
 }
 
 /// Any reader drives the request, since a caller may leave one read unpolled while it awaits another.
-type Page = Shared<BoxFuture<'static, Result<Bytes, ObjectError>>>;
+type SharedPageRead = Shared<BoxFuture<'static, Result<Bytes, ObjectError>>>;
 
 impl NamedBlocks {
-    pub(crate) fn new(inventory: Arc<Inventory>) -> Self {
+    pub(crate) fn new(inventory: Arc<PackInventory>) -> Self {
         Self { inventory, pages: Mutex::default() }
     }
 
@@ -38,7 +38,7 @@ impl NamedBlocks {
             wanted.extend(self.inventory.copies.find(name)?.first().copied());
         }
         wanted.sort_unstable_by_key(|entry| (entry.group, entry.offset));
-        let mut spans: Vec<Vec<Entry>> = Vec::new();
+        let mut spans: Vec<Vec<BlockEntry>> = Vec::new();
         for entry in wanted {
             match spans.last_mut() {
                 Some(span) if joins_span(span, &entry) => span.push(entry),
@@ -48,7 +48,7 @@ impl NamedBlocks {
         let mut spans = stream::iter(spans).map(|span| self.span(span)).buffer_unordered(READS_MAX);
         let mut found = BTreeMap::new();
         while let Some(span) = spans.try_next().await? {
-            for (Entry { name, .. }, block) in span {
+            for (BlockEntry { name, .. }, block) in span {
                 let block = block.ok_or(BackupError::Incomplete { blocks: 1, first: name })?;
                 // The caller may keep a block for long, which mustn't keep the whole span in memory.
                 found.insert(name, block.with_copy(block.bytes().to_vec().into()).unwrap_or(block));
@@ -58,7 +58,7 @@ impl NamedBlocks {
     }
 
     /// A long span that is mostly wanted has a request of its own.
-    async fn span(&self, entries: Vec<Entry>) -> Result<Span, BackupError> {
+    async fn span(&self, entries: Vec<BlockEntry>) -> Result<SpanBlocks, BackupError> {
         let wanted: u64 = entries.iter().map(|entry| u64::from(entry.length)).sum();
         let extent =
             entries.first().zip(entries.last()).map_or(0, |(first, last)| last.end() - u64::from(first.offset));
@@ -70,7 +70,7 @@ impl NamedBlocks {
         self.inventory.mend(span).await
     }
 
-    async fn block(&self, entry: Entry) -> Result<(Entry, Option<Block>), BackupError> {
+    async fn block(&self, entry: BlockEntry) -> Result<(BlockEntry, Option<Block>), BackupError> {
         let Some(pack) = self.inventory.pack_of(&entry) else { return Ok((entry, None)) };
         let (mut bytes, offset) = (Vec::new(), u64::from(entry.offset));
         for start in (offset - offset % PAGE_BYTES..entry.end()).step_by(PAGE_BYTES as usize) {
@@ -81,7 +81,7 @@ impl NamedBlocks {
     }
 
     /// Empty if the pack is gone.
-    fn page(&self, pack: Pack, start: u64) -> Page {
+    fn page(&self, pack: StoredPack, start: u64) -> SharedPageRead {
         let (mut pages, place) = (self.pages.lock().unwrap_or_else(PoisonError::into_inner), (pack.id, start));
         let page = match pages.iter().position(|known| known.0 == place).and_then(|at| pages.remove(at)) {
             Some((_, page)) if page.peek().is_none_or(Result::is_ok) => page,

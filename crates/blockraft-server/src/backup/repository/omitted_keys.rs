@@ -12,7 +12,7 @@ pub(crate) fn on_page(page: &DumpPage) -> Vec<String> {
     records.filter(|(_, is_deleted)| !is_deleted).map(|(name, _)| name).collect()
 }
 
-/// An entry of [`missing_keys`](blockraft_node_core::packs::manifest::Backup::missing_keys) for each name.
+/// An entry of [`missing_keys`](blockraft_node_core::packs::manifest::BackupManifest::missing_keys) for each name.
 pub(crate) fn describe(names: &[String], reason: &str) -> Vec<String> {
     names.iter().map(|name| format!("the IPNS key {name:?}, because {reason}")).collect()
 }

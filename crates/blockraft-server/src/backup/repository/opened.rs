@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use blockraft_catalog::dump::DumpPage;
-use blockraft_node_core::packs::layout::{MANIFESTS, Unreadable, list, read};
-use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_node_core::packs::layout::{MANIFESTS, FormatError, list, read};
+use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_objects::ObjectStore;
 use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
 use futures::stream::BoxStream;
@@ -15,8 +15,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::backup::repository::dry_import::DryImport;
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::histories::Histories;
-use crate::backup::repository::patience::Patience;
+use crate::backup::repository::histories::HistoryForks;
+use crate::backup::repository::patience::OutageRetry;
 use crate::backup::repository::{catalog_chunks, formation, lock, points};
 
 /// The backups in an object store. Calls need a tokio runtime with time enabled.
@@ -27,7 +27,7 @@ pub struct Repository {
     /// The store without timeouts, retries and encryption.
     pub(crate) raw: Arc<dyn ObjectStore>,
     key: Option<EncryptionKey>,
-    patience: Patience,
+    patience: OutageRetry,
     pub(crate) progress: Box<dyn Fn(u64, u64) + Send + Sync>,
     pub(crate) lock_lifetime: Duration,
 }
@@ -37,7 +37,7 @@ pub struct Repository {
 #[non_exhaustive]
 pub struct Listing {
     /// The backups, oldest first.
-    pub backups: Vec<Backup>,
+    pub backups: Vec<BackupManifest>,
     /// The ids of the backups whose manifest can't be read, with the reason.
     pub unreadable: Vec<(String, BackupError)>,
 }
@@ -46,7 +46,7 @@ impl Repository {
     /// The repository in `store`, which may be empty. Call [`with_key`](Self::with_key) if it may be encrypted.
     #[must_use]
     pub fn new(store: Arc<dyn ObjectStore>) -> Self {
-        let (direct, raw, patience) = (Arc::clone(&store), Arc::clone(&store), Patience::default());
+        let (direct, raw, patience) = (Arc::clone(&store), Arc::clone(&store), OutageRetry::default());
         Self { store, direct, raw, key: None, patience, progress: Box::new(|_, _| ()), lock_lifetime: lock::LIFETIME }
     }
 
@@ -58,7 +58,7 @@ impl Repository {
 
     /// Waits for the end of outages of the store, instead of failing.
     #[must_use]
-    pub fn with_patience(self, patience: Patience) -> Self {
+    pub fn with_patience(self, patience: OutageRetry) -> Self {
         Self { patience, ..self }.layered()
     }
 
@@ -87,7 +87,7 @@ impl Repository {
 
     /// The patience of this repository, for other stores of the same job.
     #[must_use]
-    pub const fn patience(&self) -> &Patience {
+    pub const fn patience(&self) -> &OutageRetry {
         &self.patience
     }
 
@@ -108,12 +108,12 @@ impl Repository {
         let ids = list(&*self.store, MANIFESTS, manifest::parse_id).await?;
         let (mut stored, mut listing) = (stream::iter(ids).map(stored).buffered(READS_MAX), Listing::default());
         while let Some((id, bytes)) = stored.try_next().await? {
-            match Backup::decode(&id, &bytes) {
+            match BackupManifest::decode(&id, &bytes) {
                 Ok(backup) => listing.backups.push(backup),
-                Err(Unreadable::Newer) => {
+                Err(FormatError::Newer) => {
                     listing.unreadable.push((id.clone(), BackupError::Newer { key: manifest::key(&id) }));
                 }
-                Err(Unreadable::Damaged) => {
+                Err(FormatError::Damaged) => {
                     listing.unreadable.push((id.clone(), BackupError::Damaged { key: manifest::key(&id), id }));
                 }
             }
@@ -140,8 +140,8 @@ impl Repository {
     ///
     /// # Errors
     /// [`BackupError::Store`].
-    pub async fn histories(&self) -> Result<Histories, BackupError> {
-        Histories::read(&*self.store).await
+    pub async fn histories(&self) -> Result<HistoryForks, BackupError> {
+        HistoryForks::read(&*self.store).await
     }
 
     /// The backups that `is_wanted`.
@@ -155,7 +155,7 @@ impl Repository {
     /// The backup or restore point `id`. Without an id: the backups that aren't discarded, and behind them the newest such
     /// point, unless it is among the backups.
     pub(crate) async fn list_with_point(&self, id: Option<&str>) -> Result<Listing, BackupError> {
-        let histories = if id.is_some() { Histories::default() } else { self.histories().await? };
+        let histories = if id.is_some() { HistoryForks::default() } else { self.histories().await? };
         let is_wanted = |other: &str| id.map_or_else(|| !histories.is_discarded(other), |id| id == other);
         let mut listing = self.list_wanted(is_wanted).await?;
         let ids = || listing.backups.iter().map(|it| &it.id).chain(listing.unreadable.iter().map(|(id, _)| id));
@@ -170,11 +170,11 @@ impl Repository {
     }
 
     /// The last backup or restore point up to `time`, in seconds since 1970. Skips
-    /// [discarded](Histories::is_discarded) states.
+    /// [discarded](HistoryForks::is_discarded) states.
     ///
     /// # Errors
     /// There is none, or its manifest can't be read, or the backups up to that time are of several clusters.
-    pub async fn find_at(&self, time: u64) -> Result<Backup, BackupError> {
+    pub async fn find_at(&self, time: u64) -> Result<BackupManifest, BackupError> {
         let histories = self.histories().await?;
         let Listing { mut backups, unreadable } = self.list_wanted(|id| !histories.is_discarded(id)).await?;
         let mut ids = self.points().await?;
@@ -192,11 +192,11 @@ impl Repository {
         }
     }
 
-    /// The backup or restore point `id`, or the newest that isn't [discarded](Histories::is_discarded).
+    /// The backup or restore point `id`, or the newest that isn't [discarded](HistoryForks::is_discarded).
     ///
     /// # Errors
     /// There is no such backup. Without an id: a manifest can't be read, or the newest backup can't be told.
-    pub async fn find(&self, id: Option<&str>) -> Result<Backup, BackupError> {
+    pub async fn find(&self, id: Option<&str>) -> Result<BackupManifest, BackupError> {
         let Listing { mut backups, unreadable } = self.list_with_point(id).await?;
         if let Some((_, error)) = unreadable.into_iter().next() {
             return Err(error);
@@ -214,12 +214,12 @@ impl Repository {
     }
 
     /// The catalog of a backup, page by page.
-    pub fn catalog<'a>(&'a self, backup: &'a Backup) -> BoxStream<'a, Result<DumpPage, BackupError>> {
+    pub fn catalog<'a>(&'a self, backup: &'a BackupManifest) -> BoxStream<'a, Result<DumpPage, BackupError>> {
         catalog_chunks::pages(&*self.store, backup)
     }
 
     /// As [`catalog`](Self::catalog), but ends with an error if a restore would reject the pages.
-    pub(crate) fn checked_catalog<'a>(&'a self, backup: &'a Backup) -> BoxStream<'a, Result<DumpPage, BackupError>> {
+    pub(crate) fn checked_catalog<'a>(&'a self, backup: &'a BackupManifest) -> BoxStream<'a, Result<DumpPage, BackupError>> {
         let rejected = move |source| BackupError::Inconsistent { id: backup.id.clone(), source };
         let start = (self.catalog(backup), DryImport::new());
         let checked = stream::try_unfold(start, move |(mut pages, mut import)| async move {
@@ -239,7 +239,7 @@ impl fmt::Debug for Repository {
 }
 
 /// The two orders of a cluster's backups. They differ after a wrong clock, or after a start from an old data directory.
-pub(crate) const ORDERS: [fn(&Backup, &Backup) -> Ordering; 2] = [
+pub(crate) const ORDERS: [fn(&BackupManifest, &BackupManifest) -> Ordering; 2] = [
     |one, other| (one.time, one.position).cmp(&(other.time, other.position)),
     |one, other| (one.position, one.time).cmp(&(other.position, other.time)),
 ];

@@ -7,31 +7,31 @@ use blockraft_node_core::packs::layout::read;
 use futures::stream::BoxStream;
 use futures::{StreamExt, stream};
 
-use crate::backup::repository::entries::{Entries, Entry};
+use crate::backup::repository::entries::{SortedEntries, BlockEntry};
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::inventory::Inventory;
+use crate::backup::repository::inventory::PackInventory;
 
 /// The entries of a span with their blocks; `None` for a damaged or missing copy.
-pub(crate) type Span = Vec<(Entry, Option<Block>)>;
+pub(crate) type SpanBlocks = Vec<(BlockEntry, Option<Block>)>;
 
-impl Inventory {
+impl PackInventory {
     /// Reads the copies of a list by place, some spans ahead.
-    pub(crate) fn spans(self: &Arc<Self>, wanted: &Entries) -> BoxStream<'static, Result<Span, BackupError>> {
+    pub(crate) fn spans(self: &Arc<Self>, wanted: &SortedEntries) -> BoxStream<'static, Result<SpanBlocks, BackupError>> {
         let inventory = Arc::clone(self);
-        let read = move |entries: std::io::Result<Vec<Entry>>| {
+        let read = move |entries: std::io::Result<Vec<BlockEntry>>| {
             let inventory = Arc::clone(&inventory);
             async move { tokio::spawn(async move { inventory.span(&entries?).await }).await? }
         };
         stream::iter(wanted.cursor().batches(joins_span)).map(read).buffered(SPANS_AHEAD).boxed()
     }
 
-    pub(crate) async fn span(&self, entries: &[Entry]) -> Result<Span, BackupError> {
-        let (Some(first), Some(end)) = (entries.first(), entries.iter().map(Entry::end).max()) else {
+    pub(crate) async fn span(&self, entries: &[BlockEntry]) -> Result<SpanBlocks, BackupError> {
+        let (Some(first), Some(end)) = (entries.first(), entries.iter().map(BlockEntry::end).max()) else {
             return Ok(Vec::new());
         };
         let key = self.pack_of(first).map(|pack| pack.id.pack_key()).unwrap_or_default();
         let bytes = read(&*self.store, &key, first.offset.into()..end).await?.unwrap_or_default();
-        let body = |entry: &Entry| {
+        let body = |entry: &BlockEntry| {
             let start = entry.offset.saturating_sub(first.offset) as usize;
             (entry.name, bytes.slice_ref(bytes.get(start..start + entry.length as usize).unwrap_or_default()))
         };
@@ -40,7 +40,7 @@ impl Inventory {
     }
 
     /// Replaces the bad copies of a span by copies from other packs, where any are good.
-    pub(crate) async fn mend(&self, mut span: Span) -> Result<Span, BackupError> {
+    pub(crate) async fn mend(&self, mut span: SpanBlocks) -> Result<SpanBlocks, BackupError> {
         for (bad, block) in &mut span {
             let mut others = if block.is_none() { self.copies.find(&bad.name)? } else { Vec::new() };
             others.retain(|other| other != bad);
@@ -53,7 +53,7 @@ impl Inventory {
 }
 
 /// Whether `next` is read together with the entries before.
-pub(crate) fn joins_span(span: &[Entry], next: &Entry) -> bool {
+pub(crate) fn joins_span(span: &[BlockEntry], next: &BlockEntry) -> bool {
     span.first().zip(span.last()).is_some_and(|(first, last)| {
         next.group == first.group
             && u64::from(next.offset) <= last.end() + GAP_BYTES_MAX

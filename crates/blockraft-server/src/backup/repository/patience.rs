@@ -16,15 +16,15 @@ use tokio::time::{Instant, sleep};
 
 /// How long each request waits for the end of an [outage](ObjectError::is_outage). By default not at all.
 #[derive(Clone)]
-pub struct Patience {
+pub struct OutageRetry {
     limit: Duration,
-    report: Arc<Report>,
+    report: Arc<OutageCallback>,
     reported_at: Arc<Mutex<Option<Instant>>>,
 }
 
-type Report = dyn Fn(&ObjectError, Duration) + Send + Sync;
+type OutageCallback = dyn Fn(&ObjectError, Duration) + Send + Sync;
 
-impl Patience {
+impl OutageRetry {
     /// Repeats a request for `limit` after its first failure. `report` gets a failure and the time that is left, at
     /// most twice a minute.
     pub fn new(limit: Duration, report: impl Fn(&ObjectError, Duration) + Send + Sync + 'static) -> Self {
@@ -34,7 +34,7 @@ impl Patience {
     /// `store`, with requests that wait. A listing keeps a digest of 16 bytes for each object.
     #[must_use]
     pub fn around(&self, store: Arc<dyn ObjectStore>) -> Arc<dyn ObjectStore> {
-        if self.limit.is_zero() { store } else { Arc::new(Patient { store, patience: self.clone() }) }
+        if self.limit.is_zero() { store } else { Arc::new(RetryingStore { store, patience: self.clone() }) }
     }
 
     /// Pauses before the next attempt, or gives `error` back. `since` keeps the time of the request's first failure.
@@ -71,26 +71,26 @@ impl Patience {
     }
 }
 
-impl Default for Patience {
+impl Default for OutageRetry {
     fn default() -> Self {
         Self::new(Duration::ZERO, |_, _| ())
     }
 }
 
-impl fmt::Debug for Patience {
+impl fmt::Debug for OutageRetry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Patience").field("limit", &self.limit).finish_non_exhaustive()
     }
 }
 
 #[derive(Clone, Debug)]
-struct Patient {
+struct RetryingStore {
     store: Arc<dyn ObjectStore>,
-    patience: Patience,
+    patience: OutageRetry,
 }
 
 #[async_trait]
-impl ObjectStore for Patient {
+impl ObjectStore for RetryingStore {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ObjectError> {
         self.patience.repeat(|| self.store.put(key, bytes.clone())).await
     }
@@ -110,7 +110,7 @@ impl ObjectStore for Patient {
 
     fn list(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
         let (of, rest, folder) = (self.clone(), self.store.list(folder), folder.to_owned());
-        stream::try_unfold(Listing { of, folder, rest, shown: HashSet::new() }, Listing::next).boxed()
+        stream::try_unfold(RetryingListing { of, folder, rest, shown: HashSet::new() }, RetryingListing::next).boxed()
     }
 
     async fn delete(&self, key: &str) -> Result<(), ObjectError> {
@@ -127,14 +127,14 @@ impl ObjectStore for Patient {
 }
 
 /// A listing that begins again after an outage, and shows no object twice. The seam promises no order.
-struct Listing {
-    of: Patient,
+struct RetryingListing {
+    of: RetryingStore,
     folder: String,
     rest: BoxStream<'static, Result<ObjectInfo, ObjectError>>,
     shown: HashSet<[u64; 2]>,
 }
 
-impl Listing {
+impl RetryingListing {
     async fn next(mut self) -> Result<Option<(ObjectInfo, Self)>, ObjectError> {
         let mut since = None;
         loop {

@@ -1,7 +1,7 @@
 //! The restore points in the folder of a cluster. There are many, so only single manifests are read.
 
-use blockraft_node_core::packs::layout::{POINTS, Unreadable, list, read};
-use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_node_core::packs::layout::{POINTS, FormatError, list, read};
+use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_objects::ObjectStore;
 
 use crate::backup::repository::error::BackupError;
@@ -15,7 +15,7 @@ pub(crate) async fn ids(store: &dyn ObjectStore) -> Result<Vec<String>, BackupEr
 pub(crate) async fn find(
     store: &dyn ObjectStore,
     is_wanted: impl Fn(&str) -> bool,
-) -> Result<Option<(String, Result<Backup, BackupError>)>, BackupError> {
+) -> Result<Option<(String, Result<BackupManifest, BackupError>)>, BackupError> {
     let wanted = |name: &str| manifest::parse_id(name).filter(|name| is_wanted(name));
     let Some((id, length)) = list(store, POINTS, wanted).await?.pop_last() else { return Ok(None) };
     Ok(read_manifest(store, POINTS, &id, length).await?.map(|backup| (id, backup)))
@@ -27,11 +27,11 @@ pub(crate) async fn read_manifest(
     directory: &str,
     id: &str,
     length: u64,
-) -> Result<Option<Result<Backup, BackupError>>, BackupError> {
+) -> Result<Option<Result<BackupManifest, BackupError>>, BackupError> {
     let key = format!("{directory}/{id}");
     let Some(bytes) = read(store, &key, 0..length).await? else { return Ok(None) };
-    Ok(Some(Backup::decode(id, &bytes).map_err(|error| match error {
-        Unreadable::Newer => BackupError::Newer { key },
-        Unreadable::Damaged => BackupError::Damaged { id: id.to_owned(), key },
+    Ok(Some(BackupManifest::decode(id, &bytes).map_err(|error| match error {
+        FormatError::Newer => BackupError::Newer { key },
+        FormatError::Damaged => BackupError::Damaged { id: id.to_owned(), key },
     })))
 }

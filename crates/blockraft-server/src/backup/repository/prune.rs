@@ -6,24 +6,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use blockraft_node_core::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, PackId, list};
-use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_objects_age::SUFFIX;
 use futures::TryStreamExt;
 
 use crate::backup::repository::clock::now;
-use crate::backup::repository::entries::{Entries, Order, Sorter};
+use crate::backup::repository::entries::{SortedEntries, SortKey, EntrySorter};
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::inventory::{Access, Inventory, Pack};
-use crate::backup::repository::lock::{Lock, Purpose, require_unlocked};
+use crate::backup::repository::inventory::{IndexAccess, PackInventory, StoredPack};
+use crate::backup::repository::lock::{RepositoryLock, LockPurpose, require_unlocked};
 use crate::backup::repository::opened::Repository;
-use crate::backup::repository::pack_writer::{Check, PackWriter};
-use crate::backup::repository::retention::Retention;
+use crate::backup::repository::pack_writer::{UploadCheck, PackWriter};
+use crate::backup::repository::retention::RetentionPolicy;
 use crate::backup::repository::swarm_keys;
 
 /// The result of a prune.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Pruned {
+pub struct PruneReport {
     /// The ids of the removed backups.
     pub removed: Vec<String>,
     /// The number of remaining backups.
@@ -35,15 +35,15 @@ pub struct Pruned {
 }
 
 /// The packs to remove. Packs in neither list stay.
-struct Plan {
-    unused: Vec<Pack>,
-    rewritten: Vec<Pack>,
+struct PrunePlan {
+    unused: Vec<StoredPack>,
+    rewritten: Vec<StoredPack>,
     /// One copy of each needed block of the rewritten packs, by place.
-    moved: Entries,
+    moved: SortedEntries,
 }
 
 #[derive(Default)]
-struct Usage {
+struct PackUsage {
     /// The bytes of the needed blocks in the pack.
     bytes: u64,
     has_duplicates: bool,
@@ -55,11 +55,11 @@ impl Repository {
     ///
     /// # Errors
     /// See [`BackupError`].
-    pub async fn preview_prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
+    pub async fn preview_prune(&self, retention: &RetentionPolicy) -> Result<PruneReport, BackupError> {
         self.refuse_bucket().await?;
         let (kept, pruned) = self.select(retention).await?;
         require_unlocked(&*self.store, self.lock_lifetime).await?;
-        self.prepare_prune(&kept, Access::Read).await?;
+        self.prepare_prune(&kept, IndexAccess::Read).await?;
         Ok(pruned)
     }
 
@@ -67,18 +67,18 @@ impl Repository {
     ///
     /// # Errors
     /// See [`BackupError`]. No object is removed while a retained backup is unreadable or inconsistent, or lacks
-    /// more than its [lost blocks](Backup::lost_blocks).
-    pub async fn prune(&self, retention: &Retention) -> Result<Pruned, BackupError> {
+    /// more than its [lost blocks](BackupManifest::lost_blocks).
+    pub async fn prune(&self, retention: &RetentionPolicy) -> Result<PruneReport, BackupError> {
         // A wrong store gets no lock.
         self.refuse_bucket().await?;
         retention.split(self.list().await?, now())?;
-        let lock = Lock::store(&self.direct, self.patience(), Purpose::Prune).await?;
+        let lock = RepositoryLock::store(&self.direct, self.patience(), LockPurpose::Prune).await?;
         lock.around(self.lock_lifetime, self.prune_locked(retention, &lock)).await
     }
 
-    async fn prune_locked(&self, retention: &Retention, lock: &Lock<'_>) -> Result<Pruned, BackupError> {
+    async fn prune_locked(&self, retention: &RetentionPolicy, lock: &RepositoryLock<'_>) -> Result<PruneReport, BackupError> {
         let (kept, pruned) = self.select(retention).await?;
-        let (inventory, Plan { unused, rewritten, moved }) = self.prepare_prune(&kept, Access::Write).await?;
+        let (inventory, PrunePlan { unused, rewritten, moved }) = self.prepare_prune(&kept, IndexAccess::Write).await?;
         for id in &pruned.removed {
             self.delete(lock, &manifest::key(id)).await?;
         }
@@ -93,11 +93,11 @@ impl Repository {
         freed_bytes += self.delete_packs(lock, &unused).await?;
         let written = self.repack(&inventory, &moved).await?;
         freed_bytes += self.delete_packs(lock, &rewritten).await?;
-        Ok(Pruned { freed_bytes: freed_bytes.saturating_sub(written), ..pruned })
+        Ok(PruneReport { freed_bytes: freed_bytes.saturating_sub(written), ..pruned })
     }
 
     /// The backups that stay, and the result of a prune, without the number of bytes.
-    async fn select(&self, retention: &Retention) -> Result<(Vec<Backup>, Pruned), BackupError> {
+    async fn select(&self, retention: &RetentionPolicy) -> Result<(Vec<BackupManifest>, PruneReport), BackupError> {
         let listing = self.list().await?;
         let all = listing.backups.clone();
         let (mut kept, mut removed) = retention.split(listing, now())?;
@@ -110,19 +110,19 @@ impl Repository {
                 }
             }
         }
-        let pruned = Pruned { removed, kept: kept.len(), freed_bytes: 0, kept_for_keys };
+        let pruned = PruneReport { removed, kept: kept.len(), freed_bytes: 0, kept_for_keys };
         Ok((kept, pruned))
     }
 
     /// Checks the backups that stay, and decides what happens to each pack.
-    async fn prepare_prune(&self, kept: &[Backup], access: Access) -> Result<(Arc<Inventory>, Plan), BackupError> {
-        let inventory = Inventory::load(&self.store, access).await?;
+    async fn prepare_prune(&self, kept: &[BackupManifest], access: IndexAccess) -> Result<(Arc<PackInventory>, PrunePlan), BackupError> {
+        let inventory = PackInventory::load(&self.store, access).await?;
         let plan = plan(&inventory, &self.needed(&inventory, kept).await?)?;
         Ok((inventory, plan))
     }
 
     /// A bit for each copy in the inventory, set for the first copy of each block in `backups`.
-    async fn needed(&self, inventory: &Inventory, backups: &[Backup]) -> Result<Vec<u8>, BackupError> {
+    async fn needed(&self, inventory: &PackInventory, backups: &[BackupManifest]) -> Result<Vec<u8>, BackupError> {
         let mut bits = vec![0; inventory.copies.count.div_ceil(8) as usize];
         for backup in backups {
             self.swarm_keys(backup).await?;
@@ -143,9 +143,9 @@ impl Repository {
     }
 
     /// Copies blocks into new packs, and returns the number of bytes written.
-    async fn repack(&self, inventory: &Arc<Inventory>, moved: &Entries) -> Result<u64, BackupError> {
+    async fn repack(&self, inventory: &Arc<PackInventory>, moved: &SortedEntries) -> Result<u64, BackupError> {
         let (mut packs, mut spans, mut done) =
-            (PackWriter::new(&self.store, Check::ReadBack), inventory.spans(moved), 0);
+            (PackWriter::new(&self.store, UploadCheck::ReadBack), inventory.spans(moved), 0);
         while let Some(span) = spans.try_next().await? {
             for (entry, block) in inventory.mend(span).await? {
                 packs.push(block.ok_or(BackupError::Incomplete { blocks: 1, first: entry.name })?).await?;
@@ -156,7 +156,7 @@ impl Repository {
         packs.finish().await
     }
 
-    async fn delete_catalogs(&self, lock: &Lock<'_>, kept: &[Backup]) -> Result<u64, BackupError> {
+    async fn delete_catalogs(&self, lock: &RepositoryLock<'_>, kept: &[BackupManifest]) -> Result<u64, BackupError> {
         let kept: BTreeSet<&str> = kept.iter().map(|backup| backup.id.as_str()).collect();
         let unused = |name: &str| {
             backup_of_chunk(name).filter(|id| !kept.contains(id.as_str())).map(|_| format!("{CATALOGS}/{name}"))
@@ -168,7 +168,7 @@ impl Repository {
         Ok(chunks.values().sum())
     }
 
-    async fn delete_packs(&self, lock: &Lock<'_>, packs: &[Pack]) -> Result<u64, BackupError> {
+    async fn delete_packs(&self, lock: &RepositoryLock<'_>, packs: &[StoredPack]) -> Result<u64, BackupError> {
         for pack in packs {
             self.delete(lock, &pack.id.pack_key()).await?;
             self.store.delete(&pack.id.index_key()).await?;
@@ -176,7 +176,7 @@ impl Repository {
         Ok(packs.iter().map(|pack| pack.bytes + pack.index_bytes).sum())
     }
 
-    async fn delete(&self, lock: &Lock<'_>, key: &str) -> Result<(), BackupError> {
+    async fn delete(&self, lock: &RepositoryLock<'_>, key: &str) -> Result<(), BackupError> {
         lock.guard(|| self.direct.delete(key)).await
     }
 }
@@ -200,7 +200,7 @@ fn backup_of_chunk(name: &str) -> Option<String> {
 
 /// Rewrites mostly unused packs, and packs with duplicates: only a read tells which of two
 /// copies is sound.
-fn plan(inventory: &Inventory, needed: &[u8]) -> std::io::Result<Plan> {
+fn plan(inventory: &PackInventory, needed: &[u8]) -> std::io::Result<PrunePlan> {
     let needed_blocks = || {
         let mut next = 0;
         let blocks =
@@ -211,7 +211,7 @@ fn plan(inventory: &Inventory, needed: &[u8]) -> std::io::Result<Plan> {
             copies.is_err() || needed.get(number / 8).is_some_and(|byte| byte & (1 << (number % 8)) != 0)
         })
     };
-    let mut usages: BTreeMap<u64, Usage> = BTreeMap::new();
+    let mut usages: BTreeMap<u64, PackUsage> = BTreeMap::new();
     for copies in needed_blocks() {
         let copies = copies?;
         for copy in &copies {
@@ -230,13 +230,13 @@ fn plan(inventory: &Inventory, needed: &[u8]) -> std::io::Result<Plan> {
             Some(_) => {}
         }
     }
-    let mut moved = Sorter::new(Order::Place)?;
+    let mut moved = EntrySorter::new(SortKey::Place)?;
     for copies in needed_blocks() {
         if let Some(copy) = copies?.first().filter(|copy| rewritten.contains_key(&copy.group)) {
             moved.push(*copy)?;
         }
     }
-    Ok(Plan { unused, rewritten: rewritten.into_values().collect(), moved: moved.finish()? })
+    Ok(PrunePlan { unused, rewritten: rewritten.into_values().collect(), moved: moved.finish()? })
 }
 
 /// The header of a pack, which no rewrite saves.

@@ -9,26 +9,26 @@ use std::sync::Arc;
 
 use blockraft_node_core::packs::index::Index;
 use blockraft_node_core::packs::layout::read;
-use blockraft_node_core::packs::manifest::Recheck;
+use blockraft_node_core::packs::manifest::RecheckProgress;
 use blockraft_node_core::packs::pack::scan;
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::backup::repository::entries::{Entry, Order, Sorter};
+use crate::backup::repository::entries::{BlockEntry, SortKey, EntrySorter};
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::inventory::{Access, Inventory, Pack};
+use crate::backup::repository::inventory::{IndexAccess, PackInventory, StoredPack};
 use crate::backup::repository::opened::Repository;
 
 /// The result of [`Repository::recheck`].
-pub(crate) struct Rechecked {
+pub(crate) struct RecheckReport {
     /// For the manifest.
-    pub(crate) record: Recheck,
+    pub(crate) record: RecheckProgress,
     pub(crate) bytes: u64,
     /// The keys of the packs that have lost a block.
     pub(crate) damaged: Vec<String>,
     /// The inventory, unless an index has changed since it was loaded.
-    pub(crate) inventory: Option<Arc<Inventory>>,
+    pub(crate) inventory: Option<Arc<PackInventory>>,
 }
 
 /// What to do about a pack that the store can't read, although the store has no outage and doesn't refuse the request.
@@ -41,10 +41,10 @@ pub(crate) enum OnUnreadable {
 
 impl Repository {
     /// Rereads the packs that are due at `time`, and those with an unexpected length. The caller holds a lock.
-    pub(crate) async fn recheck(&self, time: u64) -> Result<Rechecked, BackupError> {
+    pub(crate) async fn recheck(&self, time: u64) -> Result<RecheckReport, BackupError> {
         let backups = self.list().await?.backups;
         let previous = backups.iter().filter_map(|backup| backup.recheck).max_by_key(|record| record.number);
-        let inventory = Inventory::load(&self.store, Access::Write).await?;
+        let inventory = PackInventory::load(&self.store, IndexAccess::Write).await?;
         let (mut chosen, record) = share(&inventory.packs, previous, time);
         let known = BTreeSet::from_iter(inventory.damaged.iter().cloned());
         let mut damaged = BTreeSet::new();
@@ -60,31 +60,31 @@ impl Repository {
         }
         let has_changed = self.rewrite_indexes(&inventory, &chosen, OnUnreadable::DropBlocks, &mut damaged).await?;
         let inventory = (!has_changed).then_some(inventory);
-        Ok(Rechecked { record, bytes, damaged: damaged.into_iter().collect(), inventory })
+        Ok(RecheckReport { record, bytes, damaged: damaged.into_iter().collect(), inventory })
     }
 
     /// Makes the index of each `chosen` pack list exactly its intact blocks, including blocks dropped by an earlier repair.
     /// Adds the packs that have lost a block to `damaged`. Returns whether an index has changed.
     pub(crate) async fn rewrite_indexes(
         &self,
-        inventory: &Inventory,
+        inventory: &PackInventory,
         chosen: &BTreeSet<u64>,
         on_unreadable: OnUnreadable,
         damaged: &mut BTreeSet<String>,
     ) -> Result<bool, BackupError> {
         let mut all = inventory.copies.cursor();
-        let mut by_place = Sorter::new(Order::Place)?;
+        let mut by_place = EntrySorter::new(SortKey::Place)?;
         while let Some(entry) = all.next()? {
             if chosen.contains(&entry.group) {
                 by_place.push(entry)?;
             }
         }
         let mut copies = by_place.finish()?.cursor();
-        let packs: Vec<(u64, Pack)> =
+        let packs: Vec<(u64, StoredPack)> =
             (0..).zip(inventory.packs.iter().copied()).filter(|(group, _)| chosen.contains(group)).collect();
         let total = packs.iter().map(|(_, pack)| pack.bytes).sum();
         let store = &*self.store;
-        let load = |(group, pack): (u64, Pack)| async move {
+        let load = |(group, pack): (u64, StoredPack)| async move {
             Ok::<_, BackupError>((group, pack, read_pack(store, pack, on_unreadable).await?))
         };
         let mut loaded = stream::iter(packs).map(load).buffered(READS_MAX);
@@ -94,7 +94,7 @@ impl Repository {
             let key = pack.id.pack_key();
             let mut intact = BTreeSet::from_iter(scan(&bytes).blocks);
             let mut listed = 0;
-            while let Some(entry @ Entry { name, offset, length, .. }) = copies.next_if(|entry| entry.group == group)? {
+            while let Some(entry @ BlockEntry { name, offset, length, .. }) = copies.next_if(|entry| entry.group == group)? {
                 listed += 1;
                 // A scan doesn't get past a damaged length.
                 let body = bytes.get(offset as usize..entry.end() as usize);
@@ -117,7 +117,7 @@ impl Repository {
 }
 
 /// The bytes of a pack; none if it is missing or counts as lost.
-async fn read_pack(store: &dyn ObjectStore, pack: Pack, on_unreadable: OnUnreadable) -> Result<Bytes, ObjectError> {
+async fn read_pack(store: &dyn ObjectStore, pack: StoredPack, on_unreadable: OnUnreadable) -> Result<Bytes, ObjectError> {
     let key = pack.id.pack_key();
     match read(store, &key, 0..pack.bytes).await {
         Err(error) if on_unreadable == OnUnreadable::DropBlocks && may_be_damage(&error) => {}
@@ -137,11 +137,11 @@ fn may_be_damage(error: &ObjectError) -> bool {
 }
 
 /// The numbers of the packs that are due at `time`, and the record of that choice.
-pub(crate) fn share(packs: &[Pack], previous: Option<Recheck>, time: u64) -> (BTreeSet<u64>, Recheck) {
+pub(crate) fn share(packs: &[StoredPack], previous: Option<RecheckProgress>, time: u64) -> (BTreeSet<u64>, RecheckProgress) {
     let start = previous.map_or(0, |record| record.next);
     let seconds = previous.map_or(DAY_SECONDS, |record| record.time.abs_diff(time)).min(SHARE_SECONDS_MAX);
     let mut end = (seconds << u32::BITS).div_ceil(ROUND_SECONDS);
-    let distance = |pack: &Pack| u64::from(((pack.id.0 >> (u128::BITS - u32::BITS)) as u32).wrapping_sub(start));
+    let distance = |pack: &StoredPack| u64::from(((pack.id.0 >> (u128::BITS - u32::BITS)) as u32).wrapping_sub(start));
     let mut ahead: Vec<(u64, u64, u64)> =
         (0..).zip(packs).map(|(group, pack)| (distance(pack), group, pack.bytes)).collect();
     ahead.sort_unstable();
@@ -156,7 +156,7 @@ pub(crate) fn share(packs: &[Pack], previous: Option<Recheck>, time: u64) -> (BT
         chosen.insert(group);
     }
     let number = previous.map_or(0, |record| record.number.saturating_add(1));
-    (chosen, Recheck::new(number, time, start.wrapping_add(end as u32)))
+    (chosen, RecheckProgress::new(number, time, start.wrapping_add(end as u32)))
 }
 
 pub(crate) const DAY_SECONDS: u64 = 86_400;

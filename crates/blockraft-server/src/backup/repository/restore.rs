@@ -4,19 +4,19 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_files::{AccessError, BlockAccess};
-use blockraft_node_core::packs::manifest::Backup;
+use blockraft_node_core::packs::manifest::BackupManifest;
 use futures::TryStreamExt;
 
-use crate::backup::repository::entries::{Order, Sorter};
+use crate::backup::repository::entries::{SortKey, EntrySorter};
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::inventory::{Access, Inventory};
+use crate::backup::repository::inventory::{IndexAccess, PackInventory};
 use crate::backup::repository::named_blocks::NamedBlocks;
 use crate::backup::repository::opened::Repository;
 
 /// The blocks of a backup that have no good copy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Lack {
+pub struct MissingBlocks {
     /// Their number.
     pub blocks: u64,
     /// One of the blocks.
@@ -26,7 +26,7 @@ pub struct Lack {
 /// What a backup or a restore does about blocks without a good copy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum OnLack {
+pub enum OnMissingBlocks {
     /// Ends with [`BackupError::Incomplete`] or [`BackupError::Lost`].
     #[default]
     Fail,
@@ -34,18 +34,18 @@ pub enum OnLack {
     GoOn,
 }
 
-impl Lack {
+impl MissingBlocks {
     pub(crate) fn add(&mut self, name: Multihash) {
         self.blocks += 1;
         self.first.get_or_insert(name);
     }
 
-    pub(crate) const fn check(self, backup: &Backup, on_lack: OnLack) -> Result<(), BackupError> {
+    pub(crate) const fn check(self, backup: &BackupManifest, on_lack: OnMissingBlocks) -> Result<(), BackupError> {
         match (self.first, on_lack) {
-            (Some(first), OnLack::Fail) if self.blocks <= backup.lost_blocks => {
+            (Some(first), OnMissingBlocks::Fail) if self.blocks <= backup.lost_blocks => {
                 Err(BackupError::Lost { blocks: self.blocks, first })
             }
-            (Some(first), OnLack::Fail) => Err(BackupError::Incomplete { blocks: self.blocks, first }),
+            (Some(first), OnMissingBlocks::Fail) => Err(BackupError::Incomplete { blocks: self.blocks, first }),
             _ => Ok(()),
         }
     }
@@ -58,13 +58,13 @@ impl Repository {
     /// See [`BackupError`].
     pub async fn restore_blocks(
         &self,
-        backup: &Backup,
+        backup: &BackupManifest,
         destination: &dyn BlockAccess,
-        on_lack: OnLack,
-    ) -> Result<Lack, BackupError> {
+        on_lack: OnMissingBlocks,
+    ) -> Result<MissingBlocks, BackupError> {
         let unwritten = |error: AccessError| BackupError::Destination(error.into());
-        let inventory = Inventory::load(&self.store, Access::Read).await?;
-        let (mut wanted, mut lack) = (Sorter::new(Order::Place)?, Lack::default());
+        let inventory = PackInventory::load(&self.store, IndexAccess::Read).await?;
+        let (mut wanted, mut lack) = (EntrySorter::new(SortKey::Place)?, MissingBlocks::default());
         let (mut pages, mut copies) = (self.catalog(backup), inventory.copies.cursor());
         while let Some(page) = pages.try_next().await? {
             let names: Vec<Multihash> = page.rows().iter().map(|row| row.multihash).collect();
@@ -97,6 +97,6 @@ impl Repository {
     /// # Errors
     /// See [`BackupError`].
     pub async fn blocks(&self) -> Result<Arc<dyn BlockAccess>, BackupError> {
-        Ok(Arc::new(NamedBlocks::new(Inventory::load(&self.store, Access::Read).await?)))
+        Ok(Arc::new(NamedBlocks::new(PackInventory::load(&self.store, IndexAccess::Read).await?)))
     }
 }

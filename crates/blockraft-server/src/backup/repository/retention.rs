@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use blockraft_node_core::packs::manifest::Backup;
+use blockraft_node_core::packs::manifest::BackupManifest;
 
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::lineage;
@@ -12,19 +12,19 @@ use crate::backup::repository::opened::{Listing, ORDERS};
 /// The rules of a prune. By default, all backups stay.
 ///
 /// A backup stays if any rule matches. The newest backup of each cluster goes only [by name](Self::remove), and so does
-/// the newest that has no [lost blocks](Backup::lost_blocks). The last backup with a peer or IPNS key stays until a later
-/// one has keys, and none [missing](Backup::missing_keys).
-/// Each [formation](Backup::formation) counts as a cluster, and so do the backups without one.
+/// the newest that has no [lost blocks](BackupManifest::lost_blocks). The last backup with a peer or IPNS key stays until a later
+/// one has keys, and none [missing](BackupManifest::missing_keys).
+/// Each [formation](BackupManifest::formation) counts as a cluster, and so do the backups without one.
 #[derive(Clone, Debug, Default)]
 #[must_use]
-pub struct Retention {
+pub struct RetentionPolicy {
     last: Option<usize>,
     within: Option<Duration>,
     removed: BTreeSet<String>,
     crosses_restores: bool,
 }
 
-impl Retention {
+impl RetentionPolicy {
     /// Keeps the newest `count` backups of each cluster, both by time and by log position.
     pub fn keep_last(self, count: usize) -> Self {
         Self { last: Some(count), ..self }
@@ -38,7 +38,7 @@ impl Retention {
         Self { within: Some(age), ..self }
     }
 
-    /// Counts a restored cluster and its [ancestors](Backup::ancestors) as one cluster, so that their backups expire too.
+    /// Counts a restored cluster and its [ancestors](BackupManifest::ancestors) as one cluster, so that their backups expire too.
     ///
     /// They stay separate while their history has a fork: an original has a backup that is newer than the restored
     /// state, or two clusters that were restored from it have backups. An ancestor's last backup stays while it has an
@@ -54,7 +54,7 @@ impl Retention {
     }
 
     /// The backups that stay, and the ids of the others.
-    pub(crate) fn split(&self, listing: Listing, now: u64) -> Result<(Vec<Backup>, Vec<String>), BackupError> {
+    pub(crate) fn split(&self, listing: Listing, now: u64) -> Result<(Vec<BackupManifest>, Vec<String>), BackupError> {
         let Listing { mut backups, unreadable } = listing;
         let ids = backups.iter().map(|backup| &backup.id).chain(unreadable.iter().map(|(id, _)| id));
         let mut ids: BTreeSet<String> = ids.cloned().collect();
@@ -84,7 +84,7 @@ impl Retention {
     }
 
     /// The backups of each cluster, newest first, once for each of the [`ORDERS`]. Leaves out those removed by name.
-    pub(crate) fn histories<'a>(&self, backups: &'a [Backup]) -> Vec<Vec<&'a Backup>> {
+    pub(crate) fn histories<'a>(&self, backups: &'a [BackupManifest]) -> Vec<Vec<&'a BackupManifest>> {
         let backups = Vec::from_iter(backups.iter().filter(|backup| !self.removed.contains(&backup.id)));
         let sorted = ORDERS.map(|order| {
             let mut sorted = backups.clone();
@@ -101,7 +101,7 @@ impl Retention {
                 }
             }
         }
-        let mut histories = BTreeMap::<_, Vec<&Backup>>::new();
+        let mut histories = BTreeMap::<_, Vec<&BackupManifest>>::new();
         for (order, backups) in sorted.iter().enumerate() {
             for &backup in backups.iter().rev() {
                 let is_separate = !self.crosses_restores || forked.contains(&backup.formation);
@@ -115,8 +115,8 @@ impl Retention {
     }
 }
 
-/// The time of the newest backup that has reached `limit`, by the rule of [`Retention::keep_within`].
-fn last_expired(backups: &[Backup], now: u64, limit: Duration) -> Option<u64> {
+/// The time of the newest backup that has reached `limit`, by the rule of [`RetentionPolicy::keep_within`].
+fn last_expired(backups: &[BackupManifest], now: u64, limit: Duration) -> Option<u64> {
     let times = BTreeSet::from_iter(backups.iter().map(|backup| backup.time.min(now)));
     let (mut times, mut age) = (Vec::from_iter(times), 0);
     while let Some(time) = times.pop() {

@@ -7,11 +7,11 @@ use blockraft_blocks::{Block, Multihash};
 use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
 
-use crate::backup::repository::error::Cause;
+use crate::backup::repository::error::ErrorSource;
 
 /// Dumps of a catalog, and their blocks.
 #[async_trait]
-pub trait Source: Send + Sync {
+pub trait BackupSource: Send + Sync {
     /// The cluster.
     fn cluster(&self) -> ClusterId;
 
@@ -21,13 +21,13 @@ pub trait Source: Send + Sync {
     }
 
     /// A page of the dump. Page 0 begins a new dump, and later pages are asked for in order.
-    async fn page(&mut self, number: u64) -> Result<SourcePage, Cause>;
+    async fn page(&mut self, number: u64) -> Result<SourcePage, ErrorSource>;
 
     /// The blocks with these names and lengths, in order; `None` for a block that was deleted since the dump, or
     /// that is lost for certain. A block that is out of reach for now is an error.
     ///
     /// A call names a single block, or at most 512 blocks of 4 MiB in all.
-    async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, Cause>;
+    async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, ErrorSource>;
 
     /// The peer and IPNS keys, and a sentence for each that is missing. Only an encrypted repository asks for them.
     #[doc(hidden)]
@@ -65,7 +65,7 @@ impl fmt::Debug for SwarmKey {
     }
 }
 
-/// The result of [`Source::page`].
+/// The result of [`BackupSource::page`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum SourcePage {

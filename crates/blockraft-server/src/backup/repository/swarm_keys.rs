@@ -1,19 +1,19 @@
 //! The peer and IPNS keys of a backup, which only an encrypted repository stores.
 
 use blockraft_node_core::packs::layout::{CATALOGS, read};
-use blockraft_node_core::packs::manifest::{Backup, digest};
+use blockraft_node_core::packs::manifest::{BackupManifest, digest};
 use blockraft_objects::ObjectStore;
 use blockraft_types::NodeId;
 
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::opened::Repository;
-use crate::backup::repository::source::{Source, SwarmKey};
+use crate::backup::repository::source::{BackupSource, SwarmKey};
 
 /// A store that encrypts. Nothing else asks a source for keys, or serializes them.
 pub(crate) struct KeyStore<'a>(&'a dyn ObjectStore);
 
 /// The name, the holder and the secret of a key.
-type Stored = (String, u64, Vec<u8>);
+type StoredSwarmKey = (String, u64, Vec<u8>);
 
 impl<'a> KeyStore<'a> {
     /// `None` for a clear repository.
@@ -22,13 +22,13 @@ impl<'a> KeyStore<'a> {
     }
 
     /// Stores the keys of `source`, and notes them in `backup`. Returns the bytes written.
-    pub(crate) async fn save(self, source: &dyn Source, backup: &mut Backup) -> Result<u64, BackupError> {
+    pub(crate) async fn save(self, source: &dyn BackupSource, backup: &mut BackupManifest) -> Result<u64, BackupError> {
         let (keys, missing) = source.swarm_keys().await;
         backup.missing_keys = missing;
         if keys.is_empty() {
             return Ok(0);
         }
-        let stored: Vec<Stored> =
+        let stored: Vec<StoredSwarmKey> =
             keys.iter().map(|key| (key.name.clone(), key.holder.0, key.expose().into())).collect();
         let bytes =
             postcard::to_vec(&(FORMAT, stored)).map_err(|error| BackupError::Source(error.to_string().into()))?;
@@ -45,13 +45,13 @@ impl Repository {
     /// # Errors
     /// See [`BackupError`].
     #[doc(hidden)]
-    pub async fn swarm_keys(&self, backup: &Backup) -> Result<Vec<SwarmKey>, BackupError> {
+    pub async fn swarm_keys(&self, backup: &BackupManifest) -> Result<Vec<SwarmKey>, BackupError> {
         let Some((length, expected)) = &backup.swarm_keys else { return Ok(Vec::new()) };
         let key = object_key(&backup.id);
         let Some(bytes) = read(&*self.store, &key, 0..*length).await?.filter(|bytes| digest(bytes) == *expected) else {
             return Err(BackupError::Damaged { id: backup.id.clone(), key });
         };
-        let Ok((FORMAT, stored)) = postcard::from_bytes::<(u8, Vec<Stored>)>(&bytes) else {
+        let Ok((FORMAT, stored)) = postcard::from_bytes::<(u8, Vec<StoredSwarmKey>)>(&bytes) else {
             return Err(BackupError::Newer { key });
         };
         Ok(stored.into_iter().map(|(name, holder, secret)| SwarmKey::new(name, NodeId(holder), secret)).collect())
@@ -66,8 +66,8 @@ impl Repository {
     /// # Errors
     /// See [`BackupError`].
     #[doc(hidden)]
-    pub async fn latest_keys<'a>(&self, history: &[&'a Backup]) -> Result<Vec<(&'a Backup, SwarmKey)>, BackupError> {
-        let mut latest: Vec<(&Backup, SwarmKey)> = Vec::new();
+    pub async fn latest_keys<'a>(&self, history: &[&'a BackupManifest]) -> Result<Vec<(&'a BackupManifest, SwarmKey)>, BackupError> {
+        let mut latest: Vec<(&BackupManifest, SwarmKey)> = Vec::new();
         let mut finished: Option<&str> = None;
         for &backup in history {
             if finished == Some(backup.cluster.as_str()) {

@@ -3,20 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_node_core::packs::layout::{MANIFESTS, PACKS, list};
-use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_node_core::packs::manifest::{self, BackupManifest};
 
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::intact::Search;
-use crate::backup::repository::inventory::{Access, Inventory};
+use crate::backup::repository::intact::IntactSearchOptions;
+use crate::backup::repository::inventory::{IndexAccess, PackInventory};
 use crate::backup::repository::omitted_keys;
 use crate::backup::repository::opened::{Listing, Repository};
 use crate::backup::repository::recheck::OnUnreadable;
-use crate::backup::repository::restore::OnLack;
+use crate::backup::repository::restore::OnMissingBlocks;
 
 /// How much a verification does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Depth {
+pub enum VerifyDepth {
     /// Reads manifests, catalogs and indexes, and compares the lengths of packs.
     Names,
     /// Also hashes every block.
@@ -28,14 +28,14 @@ pub enum Depth {
 /// The result of a verification.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct Verified {
+pub struct VerifyReport {
     /// The id of each backup, and any obstacle to a restore.
     pub backups: Vec<(String, Result<(), BackupError>)>,
     /// The keys of damaged or missing packs, and of damaged indexes.
     pub damaged: BTreeSet<String>,
     /// If the newest checkpoint or restore point is damaged: the [newest intact](Repository::newest_intact) one.
-    pub fallback: Option<Backup>,
-    /// By id, the [missing keys](Backup::missing_keys) of each backup that has left any out. Checkpoints never have keys,
+    pub fallback: Option<BackupManifest>,
+    /// By id, the [missing keys](BackupManifest::missing_keys) of each backup that has left any out. Checkpoints never have keys,
     /// and aren't listed.
     pub missing_keys: BTreeMap<String, Vec<String>>,
 }
@@ -43,14 +43,14 @@ pub struct Verified {
 impl Repository {
     /// Checks all backups, and the newest restore point.
     ///
-    /// Only [`Depth::Repair`] writes, and not into the folder of a cluster.
+    /// Only [`VerifyDepth::Repair`] writes, and not into the folder of a cluster.
     ///
     /// Backups and unneeded packs that are removed meanwhile are no damage.
     ///
     /// # Errors
     /// There is no backup, or the check couldn't be finished. Damage is a result, not an error.
-    pub async fn verify(&self, depth: Depth) -> Result<Verified, BackupError> {
-        if depth == Depth::Repair {
+    pub async fn verify(&self, depth: VerifyDepth) -> Result<VerifyReport, BackupError> {
+        if depth == VerifyDepth::Repair {
             self.refuse_bucket().await?;
         }
         // Manifests first: the packs of a backup are older than its manifest.
@@ -58,15 +58,15 @@ impl Repository {
         if backups.is_empty() && unreadable.is_empty() {
             return Err(BackupError::Empty);
         }
-        let inventory = Inventory::load(&self.store, Access::Read).await?;
+        let inventory = PackInventory::load(&self.store, IndexAccess::Read).await?;
         let mut damaged = BTreeSet::from_iter(inventory.damaged.clone());
         let sound = match depth {
-            Depth::Names => inventory.copies.clone(),
-            Depth::Blocks => self.sound_copies(&inventory, &mut damaged).await?,
-            Depth::Repair => {
+            VerifyDepth::Names => inventory.copies.clone(),
+            VerifyDepth::Blocks => self.sound_copies(&inventory, &mut damaged).await?,
+            VerifyDepth::Repair => {
                 let all = (0..inventory.packs.len() as u64).collect();
                 self.rewrite_indexes(&inventory, &all, OnUnreadable::Fail, &mut damaged).await?;
-                Inventory::load(&self.store, Access::Write).await?.copies.clone()
+                PackInventory::load(&self.store, IndexAccess::Write).await?.copies.clone()
             }
         };
         let mut results: Vec<_> = unreadable.into_iter().map(|(id, error)| (id, Err(error))).collect();
@@ -82,7 +82,7 @@ impl Repository {
             if !keys.is_empty() {
                 missing_keys.insert(backup.id.clone(), keys);
             }
-            let blocks = missing.and_then(|it| it.lack.check(&backup, OnLack::Fail));
+            let blocks = missing.and_then(|it| it.lack.check(&backup, OnMissingBlocks::Fail));
             match blocks.and(self.swarm_keys(&backup).await.map(drop)) {
                 Err(error @ (BackupError::Store(_) | BackupError::Temporary(_))) => return Err(error),
                 result => results.push((backup.id, result)),
@@ -105,18 +105,18 @@ impl Repository {
         }
         let fallback = match results.iter().max_by_key(|(id, _)| id) {
             Some((id, Err(error))) if error.is_damage() => {
-                self.search(&Search { up_to: Some(id.clone()), ..Search::default() }, Some(sound)).await?.state
+                self.search(&IntactSearchOptions { up_to: Some(id.clone()), ..IntactSearchOptions::default() }, Some(sound)).await?.state
             }
             _ => None,
         };
-        Ok(Verified { backups: results, damaged, fallback, missing_keys })
+        Ok(VerifyReport { backups: results, damaged, fallback, missing_keys })
     }
 
     /// The state that [`newest_intact`](Self::newest_intact) finds, which may be a restore point.
     ///
     /// # Errors
     /// As [`newest_intact`](Self::newest_intact).
-    pub async fn whole_checkpoint(&self, depth: Depth) -> Result<Option<Backup>, BackupError> {
-        Ok(self.newest_intact(&Search { reads_blocks: depth != Depth::Names, ..Search::default() }).await?.state)
+    pub async fn whole_checkpoint(&self, depth: VerifyDepth) -> Result<Option<BackupManifest>, BackupError> {
+        Ok(self.newest_intact(&IntactSearchOptions { reads_blocks: depth != VerifyDepth::Names, ..IntactSearchOptions::default() }).await?.state)
     }
 }

@@ -8,12 +8,12 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use tokio::sync::oneshot;
 
-use super::{Aside, AsideStore, PAGE_OBJECTS_MAX, State};
+use super::{BucketThreads, ThreadedObjectStore, PAGE_OBJECTS_MAX, BucketThreadsState};
 
 #[tokio::test]
 async fn the_threads_begin_with_the_first_work_and_a_dropped_request_ends() {
-    let aside = Aside::default();
-    assert!(matches!(*aside.state.lock(), State::Unused));
+    let aside = BucketThreads::default();
+    assert!(matches!(*aside.state.lock(), BucketThreadsState::Unused));
     let ((begin, begun), (alive, ended)) = (oneshot::channel(), oneshot::channel::<()>());
     let endless = aside.run::<()>(async move {
         let _alive = alive;
@@ -29,7 +29,7 @@ async fn the_threads_begin_with_the_first_work_and_a_dropped_request_ends() {
 
 #[tokio::test]
 async fn bytes_are_shared_and_a_stop_fails_a_listing_instead_of_cutting_it() {
-    let store = AsideStore { store: Arc::new(MemoryObjects::new()), aside: Aside::default() };
+    let store = ThreadedObjectStore { store: Arc::new(MemoryObjects::new()), aside: BucketThreads::default() };
     let bytes = Bytes::from(vec![7; 100]);
     for number in 0..=PAGE_OBJECTS_MAX {
         store.put(&format!("a/{number}"), bytes.clone()).await.unwrap();

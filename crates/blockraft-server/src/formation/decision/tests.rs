@@ -4,9 +4,9 @@ use blockraft_types::{Incarnation, NodeId};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::{Decider, Round, Step};
+use super::{BootstrapDecider, InquiryRound, BootstrapStep};
 use crate::data_dir::NodeFile;
-use crate::formation::inquiry::{Answer, Empty, Known, Running};
+use crate::formation::inquiry::{InquiryResponse, EmptyMember, KnownMember, RunningMember};
 use crate::formation::plan::ClusterPlan;
 use crate::formation::secret::ClusterSecret;
 
@@ -16,24 +16,24 @@ fn plans() -> [ClusterPlan; 3] {
 }
 
 struct Member<'a> {
-    decider: Decider<'a>,
-    round: Round,
+    decider: BootstrapDecider<'a>,
+    round: InquiryRound,
     formatted: Option<NodeFile>,
 }
 
 impl<'a> Member<'a> {
     fn empty(plan: &'a ClusterPlan, volume: u8) -> Self {
         Self {
-            decider: Decider::new(plan, Incarnation::from_bytes([volume; 16])),
-            round: Round::new(),
+            decider: BootstrapDecider::new(plan, Incarnation::from_bytes([volume; 16])),
+            round: InquiryRound::new(),
             formatted: None,
         }
     }
 
-    fn answer(&self) -> Answer {
-        let Decider { plan, incarnation, .. } = self.decider;
+    fn answer(&self) -> InquiryResponse {
+        let BootstrapDecider { plan, incarnation, .. } = self.decider;
         let Some(file) = &self.formatted else {
-            return Answer::Empty(Empty {
+            return InquiryResponse::Empty(EmptyMember {
                 name: plan.name.clone(),
                 incarnation,
                 listed: plan.listed(),
@@ -41,7 +41,7 @@ impl<'a> Member<'a> {
             });
         };
         let (genesis, members) = (file.members.clone(), Vec::new());
-        Answer::Running(Running {
+        InquiryResponse::Running(RunningMember {
             incarnation,
             index: 0,
             is_committed: true,
@@ -74,7 +74,7 @@ fn run(plans: &[ClusterPlan; 3], seed: u64, takes_each_round_twice: bool) -> Opt
             if takes_each_round_twice {
                 member.decider.decide(&round);
             }
-            let Step::Format(file, _) = member.decider.decide(&round) else { continue };
+            let BootstrapStep::Format(file, _) = member.decider.decide(&round) else { continue };
             let volumes: Vec<_> = file.members.iter().map(|founder| founder.incarnation).collect();
             assert_eq!((file.node.0, volumes[own]), (own as u64 + 1, member.decider.incarnation));
             were_empty.contains(&volumes).then_some(())?;
@@ -105,7 +105,7 @@ fn members_that_disagree_form_nothing_and_say_why() {
         let round = [("b".to_owned(), Ok(Member::empty(&b, 1).answer())), ("c".to_owned(), Ok(third.answer()))].into();
         let mut first = Member::empty(&a, 0).decider;
         let steps = [first.decide(&round), first.decide(&round)];
-        assert!(matches!(&steps[1], Step::AwaitMembers(why) if why.contains(said)), "{steps:?}");
+        assert!(matches!(&steps[1], BootstrapStep::AwaitMembers(why) if why.contains(said)), "{steps:?}");
     }
 }
 
@@ -116,7 +116,7 @@ fn the_veto_of_any_member_prevents_a_bootstrap() {
         let mut members = [0, 1, 2].map(|volume| Member::empty(&plans[usize::from(volume)], volume));
         members[place].decider.veto = Some("the cluster exists".to_owned());
         let round = [1, 2].map(|other| (plans[other].name.clone(), Ok(members[other].answer()))).into();
-        let expected = Step::AwaitMembers(format!("{}: the cluster exists", plans[place].name));
+        let expected = BootstrapStep::AwaitMembers(format!("{}: the cluster exists", plans[place].name));
         for _ in 0..3 {
             assert_eq!(members[0].decider.decide(&round), expected);
         }
@@ -128,8 +128,8 @@ fn a_newcomer_takes_its_id_only_from_a_committed_configuration() {
     let [plan, ..] = plans();
     let newcomer = Member::empty(&plan, 9).decider;
     let incarnation = newcomer.incarnation;
-    let members = vec![Known { node: NodeId(4), incarnation, is_voter: false, address: None }];
-    let mut running = Running {
+    let members = vec![KnownMember { node: NodeId(4), incarnation, is_voter: false, address: None }];
+    let mut running = RunningMember {
         incarnation,
         index: 7,
         is_committed: false,
@@ -142,6 +142,6 @@ fn a_newcomer_takes_its_id_only_from_a_committed_configuration() {
     running.is_committed = true;
     assert!(matches!(
         newcomer.identity_in(&running),
-        Some(Step::Format(NodeFile { node: NodeId(4), joined: Some(_), .. }, _))
+        Some(BootstrapStep::Format(NodeFile { node: NodeId(4), joined: Some(_), .. }, _))
     ));
 }

@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Block, HashCode};
 use blockraft_log::MemoryDisk;
-use blockraft_protocol::client::{Answer, Consistency, Found, Operation, Response};
+use blockraft_protocol::client::{OperationResult, Consistency, GetResult, Operation, Response};
 use blockraft_transport::Network;
 use tokio::join;
 
@@ -23,14 +23,14 @@ async fn what_a_batch_calls_absent_is_absent_at_the_position_of_its_answer() {
             let get = ask(&service, Operation::Get { multihashes, consistency });
             let (got, written) = join!(get, put(&service, std::slice::from_ref(&new)));
             let Response::Answered { position: written, .. } = written else { panic!("{written:?}") };
-            let Response::Answered { position, answer: Answer::Get { blocks } } = got else { panic!("{got:?}") };
+            let Response::Answered { position, answer: OperationResult::Get { blocks } } = got else { panic!("{got:?}") };
             match &blocks[0] {
-                Found::Absent => {
+                GetResult::Absent => {
                     assert!(position < written, "{consistency:?}: absent as of {position}, put at {written}");
                 }
-                found => assert_eq!(*found, Found::Present(new.into_bytes())),
+                found => assert_eq!(*found, GetResult::Present(new.into_bytes())),
             }
-            assert!(blocks[1..].iter().all(|found| *found == Found::Present(known.bytes().clone())), "{blocks:?}");
+            assert!(blocks[1..].iter().all(|found| *found == GetResult::Present(known.bytes().clone())), "{blocks:?}");
         }
     }
 }
@@ -42,12 +42,12 @@ async fn a_response_has_one_block_while_the_memory_budget_has_nothing_to_spare()
     let service = service_of(node);
     let blocks = [1_u8, 2].map(|byte| Block::hash(HashCode::Blake3, vec![byte; 200 << 10]));
     answer(put(&service, &blocks).await);
-    let [first, second] = blocks.each_ref().map(|block| Found::Present(block.bytes().clone()));
-    for (total, last) in [(1_usize << 20, Found::LeftOut), (64 << 20, second)] {
+    let [first, second] = blocks.each_ref().map(|block| GetResult::Present(block.bytes().clone()));
+    for (total, last) in [(1_usize << 20, GetResult::LeftOut), (64 << 20, second)] {
         budget.set_total(total);
         let multihashes = blocks.iter().map(|block| *block.multihash()).collect();
         let got = ask(&service, Operation::Get { multihashes, consistency: Consistency::Linearizable }).await;
-        assert!(answer(got) == Answer::Get { blocks: vec![first.clone(), last] });
+        assert!(answer(got) == OperationResult::Get { blocks: vec![first.clone(), last] });
         assert_eq!(budget.used(), 0);
     }
 }

@@ -4,7 +4,7 @@ use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_protocol::client::graph::CollectPurpose;
 use blockraft_protocol::client::reference::ReferenceChange;
 use blockraft_protocol::client::{
-    AnyRequest, Consistency, GraphChange, GraphOperation, GraphRequest, Operation, PinOptions, PinSearch, Request,
+    AnyRequest, Consistency, DagChange, DagOperation, DagRequest, Operation, PinOptions, PinSearch, Request,
 };
 use blockraft_test_inputs::check_parser;
 use blockraft_types::Position;
@@ -24,18 +24,18 @@ async fn mutated_requests_get_a_response_and_leave_the_node_serving() {
         Operation::List { cursor: None, limit: 9, consistency },
     ];
     let graph = [
-        in_session(&service, GraphChange::AddPin(root.clone(), PinOptions::default().named(name.clone()))).await,
-        GraphOperation::Collect { after: None, limit: 9, purpose: CollectPurpose::Preview },
-        GraphOperation::References { prefix: name.clone(), after: Some(name.clone()), limit: 9, consistency },
+        in_session(&service, DagChange::AddPin(root.clone(), PinOptions::default().named(name.clone()))).await,
+        DagOperation::Collect { after: None, limit: 9, purpose: CollectPurpose::Preview },
+        DagOperation::References { prefix: name.clone(), after: Some(name.clone()), limit: 9, consistency },
         in_session(
             &service,
-            GraphChange::ChangeReference(ReferenceChange { name, expected: None, target: Some(root) }),
+            DagChange::ChangeReference(ReferenceChange { name, expected: None, target: Some(root) }),
         )
         .await,
-        GraphOperation::SearchPins(PinSearch::default(), Some("alice".to_owned())),
+        DagOperation::SearchPins(PinSearch::default(), Some("alice".to_owned())),
     ];
     let frames = basic.map(|operation| Request { position, operation }.encode()).into_iter();
-    let frames = frames.chain(graph.map(|operation| GraphRequest { position, operation }.encode()));
+    let frames = frames.chain(graph.map(|operation| DagRequest { position, operation }.encode()));
     let mut requests = Vec::new();
     check_parser(&Vec::from_iter(frames.map(|frame| frame.unwrap().into_contiguous())), |bytes| {
         let head = Bytes::copy_from_slice(bytes);

@@ -3,11 +3,11 @@
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_node::{Node, PinExtent, PinOptions};
 use blockraft_protocol::client::{
-    Answer, DeleteOutcome, GiveUpReason, Operation, PutOutcome, Refusal, Response, RetryLaterReason, UnverifiedBlock,
+    OperationResult, DeleteOutcome, GiveUpReason, Operation, PutOutcome, Refusal, Response, RetryLaterReason, UnverifiedBlock,
 };
 use blockraft_transport::Network;
 use blockraft_types::session::UNANSWERED_MAX;
-use blockraft_types::{Sequence, SessionId, Turn};
+use blockraft_types::{Sequence, SessionId, RequestId};
 use bytes::Bytes;
 
 use super::{answer, ask, config, service_of, start, virtual_time};
@@ -27,26 +27,26 @@ fn block(number: u32) -> Block {
 }
 
 async fn session(service: &Service) -> SessionId {
-    let Answer::SessionOpened { session } = answer(ask(service, Operation::OpenSession).await) else {
+    let OperationResult::SessionOpened { session } = answer(ask(service, Operation::OpenSession).await) else {
         panic!("no session")
     };
     session
 }
 
-const fn turn(session: SessionId, sequence: u64, first_unanswered: u64) -> Turn {
-    Turn { session, sequence: Sequence(sequence), first_unanswered: Sequence(first_unanswered) }
+const fn turn(session: SessionId, sequence: u64, first_unanswered: u64) -> RequestId {
+    RequestId { session, sequence: Sequence(sequence), first_unanswered: Sequence(first_unanswered) }
 }
 
-fn put_in(turn: Turn, blocks: &[Block]) -> Operation {
+fn put_in(turn: RequestId, blocks: &[Block]) -> Operation {
     Operation::PutInSession { turn, blocks: blocks.iter().cloned().map(Into::into).collect() }
 }
 
-fn delete_in(turn: Turn, block: &Block) -> Operation {
+fn delete_in(turn: RequestId, block: &Block) -> Operation {
     Operation::DeleteInSession { turn, multihashes: vec![*block.multihash()] }
 }
 
-fn created(count: usize) -> Answer {
-    Answer::Put { outcomes: vec![PutOutcome::Created; count] }
+fn created(count: usize) -> OperationResult {
+    OperationResult::Put { outcomes: vec![PutOutcome::Created; count] }
 }
 
 fn refused(reason: GiveUpReason) -> Response {
@@ -66,7 +66,7 @@ async fn a_put_without_bytes_finds_out_which_block_has_to_be_sent() {
     let sent = Operation::Put { blocks: vec![block(1).into(), block(2).into()] };
     assert_eq!(answer(ask(&service, sent).await), created(2));
 
-    let present = Answer::Put { outcomes: vec![PutOutcome::AlreadyPresent; 2] };
+    let present = OperationResult::Put { outcomes: vec![PutOutcome::AlreadyPresent; 2] };
     assert_eq!(answer(ask(&service, names(&[block(1), block(2)])).await), present);
     let lacking = refused(GiveUpReason::HashMismatch { number: 1 });
     assert_eq!(ask(&service, names(&[block(1), block(3), block(4)])).await, lacking);
@@ -76,7 +76,7 @@ async fn a_put_without_bytes_finds_out_which_block_has_to_be_sent() {
     assert_eq!(ask(&service, names(&[empty, block(1)])).await, lacking);
 
     let delete = Operation::Delete { multihashes: vec![*block(1).multihash()] };
-    assert_eq!(answer(ask(&service, delete).await), Answer::Delete { outcomes: vec![DeleteOutcome::Deleted] });
+    assert_eq!(answer(ask(&service, delete).await), OperationResult::Delete { outcomes: vec![DeleteOutcome::Deleted] });
     assert_eq!(ask(&service, names(&[block(1)])).await, refused(GiveUpReason::HashMismatch { number: 0 }));
 }
 
@@ -86,10 +86,10 @@ async fn a_put_is_created_or_already_present() {
     let put = |number| Operation::Put { blocks: vec![block(number).into()] };
     assert_eq!(answer(ask(&service, put(1)).await), created(1));
     let again = answer(ask(&service, put(1)).await);
-    assert_eq!(again, Answer::Put { outcomes: vec![PutOutcome::AlreadyPresent] });
+    assert_eq!(again, OperationResult::Put { outcomes: vec![PutOutcome::AlreadyPresent] });
     let session = session(&service).await;
     let in_session = answer(ask(&service, put_in(turn(session, 1, 1), &[block(1)])).await);
-    assert_eq!(in_session, Answer::Put { outcomes: vec![PutOutcome::AlreadyPresent] });
+    assert_eq!(in_session, OperationResult::Put { outcomes: vec![PutOutcome::AlreadyPresent] });
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -100,7 +100,7 @@ async fn a_delete_is_deleted_absent_or_held_by_a_pin() {
     node.pin_set().add(&block(2).cid(Codec::RAW), &PinOptions::new(PinExtent::Direct)).await.unwrap();
     let expected = [(1, DeleteOutcome::Deleted), (1, DeleteOutcome::Absent), (2, DeleteOutcome::HeldByPin)];
     for (number, outcome) in expected {
-        assert_eq!(answer(ask(&service, delete(number)).await), Answer::Delete { outcomes: vec![outcome] });
+        assert_eq!(answer(ask(&service, delete(number)).await), OperationResult::Delete { outcomes: vec![outcome] });
     }
 }
 
@@ -121,7 +121,7 @@ async fn a_turn_that_a_delete_used_is_no_put() {
     let (service, node) = served().await;
     let session = session(&service).await;
     let deleted = answer(ask(&service, delete_in(turn(session, 1, 1), &block(1))).await);
-    assert_eq!(deleted, Answer::Delete { outcomes: vec![DeleteOutcome::Absent] });
+    assert_eq!(deleted, OperationResult::Delete { outcomes: vec![DeleteOutcome::Absent] });
     let put = put_in(turn(session, 1, 1), &[block(1)]);
     assert_eq!(ask(&service, put).await, refused(GiveUpReason::SessionExpired));
     let refusal = node.put_in(turn(session, 1, 1), block(1)).await.unwrap_err();

@@ -3,7 +3,7 @@
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
 use blockraft_protocol::client::reference::{REFERENCES_MAX, Reference, ReferenceChange};
 use blockraft_protocol::client::{
-    Consistency, GiveUpReason, GraphAnswer, GraphChange, GraphOperation, GraphResponse, PinOptions, Refusal,
+    Consistency, GiveUpReason, DagResult, DagChange, DagOperation, DagResponse, PinOptions, Refusal,
     UnpinOptions,
 };
 
@@ -14,22 +14,22 @@ fn cid(seed: u16) -> Cid {
     Cid::v1(Codec::RAW, Multihash::of(HashCode::Sha2_256, &seed.to_le_bytes()))
 }
 
-fn change(name: &str, expected: Option<Cid>, target: Option<Cid>) -> GraphChange {
-    GraphChange::ChangeReference(ReferenceChange { name: name.to_owned(), expected, target })
+fn change(name: &str, expected: Option<Cid>, target: Option<Cid>) -> DagChange {
+    DagChange::ChangeReference(ReferenceChange { name: name.to_owned(), expected, target })
 }
 
-fn read(name: &str) -> GraphOperation {
-    GraphOperation::Reference { name: name.to_owned(), consistency: Consistency::Confirmed }
+fn read(name: &str) -> DagOperation {
+    DagOperation::Reference { name: name.to_owned(), consistency: Consistency::Confirmed }
 }
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_reference_moves_only_from_where_it_is_expected() {
     let service = service(1 << 20).await;
-    assert_eq!(answered(&service, read("site")).await, GraphAnswer::Reference { reference: None });
-    assert_eq!(changed(&service, change("site", None, Some(cid(1)))).await, GraphAnswer::ReferenceChanged);
-    assert_eq!(changed(&service, change("site", None, Some(cid(2)))).await, GraphAnswer::ReferenceDiffers);
-    assert_eq!(changed(&service, change("site", Some(cid(1)), Some(cid(2)))).await, GraphAnswer::ReferenceChanged);
-    let GraphAnswer::Reference { reference: Some(Reference { current, history }) } =
+    assert_eq!(answered(&service, read("site")).await, DagResult::Reference { reference: None });
+    assert_eq!(changed(&service, change("site", None, Some(cid(1)))).await, DagResult::ReferenceChanged);
+    assert_eq!(changed(&service, change("site", None, Some(cid(2)))).await, DagResult::ReferenceDiffers);
+    assert_eq!(changed(&service, change("site", Some(cid(1)), Some(cid(2)))).await, DagResult::ReferenceChanged);
+    let DagResult::Reference { reference: Some(Reference { current, history }) } =
         answered(&service, read("site")).await
     else {
         panic!("no reference")
@@ -37,8 +37,8 @@ async fn a_reference_moves_only_from_where_it_is_expected() {
     assert_eq!(current.target, cid(2));
     assert_eq!(history.iter().map(|former| former.target.clone()).collect::<Vec<_>>(), [cid(1)]);
     assert!(history[0].set.index < current.set.index);
-    assert_eq!(changed(&service, change("site", Some(cid(2)), None)).await, GraphAnswer::ReferenceChanged);
-    assert_eq!(answered(&service, read("site")).await, GraphAnswer::Reference { reference: None });
+    assert_eq!(changed(&service, change("site", Some(cid(2)), None)).await, DagResult::ReferenceChanged);
+    assert_eq!(answered(&service, read("site")).await, DagResult::Reference { reference: None });
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -51,8 +51,8 @@ async fn pages_of_references_have_all_with_the_prefix() {
     let (mut listed, mut after) = (Vec::new(), None);
     loop {
         let (prefix, consistency) = ("a/".to_owned(), Consistency::Confirmed);
-        let operation = GraphOperation::References { prefix, after, limit: u32::MAX, consistency };
-        let GraphAnswer::References { references, next } = answered(&service, operation).await else { panic!() };
+        let operation = DagOperation::References { prefix, after, limit: u32::MAX, consistency };
+        let DagResult::References { references, next } = answered(&service, operation).await else { panic!() };
         listed.extend(references.into_iter().map(|reference| reference.name));
         after = next;
         if after.is_none() {
@@ -65,34 +65,34 @@ async fn pages_of_references_have_all_with_the_prefix() {
 #[tokio::test(crate = "virtual_time")]
 async fn an_import_ends_with_the_change_of_a_reference_or_stays_open() {
     let service = service(1 << 20).await;
-    let GraphAnswer::ImportOpened { import } = changed(&service, GraphChange::OpenImport).await else { panic!() };
+    let DagResult::ImportOpened { import } = changed(&service, DagChange::OpenImport).await else { panic!() };
     let publish = |expected| {
-        GraphChange::Publish(import, ReferenceChange { name: "site".to_owned(), expected, target: Some(cid(1)) })
+        DagChange::Publish(import, ReferenceChange { name: "site".to_owned(), expected, target: Some(cid(1)) })
     };
     let block = Block::hash(HashCode::Sha2_256, 1_u16.to_le_bytes().to_vec());
     put(&service, &[block]).await;
-    changed(&service, GraphChange::AddPin(cid(1), PinOptions::default())).await;
-    changed(&service, GraphChange::RemovePins(cid(1), UnpinOptions::default())).await;
-    assert!(matches!(changed(&service, publish(None)).await, GraphAnswer::PinRefused { .. }));
-    assert_eq!(answered(&service, read("site")).await, GraphAnswer::Reference { reference: None });
+    changed(&service, DagChange::AddPin(cid(1), PinOptions::default())).await;
+    changed(&service, DagChange::RemovePins(cid(1), UnpinOptions::default())).await;
+    assert!(matches!(changed(&service, publish(None)).await, DagResult::PinRefused { .. }));
+    assert_eq!(answered(&service, read("site")).await, DagResult::Reference { reference: None });
 
-    changed(&service, GraphChange::AddPin(cid(1), PinOptions::default())).await;
-    assert_eq!(changed(&service, publish(Some(cid(2)))).await, GraphAnswer::ReferenceDiffers);
-    assert_eq!(answered(&service, GraphOperation::KeepImport { import }).await, GraphAnswer::ImportFound);
-    assert_eq!(changed(&service, publish(None)).await, GraphAnswer::ReferenceChanged);
-    assert_eq!(changed(&service, publish(Some(cid(1)))).await, GraphAnswer::ImportExpired);
+    changed(&service, DagChange::AddPin(cid(1), PinOptions::default())).await;
+    assert_eq!(changed(&service, publish(Some(cid(2)))).await, DagResult::ReferenceDiffers);
+    assert_eq!(answered(&service, DagOperation::KeepImport { import }).await, DagResult::ImportFound);
+    assert_eq!(changed(&service, publish(None)).await, DagResult::ReferenceChanged);
+    assert_eq!(changed(&service, publish(Some(cid(1)))).await, DagResult::ImportExpired);
 }
 
 #[tokio::test(crate = "virtual_time")]
 async fn only_the_administrator_changes_tokens() {
     let service = service(1 << 20).await;
     let token = || change("blockraft/token/ci", None, Some(cid(1)));
-    let refused = GraphResponse::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
+    let refused = DagResponse::Refused(Refusal::GiveUp { reason: GiveUpReason::Forbidden });
     let as_alice = async |change| ask(&service, "alice", in_session(&service, change).await).await;
     assert_eq!(as_alice(token()).await, refused);
-    assert!(matches!(as_alice(change("site", None, Some(cid(1)))).await, GraphResponse::Answered { .. }));
-    let GraphAnswer::ImportOpened { import } = changed(&service, GraphChange::OpenImport).await else { panic!() };
-    let GraphChange::ChangeReference(change) = token() else { panic!() };
-    assert_eq!(as_alice(GraphChange::Publish(import, change)).await, refused);
-    assert_eq!(changed(&service, token()).await, GraphAnswer::ReferenceChanged);
+    assert!(matches!(as_alice(change("site", None, Some(cid(1)))).await, DagResponse::Answered { .. }));
+    let DagResult::ImportOpened { import } = changed(&service, DagChange::OpenImport).await else { panic!() };
+    let DagChange::ChangeReference(change) = token() else { panic!() };
+    assert_eq!(as_alice(DagChange::Publish(import, change)).await, refused);
+    assert_eq!(changed(&service, token()).await, DagResult::ReferenceChanged);
 }

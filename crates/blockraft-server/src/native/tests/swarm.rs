@@ -7,11 +7,11 @@ use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
 use blockraft_log::MemoryDisk;
 use blockraft_node::PinOptions;
 use blockraft_node::swarm::{
-    BlockSource, Fetched, Publishing, Resolved, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey, SwarmPeer,
+    BlockSource, FetchedBlock, Publishing, ResolvedIpnsName, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey, SwarmPeer,
     SwarmStatus,
 };
 use blockraft_protocol::client::swarm::{
-    FetchPhase, FetchStatus, KEYS_MAX, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation,
+    FetchPhase, FetchStatus, KEYS_MAX, PrivateKey, SwarmResult, SwarmFailureKind, SwarmOperation,
 };
 use blockraft_protocol::client::{GiveUpReason, Refusal, Response};
 use blockraft_transport::Network;
@@ -19,7 +19,7 @@ use blockraft_types::NodeId;
 use tokio::sync::watch;
 use tokio::time::Duration;
 
-use crate::native::service::{Answering, Service};
+use crate::native::service::{OutgoingResponse, Service};
 use crate::native::tests::settle::settle;
 use crate::native::tests::{client, config, service, service_of, start, virtual_time};
 
@@ -81,8 +81,8 @@ impl Swarm for Fake {
         Err(SwarmErrorKind::Absent.because("unpublished"))
     }
 
-    async fn resolve(&self, name: &str, _: bool) -> Result<Resolved, SwarmError> {
-        Ok(Resolved::new(name.repeat(20_000), Duration::ZERO))
+    async fn resolve(&self, name: &str, _: bool) -> Result<ResolvedIpnsName, SwarmError> {
+        Ok(ResolvedIpnsName::new(name.repeat(20_000), Duration::ZERO))
     }
 }
 
@@ -90,8 +90,8 @@ impl Swarm for Fake {
 impl BlockSource for Fake {
     fn add_origins(&self, _: &[String]) {}
 
-    async fn get(&self, _: &Cid) -> Fetched {
-        Fetched::new(self.0.subscribe().wait_for(Option::is_some).await.unwrap().clone().unwrap(), ())
+    async fn get(&self, _: &Cid) -> FetchedBlock {
+        FetchedBlock::new(self.0.subscribe().wait_for(Option::is_some).await.unwrap().clone().unwrap(), ())
     }
 
     fn asked(&self) -> Vec<String> {
@@ -115,20 +115,20 @@ async fn with_swarm() -> (Service, Arc<Fake>) {
     (service_of(node), fake)
 }
 
-async fn ask_as(service: &Service, name: &str, operation: SwarmOperation) -> Result<SwarmAnswer, Box<Response>> {
+async fn ask_as(service: &Service, name: &str, operation: SwarmOperation) -> Result<SwarmResult, Box<Response>> {
     let (head, tail) = operation.encode().unwrap().into_parts();
-    let Answering { head, tail, .. } = service.answer(&client(name), head, tail).await;
-    let answered = SwarmAnswer::decode_parts(head.clone(), tail.clone());
+    let OutgoingResponse { head, tail, .. } = service.answer(&client(name), head, tail).await;
+    let answered = SwarmResult::decode_parts(head.clone(), tail.clone());
     answered.map(|(_, answer)| answer).map_err(|_| Box::new(Response::decode_parts(head, tail).unwrap()))
 }
 
-async fn ask(service: &Service, operation: SwarmOperation) -> SwarmAnswer {
+async fn ask(service: &Service, operation: SwarmOperation) -> SwarmResult {
     ask_as(service, "alice", operation).await.unwrap()
 }
 
 async fn status_when(service: &Service, question: SwarmOperation, holds: fn(&FetchStatus) -> bool) -> FetchStatus {
     let look = async || {
-        let SwarmAnswer::Fetch(status) = ask(service, question.clone()).await else { panic!("no status") };
+        let SwarmResult::Fetch(status) = ask(service, question.clone()).await else { panic!("no status") };
         Some(*status).filter(holds)
     };
     settle("the status of the fetch", Duration::from_secs(60), look).await
@@ -143,13 +143,13 @@ fn order(root: &Cid, origin: &str) -> SwarmOperation {
 async fn a_stuck_fetch_names_its_block_and_its_sources_until_the_block_comes() {
     let ((service, swarm), block) = (with_swarm().await, Block::hash(HashCode::Sha2_256, "far away"));
     let root = block.cid(Codec::RAW);
-    assert_eq!(ask(&service, order(&root, "x")).await, SwarmAnswer::failed(SwarmFault::Invalid, "no address"));
-    let SwarmAnswer::Ordered(pin) = ask(&service, order(&root, "/peer")).await else { panic!("no order") };
+    assert_eq!(ask(&service, order(&root, "x")).await, SwarmResult::failed(SwarmFailureKind::Invalid, "no address"));
+    let SwarmResult::Ordered(pin) = ask(&service, order(&root, "/peer")).await else { panic!("no order") };
     let by_name = |name| SwarmOperation::FetchOf(root.clone(), PinOptions::default().named(name));
     let stuck = status_when(&service, by_name("photos"), |status| !status.asked.is_empty()).await;
     assert_eq!((stuck.phase, stuck.missing), (FetchPhase::Running(NodeId(1)), Some(root.clone())));
     assert_eq!(status_when(&service, by_name(""), |_| true).await.phase, FetchPhase::Running(NodeId(1)));
-    assert_eq!(ask(&service, by_name("other")).await, SwarmAnswer::Fetch(Box::default()));
+    assert_eq!(ask(&service, by_name("other")).await, SwarmResult::Fetch(Box::default()));
     swarm.0.send_replace(Some(block));
     status_when(&service, SwarmOperation::Fetch(pin), |status| status.phase == FetchPhase::Complete).await;
 }
@@ -158,7 +158,7 @@ async fn a_stuck_fetch_names_its_block_and_its_sources_until_the_block_comes() {
 async fn a_fetch_is_found_by_the_other_spelling_of_its_root() {
     let ((service, _swarm), block) = (with_swarm().await, Block::hash(HashCode::Sha2_256, "a"));
     let v0 = Cid::v0(*block.multihash()).unwrap();
-    assert!(matches!(ask(&service, order(&v0, "/peer")).await, SwarmAnswer::Ordered(_)));
+    assert!(matches!(ask(&service, order(&v0, "/peer")).await, SwarmResult::Ordered(_)));
     let question = SwarmOperation::FetchOf(block.cid(v0.codec()), PinOptions::default().named("photos"));
     assert_eq!(status_when(&service, question, |_| true).await.phase, FetchPhase::Running(NodeId(1)));
 }
@@ -170,7 +170,7 @@ async fn a_node_without_a_swarm_names_the_setting() {
     {
         let answer = ask(&service, request).await;
         assert!(
-            matches!(&answer, SwarmAnswer::Failed(SwarmFault::Off, cause) if cause.contains(setting)),
+            matches!(&answer, SwarmResult::Failed(SwarmFailureKind::Off, cause) if cause.contains(setting)),
             "{answer:?}"
         );
     }
@@ -185,7 +185,7 @@ async fn only_the_administrator_touches_private_keys() {
     {
         assert_eq!(ask_as(&service, "alice", request.clone()).await, Err(Box::new(forbidden.clone())));
         let answer = ask_as(&service, "admin", request).await;
-        assert!(matches!(answer, Ok(SwarmAnswer::Key(_) | SwarmAnswer::PrivateKey(_))), "{answer:?}");
+        assert!(matches!(answer, Ok(SwarmResult::Key(_) | SwarmResult::PrivateKey(_))), "{answer:?}");
     }
 }
 
@@ -214,8 +214,8 @@ async fn only_the_administrator_publishes_unpublishes_and_sets_a_peer_id() {
 #[tokio::test(crate = "virtual_time")]
 async fn keys_come_in_ordered_pages() {
     let (service, _swarm) = with_swarm().await;
-    let SwarmAnswer::Keys(first) = ask(&service, SwarmOperation::Keys(None)).await else { panic!("no keys") };
-    let SwarmAnswer::Keys(rest) = ask(&service, SwarmOperation::Keys(first.last().cloned())).await else { panic!() };
+    let SwarmResult::Keys(first) = ask(&service, SwarmOperation::Keys(None)).await else { panic!("no keys") };
+    let SwarmResult::Keys(rest) = ask(&service, SwarmOperation::Keys(first.last().cloned())).await else { panic!() };
     assert_eq!(first.len(), KEYS_MAX);
     assert!([first, rest].concat().into_iter().map(|key| key.id).eq((0..100).map(|number| format!("{number:02}"))));
 }
@@ -228,12 +228,12 @@ async fn names_get_their_times_and_keep_the_kinds_of_their_errors() {
     {
         let (key, reference) = ("site".to_owned(), "www".to_owned());
         let publish = SwarmOperation::Publish { key, reference, lifetime_seconds, ttl_seconds };
-        let Ok(SwarmAnswer::Key(key)) = ask_as(&service, "admin", publish).await else { panic!("no key") };
+        let Ok(SwarmResult::Key(key)) = ask_as(&service, "admin", publish).await else { panic!("no key") };
         assert_eq!(key.id, format!("site www {times}"));
     }
     let unpublished = ask_as(&service, "admin", SwarmOperation::Unpublish("site".into())).await.unwrap();
-    assert_eq!(unpublished, SwarmAnswer::failed(SwarmFault::Absent, "unpublished"));
+    assert_eq!(unpublished, SwarmResult::failed(SwarmFailureKind::Absent, "unpublished"));
     let resolve = |name: &str| SwarmOperation::Resolve { name: name.to_owned(), may_be_cached: true };
-    assert!(matches!(ask(&service, resolve("a")).await, SwarmAnswer::Resolved { .. }));
-    assert!(matches!(ask(&service, resolve("long")).await, SwarmAnswer::Failed(SwarmFault::Invalid, _)));
+    assert!(matches!(ask(&service, resolve("a")).await, SwarmResult::Resolved { .. }));
+    assert!(matches!(ask(&service, resolve("long")).await, SwarmResult::Failed(SwarmFailureKind::Invalid, _)));
 }

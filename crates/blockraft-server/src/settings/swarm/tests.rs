@@ -2,12 +2,12 @@
 
 use core::time::Duration;
 
-use blockraft_node::swarm::{Sharing, SwarmConfig};
+use blockraft_node::swarm::{SharingPolicy, SwarmConfig};
 
-use crate::settings::Beside;
+use crate::settings::ServiceSettings;
 use crate::settings::tests::load;
 
-fn parse(text: &str) -> Result<Beside, String> {
+fn parse(text: &str) -> Result<ServiceSettings, String> {
     Ok(load(text, &[])?.beside)
 }
 
@@ -23,14 +23,14 @@ fn each_setting_reaches_the_configuration() {
         swarm_allow = ['n']\r\nswarm_dnslink = true\r\nswarm_dns_server = '::1'\r\n";
     let all = config(text).expect("a swarm");
     assert!(all.fetch && all.announce && all.dnslink);
-    assert_eq!((all.fetch_timeout, all.share, all.announce_blocks), (Duration::from_secs(7), Sharing::Marked, 0));
+    assert_eq!((all.fetch_timeout, all.share, all.announce_blocks), (Duration::from_secs(7), SharingPolicy::Marked, 0));
     assert_eq!((all.dht.as_str(), all.dns_server), ("lan", "[::1]:53".parse().ok()));
     let lists = [all.gateways, all.listen, all.addresses, all.peers, all.bootstrap, all.allow];
     assert_eq!(lists.map(|list| list.join("|")), ["g", "l", "a", "p|q|r", "b|c", "n"]);
 
     let few = config("swarm_share = 'all'\nswarm_dns_server = '10.0.0.2:5353'").expect("a swarm");
     assert!(!few.fetch && !few.announce && !few.dnslink);
-    assert_eq!((few.fetch_timeout, few.share, few.announce_blocks), (Duration::from_secs(600), Sharing::All, 100_000));
+    assert_eq!((few.fetch_timeout, few.share, few.announce_blocks), (Duration::from_secs(600), SharingPolicy::All, 100_000));
     assert_eq!((few.dht.as_str(), few.dns_server), ("public", "10.0.0.2:5353".parse().ok()));
 }
 

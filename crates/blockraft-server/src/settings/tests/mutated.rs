@@ -6,13 +6,13 @@ use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use toml::Value;
 
 use crate::settings::report::without_credentials;
-use crate::settings::shared::{Shared, checked};
-use crate::settings::sources::{Loaded, Overrides};
+use crate::settings::shared::{EffectiveSettings, checked};
+use crate::settings::sources::{LoadedSettings, SettingOverrides};
 use crate::tests::mutated::check_file;
 
 /// Flags for the three settings that are looked up in DNS. They replace any mutated value.
-fn fixed_addresses() -> Overrides {
-    let mut overrides = Overrides::default();
+fn fixed_addresses() -> SettingOverrides {
+    let mut overrides = SettingOverrides::default();
     for (key, port) in [("listen", 1), ("http_api", 2), ("http_gateway", 3)] {
         overrides.set(key, format!("127.0.0.1:{port}"));
     }
@@ -20,7 +20,7 @@ fn fixed_addresses() -> Overrides {
 }
 
 /// Whether a node takes the settings.
-fn applies(loaded: &Loaded) -> bool {
+fn applies(loaded: &LoadedSettings) -> bool {
     let (node, incarnation) = (NodeId(1), Incarnation::from_bytes([1; 16]));
     let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot: BootNonce(1) };
     loaded.settings.apply(&mut NodeConfig::new(identity, Membership::of_voters([(node, incarnation)]))).is_ok()
@@ -64,7 +64,7 @@ fn mutated_cluster_settings_that_pass_the_check_are_taken_by_a_member() {
         let Ok(stored) = checked(key, &value).inspect_err(|error| assert!(error.starts_with(key), "{error}")) else {
             return false;
         };
-        assert_eq!(Shared::default().under(&[(key.to_owned(), stored.to_owned())].into()).1, [].into());
+        assert_eq!(EffectiveSettings::default().under(&[(key.to_owned(), stored.to_owned())].into()).1, [].into());
         true
     });
 }

@@ -5,7 +5,7 @@ use core::time::Duration;
 use blockraft_node::{NodeConfig, NodeLimits, RaftConfig};
 
 use crate::settings::raft::any_node;
-use crate::settings::sources::Overrides;
+use crate::settings::sources::SettingOverrides;
 use crate::settings::tests::load_under;
 
 fn unusual() -> RaftConfig {
@@ -19,7 +19,7 @@ fn unusual() -> RaftConfig {
 }
 
 fn applied(raft: RaftConfig, file: &str) -> Result<NodeConfig, String> {
-    let (mut overrides, mut config) = (Overrides::default(), any_node());
+    let (mut overrides, mut config) = (SettingOverrides::default(), any_node());
     overrides.raft = Some(raft);
     let loaded = load_under(overrides, file.as_bytes(), &[])?;
     loaded.settings.apply_over(Some(raft), &mut config).map_err(|error| format!("{:#}", loaded.report.blame(error)))?;

@@ -1,20 +1,20 @@
 //! Tests of the sources of settings, and of how errors name them.
 
 use crate::formation::secret::{ClusterSecret, SecretError};
-use crate::settings::keys::Keys;
-use crate::settings::sources::Overrides;
+use crate::settings::keys::SettingKeys;
+use crate::settings::sources::SettingOverrides;
 use crate::settings::tests::{load, load_under};
-use crate::settings::{Beside, Settings};
+use crate::settings::{ServiceSettings, Settings};
 
-fn read(file: &str, variables: &[(&str, &str)]) -> Result<(Settings, Beside), String> {
-    let mut overrides = Overrides::default();
+fn read(file: &str, variables: &[(&str, &str)]) -> Result<(Settings, ServiceSettings), String> {
+    let mut overrides = SettingOverrides::default();
     overrides.set("log_bytes_max", "3".to_owned());
     load_under(overrides, file.as_bytes(), variables).map(|loaded| (loaded.settings, loaded.beside))
 }
 
 #[test]
 fn a_mistake_in_any_key_names_file_line_and_key_and_no_variable() {
-    for key in Keys::names() {
+    for key in SettingKeys::names() {
         let sound = if *key == "collect" { "http_api" } else { "collect" };
         for value in ["0.5", "5 GiB", "[[1]]"] {
             let said = load(format!("# A comment\r\n{key} = {value}\r\n"), &[(sound, "off")]).expect_err(key);
@@ -28,7 +28,7 @@ fn a_mistake_in_any_key_names_file_line_and_key_and_no_variable() {
 fn no_setting_repeats_a_secret() {
     let secret = ClusterSecret::generate().unwrap().to_text();
     let private = secret.split("PRIVATE KEY-----").nth(1).unwrap().split_whitespace().next().unwrap();
-    for key in Keys::names() {
+    for key in SettingKeys::names() {
         for loaded in [load("", &[(key, &secret)]), load(format!("{key} = {secret:?}"), &[])] {
             let said = loaded.expect_err(key);
             assert!(said.contains(key) && !said.contains(private), "{said}");

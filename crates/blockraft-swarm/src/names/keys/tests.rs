@@ -2,12 +2,12 @@
 
 use std::fs;
 
-use crate::names::keys::Keys;
+use crate::names::keys::KeyStore;
 
 #[test]
 fn a_rename_overwrites_nothing_and_duplicates_are_found_after_every_change() {
     let directory = tempfile::tempdir().unwrap();
-    let (keys, _) = Keys::open(directory.path()).unwrap();
+    let (keys, _) = KeyStore::open(directory.path()).unwrap();
     let [a, b] = ["a", "b"].map(|name| keys.add(name, None).unwrap().public());
     for (old, new) in [("a", "b"), ("a", "self"), ("self", "c"), ("a", "../c"), ("absent", "c")] {
         assert!(keys.rename(old, new).is_err(), "{old} {new}");
@@ -27,7 +27,7 @@ fn a_rename_overwrites_nothing_and_duplicates_are_found_after_every_change() {
 #[test]
 fn an_rsa_key_that_cannot_sign_counts_as_damaged() {
     let directory = tempfile::tempdir().unwrap();
-    let (keys, _) = Keys::open(directory.path()).unwrap();
+    let (keys, _) = KeyStore::open(directory.path()).unwrap();
     keys.add("rsa", Some(include_bytes!("../../tests/kubo/rsa.key").to_vec())).unwrap();
     let intact = keys.export("rsa").unwrap();
     // The last quarter of the file holds the two exponents and the coefficient with which a signature is computed.

@@ -2,12 +2,12 @@
 
 use blockraft_blocks::{HashCode, Multihash};
 
-use crate::audit::scan::{AuditError, Scan};
-use crate::copies::snapshot::Export;
-use crate::storage::keys::Kind;
+use crate::audit::scan::{AuditError, AuditScan};
+use crate::copies::snapshot::CatalogExport;
+use crate::storage::keys::RecordKind;
 use crate::storage::record::encode;
 
-impl Export<'_> {
+impl CatalogExport<'_> {
     /// A digest that is equal on all sound replicas at this position. `goes_on` is asked before each record.
     ///
     /// The digest covers position, chain, totals and all records in force. It leaves out what depends on a replica's own
@@ -16,9 +16,9 @@ impl Export<'_> {
     /// # Errors
     /// See [`AuditError`].
     pub fn digest(&self, goes_on: &dyn Fn() -> bool) -> Result<[u8; 16], AuditError> {
-        let scan = Scan { view: self.view.as_ref(), keys: self.keys, goes_on };
+        let scan = AuditScan { view: self.view.as_ref(), keys: self.keys, goes_on };
         let mut pending = encode(&self.manifest().state);
-        for kind in Kind::ALL {
+        for kind in RecordKind::ALL {
             scan.all(kind, &mut |key, record| {
                 pending.push(kind.name());
                 for part in [key, record] {

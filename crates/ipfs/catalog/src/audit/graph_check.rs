@@ -6,8 +6,8 @@ use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_table::table::Table;
 
-use crate::graph::reach::{Lack, Missing, Sight};
-use crate::graph::vertex::Vertex;
+use crate::graph::reach::{MissingPart, MissingDagNode, LinkLookup};
+use crate::graph::vertex::DagNodeId;
 use crate::reader::CatalogReader;
 use crate::storage::moment::{RowError, sight_in};
 
@@ -16,23 +16,23 @@ use crate::storage::moment::{RowError, sight_in};
 /// The walk keeps the links along one path, and remembers up to 2^19 parents. In a graph with more parents, a repeated
 /// subgraph may be read again, but never so often that the work grows exponentially.
 #[derive(Debug)]
-pub struct GraphCheck {
-    ahead: Vec<Vertex>,
+pub struct DagCheck {
+    ahead: Vec<DagNodeId>,
     /// The newer and the older half of the remembered parents.
-    followed: [BTreeSet<Vertex>; 2],
+    followed: [BTreeSet<DagNodeId>; 2],
     /// The ancestors that still have links in `ahead`, each with the index of its lowest one.
-    path: Vec<(Vertex, usize)>,
+    path: Vec<(DagNodeId, usize)>,
     /// Parents that were on `path` when others were forgotten. Reading them again would multiply the work.
-    kept: BTreeSet<Vertex>,
+    kept: BTreeSet<DagNodeId>,
     pub(crate) half_max: usize,
     lost: BTreeSet<Multihash>,
-    missing: Vec<Missing>,
+    missing: Vec<MissingDagNode>,
 }
 
-impl GraphCheck {
+impl DagCheck {
     /// A walk that begins at `root`.
     #[must_use]
-    pub fn new(root: Vertex) -> Self {
+    pub fn new(root: DagNodeId) -> Self {
         Self {
             ahead: vec![root],
             followed: Default::default(),
@@ -52,7 +52,7 @@ impl GraphCheck {
 
     /// The missing parts, at most [`LIST_LIMIT_MAX`]; `None` while steps are left.
     #[must_use]
-    pub fn missing(&self) -> Option<&[Missing]> {
+    pub fn missing(&self) -> Option<&[MissingDagNode]> {
         (self.ahead.is_empty() || LIST_LIMIT_MAX <= self.missing.len()).then_some(&self.missing)
     }
 
@@ -72,13 +72,13 @@ impl GraphCheck {
                 continue;
             }
             match sight_in(view.as_ref(), keys, &vertex)? {
-                Sight::Known(links) if self.lost.contains(&vertex.multihash) => {
-                    self.missing.push(Missing { vertex, lack: Lack::Block });
+                LinkLookup::Known(links) if self.lost.contains(&vertex.multihash) => {
+                    self.missing.push(MissingDagNode { vertex, lack: MissingPart::Block });
                     self.ahead.extend(links.as_slice().iter().rev());
                 }
-                Sight::Known(links) if links.as_slice().is_empty() => continue,
-                Sight::Known(links) => self.ahead.extend(links.as_slice().iter().rev()),
-                Sight::Lacks(lack) => self.missing.push(Missing { vertex, lack }),
+                LinkLookup::Known(links) if links.as_slice().is_empty() => continue,
+                LinkLookup::Known(links) => self.ahead.extend(links.as_slice().iter().rev()),
+                LinkLookup::Lacks(lack) => self.missing.push(MissingDagNode { vertex, lack }),
             }
             newer.insert(vertex);
             self.path.push((vertex, index));

@@ -2,23 +2,23 @@
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 
-use crate::audit::scan::{AuditError, Scan};
-use crate::lists::backlog::Backlog;
-use crate::lists::entry::Entry;
-use crate::lists::tag::Tag;
-use crate::lists::timeline::{LEVELS, Timeline};
+use crate::audit::scan::{AuditError, AuditScan};
+use crate::lists::backlog::IndexBacklog;
+use crate::lists::entry::PinListEntry;
+use crate::lists::tag::IndexKeyTag;
+use crate::lists::timeline::{LEVELS, PinTimeline};
 use crate::pins::pin_reader::pins_in;
 use crate::storage::moment::RowError;
 use crate::storage::record::DecodeRecordError;
 
 /// Hands each recorded number to `compare`, with the counted number and its subject.
-pub(super) fn check_index(scan: Scan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
-    let Scan { view, keys, goes_on } = scan;
-    let backlog = Backlog::load(view, keys)?;
+pub(super) fn check_index(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
+    let AuditScan { view, keys, goes_on } = scan;
+    let backlog = IndexBacklog::load(view, keys)?;
     let (mut after, mut due, mut found) = (None, 0, 0);
     loop {
         let page = pins_in(view, keys, after, LIST_LIMIT_MAX)?;
-        for entry in page.items.iter().filter(|pin| Backlog::is_indexed(backlog, pin.cursor())).filter_map(Entry::of) {
+        for entry in page.items.iter().filter(|pin| IndexBacklog::is_indexed(backlog, pin.cursor())).filter_map(PinListEntry::of) {
             for (key, record) in entry.records(keys) {
                 due += 1;
                 found += u64::from(view.get(&key).map_err(|source| RowError::Table { source })? == Some(record));
@@ -33,14 +33,14 @@ pub(super) fn check_index(scan: Scan<'_>, compare: &mut dyn FnMut(u64, u64, &str
         }
     }
     compare(found, due, "the entries of pins in their index");
-    let records = |tag: Tag| scan.below(&tag.key(keys, &[]), &mut |_, _| Ok(()));
-    let by_time = records(Tag::ByTime)?;
-    compare(by_time + records(Tag::ByName)?, found, "all entries in the index of pins");
+    let records = |tag: IndexKeyTag| scan.below(&tag.key(keys, &[]), &mut |_, _| Ok(()));
+    let by_time = records(IndexKeyTag::ByTime)?;
+    compare(by_time + records(IndexKeyTag::ByName)?, found, "all entries in the index of pins");
 
     let mut sum = 0_u64;
-    scan.below(&Tag::Counters.key(keys, &[]), &mut |key, _| {
+    scan.below(&IndexKeyTag::Counters.key(keys, &[]), &mut |key, _| {
         let (timeline, span) =
-            Timeline::of_counter(keys, key).ok_or(RowError::Pin { source: DecodeRecordError::Pin })?;
+            PinTimeline::of_counter(keys, key).ok_or(RowError::Pin { source: DecodeRecordError::Pin })?;
         for (part, pins) in timeline.parts(view, span)? {
             compare(pins, timeline.count(view, part, 0)?, "a counter of pins");
             sum = sum.saturating_add(pins);

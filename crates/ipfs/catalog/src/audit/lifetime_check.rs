@@ -1,18 +1,18 @@
 //! Checks the index by expiry against the pins, and that each kept version has its pin.
 
-use crate::audit::scan::{AuditError, Scan};
+use crate::audit::scan::{AuditError, AuditScan};
 use crate::lifetimes::records::EXPIRIES;
-use crate::lifetimes::retention::Retention;
+use crate::lifetimes::retention::ReferenceRetention;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
-use crate::storage::keys::Kind;
+use crate::storage::keys::RecordKind;
 use crate::storage::moment::{RowError, pin_in};
 use crate::storage::record::decode;
 
 /// Hands each recorded number to `compare`, with the counted number and its subject.
-pub(super) fn check_lifetimes(scan: Scan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
-    let (Scan { view, keys, .. }, damaged) = (scan, |source| RowError::Pin { source });
+pub(super) fn check_lifetimes(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
+    let (AuditScan { view, keys, .. }, damaged) = (scan, |source| RowError::Pin { source });
     let (mut expiring, mut sound) = (0, 0);
-    scan.all(Kind::Pins, &mut |_, record| {
+    scan.all(RecordKind::Pins, &mut |_, record| {
         expiring += u64::from(GradualPin::decode(record).map_err(damaged)?.due().is_some());
         Ok(())
     })?;
@@ -26,7 +26,7 @@ pub(super) fn check_lifetimes(scan: Scan<'_>, compare: &mut dyn FnMut(u64, u64, 
 
     let (mut versions, mut lasting) = (0, 0);
     scan.below(&keys.retention(""), &mut |_, record| {
-        for id in decode::<Retention>(record).map_err(damaged)?.pins {
+        for id in decode::<ReferenceRetention>(record).map_err(damaged)?.pins {
             let pin = pin_in(view, keys, &id)?;
             versions += 1;
             lasting += u64::from(pin.is_some_and(|pin| pin.phase != PinPhase::Releasing && pin.expires.is_none()));

@@ -11,65 +11,65 @@ use blockraft_blocks::{Codec, Multihash};
 
 use crate::audit::index_check::check_index;
 use crate::audit::lifetime_check::check_lifetimes;
-use crate::audit::scan::{AuditError, Scan};
-use crate::cold::pack::{Amount, Pack};
-use crate::cold::stamp::Stamp;
-use crate::cold::tier::Tier;
+use crate::audit::scan::{AuditError, AuditScan};
+use crate::cold::pack::{BlockTotals, PackRecord};
+use crate::cold::stamp::CommandPosition;
+use crate::cold::tier::BucketTier;
 use crate::commands::cluster_version::ClusterVersion;
-use crate::copies::snapshot::Export;
-use crate::graph::bond::Bond;
-use crate::graph::reach::{Reach, Sight};
-use crate::graph::vertex::Vertex;
-use crate::owners::charges::{CHARGED_BLOCKS, CHARGES, Charges};
+use crate::copies::snapshot::CatalogExport;
+use crate::graph::bond::BlockRefs;
+use crate::graph::reach::{DagWalk, LinkLookup};
+use crate::graph::vertex::DagNodeId;
+use crate::owners::charges::{CHARGED_BLOCKS, CHARGES, BlockCharges};
 use crate::owners::owner::Owner;
 use crate::owners::pin_usage::{ROOT_SIZES, RootSizes, counted_bytes};
 use crate::owners::record::{OWNERS, OwnerRecord, OwnerUsage};
-use crate::owners::waste::{GARBAGE, HAS_ORIGINS, ORIGINS, Origin, WASTE, Waste, garbage_of};
-use crate::pins::gradual_pin::{GradualPin, Holding, Part, PinPhase};
+use crate::owners::waste::{GARBAGE, HAS_ORIGINS, ORIGINS, BlockOrigin, WASTE, UnchargedBytes, garbage_of};
+use crate::pins::gradual_pin::{GradualPin, HoldMode, FrontierPart, PinPhase};
 use crate::pins::pin::{PinLimits, PinMode};
-use crate::pins::totals::{Totals, TotalsRecord, version_in};
-use crate::sharing::share::{Referrer, Share, ShareState};
+use crate::pins::totals::{RecordCounts, TotalsRecord, version_in};
+use crate::sharing::share::{Referrer, SharedHold, ShareState};
 use crate::sharing::view::SharesView;
-use crate::storage::keys::Kind;
+use crate::storage::keys::RecordKind;
 use crate::storage::moment::{RowError, cold_record_in, record_in, row_in, scan, sight_in};
 use crate::storage::overlay::after_prefix;
 use crate::storage::record::{DecodeRecordError, decode};
-use crate::storage::row::{CatalogState, Row};
+use crate::storage::row::{CatalogState, BlockRecord};
 
 /// The contradictions in a catalog.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Recount {
+pub struct RecountReport {
     /// The number of contradictions.
     pub faults: u64,
     /// The first 16 of them, in words.
     pub examples: Vec<String>,
 }
 
-impl Export<'_> {
+impl CatalogExport<'_> {
     /// Checks all holds and totals against pins, links and rows, in bounded memory. `goes_on` is asked before each record.
     ///
     /// # Errors
     /// See [`AuditError`]. A record that can't be decoded is a fault, and no error.
-    pub fn recount(&self, goes_on: &dyn Fn() -> bool) -> Result<Recount, AuditError> {
+    pub fn recount(&self, goes_on: &dyn Fn() -> bool) -> Result<RecountReport, AuditError> {
         self.recount_in_windows(WINDOW_BLOCKS, goes_on)
     }
 
     /// Counts the immediate pins for `window` blocks at a time.
-    pub(crate) fn recount_in_windows(&self, window: usize, goes_on: &dyn Fn() -> bool) -> Result<Recount, AuditError> {
+    pub(crate) fn recount_in_windows(&self, window: usize, goes_on: &dyn Fn() -> bool) -> Result<RecountReport, AuditError> {
         let (view, keys) = (self.view.as_ref(), self.keys);
-        let (scan, shares) = (Scan { view, keys, goes_on }, SharesView::new(view, keys));
-        let mut counter = Counter { scan, shares, found: Recount::default() };
+        let (scan, shares) = (AuditScan { view, keys, goes_on }, SharesView::new(view, keys));
+        let mut counter = Recounter { scan, shares, found: RecountReport::default() };
         let counted = counter.all(self.manifest().state, window);
         counter.note_damage(counted)?;
         Ok(counter.found)
     }
 }
 
-struct Counter<'a> {
-    scan: Scan<'a>,
+struct Recounter<'a> {
+    scan: AuditScan<'a>,
     shares: SharesView<'a>,
-    found: Recount,
+    found: RecountReport,
 }
 
 /// What the records of pins account for.
@@ -80,12 +80,12 @@ struct PinSums {
     /// The vertices that wait to be given back.
     releasing: u64,
     usage: BTreeMap<Owner, OwnerUsage>,
-    waste: BTreeMap<Owner, Waste>,
+    waste: BTreeMap<Owner, UnchargedBytes>,
     /// The pairs of an owner and a root with several pins.
     repeated_roots: u64,
 }
 
-impl Counter<'_> {
+impl Recounter<'_> {
     fn all(&mut self, state: CatalogState, window: usize) -> Result<(), AuditError> {
         let sums = self.pins()?;
         let has_private_holds = 0 < self.private_holds(&sums)?;
@@ -109,8 +109,8 @@ impl Counter<'_> {
     fn pins(&mut self) -> Result<PinSums, AuditError> {
         let (keys, mut sums) = (self.scan.keys, PinSums::default());
         let knows_hosting = ClusterVersion::Hosting <= version_in(self.scan.view, keys)?;
-        self.each(Kind::Pins, |this, key, record| {
-            let id = keys.pin_id(&[&keys.first(Kind::Pins), key].concat()).map_err(damaged)?;
+        self.each(RecordKind::Pins, |this, key, record| {
+            let id = keys.pin_id(&[&keys.first(RecordKind::Pins), key].concat()).map_err(damaged)?;
             let pin = GradualPin::decode(record).map_err(damaged)?;
             let root = pin.root.multihash;
             if let Some((owner, mut part)) = OwnerUsage::of_pin(&pin) {
@@ -123,17 +123,17 @@ impl Counter<'_> {
                 }
                 sums.usage.entry(owner.clone()).or_default().add(part);
             }
-            for part in [Part::Ahead, Part::Lacking, Part::Visited].into_iter().filter(|_| !pin.frontier.is_empty()) {
+            for part in [FrontierPart::Ahead, FrontierPart::Lacking, FrontierPart::Visited].into_iter().filter(|_| !pin.frontier.is_empty()) {
                 let listed = this.scan.below(&keys.frontier_of(&id, part), &mut |_, _| Ok(()))?;
                 this.compare(pin.frontier.count(part), listed, format_args!("the frontier of a pin of {root}"));
             }
-            let keeps_root = if pin.holding == Holding::Private {
+            let keeps_root = if pin.holding == HoldMode::Private {
                 sums.private_holds = sums.private_holds.saturating_add(pin.vertices);
                 pin.phase == PinPhase::Filling || this.has(&keys.hold(&pin.root, &id))?
             } else {
                 let refers = this.shares.has_referrer(&pin.root, Referrer::Pin(id))?;
                 sums.referrers += u64::from(refers);
-                let is_under_way = pin.phase == PinPhase::Filling || pin.holding == Holding::Converting;
+                let is_under_way = pin.phase == PinPhase::Filling || pin.holding == HoldMode::Converting;
                 refers && (is_under_way || this.shares.share(&pin.root)?.is_whole())
             };
             if pin.phase == PinPhase::Releasing {
@@ -148,7 +148,7 @@ impl Counter<'_> {
 
     /// Recounts the sizes of the owner's pins of a root, if `pin` is the first of them. Returns no sizes for the others.
     fn root_sizes(&mut self, owner: &Owner, pin: &GradualPin) -> Result<RootSizes, AuditError> {
-        let (Scan { view, keys, .. }, mut sizes) = (self.scan, RootSizes::default());
+        let (AuditScan { view, keys, .. }, mut sizes) = (self.scan, RootSizes::default());
         let prefix = keys.roots_by(&pin.root, owner);
         if scan(view, &prefix, &after_prefix(prefix.clone()), 1)?.iter().all(|(key, _)| *key != keys.root_of(pin)) {
             return Ok(sizes);
@@ -168,21 +168,21 @@ impl Counter<'_> {
     /// Returns the number of private holds.
     fn private_holds(&mut self, sums: &PinSums) -> Result<u64, AuditError> {
         let (keys, mut of_private_pins) = (self.scan.keys, 0);
-        let count = self.each(Kind::Holds, |this, key, _| {
+        let count = self.each(RecordKind::Holds, |this, key, _| {
             let (multihash, _) = split::<HOLDER_BYTES>(key)?;
-            let (id, codec) = keys.holder(&multihash, &[&keys.first(Kind::Holds), key].concat()).map_err(damaged)?;
+            let (id, codec) = keys.holder(&multihash, &[&keys.first(RecordKind::Holds), key].concat()).map_err(damaged)?;
             this.demand_bond(&multihash)?;
-            let pin = this.shares.pin(&id)?.filter(|pin| matches!(pin.holding, Holding::Private | Holding::Converting));
+            let pin = this.shares.pin(&id)?.filter(|pin| matches!(pin.holding, HoldMode::Private | HoldMode::Converting));
             this.demand(pin.is_some(), format_args!("block {multihash} has a hold without a pin"));
-            let Some(pin) = pin.filter(|pin| pin.holding == Holding::Private) else { return Ok(()) };
+            let Some(pin) = pin.filter(|pin| pin.holding == HoldMode::Private) else { return Ok(()) };
             of_private_pins += 1;
             if pin.mode == PinMode::Direct || pin.phase == PinPhase::Releasing {
                 return Ok(());
             }
-            for link in &this.links(&Vertex { multihash, codec })? {
+            for link in &this.links(&DagNodeId { multihash, codec })? {
                 let is_known = this.has(&keys.hold(link, &id))?
-                    || this.has(&keys.frontier(&id, Part::Ahead, link))?
-                    || this.has(&keys.frontier(&id, Part::Lacking, link))?;
+                    || this.has(&keys.frontier(&id, FrontierPart::Ahead, link))?
+                    || this.has(&keys.frontier(&id, FrontierPart::Lacking, link))?;
                 this.demand(is_known, format_args!("block {} lacks the hold of its parent's pin", link.multihash));
             }
             Ok(())
@@ -193,10 +193,10 @@ impl Counter<'_> {
 
     fn shared_holds(&mut self, sums: &PinSums) -> Result<(), AuditError> {
         let (mut recorded, mut justified, mut orphans) = (0_u64, sums.referrers, 0);
-        self.each(Kind::Shares, |this, key, record| {
+        self.each(RecordKind::Shares, |this, key, record| {
             let (multihash, codec) = split(key)?;
-            let vertex = Vertex { multihash, codec: Codec(u64::from_be_bytes(codec)) };
-            let share: Share = decode(record).map_err(damaged)?;
+            let vertex = DagNodeId { multihash, codec: Codec(u64::from_be_bytes(codec)) };
+            let share: SharedHold = decode(record).map_err(damaged)?;
             recorded = recorded.saturating_add(share.referrers());
             orphans += u64::from(share.referrers() == 0);
             if 0 < share.far {
@@ -229,12 +229,12 @@ impl Counter<'_> {
     ) -> Result<Option<Multihash>, AuditError> {
         let (keys, mut immediate) = (self.scan.keys, self.immediate_holds(after, window)?);
         let last = immediate.keys().next_back().copied().filter(|_| immediate.len() == window);
-        self.each(Kind::Bonds, |this, key, record| {
+        self.each(RecordKind::Bonds, |this, key, record| {
             let (name, []) = split(key)?;
             if Some(name) <= after || last.is_some_and(|last| last < name) {
                 return Ok(());
             }
-            let bond = Bond::decode(record).map_err(|source| RowError::Bond { multihash: name, source })?;
+            let bond = BlockRefs::decode(record).map_err(|source| RowError::Bond { multihash: name, source })?;
             let mut holders = immediate.remove(&name).unwrap_or(0) + this.shares.held(name, &bond)?.len() as u64;
             if has_private_holds {
                 // A pin counts once, under however many codecs it holds the block.
@@ -259,16 +259,16 @@ impl Counter<'_> {
         after: Option<Multihash>,
         window: usize,
     ) -> Result<BTreeMap<Multihash, u64>, AuditError> {
-        let (Scan { view, keys, .. }, mut holds) = (self.scan, BTreeMap::new());
-        self.each(Kind::Bonds, |this, key, record| {
+        let (AuditScan { view, keys, .. }, mut holds) = (self.scan, BTreeMap::new());
+        self.each(RecordKind::Bonds, |this, key, record| {
             let (multihash, []) = split(key)?;
             // The pass over the window reports a damaged bond.
-            for (codec, mode) in Bond::decode(record).unwrap_or_default().pins {
+            for (codec, mode) in BlockRefs::decode(record).unwrap_or_default().pins {
                 let covered = if mode == PinMode::Direct {
                     [multihash].into()
                 } else {
-                    let look = |vertex: &Vertex| sight_in(view, keys, vertex);
-                    let reach = Reach::from(Vertex { multihash, codec }, PinLimits::FORMAT, look)?;
+                    let look = |vertex: &DagNodeId| sight_in(view, keys, vertex);
+                    let reach = DagWalk::from(DagNodeId { multihash, codec }, PinLimits::FORMAT, look)?;
                     let is_whole = after.is_some() || reach.missing.is_empty();
                     this.demand(is_whole, format_args!("a pin of {multihash} lacks blocks"));
                     reach.found
@@ -288,10 +288,10 @@ impl Counter<'_> {
     /// Adds the charges to the usage by pins, and compares the sums with the owners' records, whose tag comes later.
     fn owners(&mut self, mut usage: BTreeMap<Owner, OwnerUsage>) -> Result<(), AuditError> {
         let (mut recorded, mut counted) = (0_u64, 0);
-        self.each(Kind::Ledger, |this, key, record| {
+        self.each(RecordKind::Ledger, |this, key, record| {
             match key {
                 [CHARGES, key @ ..] => {
-                    let (name, charges) = Charges::decode(key, record).map_err(damaged)?;
+                    let (name, charges) = BlockCharges::decode(key, record).map_err(damaged)?;
                     counted += 1;
                     for (owner, length) in charges.payers {
                         usage.entry(owner).or_default().add(OwnerUsage::of_upload(length));
@@ -315,15 +315,15 @@ impl Counter<'_> {
     }
 
     /// Adds the garbage to the waste by pin requests, and compares the sums with their records, whose tag comes later.
-    fn waste(&mut self, mut waste: BTreeMap<Owner, Waste>) -> Result<(), AuditError> {
-        let (Scan { view, keys, .. }, mut listed, mut counted, mut has_origins) = (self.scan, 0_u64, 0, false);
-        self.each(Kind::Ledger, |this, key, record| {
+    fn waste(&mut self, mut waste: BTreeMap<Owner, UnchargedBytes>) -> Result<(), AuditError> {
+        let (AuditScan { view, keys, .. }, mut listed, mut counted, mut has_origins) = (self.scan, 0_u64, 0, false);
+        self.each(RecordKind::Ledger, |this, key, record| {
             match key {
                 [HAS_ORIGINS] => has_origins = true,
                 [ORIGINS, key @ ..] => {
                     let (name, []) = split(key)?;
-                    let origin: Origin = decode(record).map_err(damaged)?;
-                    let is_used = this.shares.bond(&name)?.is_held() || this.has(&Charges::key(keys, &name))?;
+                    let origin: BlockOrigin = decode(record).map_err(damaged)?;
+                    let is_used = this.shares.bond(&name)?.is_held() || this.has(&BlockCharges::key(keys, &name))?;
                     let garbage = row_in(view, keys, &name)?.filter(|_| !is_used).map(|row| row.length);
                     let is_listed = this.has(&[&garbage_of(keys, &origin.owner), name.as_bytes()].concat())?;
                     let is_right = has_origins && origin.garbage == garbage && is_listed != is_used;
@@ -347,20 +347,20 @@ impl Counter<'_> {
         })?;
         self.compare(listed, counted, format_args!("the blocks in the owners' garbage"));
         for (owner, sum) in waste {
-            self.compare(Waste::default(), sum, format_args!("the garbage of {owner}"));
+            self.compare(UnchargedBytes::default(), sum, format_args!("the garbage of {owner}"));
         }
         Ok(())
     }
 
     fn totals(&mut self, CatalogState { blocks, bytes, .. }: CatalogState) -> Result<(), AuditError> {
-        let (mut rows, mut recorded, mut counted) = (Amount::default(), Totals::default(), Totals::default());
-        self.each(Kind::Rows, |_, _, row| Row::decode(row).map(|row| rows.add(row.length)).map_err(damaged))?;
-        self.compare(Amount { blocks, bytes }, rows, format_args!("the visible blocks"));
-        self.each(Kind::Totals, |_, _, record| {
+        let (mut rows, mut recorded, mut counted) = (BlockTotals::default(), RecordCounts::default(), RecordCounts::default());
+        self.each(RecordKind::Rows, |_, _, row| BlockRecord::decode(row).map(|row| rows.add(row.length)).map_err(damaged))?;
+        self.compare(BlockTotals { blocks, bytes }, rows, format_args!("the visible blocks"));
+        self.each(RecordKind::Totals, |_, _, record| {
             recorded = TotalsRecord::decode(record).map_err(damaged)?.totals;
             Ok(())
         })?;
-        for kind in Kind::ALL {
+        for kind in RecordKind::ALL {
             if let Some(count) = counted.of(kind) {
                 *count = self.scan.all(kind, &mut |_, _| Ok(()))?;
             }
@@ -370,33 +370,33 @@ impl Counter<'_> {
     }
 
     fn packs(&mut self) -> Result<(), AuditError> {
-        let tier: Tier = cold_record_in(self.scan.view, &self.scan.keys.first(Kind::Tier))?.unwrap_or_default();
-        let (mut packed, mut bytes, mut unhealed) = (Amount::default(), 0, 0);
-        let packs = self.each(Kind::Packs, |this, _, record| {
-            let pack: Pack = decode(record).map_err(damaged)?;
+        let tier: BucketTier = cold_record_in(self.scan.view, &self.scan.keys.first(RecordKind::Tier))?.unwrap_or_default();
+        let (mut packed, mut bytes, mut unhealed) = (BlockTotals::default(), 0, 0);
+        let packs = self.each(RecordKind::Packs, |this, _, record| {
+            let pack: PackRecord = decode(record).map_err(damaged)?;
             let live = this.contents(Some(pack.id))?;
             this.compare(pack.live, live, format_args!("the blocks of pack {}", pack.id.0));
-            packed = Amount { blocks: packed.blocks + live.blocks, bytes: packed.bytes + live.bytes };
+            packed = BlockTotals { blocks: packed.blocks + live.blocks, bytes: packed.bytes + live.bytes };
             bytes += u64::from(pack.length);
             unhealed += u64::from(pack.needs_healing());
             Ok(())
         })?;
-        let (queued, places) = (self.contents(None)?, self.scan.all(Kind::Places, &mut |_, _| Ok(()))?);
+        let (queued, places) = (self.contents(None)?, self.scan.all(RecordKind::Places, &mut |_, _| Ok(()))?);
         let recorded = (tier.queued, tier.packed, tier.packs, tier.pack_bytes, tier.damaged_packs, places);
         let counted = (queued, packed, packs, bytes, unhealed, queued.blocks + packed.blocks);
         self.compare(recorded, counted, format_args!("the totals of the bucket"));
         Ok(())
     }
 
-    fn contents(&self, pack: Option<Stamp>) -> Result<Amount, AuditError> {
-        let (prefix, mut amount) = (self.scan.keys.contents_of(pack), Amount::default());
+    fn contents(&self, pack: Option<CommandPosition>) -> Result<BlockTotals, AuditError> {
+        let (prefix, mut amount) = (self.scan.keys.contents_of(pack), BlockTotals::default());
         self.scan.below(&prefix, &mut |_, length| decode(length).map(|length| amount.add(length)).map_err(damaged))?;
         Ok(amount)
     }
 
     /// The links of a held vertex.
-    fn links(&mut self, vertex: &Vertex) -> Result<Vec<Vertex>, AuditError> {
-        if let Sight::Known(links) = sight_in(self.scan.view, self.scan.keys, vertex)? {
+    fn links(&mut self, vertex: &DagNodeId) -> Result<Vec<DagNodeId>, AuditError> {
+        if let LinkLookup::Known(links) = sight_in(self.scan.view, self.scan.keys, vertex)? {
             return Ok(links.as_slice().to_vec());
         }
         self.fault(format_args!("block {} is held, but it or its links are absent", vertex.multihash));
@@ -415,7 +415,7 @@ impl Counter<'_> {
     /// Checks all records of a kind, also behind a damaged one, and returns their number.
     fn each(
         &mut self,
-        kind: Kind,
+        kind: RecordKind,
         mut check: impl FnMut(&mut Self, &[u8], &[u8]) -> Result<(), AuditError>,
     ) -> Result<u64, AuditError> {
         let scan = self.scan;

@@ -3,7 +3,7 @@
 use blockraft_table::table::View;
 use thiserror::Error;
 
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::{RowError, scan};
 use crate::storage::overlay::{after_prefix, behind};
 
@@ -20,27 +20,27 @@ pub enum AuditError {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Scan<'a> {
+pub(super) struct AuditScan<'a> {
     pub(super) view: &'a dyn View,
-    pub(super) keys: Keys,
+    pub(super) keys: KeySpace,
     pub(super) goes_on: &'a dyn Fn() -> bool,
 }
 
 /// Takes the rest of a key behind the prefix, and the record.
-pub(super) type Visit<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), AuditError>;
+pub(super) type RecordVisitor<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), AuditError>;
 
-impl Scan<'_> {
+impl AuditScan<'_> {
     /// Visits all records of a kind, and returns their number.
-    pub(super) fn all(self, kind: Kind, visit: Visit<'_>) -> Result<u64, AuditError> {
-        self.pages(&self.keys.first(kind), if kind == Kind::Links { LINKS_PAGE } else { PAGE }, visit)
+    pub(super) fn all(self, kind: RecordKind, visit: RecordVisitor<'_>) -> Result<u64, AuditError> {
+        self.pages(&self.keys.first(kind), if kind == RecordKind::Links { LINKS_PAGE } else { PAGE }, visit)
     }
 
     /// As [`all`](Self::all), for the keys with a prefix.
-    pub(super) fn below(self, prefix: &[u8], visit: Visit<'_>) -> Result<u64, AuditError> {
+    pub(super) fn below(self, prefix: &[u8], visit: RecordVisitor<'_>) -> Result<u64, AuditError> {
         self.pages(prefix, PAGE, visit)
     }
 
-    fn pages(self, prefix: &[u8], limit: usize, visit: Visit<'_>) -> Result<u64, AuditError> {
+    fn pages(self, prefix: &[u8], limit: usize, visit: RecordVisitor<'_>) -> Result<u64, AuditError> {
         let (mut first, end, mut count) = (prefix.to_vec(), after_prefix(prefix.to_vec()), 0);
         loop {
             let pairs = scan(self.view, &first, &end, limit)?;

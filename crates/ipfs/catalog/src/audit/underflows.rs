@@ -4,9 +4,9 @@
 ///
 /// An underflow is no error of the apply, since every replica would stop at that entry after each start.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Underflows(pub(crate) u64);
+pub(crate) struct UnderflowCount(pub(crate) u64);
 
-impl Underflows {
+impl UnderflowCount {
     /// Subtracts `amount`. A count that is too low becomes 0, and is noted.
     pub(crate) const fn take(&mut self, count: &mut u64, amount: u64) {
         self.take_above(0, count, amount);

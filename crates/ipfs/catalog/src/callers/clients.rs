@@ -1,6 +1,6 @@
 //! The sessions and imports of clients, as a snapshot carries them.
 
-use crate::callers::imports::{IMPORTS_MAX, Imports};
+use crate::callers::imports::{IMPORTS_MAX, OpenImports};
 use crate::callers::sessions::{self, Sessions};
 use crate::storage::record::{DecodeRecordError, decode_as, encode_as};
 
@@ -10,7 +10,7 @@ pub struct Clients {
     /// The sessions, with the commands that were carried out.
     pub sessions: Sessions,
     /// The open imports, which prevent collection.
-    pub imports: Imports,
+    pub imports: OpenImports,
 }
 
 impl Clients {
@@ -37,13 +37,13 @@ impl Clients {
     /// The bytes are not valid tables, or the tables are larger than a catalog keeps.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeRecordError> {
         if bytes.first() != Some(&IMPORTS_VERSION) {
-            return Ok(Self { sessions: Sessions::decode(bytes)?, imports: Imports::default() });
+            return Ok(Self { sessions: Sessions::decode(bytes)?, imports: OpenImports::default() });
         }
         if sessions::ENCODED_BYTES_MAX + IMPORTS_MAX * IMPORT_BYTES_MAX < bytes.len() {
             return Err(DecodeRecordError::Import);
         }
         let (sessions, imports) = decode_as(IMPORTS_VERSION, bytes)?;
-        Ok(Self { sessions: Sessions::of_records(sessions)?, imports: Imports::of_list(imports)? })
+        Ok(Self { sessions: Sessions::of_records(sessions)?, imports: OpenImports::of_list(imports)? })
     }
 }
 

@@ -1,6 +1,6 @@
 //! Who keeps an import open, as its id records it.
 
-use blockraft_types::{ImportId, LogIndex, Turn};
+use blockraft_types::{ImportId, LogIndex, RequestId};
 use serde::{Deserialize, Serialize};
 
 /// The process that keeps an import open. Nodes choose the lease by the holder.
@@ -24,8 +24,8 @@ impl ImportHolder {
     ///
     /// A session records a command's entry, but not its place. So the number follows from the turn, if there is one.
     #[must_use]
-    pub fn import(self, opened: LogIndex, place: u32, turn: Option<&Turn>) -> ImportId {
-        let serial = turn.map_or(u64::from(place), |Turn { session, sequence, .. }| {
+    pub fn import(self, opened: LogIndex, place: u32, turn: Option<&RequestId>) -> ImportId {
+        let serial = turn.map_or(u64::from(place), |RequestId { session, sequence, .. }| {
             let session = (session.opened.0 << 12) ^ u64::from(session.number);
             (session.wrapping_mul(SCATTER) >> 32).wrapping_add(sequence.0)
         });

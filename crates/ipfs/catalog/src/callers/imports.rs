@@ -1,13 +1,13 @@
 //! The table of open imports, which protect blocks from collection.
 //!
-//! Until the first [`CollectOlder`](crate::GraphCommand::CollectOlder), no block is collected while an import is open.
+//! Until the first [`CollectOlder`](crate::DagCommand::CollectOlder), no block is collected while an import is open.
 //! An import that began later protects only those blocks that were put, or reported as present, since the import
 //! began:
 //!
-//! - A row names the entry of the put. [`CollectOlder`](crate::GraphCommand::CollectOlder) takes no row that is younger
+//! - A row names the entry of the put. [`CollectOlder`](crate::DagCommand::CollectOlder) takes no row that is younger
 //!   than the oldest open import.
 //! - A put of a block that is present gives the row the age of a new one.
-//! - Before a node reports that an older block is present, the node [renews](crate::GraphCommand::Renew) the row.
+//! - Before a node reports that an older block is present, the node [renews](crate::DagCommand::Renew) the row.
 //! - A block that loses its last pin gets the age of a new one: an import may have found the block while a pin held it.
 //!
 //! The table is part of the replicated state. An import stays open until a command ends it. Since the catalog has no
@@ -19,13 +19,13 @@ use std::collections::BTreeMap;
 use blockraft_types::{ImportId, LogIndex};
 
 use crate::outcomes::outcome::Outcome;
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
 use blockraft_table::table::{Change, KeyRange, Pair, View};
 
 /// The open imports at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Imports {
+pub struct OpenImports {
     /// For each import, the last entry that opened or kept it.
     open: BTreeMap<ImportId, LogIndex>,
 }
@@ -39,7 +39,7 @@ pub struct ImportLimits {
     pub imports_max: usize,
 }
 
-impl Imports {
+impl OpenImports {
     /// The last entry that opened or kept the import; `None` if the import isn't open.
     #[must_use]
     pub fn last_kept(&self, id: &ImportId) -> Option<LogIndex> {
@@ -69,8 +69,8 @@ impl Imports {
     }
 
     /// Reads the table from `view`.
-    pub(crate) fn load(view: &dyn View, keys: Keys) -> Result<Self, LoadError> {
-        let range = KeyRange { first: &keys.first(Kind::Imports), end: &keys.end(Kind::Imports) };
+    pub(crate) fn load(view: &dyn View, keys: KeySpace) -> Result<Self, LoadError> {
+        let range = KeyRange { first: &keys.first(RecordKind::Imports), end: &keys.end(RecordKind::Imports) };
         let pairs = view.scan(range, IMPORTS_MAX + 1).map_err(LoadError::Table)?;
         let import = |(key, record): Pair| Ok((keys.import_id(&key)?, decode(&record)?));
         let open = pairs.into_iter().map(import).collect::<Result<_, _>>().map_err(LoadError::Record)?;
@@ -90,7 +90,7 @@ impl Imports {
     }
 
     /// The changes to write to an empty table.
-    pub(crate) fn changes(&self, keys: Keys) -> impl Iterator<Item = Change> {
+    pub(crate) fn changes(&self, keys: KeySpace) -> impl Iterator<Item = Change> {
         self.open.iter().map(move |(id, last_kept)| Change::Set { key: keys.import(id), value: encode(last_kept) })
     }
 
@@ -117,7 +117,7 @@ impl ImportLimits {
 /// The table under construction while entries are applied.
 #[derive(Debug)]
 pub(crate) struct ImportsRun<'a> {
-    before: &'a Imports,
+    before: &'a OpenImports,
     limits: ImportLimits,
     changed: BTreeMap<ImportId, Option<LogIndex>>,
     /// The number of open imports.
@@ -129,7 +129,7 @@ pub(crate) struct ImportsRun<'a> {
 pub(crate) struct ChangedImports(BTreeMap<ImportId, Option<LogIndex>>);
 
 impl<'a> ImportsRun<'a> {
-    pub(crate) fn on(before: &'a Imports, limits: ImportLimits) -> Self {
+    pub(crate) fn on(before: &'a OpenImports, limits: ImportLimits) -> Self {
         Self { before, limits, changed: BTreeMap::new(), count: before.len() }
     }
 
@@ -201,7 +201,7 @@ impl<'a> ImportsRun<'a> {
 
 impl ChangedImports {
     /// The changes to write to the table.
-    pub(crate) fn changes(&self, keys: Keys) -> impl Iterator<Item = Change> {
+    pub(crate) fn changes(&self, keys: KeySpace) -> impl Iterator<Item = Change> {
         self.0.iter().map(move |(id, last_kept)| {
             let key = keys.import(id);
             match last_kept {

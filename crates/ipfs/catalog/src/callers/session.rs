@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use blockraft_types::session::UNANSWERED_MAX;
-use blockraft_types::{LogIndex, Position, Sequence, Turn};
+use blockraft_types::{LogIndex, Position, Sequence, RequestId};
 use serde::{Deserialize, Serialize};
 
-use crate::outcomes::outcome::{Outcome, Settled};
+use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::storage::record::{DecodeRecordError, decode, encode};
 
 /// One session, with the outcomes that the client may still ask for.
@@ -17,16 +17,16 @@ pub struct Session {
     /// The client needs no outcome of an earlier command.
     pub first_unanswered: Sequence,
     /// The outcomes from `first_unanswered` on: at most [`UNANSWERED_MAX`].
-    pub settled: BTreeMap<Sequence, Settled>,
+    pub settled: BTreeMap<Sequence, RecordedOutcome>,
 }
 
 /// The answer of a session about a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Known {
+pub(crate) enum SessionLookup {
     /// The command was never carried out, and may be now.
     Nothing,
     /// The command was carried out before, with this outcome.
-    Settled(Settled),
+    Settled(RecordedOutcome),
     /// The command must not be carried out.
     Refused(Outcome),
 }
@@ -38,7 +38,7 @@ impl Session {
 
     /// Registers a command of the entry at `index`, and returns what the session knows about the command. Also returns
     /// the number of forgotten outcomes.
-    pub(crate) fn meet(&mut self, turn: &Turn, index: LogIndex) -> (Known, usize) {
+    pub(crate) fn meet(&mut self, turn: &RequestId, index: LogIndex) -> (SessionLookup, usize) {
         self.last_used = index;
         let before = self.settled.len();
         // `min`: a turn that contradicts itself must not remove the outcome that it asks for.
@@ -47,28 +47,28 @@ impl Session {
             answered.remove();
         }
         let known = match self.settled.get(&turn.sequence) {
-            Some(settled) => Known::Settled(*settled),
-            None if turn.sequence < self.first_unanswered => Known::Refused(Outcome::Overtaken),
-            None if UNANSWERED_MAX <= self.settled.len() as u64 => Known::Refused(Outcome::SessionFull),
-            None => Known::Nothing,
+            Some(settled) => SessionLookup::Settled(*settled),
+            None if turn.sequence < self.first_unanswered => SessionLookup::Refused(Outcome::Overtaken),
+            None if UNANSWERED_MAX <= self.settled.len() as u64 => SessionLookup::Refused(Outcome::SessionFull),
+            None => SessionLookup::Nothing,
         };
         (known, before - self.settled.len())
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut runs: Vec<Run> = Vec::new();
-        for (&sequence, &Settled { outcome, position }) in &self.settled {
+        let mut runs: Vec<OutcomeRun> = Vec::new();
+        for (&sequence, &RecordedOutcome { outcome, position }) in &self.settled {
             match runs.last_mut() {
                 Some(run) if run.position == position && run.end() == Some(sequence) => run.outcomes.push(outcome),
-                _ => runs.push(Run { first: sequence, position, outcomes: vec![outcome] }),
+                _ => runs.push(OutcomeRun { first: sequence, position, outcomes: vec![outcome] }),
             }
         }
-        encode(&Record { last_used: self.last_used, first_unanswered: self.first_unanswered, runs })
+        encode(&SessionRecord { last_used: self.last_used, first_unanswered: self.first_unanswered, runs })
     }
 
     /// Decodes the output of [`encode`](Self::encode), also from an untrusted peer.
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
-        let Record { last_used, first_unanswered, runs } = decode(record)?;
+        let SessionRecord { last_used, first_unanswered, runs } = decode(record)?;
         let mut settled = BTreeMap::new();
         let mut first = Some(first_unanswered);
         for run in runs {
@@ -81,7 +81,7 @@ impl Session {
             settled.extend(
                 (0..)
                     .zip(run.outcomes)
-                    .map(|(further, outcome)| (run.first.plus(further), Settled { outcome, position })),
+                    .map(|(further, outcome)| (run.first.plus(further), RecordedOutcome { outcome, position })),
             );
         }
         Ok(Self { last_used, first_unanswered, settled })
@@ -89,21 +89,21 @@ impl Session {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Record {
+struct SessionRecord {
     last_used: LogIndex,
     first_unanswered: Sequence,
-    runs: Vec<Run>,
+    runs: Vec<OutcomeRun>,
 }
 
 /// Commands with consecutive numbers, carried out by one entry.
 #[derive(Serialize, Deserialize)]
-struct Run {
+struct OutcomeRun {
     first: Sequence,
     position: Position,
     outcomes: Vec<Outcome>,
 }
 
-impl Run {
+impl OutcomeRun {
     /// The number after the last command of the run; `None` on overflow.
     fn end(&self) -> Option<Sequence> {
         self.first.0.checked_add(self.outcomes.len() as u64).map(Sequence)

@@ -1,6 +1,6 @@
 //! The codes under which a session stores the outcomes of request commands.
 
-use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::outcomes::graph_outcome::DagOutcome;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::PinMode;
 
@@ -38,11 +38,11 @@ pub(crate) enum SessionCode {
 
 impl SessionCode {
     /// The code for an outcome.
-    pub(crate) fn of(outcome: GraphOutcome) -> Self {
+    pub(crate) fn of(outcome: DagOutcome) -> Self {
         match outcome {
-            GraphOutcome::ImportOpened { .. } => Self::ImportOpenedOrPinKept,
-            GraphOutcome::PinOpened { .. } | GraphOutcome::PinExists { .. } => Self::PinAdded,
-            GraphOutcome::AlreadyPinned { .. } => Self::AlreadyPinned,
+            DagOutcome::ImportOpened { .. } => Self::ImportOpenedOrPinKept,
+            DagOutcome::PinOpened { .. } | DagOutcome::PinExists { .. } => Self::PinAdded,
+            DagOutcome::AlreadyPinned { .. } => Self::AlreadyPinned,
             outcome => ALL.into_iter().find(|code| code.outcome() == Some(outcome)).unwrap_or(Self::Done),
         }
     }
@@ -58,29 +58,29 @@ impl SessionCode {
     }
 
     /// The outcome for the code; `None` if the outcome names a pin.
-    pub(crate) const fn outcome(self) -> Option<GraphOutcome> {
+    pub(crate) const fn outcome(self) -> Option<DagOutcome> {
         Some(match self {
             Self::PinAdded | Self::AlreadyPinned => return None,
-            Self::PinGoesOn => GraphOutcome::PinGoesOn { wanted: 0 },
-            Self::OverQuota => GraphOutcome::OverQuota,
-            Self::OwnerAbsent => GraphOutcome::OwnerAbsent,
-            Self::PinAbsent => GraphOutcome::PinAbsent,
-            Self::Done => GraphOutcome::Done,
-            Self::NotAllowed => GraphOutcome::NotAllowed,
-            Self::ImportOpenedOrPinKept => GraphOutcome::PinKept,
-            Self::ImportsFull => GraphOutcome::ImportsFull,
-            Self::PinComplete => GraphOutcome::PinComplete,
-            Self::Published => GraphOutcome::Published,
-            Self::ImportExpired => GraphOutcome::ImportExpired,
-            Self::ReferenceMoved => GraphOutcome::ReferenceMoved,
-            Self::OtherNotes => GraphOutcome::OtherNotes,
-            Self::PinIncomplete => GraphOutcome::PinIncomplete,
-            Self::ReferenceDiffers => GraphOutcome::ReferenceDiffers,
-            Self::RecursivePinsRemoved => GraphOutcome::PinsRemoved { widest: Some(PinMode::Recursive) },
-            Self::NoPinsRemoved => GraphOutcome::PinsRemoved { widest: None },
-            Self::DirectPinsRemoved => GraphOutcome::PinsRemoved { widest: Some(PinMode::Direct) },
-            Self::PinReleasing => GraphOutcome::PinReleasing,
-            Self::PinnedRecursively => GraphOutcome::PinnedRecursively,
+            Self::PinGoesOn => DagOutcome::PinGoesOn { wanted: 0 },
+            Self::OverQuota => DagOutcome::OverQuota,
+            Self::OwnerAbsent => DagOutcome::OwnerAbsent,
+            Self::PinAbsent => DagOutcome::PinAbsent,
+            Self::Done => DagOutcome::Done,
+            Self::NotAllowed => DagOutcome::NotAllowed,
+            Self::ImportOpenedOrPinKept => DagOutcome::PinKept,
+            Self::ImportsFull => DagOutcome::ImportsFull,
+            Self::PinComplete => DagOutcome::PinComplete,
+            Self::Published => DagOutcome::Published,
+            Self::ImportExpired => DagOutcome::ImportExpired,
+            Self::ReferenceMoved => DagOutcome::ReferenceMoved,
+            Self::OtherNotes => DagOutcome::OtherNotes,
+            Self::PinIncomplete => DagOutcome::PinIncomplete,
+            Self::ReferenceDiffers => DagOutcome::ReferenceDiffers,
+            Self::RecursivePinsRemoved => DagOutcome::PinsRemoved { widest: Some(PinMode::Recursive) },
+            Self::NoPinsRemoved => DagOutcome::PinsRemoved { widest: None },
+            Self::DirectPinsRemoved => DagOutcome::PinsRemoved { widest: Some(PinMode::Direct) },
+            Self::PinReleasing => DagOutcome::PinReleasing,
+            Self::PinnedRecursively => DagOutcome::PinnedRecursively,
         })
     }
 }
@@ -115,7 +115,7 @@ mod tests {
     use blockraft_types::{ImportId, LogIndex};
 
     use super::SessionCode;
-    use crate::outcomes::graph_outcome::GraphOutcome;
+    use crate::outcomes::graph_outcome::DagOutcome;
     use crate::outcomes::outcome::Outcome;
     use crate::pins::pin::PinMode;
     use crate::pins::pin_id::PinId;
@@ -125,33 +125,33 @@ mod tests {
         let pin = PinId { opened: LogIndex(2), number: 0 };
         let import = ImportId { opened: LogIndex(2), number: 0 };
         let numbers = [
-            (GraphOutcome::PinGoesOn { wanted: 0 }, 1),
-            (GraphOutcome::OverQuota, 2),
-            (GraphOutcome::OwnerAbsent, 3),
-            (GraphOutcome::PinAbsent, 4),
-            (GraphOutcome::Done, 5),
-            (GraphOutcome::Enabled, 5),
-            (GraphOutcome::PinGoesOn { wanted: 1 }, 5),
-            (GraphOutcome::PinReleased, 5),
-            (GraphOutcome::NotAllowed, 6),
-            (GraphOutcome::ImportOpened { import }, 10),
-            (GraphOutcome::PinKept, 10),
-            (GraphOutcome::ImportsFull, 11),
-            (GraphOutcome::PinComplete, 12),
-            (GraphOutcome::Published, 13),
-            (GraphOutcome::ImportExpired, 14),
-            (GraphOutcome::ReferenceMoved, 15),
-            (GraphOutcome::OtherNotes, 16),
-            (GraphOutcome::PinOpened { pin }, 17),
-            (GraphOutcome::PinExists { pin }, 17),
-            (GraphOutcome::AlreadyPinned { pin }, 18),
-            (GraphOutcome::PinIncomplete, 19),
-            (GraphOutcome::ReferenceDiffers, 20),
-            (GraphOutcome::PinsRemoved { widest: Some(PinMode::Recursive) }, 21),
-            (GraphOutcome::PinsRemoved { widest: None }, 22),
-            (GraphOutcome::PinsRemoved { widest: Some(PinMode::Direct) }, 23),
-            (GraphOutcome::PinReleasing, 24),
-            (GraphOutcome::PinnedRecursively, 25),
+            (DagOutcome::PinGoesOn { wanted: 0 }, 1),
+            (DagOutcome::OverQuota, 2),
+            (DagOutcome::OwnerAbsent, 3),
+            (DagOutcome::PinAbsent, 4),
+            (DagOutcome::Done, 5),
+            (DagOutcome::Enabled, 5),
+            (DagOutcome::PinGoesOn { wanted: 1 }, 5),
+            (DagOutcome::PinReleased, 5),
+            (DagOutcome::NotAllowed, 6),
+            (DagOutcome::ImportOpened { import }, 10),
+            (DagOutcome::PinKept, 10),
+            (DagOutcome::ImportsFull, 11),
+            (DagOutcome::PinComplete, 12),
+            (DagOutcome::Published, 13),
+            (DagOutcome::ImportExpired, 14),
+            (DagOutcome::ReferenceMoved, 15),
+            (DagOutcome::OtherNotes, 16),
+            (DagOutcome::PinOpened { pin }, 17),
+            (DagOutcome::PinExists { pin }, 17),
+            (DagOutcome::AlreadyPinned { pin }, 18),
+            (DagOutcome::PinIncomplete, 19),
+            (DagOutcome::ReferenceDiffers, 20),
+            (DagOutcome::PinsRemoved { widest: Some(PinMode::Recursive) }, 21),
+            (DagOutcome::PinsRemoved { widest: None }, 22),
+            (DagOutcome::PinsRemoved { widest: Some(PinMode::Direct) }, 23),
+            (DagOutcome::PinReleasing, 24),
+            (DagOutcome::PinnedRecursively, 25),
         ];
         for (outcome, number) in numbers {
             let code = SessionCode::of(outcome);

@@ -7,11 +7,11 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use blockraft_types::{LogIndex, SessionId, Turn};
+use blockraft_types::{LogIndex, SessionId, RequestId};
 
-use crate::callers::session::{Known, Session};
-use crate::outcomes::outcome::{Outcome, Settled};
-use crate::storage::keys::{Keys, Kind};
+use crate::callers::session::{SessionLookup, Session};
+use crate::outcomes::outcome::{Outcome, RecordedOutcome};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
 use blockraft_table::table::{Change, KeyRange, Pair, View};
 
@@ -53,8 +53,8 @@ impl Sessions {
     }
 
     /// Reads the table from `view`.
-    pub(crate) fn load(view: &dyn View, keys: Keys) -> Result<Self, LoadError> {
-        let range = KeyRange { first: &keys.first(Kind::Sessions), end: &keys.end(Kind::Sessions) };
+    pub(crate) fn load(view: &dyn View, keys: KeySpace) -> Result<Self, LoadError> {
+        let range = KeyRange { first: &keys.first(RecordKind::Sessions), end: &keys.end(RecordKind::Sessions) };
         let pairs = view.scan(range, SESSIONS_MAX + 1).map_err(LoadError::Table)?;
         if SESSIONS_MAX < pairs.len() {
             return Err(LoadError::Record(DecodeRecordError::Session));
@@ -154,9 +154,9 @@ impl<'a> SessionsRun<'a> {
     }
 
     /// What the session knows about a command of the entry at `index`.
-    pub(crate) fn meet(&mut self, turn: &Turn, index: LogIndex) -> Known {
+    pub(crate) fn meet(&mut self, turn: &RequestId, index: LogIndex) -> SessionLookup {
         let Some(session) = self.session(&turn.session) else {
-            return Known::Refused(Outcome::SessionExpired);
+            return SessionLookup::Refused(Outcome::SessionExpired);
         };
         let (known, forgotten) = session.meet(turn, index);
         self.changed.outcomes -= forgotten;
@@ -164,7 +164,7 @@ impl<'a> SessionsRun<'a> {
     }
 
     /// Records the outcome of a command that was new to its session.
-    pub(crate) fn settle(&mut self, turn: &Turn, settled: Settled) {
+    pub(crate) fn settle(&mut self, turn: &RequestId, settled: RecordedOutcome) {
         // The command may have opened a session and thereby expired its own.
         let Some(session) = self.session(&turn.session) else { return };
         if session.settled.insert(turn.sequence, settled).is_none() {
@@ -210,7 +210,7 @@ impl<'a> SessionsRun<'a> {
 
 impl ChangedSessions {
     /// The changes to write to the table.
-    pub(crate) fn changes(&self, keys: Keys) -> impl ExactSizeIterator<Item = Change> {
+    pub(crate) fn changes(&self, keys: KeySpace) -> impl ExactSizeIterator<Item = Change> {
         self.sessions.iter().map(move |(id, session)| {
             let key = keys.session(id);
             match session {

@@ -8,7 +8,7 @@
 
 use bytes::Bytes;
 
-use crate::cold::place::Place;
+use crate::cold::place::TierLocation;
 use crate::storage::record::{DecodeRecordError, encode_as};
 
 /// Whether the receiver of a row with this [bond](crate::ExportRow::bond) may do without the block's bytes.
@@ -23,7 +23,7 @@ pub fn is_safe_in_bucket(bond: &[u8]) -> bool {
     bond.first() == Some(&LEFT_VERSION)
 }
 
-/// The [bond](crate::CarriedBond) behind the place, if the row has one.
+/// The [bond](crate::SnapshotBlockRefs) behind the place, if the row has one.
 ///
 /// # Errors
 /// The place is malformed.
@@ -31,17 +31,17 @@ pub fn without_place(bond: &[u8]) -> Result<&[u8], DecodeRecordError> {
     split(bond).map(|(_, bond)| bond)
 }
 
-/// `is_trusted` tells whether the pack of the place [replaces](crate::cold::Tier::trusts) local copies.
-pub(crate) fn join(place: Place, is_trusted: bool, bond: &[u8]) -> Bytes {
+/// `is_trusted` tells whether the pack of the place [replaces](crate::cold::BucketTier::trusts) local copies.
+pub(crate) fn join(place: TierLocation, is_trusted: bool, bond: &[u8]) -> Bytes {
     let version = match place {
-        Place::Queued { .. } => FETCHED_VERSION,
-        Place::Packed { .. } if is_trusted => LEFT_VERSION,
-        Place::Packed { .. } => KEPT_VERSION,
+        TierLocation::Queued { .. } => FETCHED_VERSION,
+        TierLocation::Packed { .. } if is_trusted => LEFT_VERSION,
+        TierLocation::Packed { .. } => KEPT_VERSION,
     };
     [&encode_as(version, &place)[..], bond].concat().into()
 }
 
-pub(crate) fn split(bond: &[u8]) -> Result<(Option<Place>, &[u8]), DecodeRecordError> {
+pub(crate) fn split(bond: &[u8]) -> Result<(Option<TierLocation>, &[u8]), DecodeRecordError> {
     let [FETCHED_VERSION..=KEPT_VERSION, rest @ ..] = bond else { return Ok((None, bond)) };
     let (place, bond) = postcard::take_from_bytes(rest).map_err(|source| DecodeRecordError::Malformed { source })?;
     Ok((Some(place), bond))

@@ -4,18 +4,18 @@ use blockraft_blocks::Multihash;
 use serde::{Deserialize, Serialize};
 
 use crate::cold::history::HistoryChange;
-use crate::cold::pack::{Amount, Epoch};
-use crate::cold::stamp::Stamp;
-use crate::cold::tier::{Backfill, Report};
+use crate::cold::pack::{BlockTotals, Epoch};
+use crate::cold::stamp::CommandPosition;
+use crate::cold::tier::{BackfillProgress, Report};
 use crate::commands::names::{NAMES_MAX, Names, TooManyNames};
 use crate::pins::label::Label;
 
 /// A command for a bucket, in version 6 of batches. A repetition does no harm.
 ///
-/// The outcome is [`ColdDone`](crate::GraphOutcome::ColdDone) or [`ColdRefused`](crate::GraphOutcome::ColdRefused).
+/// The outcome is [`ColdDone`](crate::DagOutcome::ColdDone) or [`ColdRefused`](crate::DagOutcome::ColdRefused).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ColdCommand {
-    /// The [attachment](crate::cold::Tier::id). Commands for another attachment are refused.
+    /// The [attachment](crate::cold::BucketTier::id). Commands for another attachment are refused.
     pub tier: u64,
     /// The change.
     pub change: ColdChange,
@@ -28,15 +28,15 @@ pub enum ColdChange {
     /// Ask the members to try a bucket, unless one is in use.
     Propose(Label),
     /// Record a member's answer to the command `.0`.
-    Report(Stamp, Report),
+    Report(CommandPosition, Report),
     /// Use the bucket that the command `.0` proposed, or began to detach.
-    Attach(Stamp),
+    Attach(CommandPosition),
     /// Ask the members to fetch all blocks back.
     BeginDetach,
     /// Forget the bucket that the command `.0` proposed, or began to detach.
-    Detach(Stamp),
+    Detach(CommandPosition),
     /// Queue blocks from before the attachment.
-    Enqueue(Names, Backfill),
+    Enqueue(Names, BackfillProgress),
     /// Open a pack, before its upload. The stamp of this command is the pack's id.
     Reserve {
         /// The uploader's random number.
@@ -44,40 +44,40 @@ pub enum ColdChange {
         /// The length of the object.
         length: u32,
         /// The blocks in the object.
-        written: Amount,
+        written: BlockTotals,
         /// The state in which the blocks were visible. Refused if a purge was asked for since.
-        seen: Stamp,
+        seen: CommandPosition,
         /// Seconds since 1970.
         time: u64,
     },
     /// Give visible blocks their places in an open pack that was read back.
-    Locate(Stamp, Offsets),
+    Locate(CommandPosition, BlockOffsets),
     /// Close a pack.
-    Seal(Stamp),
+    Seal(CommandPosition),
     /// Record that a pack is missing or wrong.
-    MarkDamaged(Stamp),
+    MarkDamaged(CommandPosition),
     /// Record that a pack was read whole at the time `.1`.
-    MarkChecked(Stamp, u64),
+    MarkChecked(CommandPosition, u64),
     /// Allow the removal of a sealed pack that neither a block nor a checkpoint needs, from the time `.1` on.
-    Condemn(Stamp, u64),
+    Condemn(CommandPosition, u64),
     /// Drop the record of a condemned pack.
-    Forget(Stamp),
+    Forget(CommandPosition),
     /// Ask for a checkpoint of the present state or a later one.
     WantCheckpoint,
     /// Hold all packs for a checkpoint at this time. The stamp of this command names the checkpoint.
     BeginCheckpoint(u64),
     /// Record that the checkpoint `.0` is stored except for its manifest, and needs no pack after `.1`.
-    CompleteCheckpoint(Stamp, Stamp),
+    CompleteCheckpoint(CommandPosition, CommandPosition),
     /// Record that the manifest of a checkpoint is stored.
-    PublishCheckpoint(Stamp),
+    PublishCheckpoint(CommandPosition),
     /// Allow the removal of a checkpoint that is open, or older than a published one.
-    DropCheckpoint(Stamp),
+    DropCheckpoint(CommandPosition),
     /// End the hold of a dropped checkpoint.
-    ForgetCheckpoint(Stamp),
+    ForgetCheckpoint(CommandPosition),
     /// Ask for the removal of all bytes of deleted blocks. Refused while former epochs aren't adopted.
     WantPurge,
     /// Record that the purge that the command `.0` asked for is done.
-    EndPurge(Stamp),
+    EndPurge(CommandPosition),
     /// Record that all missing packs are marked, as of this epoch.
     Surveyed(Epoch),
     /// Take over the objects of former epochs.
@@ -98,7 +98,7 @@ pub enum ColdChange {
     /// Open a pack that is in the folder already. Only a restore applies this change.
     Inherit {
         /// The id in the object's key. Refused unless the id is unused, and earlier than this command.
-        id: Stamp,
+        id: CommandPosition,
         /// The epoch in that key.
         epoch: Epoch,
         /// The random number in that key.
@@ -106,7 +106,7 @@ pub enum ColdChange {
         /// The length of the object.
         length: u32,
         /// The blocks in the object.
-        written: Amount,
+        written: BlockTotals,
         /// Seconds since 1970.
         time: u64,
     },
@@ -120,7 +120,7 @@ pub enum ColdChange {
         address: Label,
     },
     /// Use the copy that the command `.0` named.
-    EndMove(Stamp),
+    EndMove(CommandPosition),
     /// Change the record of the restore points, in version 7 of batches.
     History(HistoryChange),
 }
@@ -128,16 +128,16 @@ pub enum ColdChange {
 /// At most [`NAMES_MAX`] blocks with the offsets of their bytes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(into = "Vec<(Multihash, u32)>", try_from = "Vec<(Multihash, u32)>")]
-pub struct Offsets(pub(crate) Vec<(Multihash, u32)>);
+pub struct BlockOffsets(pub(crate) Vec<(Multihash, u32)>);
 
-impl Offsets {
+impl BlockOffsets {
     /// The blocks, in lists of at most [`NAMES_MAX`].
     pub fn lists(blocks: &[(Multihash, u32)]) -> impl Iterator<Item = Self> {
         blocks.chunks(NAMES_MAX).map(|blocks| Self(blocks.to_vec()))
     }
 }
 
-impl TryFrom<Vec<(Multihash, u32)>> for Offsets {
+impl TryFrom<Vec<(Multihash, u32)>> for BlockOffsets {
     type Error = TooManyNames;
 
     fn try_from(blocks: Vec<(Multihash, u32)>) -> Result<Self, TooManyNames> {
@@ -145,8 +145,8 @@ impl TryFrom<Vec<(Multihash, u32)>> for Offsets {
     }
 }
 
-impl From<Offsets> for Vec<(Multihash, u32)> {
-    fn from(offsets: Offsets) -> Self {
+impl From<BlockOffsets> for Vec<(Multihash, u32)> {
+    fn from(offsets: BlockOffsets) -> Self {
         offsets.0
     }
 }

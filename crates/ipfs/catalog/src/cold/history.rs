@@ -3,8 +3,8 @@
 use blockraft_types::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::cold::pack::Pack;
-use crate::cold::stamp::Stamp;
+use crate::cold::pack::PackRecord;
+use crate::cold::stamp::CommandPosition;
 
 /// The record of all restore points. Only the bucket lists the single points.
 ///
@@ -12,15 +12,15 @@ use crate::cold::stamp::Stamp;
 /// checkpoint below its increments. No point has an older base than an earlier point.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct History {
+pub struct RestorePointHistory {
     /// The oldest point that stays. Its stamp is the end of its state.
-    pub oldest: Point,
+    pub oldest: RestorePoint,
     /// The newest point with a manifest; all zero before the first.
-    pub newest: Point,
+    pub newest: RestorePoint,
     /// The last point that was begun.
-    pub begun: Point,
+    pub begun: RestorePoint,
     /// The last request for a point.
-    pub wanted: Stamp,
+    pub wanted: CommandPosition,
     /// The voters that have announced their stop, newest first.
     pub(crate) stopping: [Option<NodeId>; STOPPING_MAX],
 }
@@ -28,16 +28,16 @@ pub struct History {
 /// A restore point.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Point {
+pub struct RestorePoint {
     /// The point reflects all commands up to this one.
-    pub stamp: Stamp,
+    pub stamp: CommandPosition,
     /// Seconds since 1970.
     pub time: u64,
     /// The time of the full checkpoint on which the point builds.
     pub base: u64,
 }
 
-/// A change of the [`History`]. New variants come last.
+/// A change of the [`RestorePointHistory`]. New variants come last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum HistoryChange {
@@ -49,27 +49,27 @@ pub enum HistoryChange {
     Begin(u64, u64),
     /// Begin a point with the state of the published checkpoint `.0`, whose base is `.1`. Refused if a later checkpoint
     /// or point was begun.
-    Share(Stamp, u64),
+    Share(CommandPosition, u64),
     /// Record that the manifest of the begun point is stored.
-    Publish(Stamp),
+    Publish(CommandPosition),
     /// Give up all points before this one.
-    Expire(Point),
+    Expire(RestorePoint),
     /// Record that the voter `.0` stops, or else that it runs again.
     SetStopping(NodeId, bool),
 }
 
-impl Point {
+impl RestorePoint {
     /// See the fields.
     #[must_use]
-    pub const fn new(stamp: Stamp, time: u64, base: u64) -> Self {
+    pub const fn new(stamp: CommandPosition, time: u64, base: u64) -> Self {
         Self { stamp, time, base }
     }
 }
 
-impl History {
+impl RestorePointHistory {
     /// Whether a point may need a pack that has no live block. Once false, the answer stays false.
     #[must_use]
-    pub fn holds(&self, pack: &Pack) -> bool {
+    pub fn holds(&self, pack: &PackRecord) -> bool {
         pack.is_verified && self.oldest.stamp < pack.changed
     }
 

@@ -2,15 +2,15 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::audit::underflows::Underflows;
-use crate::cold::stamp::Stamp;
+use crate::audit::underflows::UnderflowCount;
+use crate::cold::stamp::CommandPosition;
 
 /// The record of a pack, from before its upload until after its removal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Pack {
+pub struct PackRecord {
     /// The reserving command.
-    pub id: Stamp,
+    pub id: CommandPosition,
     /// The epoch of the reservation.
     pub epoch: Epoch,
     /// The uploader's random number, which is part of the object's key.
@@ -18,15 +18,15 @@ pub struct Pack {
     /// The length of the object.
     pub length: u32,
     /// The blocks in the object.
-    pub written: Amount,
+    pub written: BlockTotals,
     /// The blocks whose place is in this pack.
-    pub live: Amount,
+    pub live: BlockTotals,
     /// The step in the life of the pack.
     pub state: PackState,
     /// The last command that sealed the pack or took a block from the pack.
-    pub changed: Stamp,
+    pub changed: CommandPosition,
     /// Since when the object may hold bytes of deleted blocks.
-    pub dead_since: Option<Stamp>,
+    pub dead_since: Option<CommandPosition>,
     /// Whether the object was read back. Otherwise the upload is under way, or was abandoned.
     pub is_verified: bool,
     /// Whether the object was found missing or wrong.
@@ -55,14 +55,14 @@ pub struct Epoch(pub u32);
 
 /// A number of blocks, and their total length.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Amount {
+pub struct BlockTotals {
     /// The number of blocks.
     pub blocks: u64,
     /// The total length in bytes.
     pub bytes: u64,
 }
 
-impl Pack {
+impl PackRecord {
     /// Whether the pack is damaged, and blocks still depend on it.
     #[must_use]
     pub const fn needs_healing(&self) -> bool {
@@ -70,14 +70,14 @@ impl Pack {
     }
 }
 
-impl Amount {
+impl BlockTotals {
     /// Counts a block.
     pub fn add(&mut self, length: u32) {
         self.blocks += 1;
         self.bytes += u64::from(length);
     }
 
-    pub(crate) fn take(&mut self, length: u32, underflows: &mut Underflows) {
+    pub(crate) fn take(&mut self, length: u32, underflows: &mut UnderflowCount) {
         underflows.take(&mut self.blocks, 1);
         underflows.take(&mut self.bytes, length.into());
     }

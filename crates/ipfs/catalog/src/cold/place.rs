@@ -7,22 +7,22 @@ use blockraft_table::table::Pair;
 use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 
-use crate::cold::stamp::Stamp;
-use crate::storage::keys::{Keys, Kind};
+use crate::cold::stamp::CommandPosition;
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, decode};
 
 /// Where a visible block is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Place {
+pub enum TierLocation {
     /// On every member, until a pack takes the block.
     Queued {
         /// The command that put the block.
-        order: Stamp,
+        order: CommandPosition,
     },
     /// In a pack that was read back.
     Packed {
         /// The pack.
-        pack: Stamp,
+        pack: CommandPosition,
         /// The offset of the block's bytes.
         offset: u32,
         /// The last entry that put the block or first gave it a place in a pack. A member keeps its copy while its log
@@ -34,40 +34,40 @@ pub enum Place {
 /// A block in the queue or in a pack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Placed {
+pub struct TieredBlock {
     /// The block.
     pub name: Multihash,
     /// The length of the block.
     pub length: u32,
     /// The pack; `None` in the queue.
-    pub pack: Option<Stamp>,
+    pub pack: Option<CommandPosition>,
     /// The offset in the pack, or the order in the queue.
     pub at: u64,
 }
 
-impl Place {
+impl TierLocation {
     /// The block `name` at this place.
     #[must_use]
-    pub const fn of(self, name: Multihash, length: u32) -> Placed {
+    pub const fn of(self, name: Multihash, length: u32) -> TieredBlock {
         match self {
-            Self::Queued { order } => Placed { name, length, pack: None, at: order.0 },
-            Self::Packed { pack, offset, .. } => Placed { name, length, pack: Some(pack), at: offset as u64 },
+            Self::Queued { order } => TieredBlock { name, length, pack: None, at: order.0 },
+            Self::Packed { pack, offset, .. } => TieredBlock { name, length, pack: Some(pack), at: offset as u64 },
         }
     }
 }
 
-impl Placed {
+impl TieredBlock {
     /// The key of the record in the order of places.
-    pub(crate) fn key(&self, keys: Keys) -> Vec<u8> {
+    pub(crate) fn key(&self, keys: KeySpace) -> Vec<u8> {
         [&keys.contents_of(self.pack)[..], &self.at.to_be_bytes(), self.name.as_bytes()].concat()
     }
 
-    pub(crate) fn decode(keys: Keys, (key, value): &Pair) -> Result<Self, DecodeRecordError> {
-        let rest = key.strip_prefix(keys.first(Kind::Contents).as_slice()).unwrap_or_default();
+    pub(crate) fn decode(keys: KeySpace, (key, value): &Pair) -> Result<Self, DecodeRecordError> {
+        let rest = key.strip_prefix(keys.first(RecordKind::Contents).as_slice()).unwrap_or_default();
         let (pack, rest) = rest.split_first_chunk().ok_or(DecodeRecordError::Bucket)?;
         let (at, name) = rest.split_first_chunk().ok_or(DecodeRecordError::Bucket)?;
         let name = Multihash::from_bytes(name).map_err(|source| DecodeRecordError::Key { source })?;
-        let pack = Some(Stamp(u64::from_be_bytes(*pack))).filter(|pack| *pack != Stamp::ZERO);
+        let pack = Some(CommandPosition(u64::from_be_bytes(*pack))).filter(|pack| *pack != CommandPosition::ZERO);
         Ok(Self { name, length: decode(value)?, pack, at: u64::from_be_bytes(*at) })
     }
 }

@@ -7,13 +7,13 @@ use blockraft_types::LogIndex;
 use serde::de::DeserializeOwned;
 
 use crate::cold::carried;
-use crate::cold::pack::Pack;
-use crate::cold::place::{Place, Placed};
-use crate::cold::stamp::Stamp;
-use crate::cold::tier::Tier;
-use crate::copies::snapshot::{Export, ExportRow};
+use crate::cold::pack::PackRecord;
+use crate::cold::place::{TierLocation, TieredBlock};
+use crate::cold::stamp::CommandPosition;
+use crate::cold::tier::BucketTier;
+use crate::copies::snapshot::{CatalogExport, ExportRow};
 use crate::reader::{AsOf, CatalogReader};
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::{RowError, cold_record_in, row_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::decode;
@@ -21,9 +21,9 @@ use crate::storage::record::decode;
 /// A block in a pack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Located {
+pub struct PackedBlock {
     /// The pack.
-    pub pack: Pack,
+    pub pack: PackRecord,
     /// The offset of the block's bytes.
     pub offset: u32,
     /// The length of the block.
@@ -32,22 +32,22 @@ pub struct Located {
 
 impl<T: Table> CatalogReader<T> {
     /// The record of the bucket, if the log ever named one.
-    pub fn tier(&self) -> Result<AsOf<Option<Tier>>, RowError> {
-        self.record(|keys| keys.first(Kind::Tier))
+    pub fn tier(&self) -> Result<AsOf<Option<BucketTier>>, RowError> {
+        self.record(|keys| keys.first(RecordKind::Tier))
     }
 
     /// The record of a pack.
-    pub fn pack(&self, id: Stamp) -> Result<AsOf<Option<Pack>>, RowError> {
+    pub fn pack(&self, id: CommandPosition) -> Result<AsOf<Option<PackRecord>>, RowError> {
         self.record(|keys| keys.pack(id))
     }
 
     /// The place of a block.
-    pub fn place(&self, name: &Multihash) -> Result<AsOf<Option<Place>>, RowError> {
+    pub fn place(&self, name: &Multihash) -> Result<AsOf<Option<TierLocation>>, RowError> {
         self.record(|keys| keys.place(name))
     }
 
     /// The places of many blocks at one moment, in the order of `names`.
-    pub fn places(&self, names: &[Multihash]) -> Result<Vec<Option<Place>>, RowError> {
+    pub fn places(&self, names: &[Multihash]) -> Result<Vec<Option<TierLocation>>, RowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
         let keys: Vec<Vec<u8>> = names.iter().map(|name| keys.place(name)).collect();
@@ -58,26 +58,26 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// The pack and the range of a block, if it is in a pack.
-    pub fn located(&self, name: &Multihash) -> Result<Option<Located>, RowError> {
+    pub fn located(&self, name: &Multihash) -> Result<Option<PackedBlock>, RowError> {
         let view = self.view();
         let (view, (_, keys)) = (view.as_ref(), self.moment(view.as_ref())?);
-        let Some(Place::Packed { pack, offset, .. }) = cold_record_in(view, &keys.place(name))? else {
+        let Some(TierLocation::Packed { pack, offset, .. }) = cold_record_in(view, &keys.place(name))? else {
             return Ok(None);
         };
         let found = cold_record_in(view, &keys.pack(pack))?.zip(row_in(view, keys, name)?);
-        Ok(found.map(|(pack, row)| Located { pack, offset, length: row.length }))
+        Ok(found.map(|(pack, row)| PackedBlock { pack, offset, length: row.length }))
     }
 
     /// The next packs after `after`, oldest first. `limit` is at most [`LIST_LIMIT_MAX`].
-    pub fn packs(&self, after: Stamp, limit: usize) -> Result<Vec<Pack>, RowError> {
+    pub fn packs(&self, after: CommandPosition, limit: usize) -> Result<Vec<PackRecord>, RowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
-        let pairs = scan(view.as_ref(), &behind(keys.pack(after)), &keys.end(Kind::Packs), limit.min(LIST_LIMIT_MAX))?;
+        let pairs = scan(view.as_ref(), &behind(keys.pack(after)), &keys.end(RecordKind::Packs), limit.min(LIST_LIMIT_MAX))?;
         pairs.iter().map(|(_, pack)| decode(pack).map_err(|source| RowError::Bucket { source })).collect()
     }
 
     /// The next blocks of a pack, or of the queue for `None`: at most [`LIST_LIMIT_MAX`], and none at the end.
-    pub fn contents(&self, pack: Option<Stamp>, after: Option<&Placed>) -> Result<AsOf<Vec<Placed>>, RowError> {
+    pub fn contents(&self, pack: Option<CommandPosition>, after: Option<&TieredBlock>) -> Result<AsOf<Vec<TieredBlock>>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         Ok(AsOf { position, value: contents_in(view.as_ref(), keys, pack, after)? })
@@ -85,14 +85,14 @@ impl<T: Table> CatalogReader<T> {
 
     /// For each block that may be evicted, the entry that must leave the log first.
     ///
-    /// Such a block is in a [trusted](Tier::trusts) pack, and a snapshot in the other slot doesn't need its bytes.
+    /// Such a block is in a [trusted](BucketTier::trusts) pack, and a snapshot in the other slot doesn't need its bytes.
     pub fn evictable(&self, names: &[Multihash]) -> Result<Vec<Option<LogIndex>>, RowError> {
         let view = self.view();
         let (view, (_, keys)) = (view.as_ref(), self.moment(view.as_ref())?);
-        let tier: Option<Tier> = cold_record_in(view, &keys.first(Kind::Tier))?;
+        let tier: Option<BucketTier> = cold_record_in(view, &keys.first(RecordKind::Tier))?;
         let Some(tier) = tier else { return Ok(vec![None; names.len()]) };
         let needed = |name| {
-            let Some(Place::Packed { pack, needed, .. }) = cold_record_in(view, &keys.place(name))? else {
+            let Some(TierLocation::Packed { pack, needed, .. }) = cold_record_in(view, &keys.place(name))? else {
                 return Ok(None);
             };
             let is_trusted = is_trusted(view, keys, &tier, pack)?;
@@ -101,20 +101,20 @@ impl<T: Table> CatalogReader<T> {
         names.iter().map(needed).collect()
     }
 
-    fn record<R: DeserializeOwned>(&self, key: impl FnOnce(Keys) -> Vec<u8>) -> Result<AsOf<Option<R>>, RowError> {
+    fn record<R: DeserializeOwned>(&self, key: impl FnOnce(KeySpace) -> Vec<u8>) -> Result<AsOf<Option<R>>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         Ok(AsOf { position, value: cold_record_in(view.as_ref(), &key(keys))? })
     }
 }
 
-impl Export<'_> {
+impl CatalogExport<'_> {
     /// Puts the place of a block, if it has one, in front of its bond.
-    pub(crate) fn add_place(&self, tier: &Tier, row: &mut ExportRow) -> Result<(), RowError> {
+    pub(crate) fn add_place(&self, tier: &BucketTier, row: &mut ExportRow) -> Result<(), RowError> {
         let (view, keys) = (self.view.as_ref(), self.keys);
         let Some(place) = cold_record_in(view, &keys.place(&row.multihash))? else { return Ok(()) };
         let is_trusted =
-            if let Place::Packed { pack, .. } = place { is_trusted(view, keys, tier, pack)? } else { false };
+            if let TierLocation::Packed { pack, .. } = place { is_trusted(view, keys, tier, pack)? } else { false };
         row.bond = carried::join(place, is_trusted, &row.bond);
         Ok(())
     }
@@ -123,31 +123,31 @@ impl Export<'_> {
     ///
     /// # Errors
     /// The table is damaged or can't be read.
-    pub fn queued(&self, after: Option<&Placed>) -> Result<Vec<Placed>, RowError> {
+    pub fn queued(&self, after: Option<&TieredBlock>) -> Result<Vec<TieredBlock>, RowError> {
         contents_in(self.view.as_ref(), self.keys, None, after)
     }
 }
 
-fn is_trusted(view: &dyn View, keys: Keys, tier: &Tier, pack: Stamp) -> Result<bool, RowError> {
+fn is_trusted(view: &dyn View, keys: KeySpace, tier: &BucketTier, pack: CommandPosition) -> Result<bool, RowError> {
     Ok(cold_record_in(view, &keys.pack(pack))?.is_some_and(|pack| tier.trusts(&pack)))
 }
 
 /// Whether the slot has a row of the block, and a member that installs the slot must have the bytes.
-fn snapshot_needs(view: &dyn View, keys: Keys, name: &Multihash) -> Result<bool, RowError> {
+fn snapshot_needs(view: &dyn View, keys: KeySpace, name: &Multihash) -> Result<bool, RowError> {
     if row_in(view, keys, name)?.is_none() {
         return Ok(false);
     }
-    Ok(!matches!(cold_record_in(view, &keys.place(name))?, Some(Place::Packed { .. })))
+    Ok(!matches!(cold_record_in(view, &keys.place(name))?, Some(TierLocation::Packed { .. })))
 }
 
 fn contents_in(
     view: &dyn View,
-    keys: Keys,
-    pack: Option<Stamp>,
-    after: Option<&Placed>,
-) -> Result<Vec<Placed>, RowError> {
+    keys: KeySpace,
+    pack: Option<CommandPosition>,
+    after: Option<&TieredBlock>,
+) -> Result<Vec<TieredBlock>, RowError> {
     let all = keys.contents_of(pack);
     let first = after.map_or_else(|| all.clone(), |after| behind(after.key(keys)));
     let pairs = scan(view, &first, &after_prefix(all), LIST_LIMIT_MAX)?;
-    pairs.iter().map(|pair| Placed::decode(keys, pair).map_err(|source| RowError::Bucket { source })).collect()
+    pairs.iter().map(|pair| TieredBlock::decode(keys, pair).map_err(|source| RowError::Bucket { source })).collect()
 }

@@ -2,32 +2,32 @@
 
 use blockraft_types::ChainDigest;
 
-use crate::cold::command::{ColdChange, ColdCommand, Offsets};
-use crate::cold::history::{History, HistoryChange, Point};
-use crate::cold::pack::{Amount, Epoch, Pack, PackState};
-use crate::cold::place::Place;
+use crate::cold::command::{ColdChange, ColdCommand, BlockOffsets};
+use crate::cold::history::{RestorePointHistory, HistoryChange, RestorePoint};
+use crate::cold::pack::{BlockTotals, Epoch, PackRecord, PackState};
+use crate::cold::place::TierLocation;
 use crate::cold::run::ColdRun;
-use crate::cold::stamp::Stamp;
-use crate::cold::tenure::Tenure;
-use crate::cold::tier::{CHECKPOINTS_MAX, Checkpoint, CheckpointState, Phase, REPORTS_MAX, Tier};
+use crate::cold::stamp::CommandPosition;
+use crate::cold::tenure::PrefixClaim;
+use crate::cold::tier::{CHECKPOINTS_MAX, Checkpoint, CheckpointState, TierPhase, REPORTS_MAX, BucketTier};
 use crate::commands::names::Names;
 use crate::graph::dag::DagRun;
-use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::outcomes::graph_outcome::DagOutcome;
 use crate::storage::moment::RowError;
 
 impl ColdRun {
-    pub(crate) fn obey(&mut self, dag: &mut DagRun<'_>, command: ColdCommand) -> Result<GraphOutcome, RowError> {
-        if let ColdChange::Locate(_, Offsets(blocks)) = &command.change {
+    pub(crate) fn obey(&mut self, dag: &mut DagRun<'_>, command: ColdCommand) -> Result<DagOutcome, RowError> {
+        if let ColdChange::Locate(_, BlockOffsets(blocks)) = &command.change {
             dag.look_ahead(blocks.iter().map(|(name, _)| *name).collect());
         }
         let stamp = self.now;
-        Ok(if self.carry_out(dag, command)? { GraphOutcome::ColdDone { stamp } } else { GraphOutcome::ColdRefused })
+        Ok(if self.carry_out(dag, command)? { DagOutcome::ColdDone { stamp } } else { DagOutcome::ColdRefused })
     }
 
     /// A new member may have none of the blocks, so a detachment asks all members again.
     pub(crate) fn members_changed(&mut self) {
-        if let Some(tier) = self.tier.as_mut().filter(|tier| tier.phase == Phase::Detaching) {
-            tier.ask_anew(Phase::Detaching, self.now);
+        if let Some(tier) = self.tier.as_mut().filter(|tier| tier.phase == TierPhase::Detaching) {
+            tier.ask_anew(TierPhase::Detaching, self.now);
         }
     }
 
@@ -46,7 +46,7 @@ impl ColdRun {
         if let ColdChange::Propose(address) = change {
             let is_free = self.tier.as_ref().is_none_or(|tier| !tier.is_in_use());
             if is_free {
-                self.tier = Some(Tier { id, address, since: now, ..Tier::default() });
+                self.tier = Some(BucketTier { id, address, since: now, ..BucketTier::default() });
             }
             return Ok(is_free);
         }
@@ -57,35 +57,35 @@ impl ColdRun {
                 tier.reports.push(report);
                 tier.reports.drain(..tier.reports.len().saturating_sub(REPORTS_MAX));
             }
-            (ColdChange::BeginMove { folder, id, address }, Phase::Attached) if id != tier.id => {
-                tier.ask_anew(Phase::Attached, now);
+            (ColdChange::BeginMove { folder, id, address }, TierPhase::Attached) if id != tier.id => {
+                tier.ask_anew(TierPhase::Attached, now);
                 tier.change_history(HistoryChange::Keep, now);
-                tier.tenure.get_or_insert(Tenure { folder, ..Tenure::default() }).destination = Some((id, address));
+                tier.tenure.get_or_insert(PrefixClaim { folder, ..PrefixClaim::default() }).destination = Some((id, address));
             }
-            (ColdChange::EndMove(since), Phase::Attached) if since == tier.since => {
+            (ColdChange::EndMove(since), TierPhase::Attached) if since == tier.since => {
                 // The new id refuses the commands of chores that still write to the old folder.
                 let Some(moved) = tier.moved() else { return Ok(false) };
-                *tier = Tier { is_in_doubt: true, checkpoint_wanted: now, ..moved };
+                *tier = BucketTier { is_in_doubt: true, checkpoint_wanted: now, ..moved };
                 tier.reports.iter_mut().for_each(|report| report.trouble = None);
             }
-            (ColdChange::Attach(since), Phase::Attached) if since == tier.since && tier.is_moving() => {
-                tier.ask_anew(Phase::Attached, now);
+            (ColdChange::Attach(since), TierPhase::Attached) if since == tier.since && tier.is_moving() => {
+                tier.ask_anew(TierPhase::Attached, now);
             }
-            (ColdChange::Attach(since), Phase::Probing | Phase::Attached) if since == tier.since => {
-                tier.phase = Phase::Attached;
+            (ColdChange::Attach(since), TierPhase::Probing | TierPhase::Attached) if since == tier.since => {
+                tier.phase = TierPhase::Attached;
             }
-            (ColdChange::Attach(since), Phase::Detaching) if since == tier.since => tier.ask_anew(Phase::Attached, now),
-            (ColdChange::BeginDetach, Phase::Attached) => tier.ask_anew(Phase::Detaching, now),
-            (ColdChange::BeginDetach, Phase::Detaching) => {}
-            (ColdChange::Detach(since), Phase::Probing | Phase::Detaching | Phase::Detached) if since == tier.since => {
+            (ColdChange::Attach(since), TierPhase::Detaching) if since == tier.since => tier.ask_anew(TierPhase::Attached, now),
+            (ColdChange::BeginDetach, TierPhase::Attached) => tier.ask_anew(TierPhase::Detaching, now),
+            (ColdChange::BeginDetach, TierPhase::Detaching) => {}
+            (ColdChange::Detach(since), TierPhase::Probing | TierPhase::Detaching | TierPhase::Detached) if since == tier.since => {
                 let address = core::mem::take(&mut tier.address);
-                self.wipe(Tier { id, address, since, phase: Phase::Detached, ..Tier::default() });
+                self.wipe(BucketTier { id, address, since, phase: TierPhase::Detached, ..BucketTier::default() });
             }
             _ if tier.is_moving() => return Ok(false),
-            (ColdChange::MarkDamaged(pack), Phase::Attached | Phase::Detaching) => {
-                return self.change_pack(dag, pack, |pack, _| Some(Pack { is_damaged: true, ..pack }));
+            (ColdChange::MarkDamaged(pack), TierPhase::Attached | TierPhase::Detaching) => {
+                return self.change_pack(dag, pack, |pack, _| Some(PackRecord { is_damaged: true, ..pack }));
             }
-            (change, Phase::Attached) => return self.carry_out_attached(dag, change),
+            (change, TierPhase::Attached) => return self.carry_out_attached(dag, change),
             _ => return Ok(false),
         }
         Ok(true)
@@ -100,7 +100,7 @@ impl ColdRun {
                 self.backfill(dag, &names)?;
             }
             ColdChange::Reserve { nonce, length, written, seen, time } if tier.purge_wanted <= seen => {
-                let pack = Pack::open((tier.epoch, now, nonce), length, written, time);
+                let pack = PackRecord::open((tier.epoch, now, nonce), length, written, time);
                 self.replace_pack(None, Some(pack));
             }
             ColdChange::TakeOver { folder, holder, epoch, former, time }
@@ -108,28 +108,28 @@ impl ColdRun {
             {
                 tier.checkpoint_time = time;
                 tier.change_history(HistoryChange::Keep, now);
-                tier.tenure = Some(Tenure { folder, holder: Some(holder), destination: None });
+                tier.tenure = Some(PrefixClaim { folder, holder: Some(holder), destination: None });
                 (tier.epoch, tier.former, tier.checkpoint_wanted) = (epoch, former, now);
             }
-            ColdChange::Inherit { id, epoch, nonce, length, written, time } if Stamp::ZERO < id && id < now => {
+            ColdChange::Inherit { id, epoch, nonce, length, written, time } if CommandPosition::ZERO < id && id < now => {
                 if self.pack(dag.view(), id)?.is_some() {
                     return Ok(false);
                 }
-                self.replace_pack(None, Some(Pack::open((epoch, id, nonce), length, written, time)));
+                self.replace_pack(None, Some(PackRecord::open((epoch, id, nonce), length, written, time)));
             }
             ColdChange::Locate(pack, offsets) => return self.locate(dag, pack, offsets),
             ColdChange::Seal(pack) => return self.change_pack(dag, pack, |pack, _| Some(pack.sealed(now))),
             ColdChange::MarkChecked(pack, checked) => {
-                return self.change_pack(dag, pack, |pack, _| Some(Pack { checked, ..pack }));
+                return self.change_pack(dag, pack, |pack, _| Some(PackRecord { checked, ..pack }));
             }
             ColdChange::Condemn(pack, time) => {
                 return self.change_pack(dag, pack, |pack, tier| {
                     let is_unused = pack.state == PackState::Sealed && pack.live.blocks == 0;
-                    (is_unused && !tier.holds(&pack)).then_some(Pack { state: PackState::Condemned { time }, ..pack })
+                    (is_unused && !tier.holds(&pack)).then_some(PackRecord { state: PackState::Condemned { time }, ..pack })
                 });
             }
             ColdChange::Forget(pack) => match self.pack(dag.view(), pack)? {
-                Some(Pack { state: PackState::Open | PackState::Sealed, .. }) => return Ok(false),
+                Some(PackRecord { state: PackState::Open | PackState::Sealed, .. }) => return Ok(false),
                 condemned => self.replace_pack(condemned, None),
             },
             ColdChange::WantPurge if tier.former.is_empty() => tier.purge_wanted = now,
@@ -147,33 +147,33 @@ impl ColdRun {
             if let Some(row) = dag.row(name)?
                 && self.place(dag.view(), name)?.is_none()
             {
-                self.enqueue(*name, row.length, Stamp::of(row.created.index, 0));
+                self.enqueue(*name, row.length, CommandPosition::of(row.created.index, 0));
             }
         }
         Ok(())
     }
 
     /// Moves the blocks that are still visible into an open pack.
-    fn locate(&mut self, dag: &DagRun<'_>, id: Stamp, Offsets(blocks): Offsets) -> Result<bool, RowError> {
+    fn locate(&mut self, dag: &DagRun<'_>, id: CommandPosition, BlockOffsets(blocks): BlockOffsets) -> Result<bool, RowError> {
         let view = dag.view();
         let Some(before) = self.pack(view, id)?.filter(|pack| pack.state == PackState::Open) else { return Ok(false) };
-        let mut after = Pack { is_verified: true, ..before };
+        let mut after = PackRecord { is_verified: true, ..before };
         for (name, offset) in blocks {
             let Some(row) = dag.row(&name)? else { continue };
             let place = self.place(view, &name)?;
             let needed = match place {
-                Some(Place::Packed { pack, .. }) if pack == id => continue,
-                Some(Place::Packed { needed, .. }) => {
+                Some(TierLocation::Packed { pack, .. }) if pack == id => continue,
+                Some(TierLocation::Packed { needed, .. }) => {
                     // Only a newer checkpoint lets the old pack go.
                     self.outdate_checkpoints();
                     needed
                 }
-                Some(Place::Queued { .. }) | None => self.now.index(),
+                Some(TierLocation::Queued { .. }) | None => self.now.index(),
             };
             if let Some(place) = place {
                 self.vacate(view, name, row.length, place)?;
             }
-            self.set_place(name, row.length, Place::Packed { pack: id, offset, needed });
+            self.set_place(name, row.length, TierLocation::Packed { pack: id, offset, needed });
             self.count(|tier| tier.packed.add(row.length));
             after.live.add(row.length);
         }
@@ -185,8 +185,8 @@ impl ColdRun {
     fn change_pack(
         &mut self,
         dag: &DagRun<'_>,
-        id: Stamp,
-        change: impl FnOnce(Pack, &Tier) -> Option<Pack>,
+        id: CommandPosition,
+        change: impl FnOnce(PackRecord, &BucketTier) -> Option<PackRecord>,
     ) -> Result<bool, RowError> {
         let before = self.pack(dag.view(), id)?;
         let Some(after) = before.zip(self.tier.as_ref()).and_then(|(pack, tier)| change(pack, tier)) else {
@@ -197,15 +197,15 @@ impl ColdRun {
     }
 }
 
-impl Pack {
-    fn open((epoch, id, nonce): (Epoch, Stamp, u32), length: u32, written: Amount, checked: u64) -> Self {
+impl PackRecord {
+    fn open((epoch, id, nonce): (Epoch, CommandPosition, u32), length: u32, written: BlockTotals, checked: u64) -> Self {
         Self {
             id,
             epoch,
             nonce,
             length,
             written,
-            live: Amount::default(),
+            live: BlockTotals::default(),
             state: PackState::Open,
             changed: id,
             dead_since: None,
@@ -215,7 +215,7 @@ impl Pack {
         }
     }
 
-    fn sealed(self, now: Stamp) -> Self {
+    fn sealed(self, now: CommandPosition) -> Self {
         if self.state != PackState::Open {
             return self;
         }
@@ -225,21 +225,21 @@ impl Pack {
     }
 }
 
-impl Tier {
-    fn ask_anew(&mut self, phase: Phase, now: Stamp) {
+impl BucketTier {
+    fn ask_anew(&mut self, phase: TierPhase, now: CommandPosition) {
         (self.phase, self.since, self.reports) = (phase, now, Vec::new());
         self.tenure.iter_mut().for_each(|tenure| tenure.destination = None);
     }
 
     /// Whether `change` concerns checkpoints, and was carried out.
-    fn change_checkpoints(&mut self, change: &ColdChange, now: Stamp) -> bool {
+    fn change_checkpoints(&mut self, change: &ColdChange, now: CommandPosition) -> bool {
         use CheckpointState::{Complete, Dropped, Open, Published};
         match *change {
             ColdChange::WantCheckpoint => self.checkpoint_wanted = now,
             ColdChange::BeginCheckpoint(time) if self.checkpoints.len() < CHECKPOINTS_MAX => {
                 self.checkpoint_time = time.max(self.checkpoint_time.saturating_add(1));
                 let (time, epoch) = (self.checkpoint_time, self.epoch);
-                self.checkpoints.push(Checkpoint { begun: now, through: Stamp(u64::MAX), time, epoch, state: Open });
+                self.checkpoints.push(Checkpoint { begun: now, through: CommandPosition(u64::MAX), time, epoch, state: Open });
             }
             ColdChange::CompleteCheckpoint(begun, through) => {
                 let Some(checkpoint) = self.checkpoint(begun, &[Open, Complete]) else { return false };
@@ -265,12 +265,12 @@ impl Tier {
     }
 
     /// Whether `change` was carried out.
-    fn change_history(&mut self, change: HistoryChange, now: Stamp) -> bool {
+    fn change_history(&mut self, change: HistoryChange, now: CommandPosition) -> bool {
         let next_time = self.checkpoint_time.saturating_add(1);
         let latest = self.published().find(|it| it.time == self.checkpoint_time).map(|it| it.begun);
         if change == HistoryChange::Keep {
-            let start = Point::new(now, next_time, next_time);
-            self.history.get_or_insert_with(|| History { oldest: start, begun: start, ..History::default() });
+            let start = RestorePoint::new(now, next_time, next_time);
+            self.history.get_or_insert_with(|| RestorePointHistory { oldest: start, begun: start, ..RestorePointHistory::default() });
         }
         let Some(history) = &mut self.history else { return false };
         match change {
@@ -279,10 +279,10 @@ impl Tier {
             HistoryChange::SetStopping(node, is_stopping) => history.set_stopping(node, is_stopping),
             HistoryChange::Begin(time, base) if history.begun.base <= base => {
                 self.checkpoint_time = time.max(next_time);
-                history.begun = Point::new(now, self.checkpoint_time, base);
+                history.begun = RestorePoint::new(now, self.checkpoint_time, base);
             }
             HistoryChange::Share(begun, base) if history.begun.base <= base && latest == Some(begun) => {
-                history.begun = Point::new(begun, self.checkpoint_time, base);
+                history.begun = RestorePoint::new(begun, self.checkpoint_time, base);
             }
             HistoryChange::Publish(begun) if begun == history.begun.stamp => history.newest = history.begun,
             HistoryChange::Expire(point) if (history.oldest.time..=history.newest.time).contains(&point.time) => {
@@ -293,7 +293,7 @@ impl Tier {
         true
     }
 
-    fn checkpoint(&mut self, begun: Stamp, states: &[CheckpointState]) -> Option<&mut Checkpoint> {
+    fn checkpoint(&mut self, begun: CommandPosition, states: &[CheckpointState]) -> Option<&mut Checkpoint> {
         self.checkpoints.iter_mut().find(|checkpoint| checkpoint.begun == begun && states.contains(&checkpoint.state))
     }
 }

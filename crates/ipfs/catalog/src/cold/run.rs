@@ -4,42 +4,42 @@ use blockraft_blocks::Multihash;
 use blockraft_table::table::{Change, View};
 use serde::de::DeserializeOwned;
 
-use crate::audit::underflows::Underflows;
-use crate::cold::pack::Pack;
-use crate::cold::place::Place;
-use crate::cold::stamp::Stamp;
-use crate::cold::tier::Tier;
-use crate::storage::keys::{Keys, Kind};
+use crate::audit::underflows::UnderflowCount;
+use crate::cold::pack::PackRecord;
+use crate::cold::place::TierLocation;
+use crate::cold::stamp::CommandPosition;
+use crate::cold::tier::BucketTier;
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::RowError;
-use crate::storage::overlay::Overlay;
+use crate::storage::overlay::RecordOverlay;
 use crate::storage::record::{decode, encode};
 
 /// The records of a bucket on top of a view of the table. Every method keeps the totals right.
 pub(crate) struct ColdRun {
-    keys: Keys,
-    pub(super) tier: Option<Tier>,
+    keys: KeySpace,
+    pub(super) tier: Option<BucketTier>,
     /// The stamp of the current command.
-    pub(super) now: Stamp,
-    records: Overlay,
+    pub(super) now: CommandPosition,
+    records: RecordOverlay,
     /// Whether the places and packs in the view are gone.
     is_wiped: bool,
-    pub(crate) underflows: Underflows,
+    pub(crate) underflows: UnderflowCount,
 }
 
 impl ColdRun {
-    pub(crate) fn on(keys: Keys, tier: Option<Tier>) -> Self {
+    pub(crate) fn on(keys: KeySpace, tier: Option<BucketTier>) -> Self {
         Self {
             keys,
             tier,
-            now: Stamp::ZERO,
-            records: Overlay::default(),
+            now: CommandPosition::ZERO,
+            records: RecordOverlay::default(),
             is_wiped: false,
-            underflows: Underflows::default(),
+            underflows: UnderflowCount::default(),
         }
     }
 
     /// Prepares for a command.
-    pub(crate) const fn begin(&mut self, now: Stamp) {
+    pub(crate) const fn begin(&mut self, now: CommandPosition) {
         self.now = now;
     }
 
@@ -59,8 +59,8 @@ impl ColdRun {
 
     /// An entry has put a visible block: the members need their copies for that entry.
     pub(crate) fn put_again(&mut self, view: &dyn View, name: &Multihash) -> Result<(), RowError> {
-        if let Some(Place::Packed { pack, offset, .. }) = self.place(view, name)? {
-            self.records.set(self.keys.place(name), encode(&Place::Packed { pack, offset, needed: self.now.index() }));
+        if let Some(TierLocation::Packed { pack, offset, .. }) = self.place(view, name)? {
+            self.records.set(self.keys.place(name), encode(&TierLocation::Packed { pack, offset, needed: self.now.index() }));
         }
         Ok(())
     }
@@ -77,17 +77,17 @@ impl ColdRun {
         view: &dyn View,
         name: Multihash,
         length: u32,
-        place: Place,
+        place: TierLocation,
     ) -> Result<(), RowError> {
         self.records.remove(self.keys.place(&name));
         self.records.remove(place.of(name, length).key(self.keys));
         match place {
-            Place::Queued { .. } => self.count_down(|tier, underflows| tier.queued.take(length, underflows)),
-            Place::Packed { pack, .. } => {
+            TierLocation::Queued { .. } => self.count_down(|tier, underflows| tier.queued.take(length, underflows)),
+            TierLocation::Packed { pack, .. } => {
                 self.count_down(|tier, underflows| tier.packed.take(length, underflows));
                 if let Some(before) = self.pack(view, pack)? {
                     let dead_since = before.dead_since.or(Some(self.now));
-                    let mut after = Pack { changed: self.now, dead_since, ..before };
+                    let mut after = PackRecord { changed: self.now, dead_since, ..before };
                     after.live.take(length, &mut self.underflows);
                     self.replace_pack(Some(before), Some(after));
                 }
@@ -97,27 +97,27 @@ impl ColdRun {
     }
 
     /// Queues a block without a place.
-    pub(super) fn enqueue(&mut self, name: Multihash, length: u32, order: Stamp) {
+    pub(super) fn enqueue(&mut self, name: Multihash, length: u32, order: CommandPosition) {
         self.count(|tier| tier.queued.add(length));
-        self.set_place(name, length, Place::Queued { order });
+        self.set_place(name, length, TierLocation::Queued { order });
     }
 
     /// Writes both records of a place. The caller counts the block.
-    pub(super) fn set_place(&mut self, name: Multihash, length: u32, place: Place) {
+    pub(super) fn set_place(&mut self, name: Multihash, length: u32, place: TierLocation) {
         self.records.set(self.keys.place(&name), encode(&place));
         self.records.set(place.of(name, length).key(self.keys), encode(&length));
     }
 
-    pub(super) fn place(&self, view: &dyn View, name: &Multihash) -> Result<Option<Place>, RowError> {
+    pub(super) fn place(&self, view: &dyn View, name: &Multihash) -> Result<Option<TierLocation>, RowError> {
         if self.is_in_use() { self.record(view, &self.keys.place(name)) } else { Ok(None) }
     }
 
-    pub(super) fn pack(&self, view: &dyn View, id: Stamp) -> Result<Option<Pack>, RowError> {
+    pub(super) fn pack(&self, view: &dyn View, id: CommandPosition) -> Result<Option<PackRecord>, RowError> {
         self.record(view, &self.keys.pack(id))
     }
 
     /// Adds, changes or removes the record of a pack.
-    pub(super) fn replace_pack(&mut self, before: Option<Pack>, after: Option<Pack>) {
+    pub(super) fn replace_pack(&mut self, before: Option<PackRecord>, after: Option<PackRecord>) {
         if let Some(pack) = before {
             self.records.remove(self.keys.pack(pack.id));
             self.count_down(|tier, underflows| {
@@ -137,31 +137,31 @@ impl ColdRun {
     }
 
     /// Replaces the tier, and removes all places and packs.
-    pub(super) fn wipe(&mut self, tier: Tier) {
-        (self.tier, self.records, self.is_wiped) = (Some(tier), Overlay::default(), true);
+    pub(super) fn wipe(&mut self, tier: BucketTier) {
+        (self.tier, self.records, self.is_wiped) = (Some(tier), RecordOverlay::default(), true);
     }
 
-    pub(super) fn count(&mut self, change: impl FnOnce(&mut Tier)) {
+    pub(super) fn count(&mut self, change: impl FnOnce(&mut BucketTier)) {
         self.tier.as_mut().map(change);
     }
 
-    fn count_down(&mut self, change: impl FnOnce(&mut Tier, &mut Underflows)) {
+    fn count_down(&mut self, change: impl FnOnce(&mut BucketTier, &mut UnderflowCount)) {
         if let Some(tier) = &mut self.tier {
             change(tier, &mut self.underflows);
         }
     }
 
     /// The tier after the last entry, and the changes to write.
-    pub(crate) fn finish(self) -> (Option<Tier>, Vec<Change>) {
+    pub(crate) fn finish(self) -> (Option<BucketTier>, Vec<Change>) {
         let Self { keys, tier, records, is_wiped, .. } = self;
-        let wiped = [Kind::Packs, Kind::Places, Kind::Contents].into_iter().filter(|_| is_wiped);
+        let wiped = [RecordKind::Packs, RecordKind::Places, RecordKind::Contents].into_iter().filter(|_| is_wiped);
         let wiped = wiped.map(|kind| Change::RemoveRange { first: keys.first(kind), end: keys.end(kind) });
-        let record = tier.as_ref().map(|tier| Change::Set { key: keys.first(Kind::Tier), value: encode(tier) });
+        let record = tier.as_ref().map(|tier| Change::Set { key: keys.first(RecordKind::Tier), value: encode(tier) });
         (tier, wiped.chain(records.finish()).chain(record).collect())
     }
 
     fn is_in_use(&self) -> bool {
-        self.tier.as_ref().is_some_and(Tier::is_in_use)
+        self.tier.as_ref().is_some_and(BucketTier::is_in_use)
     }
 
     fn record<R: DeserializeOwned>(&self, view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {

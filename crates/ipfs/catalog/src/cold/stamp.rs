@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 
 /// The place of a command in the log. Later commands have greater stamps. Packs and checkpoints are named by stamps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Stamp(pub u64);
+pub struct CommandPosition(pub u64);
 
-impl Stamp {
+impl CommandPosition {
     /// Before all commands.
     pub const ZERO: Self = Self(0);
 

@@ -7,11 +7,11 @@ use crate::pins::label::Label;
 /// The folder of a cluster after a takeover, or from the beginning of a move.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Tenure {
+pub struct PrefixClaim {
     /// The name of the folder.
     pub folder: Label,
     /// The name of the cluster's marker, if the folder was taken over.
     pub holder: Option<Label>,
-    /// During a move: the next [attachment](crate::cold::Tier::id), and its address.
+    /// During a move: the next [attachment](crate::cold::BucketTier::id), and its address.
     pub destination: Option<(u64, Label)>,
 }

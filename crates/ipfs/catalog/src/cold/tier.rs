@@ -4,28 +4,28 @@ use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::cold::history::History;
-use crate::cold::pack::{Amount, Epoch, Pack};
-use crate::cold::stamp::Stamp;
-use crate::cold::tenure::Tenure;
+use crate::cold::history::RestorePointHistory;
+use crate::cold::pack::{BlockTotals, Epoch, PackRecord};
+use crate::cold::stamp::CommandPosition;
+use crate::cold::tenure::PrefixClaim;
 use crate::pins::label::Label;
 
 /// The bucket of a cluster, with its totals and checkpoints.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Tier {
+pub struct BucketTier {
     /// The random number of this attachment, which is part of the name of its folder.
     pub id: u64,
     /// The bucket and the prefix, as the operator wrote them.
     pub address: Label,
     /// Whether the bucket is in use.
-    pub phase: Phase,
+    pub phase: TierPhase,
     /// The command that the reports answer.
-    pub since: Stamp,
+    pub since: CommandPosition,
     /// The members' answers, oldest first.
     pub reports: Vec<Report>,
     /// How far the blocks from before the attachment are queued.
-    pub backfill: Backfill,
+    pub backfill: BackfillProgress,
     /// The present epoch.
     pub epoch: Epoch,
     /// Earlier epochs, whose objects another history may still use. Each ended in a forced recovery or a takeover.
@@ -35,38 +35,38 @@ pub struct Tier {
     /// Whether the packs have yet to be compared with the bucket, after a forced recovery.
     pub is_in_doubt: bool,
     /// The blocks that wait for a pack.
-    pub queued: Amount,
+    pub queued: BlockTotals,
     /// The blocks in packs.
-    pub packed: Amount,
+    pub packed: BlockTotals,
     /// The number of packs.
     pub packs: u64,
     /// The total length of the packs.
     pub pack_bytes: u64,
-    /// The number of packs that [need healing](Pack::needs_healing).
+    /// The number of packs that [need healing](PackRecord::needs_healing).
     pub damaged_packs: u64,
     /// The checkpoints, oldest first.
     pub checkpoints: Vec<Checkpoint>,
     /// The time of the last checkpoint or restore point that was begun.
     pub checkpoint_time: u64,
     /// The last request for a checkpoint.
-    pub checkpoint_wanted: Stamp,
+    pub checkpoint_wanted: CommandPosition,
     /// The last command that outdated the checkpoints.
-    pub changed: Stamp,
+    pub changed: CommandPosition,
     /// The last request for a purge.
-    pub purge_wanted: Stamp,
+    pub purge_wanted: CommandPosition,
     /// The last request for a purge that is done.
-    pub purged: Stamp,
+    pub purged: CommandPosition,
     /// The restore points, from [`Upkeep`](crate::ClusterVersion::Upkeep) on.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "trailing", default)]
-    pub history: Option<History>,
+    pub history: Option<RestorePointHistory>,
     /// The folder after a takeover or a move. Only a record with a history has one: its fields are read by position.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "trailing", default)]
-    pub tenure: Option<Tenure>,
+    pub tenure: Option<PrefixClaim>,
 }
 
 /// Whether a bucket is in use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Phase {
+pub enum TierPhase {
     /// The members try the bucket.
     #[default]
     Probing,
@@ -91,7 +91,7 @@ pub struct Report {
 
 /// How far the blocks from before the attachment are queued.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Backfill {
+pub enum BackfillProgress {
     /// None of them.
     #[default]
     Start,
@@ -106,9 +106,9 @@ pub enum Backfill {
 #[non_exhaustive]
 pub struct Checkpoint {
     /// The command that began the checkpoint.
-    pub begun: Stamp,
+    pub begun: CommandPosition,
     /// No later pack holds a block of the checkpoint.
-    pub through: Stamp,
+    pub through: CommandPosition,
     /// Seconds since 1970; greater than in any earlier checkpoint.
     pub time: u64,
     /// The epoch of the checkpoint.
@@ -130,11 +130,11 @@ pub enum CheckpointState {
     Dropped,
 }
 
-impl Tier {
+impl BucketTier {
     /// Whether blocks have places.
     #[must_use]
     pub const fn is_in_use(&self) -> bool {
-        matches!(self.phase, Phase::Attached | Phase::Detaching)
+        matches!(self.phase, TierPhase::Attached | TierPhase::Detaching)
     }
 
     /// Whether the cluster may remove objects of `epoch`.
@@ -145,13 +145,13 @@ impl Tier {
 
     /// Whether the pack may replace local copies: it has no known damage, and no other history may remove it.
     #[must_use]
-    pub fn trusts(&self, pack: &Pack) -> bool {
-        self.phase == Phase::Attached && !self.is_in_doubt && !pack.is_damaged && self.owns(pack.epoch)
+    pub fn trusts(&self, pack: &PackRecord) -> bool {
+        self.phase == TierPhase::Attached && !self.is_in_doubt && !pack.is_damaged && self.owns(pack.epoch)
     }
 
     /// Whether the pack came with a takeover, and awaits its adoption. No chore copies such a pack while it is sound.
     #[must_use]
-    pub fn borrows(&self, pack: &Pack) -> bool {
+    pub fn borrows(&self, pack: &PackRecord) -> bool {
         self.holder().is_some() && !self.owns(pack.epoch)
     }
 
@@ -194,21 +194,21 @@ impl Tier {
 
     /// Whether a checkpoint may need a pack that has no live block. No checkpoint needs a pack that was never read back.
     #[must_use]
-    pub fn holds(&self, pack: &Pack) -> bool {
+    pub fn holds(&self, pack: &PackRecord) -> bool {
         let may_need = |checkpoint: &Checkpoint| pack.id <= checkpoint.through && checkpoint.begun < pack.changed;
         pack.is_verified && self.checkpoints.iter().any(may_need)
     }
 
     /// The bucket has a checkpoint or a restore point with all commands up to this one.
     #[must_use]
-    pub fn saved(&self) -> Stamp {
+    pub fn saved(&self) -> CommandPosition {
         let checkpoint = self.published().next_back().map(|checkpoint| checkpoint.begun);
         checkpoint.max(self.history.map(|history| history.newest.stamp)).unwrap_or_default()
     }
 
     /// Whether a purge waits for the removal of the pack.
     #[must_use]
-    pub fn purges(&self, pack: &Pack) -> bool {
+    pub fn purges(&self, pack: &PackRecord) -> bool {
         self.purged < self.purge_wanted && pack.dead_since.is_some_and(|since| since < self.purge_wanted)
     }
 }

@@ -7,7 +7,7 @@ use crate::owners::owner::Owner;
 /// The author of a [command](crate::RequestCommand::by). Times are milliseconds since 1970.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Author {
+pub struct CommandAuthor {
     /// The owner whose pins the command concerns.
     pub owner: Option<Owner>,
     /// The time of a new pin.
@@ -16,7 +16,7 @@ pub struct Author {
     pub expires: Option<u64>,
 }
 
-impl Author {
+impl CommandAuthor {
     /// An author whose pins don't expire.
     #[must_use]
     pub const fn new(owner: Option<Owner>, time: u64) -> Self {

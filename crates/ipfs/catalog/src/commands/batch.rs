@@ -18,7 +18,7 @@ use core::convert::Infallible;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
-use blockraft_types::{ImportId, LogIndex, Turn};
+use blockraft_types::{ImportId, LogIndex, RequestId};
 use bytes::Bytes;
 use postcard::{DeserializerError, UnexpectedEnd};
 use serde::{Deserialize, Serialize};
@@ -26,10 +26,10 @@ use thiserror::Error;
 
 use crate::cold::command::{ColdChange, ColdCommand};
 use crate::commands::command::Command;
-use crate::commands::graph_command::{AnyCommand, GraphCommand, Request};
+use crate::commands::graph_command::{AnyCommand, DagCommand, Request};
 use crate::commands::request_command::RequestCommand;
-use crate::graph::links::{Links, LinksError};
-use crate::graph::vertex::Vertex;
+use crate::graph::links::{DagLinks, LinksError};
+use crate::graph::vertex::DagNodeId;
 use crate::pins::pin::PinMode;
 
 /// The limits for a maker of batches.
@@ -292,7 +292,7 @@ pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
     for number in 0..count {
         let taken = match version {
             VERSION_WITHOUT_TURNS => postcard::take_from_bytes(rest).map(|(command, behind)| ((None, command), behind)),
-            _ => postcard::take_from_bytes::<Head>(rest),
+            _ => postcard::take_from_bytes::<CommandHeader>(rest),
         };
         let ((turn, command), behind) = taken.map_err(|source| DecodeBatchError::Command { number, source })?;
         command.check(number)?;
@@ -330,15 +330,15 @@ enum WireCommand {
     KeepImport { import: ImportId },
     EndImport { import: ImportId },
     ExpireImport { import: ImportId, last_kept: LogIndex },
-    Link { parent: Vertex, links: Vec<Vertex> },
-    Pin { root: Vertex, mode: PinMode },
-    Unpin { root: Vertex, mode: PinMode },
+    Link { parent: DagNodeId, links: Vec<DagNodeId> },
+    Pin { root: DagNodeId, mode: PinMode },
+    Unpin { root: DagNodeId, mode: PinMode },
     Collect { multihash: Multihash },
-    Graph(GraphCommand),
+    Graph(DagCommand),
 }
 
 /// A turn and a command, as encoded before the inlined bodies. Version 1 has the command alone.
-type Head = (Option<Turn>, WireCommand);
+type CommandHeader = (Option<RequestId>, WireCommand);
 
 impl WireCommand {
     fn split(command: AnyCommand, inline_bytes_max: usize) -> Result<(Self, Bytes), PushError> {
@@ -376,7 +376,7 @@ impl WireCommand {
 
     /// Whether applying the command may touch many blocks.
     const fn walks(&self) -> bool {
-        if let Self::Graph(GraphCommand::Request(RequestCommand::Authored(command))) = self {
+        if let Self::Graph(DagCommand::Request(RequestCommand::Authored(command))) = self {
             return command.is_removal();
         }
         matches!(
@@ -384,17 +384,17 @@ impl WireCommand {
             Self::Pin { mode: PinMode::Recursive, .. }
                 | Self::Unpin { mode: PinMode::Recursive, .. }
                 | Self::Graph(
-                    GraphCommand::AdvancePin { .. }
-                        | GraphCommand::Request(RequestCommand::CommitFolders(_))
-                        | GraphCommand::CollectOlder { .. }
-                        | GraphCommand::Renew { .. }
-                        | GraphCommand::Request(RequestCommand::RemoveOwnPins(_) | RequestCommand::Refund { .. })
-                        | GraphCommand::Request(RequestCommand::Owner(..))
-                        | GraphCommand::Cold(ColdCommand {
+                    DagCommand::AdvancePin { .. }
+                        | DagCommand::Request(RequestCommand::CommitFolders(_))
+                        | DagCommand::CollectOlder { .. }
+                        | DagCommand::Renew { .. }
+                        | DagCommand::Request(RequestCommand::RemoveOwnPins(_) | RequestCommand::Refund { .. })
+                        | DagCommand::Request(RequestCommand::Owner(..))
+                        | DagCommand::Cold(ColdCommand {
                             change: ColdChange::Enqueue(..) | ColdChange::Locate(..),
                             ..
                         })
-                        | GraphCommand::Request(RequestCommand::RemovePins(_) | RequestCommand::ConvertPin(_))
+                        | DagCommand::Request(RequestCommand::RemovePins(_) | RequestCommand::ConvertPin(_))
                 )
         )
     }
@@ -428,7 +428,7 @@ impl WireCommand {
             Self::KeepImport { import } => Command::KeepImport { import },
             Self::EndImport { import } => Command::EndImport { import },
             Self::ExpireImport { import, last_kept } => Command::ExpireImport { import, last_kept },
-            Self::Link { parent, links } => Command::Link { parent, links: Links::wide(links)? },
+            Self::Link { parent, links } => Command::Link { parent, links: DagLinks::wide(links)? },
             Self::Pin { root, mode } => Command::Pin { root, mode },
             Self::Unpin { root, mode } => Command::Unpin { root, mode },
             Self::Collect { multihash } => Command::Collect { multihash },

@@ -4,8 +4,8 @@ use blockraft_blocks::Multihash;
 use blockraft_types::{ImportId, LogIndex};
 use bytes::Bytes;
 
-use crate::graph::links::Links;
-use crate::graph::vertex::Vertex;
+use crate::graph::links::DagLinks;
+use crate::graph::vertex::DagNodeId;
 use crate::pins::pin::PinMode;
 
 /// A change of the catalog.
@@ -55,21 +55,21 @@ pub enum Command {
     /// Record the links of a visible block.
     Link {
         /// The block, and the codec used to read its bytes.
-        parent: Vertex,
+        parent: DagNodeId,
         /// The links found in the block.
-        links: Links,
+        links: DagLinks,
     },
     /// Keep a block, or the whole graph below it, if all blocks and links are present.
     Pin {
         /// The root of the pin.
-        root: Vertex,
+        root: DagNodeId,
         /// The extent of the pin.
         mode: PinMode,
     },
     /// Remove a pin.
     Unpin {
         /// The root of the pin.
-        root: Vertex,
+        root: DagNodeId,
         /// The extent of the pin.
         mode: PinMode,
     },

@@ -1,13 +1,13 @@
 //! The commands for gradual pins, references and collections, and the type for all commands of a batch.
 
-use blockraft_types::{ImportId, LogIndex, Turn};
+use blockraft_types::{ImportId, LogIndex, RequestId};
 use serde::{Deserialize, Serialize};
 
 use crate::cold::command::ColdCommand;
 use crate::commands::command::Command;
 use crate::commands::names::Names;
 use crate::commands::request_command::RequestCommand;
-use crate::graph::vertex::Vertex;
+use crate::graph::vertex::DagNodeId;
 use crate::lifetimes::command::LifetimeCommand;
 use crate::owners::change::OwnerChange;
 use crate::pins::label::Label;
@@ -24,7 +24,7 @@ use crate::references::reference::ReferenceChange;
 /// The order of the variants belongs to the format of a batch: new variants come last.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum GraphCommand {
+pub enum DagCommand {
     /// Open a gradual pin, which holds no block yet. The id of the pin follows from the position of this command: see
     /// [`PinId`].
     ///
@@ -32,7 +32,7 @@ pub enum GraphCommand {
     /// repetition therefore does no harm until the pin is released.
     OpenPin {
         /// The root of the pin.
-        root: Vertex,
+        root: DagNodeId,
         /// The extent of the pin.
         mode: PinMode,
         /// The name, chosen by the user.
@@ -89,7 +89,7 @@ pub enum AnyCommand {
     /// A command for blocks, links, sessions, imports or immediate pins.
     Basic(Command),
     /// A command for gradual pins, references or collections.
-    Graph(GraphCommand),
+    Graph(DagCommand),
 }
 
 /// A command as recorded in the log.
@@ -99,12 +99,12 @@ pub enum AnyCommand {
 pub struct Request {
     /// The turn of a command that belongs to a session: the command is carried out at most once, however often the log
     /// contains it. Without a turn, every occurrence is carried out.
-    pub turn: Option<Turn>,
+    pub turn: Option<RequestId>,
     /// The command.
     pub command: AnyCommand,
 }
 
-impl GraphCommand {
+impl DagCommand {
     /// Whether a second execution does no harm, so that the command may be repeated while the first outcome is unknown.
     ///
     /// A reference that the first execution moved differs from the expectation of the second, so the second outcome
@@ -129,7 +129,7 @@ impl GraphCommand {
 }
 
 impl AnyCommand {
-    /// As [`Command::is_idempotent`] and [`GraphCommand::is_idempotent`].
+    /// As [`Command::is_idempotent`] and [`DagCommand::is_idempotent`].
     #[must_use]
     pub const fn is_idempotent(&self) -> bool {
         match self {
@@ -145,21 +145,21 @@ impl From<Command> for AnyCommand {
     }
 }
 
-impl From<LifetimeCommand> for GraphCommand {
+impl From<LifetimeCommand> for DagCommand {
     fn from(command: LifetimeCommand) -> Self {
         Self::Request(RequestCommand::Lifetime(command))
     }
 }
 
-impl From<GraphCommand> for AnyCommand {
-    fn from(command: GraphCommand) -> Self {
+impl From<DagCommand> for AnyCommand {
+    fn from(command: DagCommand) -> Self {
         Self::Graph(command)
     }
 }
 
 impl From<RequestCommand> for AnyCommand {
     fn from(command: RequestCommand) -> Self {
-        Self::Graph(GraphCommand::Request(command))
+        Self::Graph(DagCommand::Request(command))
     }
 }
 
@@ -170,9 +170,9 @@ impl From<Command> for Request {
     }
 }
 
-impl From<GraphCommand> for Request {
+impl From<DagCommand> for Request {
     /// A command without a session.
-    fn from(command: GraphCommand) -> Self {
+    fn from(command: DagCommand) -> Self {
         Self { turn: None, command: AnyCommand::Graph(command) }
     }
 }

@@ -4,7 +4,7 @@ use blockraft_types::{ImportId, LogIndex};
 use serde::{Deserialize, Serialize};
 
 use crate::callers::import_holder::ImportHolder;
-use crate::commands::author::Author;
+use crate::commands::author::CommandAuthor;
 use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::names::Names;
 use crate::commands::pin_update::PinUpdate;
@@ -17,7 +17,7 @@ use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::{PinCursor, PinId};
 use crate::pins::pin_root::PinRoot;
-use crate::references::folders::FoldersCommit;
+use crate::references::folders::MfsCommit;
 use crate::references::reference::ReferenceChange;
 
 /// A command that carries a client's whole request. Those after `RaiseVersion` need at least [`ClusterVersion::Upkeep`].
@@ -86,7 +86,7 @@ pub enum RequestCommand {
     /// Record links, pin the new root of the mutable folders, move their reference, and release the former root, in a few
     /// steps. The outcome is `ReferenceMoved`, or `PinReleasing` if the release needs further steps. After
     /// `ReferenceDiffers` or `PinIncomplete`, the root stays, and a pin that the command has opened is released.
-    CommitFolders(Box<FoldersCommit>),
+    CommitFolders(Box<MfsCommit>),
     /// Release the [replaced pins](crate::CatalogReader::replaced_pins) if their successor is complete. The outcome is
     /// `PinReleasing`, `PinAbsent` without such pins, or `PinIncomplete`. Needs no turn.
     FinishReplacement {
@@ -96,8 +96,8 @@ pub enum RequestCommand {
         new: PinId,
     },
     /// A command with its author: see [`by`](Self::by).
-    Authored(Box<Authored>),
-    /// Like [`GraphCommand::ReleasePin`](crate::GraphCommand::ReleasePin), but can have an author.
+    Authored(Box<AuthoredCommand>),
+    /// Like [`DagCommand::ReleasePin`](crate::DagCommand::ReleasePin), but can have an author.
     ReleasePin(PinId),
     /// Like [`RemovePins`](Self::RemovePins), but without an owner the command takes only pins without an owner.
     RemoveOwnPins(PinSelection),
@@ -131,8 +131,8 @@ pub enum RequestCommand {
 
 /// A command about pins or references, with its author.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Authored {
-    author: Author,
+pub struct AuthoredCommand {
+    author: CommandAuthor,
     command: Carried,
 }
 
@@ -149,17 +149,17 @@ macro_rules! carried {
             ///
             /// Commands that neither add nor remove a pin of a user, nor change a reference, stay as they are.
             #[must_use]
-            pub fn by(self, author: Author) -> Self {
+            pub fn by(self, author: CommandAuthor) -> Self {
                 let command = match self {
                     $(Self::$name $fields => Carried::$name $fields,)*
                     other => return other,
                 };
-                Self::Authored(Box::new(Authored { author, command }))
+                Self::Authored(Box::new(AuthoredCommand { author, command }))
             }
 
             /// The reverse of [`by`](Self::by).
             #[must_use]
-            pub fn split_author(self) -> (Option<Author>, Self) {
+            pub fn split_author(self) -> (Option<CommandAuthor>, Self) {
                 let Self::Authored(authored) = self else { return (None, self) };
                 match authored.command {
                     $(Carried::$name $fields => (Some(authored.author), Self::$name $fields),)*
@@ -197,7 +197,7 @@ impl RequestCommand {
     }
 }
 
-impl Authored {
+impl AuthoredCommand {
     pub(crate) const fn is_idempotent(&self) -> bool {
         matches!(self.command, Carried::AbandonPin { .. } | Carried::ReleasePin(_) | Carried::FinishReplacement { .. })
     }

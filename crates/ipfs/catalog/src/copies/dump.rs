@@ -11,9 +11,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::copies::pin_records::PinRecord;
-use crate::copies::snapshot::{Export, ExportRow, Manifest, SnapshotImportError, SnapshotImporter};
-use crate::graph::bond::CarriedBond;
-use crate::graph::vertex::Vertex;
+use crate::copies::snapshot::{CatalogExport, ExportRow, SnapshotManifest, SnapshotImportError, SnapshotImporter};
+use crate::graph::bond::SnapshotBlockRefs;
+use crate::graph::vertex::DagNodeId;
 use crate::lifetimes::records::CLOCKS;
 use crate::owners::owner::Owner;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
@@ -23,17 +23,17 @@ use crate::pins::pin::PinMode;
 use crate::pins::pin_root::PinRoot;
 use crate::references::reference::Reference;
 use crate::references::reserved::{OnRestore, Reserved};
-use crate::storage::keys::Kind;
+use crate::storage::keys::RecordKind;
 use crate::storage::moment::RowError;
 use crate::storage::record::{DecodeRecordError, decode, encode};
-use crate::storage::row::{CatalogState, Row};
+use crate::storage::row::{CatalogState, BlockRecord};
 
 /// A page of a dump.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DumpPage(pub(crate) Content);
+pub struct DumpPage(pub(crate) PageContent);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Content {
+pub(crate) enum PageContent {
     State(CatalogState),
     Rows(Vec<ExportRow>),
     Records(Vec<PinRecord>),
@@ -41,11 +41,11 @@ pub(crate) enum Content {
     Changes(Vec<(Bytes, Option<Bytes>)>),
 }
 
-/// The stored form of [`Content`].
+/// The stored form of [`PageContent`].
 #[derive(Serialize, Deserialize)]
-enum Stored<'a> {
+enum StoredPageContent<'a> {
     State(CatalogState),
-    Rows(#[serde(borrow)] Vec<(Multihash, Row, &'a [u8])>),
+    Rows(#[serde(borrow)] Vec<(Multihash, BlockRecord, &'a [u8])>),
     Records(#[serde(borrow)] Vec<(&'a [u8], &'a [u8])>),
     Changes(#[serde(borrow)] Vec<(&'a [u8], Option<&'a [u8]>)>),
 }
@@ -71,29 +71,29 @@ pub struct DumpedPin {
 }
 
 /// The next page to read.
-enum Cursor {
+enum DumpCursor {
     State,
     Rows(Option<Multihash>),
     Records(Option<Bytes>),
 }
 
-impl Export<'_> {
+impl CatalogExport<'_> {
     /// The pages of the dump, in order. The sequence ends after the first error.
     pub fn dump(&self) -> impl Iterator<Item = Result<DumpPage, RowError>> {
-        let mut cursor = Some(Cursor::State);
+        let mut cursor = Some(DumpCursor::State);
         core::iter::from_fn(move || {
             let read = match cursor.take()? {
-                Cursor::State => Ok((Content::State(self.manifest().state), Some(Cursor::Rows(None)))),
-                Cursor::Rows(after) => self.rows_without_places(after, LIST_LIMIT_MAX).map(|page| {
-                    let next = if page.next.is_some() { Cursor::Rows(page.next) } else { Cursor::Records(None) };
-                    (Content::Rows(page.rows), Some(next))
+                DumpCursor::State => Ok((PageContent::State(self.manifest().state), Some(DumpCursor::Rows(None)))),
+                DumpCursor::Rows(after) => self.rows_without_places(after, LIST_LIMIT_MAX).map(|page| {
+                    let next = if page.next.is_some() { DumpCursor::Rows(page.next) } else { DumpCursor::Records(None) };
+                    (PageContent::Rows(page.rows), Some(next))
                 }),
-                Cursor::Records(after) => self.pins(after.as_deref(), LIST_LIMIT_MAX).map(|mut page| {
+                DumpCursor::Records(after) => self.pins(after.as_deref(), LIST_LIMIT_MAX).map(|mut page| {
                     // The records of a bucket come last.
-                    let tier = page.records.iter().position(|record| *record.name == [Kind::Tier.name()]);
+                    let tier = page.records.iter().position(|record| *record.name == [RecordKind::Tier.name()]);
                     page.records.truncate(tier.unwrap_or(usize::MAX));
                     let next = page.next.filter(|_| tier.is_none());
-                    (Content::Records(page.records), next.map(|next| Cursor::Records(Some(next))))
+                    (PageContent::Records(page.records), next.map(|next| DumpCursor::Records(Some(next))))
                 }),
             };
             Some(read.map(|(content, next)| {
@@ -109,11 +109,11 @@ impl DumpPage {
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let stored = match &self.0 {
-            Content::State(state) => Stored::State(*state),
-            Content::Changes(all) => Stored::Changes(all.iter().map(|(name, new)| (&**name, new.as_deref())).collect()),
-            Content::Rows(rows) => Stored::Rows(rows.iter().map(|row| (row.multihash, row.row, &*row.bond)).collect()),
-            Content::Records(all) => {
-                Stored::Records(all.iter().map(|record| (&*record.name, &*record.value)).collect())
+            PageContent::State(state) => StoredPageContent::State(*state),
+            PageContent::Changes(all) => StoredPageContent::Changes(all.iter().map(|(name, new)| (&**name, new.as_deref())).collect()),
+            PageContent::Rows(rows) => StoredPageContent::Rows(rows.iter().map(|row| (row.multihash, row.row, &*row.bond)).collect()),
+            PageContent::Records(all) => {
+                StoredPageContent::Records(all.iter().map(|record| (&*record.name, &*record.value)).collect())
             }
         };
         encode(&stored).into()
@@ -127,26 +127,26 @@ impl DumpPage {
         let row = |(multihash, row, bond)| ExportRow { multihash, row, bond: bytes.slice_ref(bond) };
         let record = |(name, value)| PinRecord { name: bytes.slice_ref(name), value: bytes.slice_ref(value) };
         Ok(Self(match decode(bytes)? {
-            Stored::State(state) => Content::State(state),
-            Stored::Changes(all) => {
+            StoredPageContent::State(state) => PageContent::State(state),
+            StoredPageContent::Changes(all) => {
                 let part = |part| bytes.slice_ref(part);
-                Content::Changes(all.into_iter().map(|(name, new)| (part(name), new.map(part))).collect())
+                PageContent::Changes(all.into_iter().map(|(name, new)| (part(name), new.map(part))).collect())
             }
-            Stored::Rows(rows) => Content::Rows(rows.into_iter().map(row).collect()),
-            Stored::Records(records) => Content::Records(records.into_iter().map(record).collect()),
+            StoredPageContent::Rows(rows) => PageContent::Rows(rows.into_iter().map(row).collect()),
+            StoredPageContent::Records(records) => PageContent::Records(records.into_iter().map(record).collect()),
         }))
     }
 
     /// The position and the totals of the dump, which the first page has.
     #[must_use]
     pub const fn state(&self) -> Option<CatalogState> {
-        if let Content::State(state) = self.0 { Some(state) } else { None }
+        if let PageContent::State(state) = self.0 { Some(state) } else { None }
     }
 
     /// The rows on this page. All rows of a dump are in the order of their multihashes.
     #[must_use]
     pub fn rows(&self) -> &[ExportRow] {
-        if let Content::Rows(rows) = &self.0 { rows } else { &[] }
+        if let PageContent::Rows(rows) = &self.0 { rows } else { &[] }
     }
 
     /// The complete pins on this page, without those of MFS and of denylists.
@@ -156,8 +156,8 @@ impl DumpPage {
     pub fn pins(&self) -> Result<Vec<DumpedPin>, DecodeRecordError> {
         let mut pins = Vec::new();
         for row in self.rows().iter().filter(|row| !row.bond.is_empty()) {
-            pins.extend(CarriedBond::decode(&row.bond)?.bond.pins.into_iter().map(|(codec, mode)| DumpedPin {
-                root: PinRoot::any(Vertex { multihash: row.multihash, codec }),
+            pins.extend(SnapshotBlockRefs::decode(&row.bond)?.bond.pins.into_iter().map(|(codec, mode)| DumpedPin {
+                root: PinRoot::any(DagNodeId { multihash: row.multihash, codec }),
                 mode,
                 name: Label::default(),
                 notes: Notes::default(),
@@ -166,7 +166,7 @@ impl DumpPage {
                 expires: None,
             }));
         }
-        for (_, value) in self.records(Kind::Pins) {
+        for (_, value) in self.records(RecordKind::Pins) {
             let pin = GradualPin::decode(value)?;
             if pin.phase == PinPhase::Complete && !pin.is_internal() {
                 let (root, GradualPin { mode, name, notes, owner, created, expires, .. }) = (pin.spelled_root(), pin);
@@ -182,11 +182,11 @@ impl DumpPage {
     /// A record is malformed, or of a newer release.
     pub fn references(&self) -> Result<Vec<(String, Reference)>, DecodeRecordError> {
         let named = |(name, value)| Ok((String::from_utf8_lossy(name).into_owned(), decode(value)?));
-        self.records(Kind::References).map(named).collect()
+        self.records(RecordKind::References).map(named).collect()
     }
 
-    fn records(&self, kind: Kind) -> impl Iterator<Item = (&[u8], &[u8])> {
-        let records = if let Content::Records(records) = &self.0 { records.as_slice() } else { &[] };
+    fn records(&self, kind: RecordKind) -> impl Iterator<Item = (&[u8], &[u8])> {
+        let records = if let PageContent::Records(records) = &self.0 { records.as_slice() } else { &[] };
         records.iter().filter_map(move |record| Some((record.name.strip_prefix(&[kind.name()])?, &*record.value)))
     }
 }
@@ -212,12 +212,12 @@ impl<T: Table> DumpImporter<T> {
     /// See [`SnapshotImportError`].
     pub fn put(&mut self, page: &DumpPage) -> Result<(), SnapshotImportError> {
         match &page.0 {
-            Content::State(state) => {
+            PageContent::State(state) => {
                 self.state.replace(*state).map_or(Ok(()), |_| Err(SnapshotImportError::OutOfOrder))
             }
-            Content::Rows(rows) => self.importer.put(rows, false),
-            Content::Changes(_) => Err(SnapshotImportError::OutOfOrder),
-            Content::Records(records) => {
+            PageContent::Rows(rows) => self.importer.put(rows, false),
+            PageContent::Changes(_) => Err(SnapshotImportError::OutOfOrder),
+            PageContent::Records(records) => {
                 if !core::mem::replace(&mut self.has_all_rows, true) {
                     self.importer.put(&[], true)?;
                 }
@@ -235,14 +235,14 @@ impl<T: Table> DumpImporter<T> {
     /// Pages are missing; see [`SnapshotImportError`].
     pub fn seal(self, chain: ChainDigest, left_out: &[&str]) -> Result<CatalogState, SnapshotImportError> {
         let state = CatalogState { chain, ..self.state.ok_or(SnapshotImportError::OutOfOrder)? };
-        self.importer.seal(&Manifest { state, membership: None })?;
-        self.importer.remove_below(Kind::Ledger, &[CLOCKS])?;
-        let remove = |prefix: &str| self.importer.remove_below(Kind::References, prefix.as_bytes());
+        self.importer.seal(&SnapshotManifest { state, membership: None })?;
+        self.importer.remove_below(RecordKind::Ledger, &[CLOCKS])?;
+        let remove = |prefix: &str| self.importer.remove_below(RecordKind::References, prefix.as_bytes());
         OnRestore::Dropped.prefixes().try_for_each(remove)?;
         left_out.iter().copied().try_for_each(remove)?;
         Ok(state)
     }
 }
 
-/// The reference whose [record](crate::Target::record) is the time of the last backup, in seconds since 1970.
+/// The reference whose [record](crate::ReferenceTarget::record) is the time of the last backup, in seconds since 1970.
 pub const LAST_BACKUP: &str = Reserved::LastBackup.prefix();

@@ -8,24 +8,24 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_types::LogIndex;
 use bytes::Bytes;
 
-use crate::copies::dump::{Content, DumpPage};
+use crate::copies::dump::{PageContent, DumpPage};
 use crate::copies::journal::{self, rank};
 use crate::copies::pin_records::{PAGE_BYTES_MAX, PinRecord};
-use crate::copies::snapshot::{Export, ExportRow};
-use crate::storage::keys::Kind;
+use crate::copies::snapshot::{CatalogExport, ExportRow};
+use crate::storage::keys::RecordKind;
 use crate::storage::moment::{RowError, bond_in, row_in};
 use crate::storage::record::{DecodeRecordError, decode, encode};
-use crate::storage::row::{CatalogState, Row};
+use crate::storage::row::{CatalogState, BlockRecord};
 
 /// Makes the pages of a whole dump from *layers*: a dump, and the increments over it. Holds a page of each layer.
 #[derive(Debug)]
-pub struct Merge {
-    layers: Vec<VecDeque<(Name, Option<Bytes>)>>,
+pub struct DumpMerger {
+    layers: Vec<VecDeque<(RankedKey, Option<Bytes>)>>,
     /// The next record of each layer. Of equal names, that of the newest layer comes first.
-    heads: BTreeMap<(Name, Reverse<usize>), Option<Bytes>>,
+    heads: BTreeMap<(RankedKey, Reverse<usize>), Option<Bytes>>,
     /// The layers that have no head, and haven't ended.
     headless: Vec<usize>,
-    last: Option<Name>,
+    last: Option<RankedKey>,
     state: Option<CatalogState>,
     rows: Vec<ExportRow>,
     records: Vec<PinRecord>,
@@ -33,10 +33,10 @@ pub struct Merge {
     has_ended: bool,
 }
 
-/// What a [`Merge`] does next.
+/// What a [`DumpMerger`] does next.
 #[derive(Debug)]
 pub enum MergeStep {
-    /// The merge waits to be [fed](Merge::feed) from this layer. The dump is layer 0.
+    /// The merge waits to be [fed](DumpMerger::feed) from this layer. The dump is layer 0.
     Needs(usize),
     /// The next page of the result.
     Page(DumpPage),
@@ -45,9 +45,9 @@ pub enum MergeStep {
 }
 
 /// The name of a record, behind its [`rank`].
-type Name = (usize, Bytes);
+type RankedKey = (usize, Bytes);
 
-impl Export<'_> {
+impl CatalogExport<'_> {
     /// The pages of the increment over the state at `since`. The sequence ends after the first error, which is
     /// [`RowError::NoState`] unless the member [knows the changes](crate::CatalogReader::knows_changes).
     pub fn increment(&self, since: LogIndex) -> impl Iterator<Item = Result<DumpPage, RowError>> {
@@ -65,14 +65,14 @@ impl Export<'_> {
                 bytes += name.len() + value.as_ref().map_or(0, Vec::len);
                 changes.push((name, value.map(Bytes::from)));
             }
-            Ok((!changes.is_empty()).then_some(DumpPage(Content::Changes(changes))))
+            Ok((!changes.is_empty()).then_some(DumpPage(PageContent::Changes(changes))))
         };
-        let state = Ok(DumpPage(Content::State(self.manifest().state)));
+        let state = Ok(DumpPage(PageContent::State(self.manifest().state)));
         core::iter::successors(Some(state), move |page| if page.is_ok() { next().transpose() } else { None })
     }
 
     /// The first changed names after `after`.
-    fn changed_names(&self, since: LogIndex, after: Option<&Name>) -> Result<BTreeSet<Name>, RowError> {
+    fn changed_names(&self, since: LogIndex, after: Option<&RankedKey>) -> Result<BTreeSet<RankedKey>, RowError> {
         let mut names = BTreeSet::new();
         let reached = journal::read(self.view.as_ref(), self.keys, since, |name| {
             let name = rank(name).map(|rank| (rank, Bytes::copy_from_slice(name)));
@@ -86,9 +86,9 @@ impl Export<'_> {
 
     fn value_of(&self, name: &[u8]) -> Result<Option<Vec<u8>>, RowError> {
         let (view, keys) = (self.view.as_ref(), self.keys);
-        let found = Kind::ALL.into_iter().find_map(|kind| Some((kind, name.strip_prefix(&[kind.name()])?)));
+        let found = RecordKind::ALL.into_iter().find_map(|kind| Some((kind, name.strip_prefix(&[kind.name()])?)));
         let (kind, key) = found.ok_or(RowError::Key { source: DecodeRecordError::Pin })?;
-        if kind != Kind::Rows {
+        if kind != RecordKind::Rows {
             return view.get(&[&keys.first(kind)[..], key].concat()).map_err(|source| RowError::Table { source });
         }
         let multihash = block_of(name).map_err(|source| RowError::Key { source })?;
@@ -98,7 +98,7 @@ impl Export<'_> {
     }
 }
 
-impl Merge {
+impl DumpMerger {
     /// A merge of so many layers.
     #[must_use]
     pub fn new(layers: usize) -> Self {
@@ -123,17 +123,17 @@ impl Merge {
         let Some((layer, DumpPage(content))) = self.headless.pop().zip(page) else { return Ok(()) };
         self.headless.push(layer);
         let of_row = |ExportRow { multihash, row, bond }| {
-            ([&[Kind::Rows.name()], multihash.as_bytes()].concat().into(), Some(encode(&(row, &*bond)).into()))
+            ([&[RecordKind::Rows.name()], multihash.as_bytes()].concat().into(), Some(encode(&(row, &*bond)).into()))
         };
         let changes = match content {
-            Content::State(state) => {
+            PageContent::State(state) => {
                 // The newest layer is fed first.
                 self.state.get_or_insert(state);
                 Vec::new()
             }
-            Content::Rows(rows) => rows.into_iter().map(of_row).collect(),
-            Content::Records(records) => records.into_iter().map(|record| (record.name, Some(record.value))).collect(),
-            Content::Changes(changes) => changes,
+            PageContent::Rows(rows) => rows.into_iter().map(of_row).collect(),
+            PageContent::Records(records) => records.into_iter().map(|record| (record.name, Some(record.value))).collect(),
+            PageContent::Changes(changes) => changes,
         };
         for (name, value) in changes {
             self.layers[layer].push_back(((rank(&name).ok_or(DecodeRecordError::Pin)?, name), value));
@@ -162,7 +162,7 @@ impl Merge {
             let ((rank, name), Some(value)) = (name, value.filter(|_| is_newest)) else { continue };
             self.page_bytes += name.len() + value.len();
             if rank == 0 {
-                let (row, bond): (Row, &[u8]) = decode(&value)?;
+                let (row, bond): (BlockRecord, &[u8]) = decode(&value)?;
                 self.rows.push(ExportRow { multihash: block_of(&name)?, row, bond: value.slice_ref(bond) });
             } else {
                 self.records.push(PinRecord { name, value });
@@ -171,16 +171,16 @@ impl Merge {
     }
 
     /// A dump ends with a page of records, even an empty one.
-    fn complete_page(&mut self) -> Option<Content> {
+    fn complete_page(&mut self) -> Option<PageContent> {
         let next = self.heads.keys().next().map(|((rank, _), _)| *rank);
         let is_full = is_full(self.rows.len() + self.records.len(), self.page_bytes);
         if let Some(state) = self.state.take() {
-            Some(Content::State(state))
+            Some(PageContent::State(state))
         } else if !self.rows.is_empty() {
-            (is_full || next != Some(0)).then(|| Content::Rows(core::mem::take(&mut self.rows)))
+            (is_full || next != Some(0)).then(|| PageContent::Rows(core::mem::take(&mut self.rows)))
         } else {
             let is_last = next.is_none() && !core::mem::replace(&mut self.has_ended, true);
-            (is_full || is_last).then(|| Content::Records(core::mem::take(&mut self.records)))
+            (is_full || is_last).then(|| PageContent::Records(core::mem::take(&mut self.records)))
         }
     }
 }

@@ -7,15 +7,15 @@ use blockraft_table::table::{Change, Table, View};
 use blockraft_types::LogIndex;
 
 use crate::audit::names::AUDIT_ALARM;
-use crate::cold::tier::Tier;
+use crate::cold::tier::BucketTier;
 use crate::copies::pin_records::place;
 use crate::reader::CatalogReader;
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::{RowError, scan};
 use crate::storage::record::{decode, encode};
 
 impl<T: Table> CatalogReader<T> {
-    /// Whether this member can make an [increment](crate::Export::increment) over the state at `since`, at little cost.
+    /// Whether this member can make an [increment](crate::CatalogExport::increment) over the state at `since`, at little cost.
     ///
     /// # Errors
     /// The table can't be read.
@@ -28,8 +28,8 @@ impl<T: Table> CatalogReader<T> {
 
 /// Adds the journal's changes to a batch that leads from the state `before` to the state `after`.
 pub(crate) fn write(
-    keys: Keys,
-    [(before, old), (after, new)]: [(LogIndex, Option<&Tier>); 2],
+    keys: KeySpace,
+    [(before, old), (after, new)]: [(LogIndex, Option<&BucketTier>); 2],
     changes: &mut Vec<Change>,
 ) {
     let (old, new) = (start(before, old), start(after, new));
@@ -49,7 +49,7 @@ pub(crate) fn write(
 /// A batch that spans `since` counts as a gap: it may omit a record that it changed before `since` and changed back after.
 pub(crate) fn read(
     view: &dyn View,
-    keys: Keys,
+    keys: KeySpace,
     since: LogIndex,
     mut visit: impl FnMut(&[u8]),
 ) -> Result<LogIndex, RowError> {
@@ -70,24 +70,24 @@ pub(crate) fn read(
 
 /// The place of a name's kind in a dump; `None` for the kinds that dumps lack.
 pub(crate) fn rank(name: &[u8]) -> Option<usize> {
-    if name.first() == Some(&Kind::Rows.name()) {
+    if name.first() == Some(&RecordKind::Rows.name()) {
         return Some(0);
     }
-    let (kind, tier) = (place(name).ok()?.0, place(&[Kind::Tier.name()]).ok()?.0);
+    let (kind, tier) = (place(name).ok()?.0, place(&[RecordKind::Tier.name()]).ok()?.0);
     (kind < tier).then_some(kind + 1)
 }
 
 /// The first entry that the journal keeps; `None` without a journal.
-fn start(applied: LogIndex, tier: Option<&Tier>) -> Option<LogIndex> {
+fn start(applied: LogIndex, tier: Option<&BucketTier>) -> Option<LogIndex> {
     let newest = tier.filter(|tier| tier.history.is_some())?.published().next_back();
     let bound = LogIndex((applied.0 / ENTRIES_KEPT).saturating_sub(1) * ENTRIES_KEPT);
     Some(newest.map_or(bound, |checkpoint| checkpoint.begun.index().max(bound)))
 }
 
 /// `None` if the changes don't name their records, or concern an alarm: earlier states may be copies of a wrong catalog.
-fn record(keys: Keys, before: LogIndex, changes: &[Change]) -> Option<Vec<u8>> {
-    let (letter_at, mut names) = (keys.first(Kind::Rows).len() - 1, Vec::new());
-    let kinds = Kind::ALL.map(|kind| (keys.first(kind), kind));
+fn record(keys: KeySpace, before: LogIndex, changes: &[Change]) -> Option<Vec<u8>> {
+    let (letter_at, mut names) = (keys.first(RecordKind::Rows).len() - 1, Vec::new());
+    let kinds = RecordKind::ALL.map(|kind| (keys.first(kind), kind));
     let alarm = keys.reference(AUDIT_ALARM);
     for change in changes {
         let (Change::Set { key, .. } | Change::Remove { key } | Change::RemoveRange { first: key, .. }) = change;
@@ -98,8 +98,8 @@ fn record(keys: Keys, before: LogIndex, changes: &[Change]) -> Option<Vec<u8>> {
         let rest = key.get(letter_at + 1..)?;
         // A dump has bonds and links within their rows.
         let (kind, rest) = match kind {
-            Kind::Bonds => (Kind::Rows, rest),
-            Kind::Links => (Kind::Rows, rest.split_last_chunk::<8>()?.0),
+            RecordKind::Bonds => (RecordKind::Rows, rest),
+            RecordKind::Links => (RecordKind::Rows, rest.split_last_chunk::<8>()?.0),
             kind => (*kind, rest),
         };
         if rank(&[kind.name()]).is_some() {

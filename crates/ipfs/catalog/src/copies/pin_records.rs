@@ -3,18 +3,18 @@
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use bytes::Bytes;
 
-use crate::cold::pack::Pack;
-use crate::cold::tier::Tier;
-use crate::owners::charges::{CHARGED_BLOCKS, CHARGES, Charges};
+use crate::cold::pack::PackRecord;
+use crate::cold::tier::BucketTier;
+use crate::owners::charges::{CHARGED_BLOCKS, CHARGES, BlockCharges};
 use crate::owners::pin_usage::{ROOT_SIZES, RootSizes};
 use crate::owners::record::{OWNERS, OwnerRecord};
-use crate::owners::waste::{GARBAGE, HAS_ORIGINS, ORIGINS, Origin, WASTE, Waste};
+use crate::owners::waste::{GARBAGE, HAS_ORIGINS, ORIGINS, BlockOrigin, WASTE, UnchargedBytes};
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
-use crate::pins::totals::{Totals, TotalsRecord};
+use crate::pins::totals::{RecordCounts, TotalsRecord};
 use crate::references::reference::Reference;
-use crate::sharing::share::Share;
-use crate::storage::keys::{Keys, Kind};
+use crate::sharing::share::SharedHold;
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::RowError;
 use crate::storage::record::{DecodeRecordError, decode};
 use blockraft_table::table::{Change, KeyRange, View};
@@ -41,15 +41,15 @@ pub struct PinRecordPage {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReceivedRecords {
     after: Option<(usize, Bytes)>,
-    expected: Option<Totals>,
-    found: Totals,
-    tier: Option<Tier>,
+    expected: Option<RecordCounts>,
+    found: RecordCounts,
+    tier: Option<BucketTier>,
     packs: u64,
 }
 
 impl PinRecordPage {
     /// At most `limit` records after the record with the name `after`.
-    pub(crate) fn read(view: &dyn View, keys: Keys, after: Option<&[u8]>, limit: usize) -> Result<Self, RowError> {
+    pub(crate) fn read(view: &dyn View, keys: KeySpace, after: Option<&[u8]>, limit: usize) -> Result<Self, RowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let (from, mut behind) = match after {
             None => (0, None),
@@ -80,7 +80,7 @@ impl PinRecordPage {
 
 impl ReceivedRecords {
     /// Checks the next records, and returns the changes that write them.
-    pub(crate) fn take(&mut self, keys: Keys, records: &[PinRecord]) -> Result<Vec<Change>, DecodeRecordError> {
+    pub(crate) fn take(&mut self, keys: KeySpace, records: &[PinRecord]) -> Result<Vec<Change>, DecodeRecordError> {
         let mut changes = Vec::with_capacity(records.len());
         for PinRecord { name, value } in records {
             let (number, rest) = place(name)?;
@@ -90,31 +90,31 @@ impl ReceivedRecords {
             }
             let key = [&keys.first(kind)[..], rest].concat();
             match kind {
-                Kind::Totals if rest.is_empty() => self.expected = Some(TotalsRecord::decode(value)?.totals),
-                Kind::Pins => {
+                RecordKind::Totals if rest.is_empty() => self.expected = Some(TotalsRecord::decode(value)?.totals),
+                RecordKind::Pins => {
                     keys.pin_id(&key)?;
                     GradualPin::decode(value)?;
                 }
-                Kind::References => {
+                RecordKind::References => {
                     keys.reference_name(&key)?;
                     decode::<Reference>(value)?;
                 }
-                Kind::Roots => drop(decode::<PinId>(value)?),
-                Kind::Shares => drop(decode::<Share>(value)?),
-                Kind::Frontiers | Kind::Holds | Kind::Referrers => decode::<()>(value)?,
-                Kind::Ledger => match rest {
+                RecordKind::Roots => drop(decode::<PinId>(value)?),
+                RecordKind::Shares => drop(decode::<SharedHold>(value)?),
+                RecordKind::Frontiers | RecordKind::Holds | RecordKind::Referrers => decode::<()>(value)?,
+                RecordKind::Ledger => match rest {
                     [OWNERS, key @ ..] => drop(OwnerRecord::decode(key, value)?),
-                    [CHARGES, key @ ..] => drop(Charges::decode(key, value)?),
+                    [CHARGES, key @ ..] => drop(BlockCharges::decode(key, value)?),
                     [CHARGED_BLOCKS] => drop(decode::<u64>(value)?),
                     [ROOT_SIZES, ..] => drop(decode::<RootSizes>(value)?),
-                    [ORIGINS, ..] => drop(decode::<Origin>(value)?),
-                    [WASTE, ..] => drop(decode::<Waste>(value)?),
+                    [ORIGINS, ..] => drop(decode::<BlockOrigin>(value)?),
+                    [WASTE, ..] => drop(decode::<UnchargedBytes>(value)?),
                     [GARBAGE, ..] | [HAS_ORIGINS] => decode::<()>(value)?,
                     [b'0'..=b'9' | b'A'..=b'Z', ..] => {}
                     _ => return Err(DecodeRecordError::Pin),
                 },
-                Kind::Tier if rest.is_empty() => self.tier = Some(decode(value)?),
-                Kind::Packs if key == keys.pack(decode::<Pack>(value)?.id) => self.packs += 1,
+                RecordKind::Tier if rest.is_empty() => self.tier = Some(decode(value)?),
+                RecordKind::Packs if key == keys.pack(decode::<PackRecord>(value)?.id) => self.packs += 1,
                 _ => return Err(DecodeRecordError::Pin),
             }
             if let Some(found) = self.found.of(kind) {
@@ -150,18 +150,18 @@ pub(crate) fn place(name: &[u8]) -> Result<(usize, &[u8]), DecodeRecordError> {
 }
 
 /// The kinds in the order of a snapshot: the totals first.
-const KINDS: [Kind; 11] = [
-    Kind::Totals,
-    Kind::Pins,
-    Kind::Roots,
-    Kind::Frontiers,
-    Kind::Holds,
-    Kind::References,
-    Kind::Shares,
-    Kind::Referrers,
-    Kind::Ledger,
-    Kind::Tier,
-    Kind::Packs,
+const KINDS: [RecordKind; 11] = [
+    RecordKind::Totals,
+    RecordKind::Pins,
+    RecordKind::Roots,
+    RecordKind::Frontiers,
+    RecordKind::Holds,
+    RecordKind::References,
+    RecordKind::Shares,
+    RecordKind::Referrers,
+    RecordKind::Ledger,
+    RecordKind::Tier,
+    RecordKind::Packs,
 ];
 
 /// A page ends after this number of bytes.

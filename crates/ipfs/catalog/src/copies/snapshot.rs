@@ -16,27 +16,27 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::callers::clients::Clients;
-use crate::callers::imports::Imports;
+use crate::callers::imports::OpenImports;
 use crate::callers::session::Session;
 use crate::callers::sessions::Sessions;
 use crate::cold::carried;
-use crate::cold::tier::Tier;
+use crate::cold::tier::BucketTier;
 use crate::copies::pin_records::{PinRecord, PinRecordPage, ReceivedRecords};
-use crate::graph::bond::{Bond, CarriedBond};
-use crate::graph::vertex::Vertex;
+use crate::graph::bond::{BlockRefs, SnapshotBlockRefs};
+use crate::graph::vertex::DagNodeId;
 use crate::pins::totals::TotalsRecord;
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::{RowError, bonds_in, cold_record_in, links_in, moment_of, rows_in};
 use crate::storage::overlay::after_prefix;
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
-use crate::storage::row::{CatalogState, Row};
-use crate::storage::shared::Shared;
+use crate::storage::row::{CatalogState, BlockRecord};
+use crate::storage::shared::SharedCatalog;
 use crate::storage::state_record::StateRecord;
 use blockraft_table::table::{Change, FlushError, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
 
 /// The metadata of a snapshot: the full content without rows and [`Clients`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Manifest {
+pub struct SnapshotManifest {
     /// The last entry that the snapshot covers, with its chain digest, and the totals.
     pub state: CatalogState,
     /// The configuration in force at that entry, with the index of the entry that brought it; `None` while the initial
@@ -50,8 +50,8 @@ pub struct ExportRow {
     /// The block.
     pub multihash: Multihash,
     /// The row of the block.
-    pub row: Row,
-    /// The encoded [bond](CarriedBond) of the block; empty without a bond. In a cluster with a bucket,
+    pub row: BlockRecord,
+    /// The encoded [bond](SnapshotBlockRefs) of the block; empty without a bond. In a cluster with a bucket,
     /// the block's [place](crate::cold::without_place) comes first.
     pub bond: Bytes,
 }
@@ -67,31 +67,31 @@ pub struct ExportPage {
 
 /// The catalog at one moment, readable while entries are applied.
 ///
-/// While an `Export` exists, the table can't reclaim the space of replaced rows, so drop it soon.
-pub struct Export<'a> {
+/// While an `CatalogExport` exists, the table can't reclaim the space of replaced rows, so drop it soon.
+pub struct CatalogExport<'a> {
     pub(crate) view: Box<dyn View + 'a>,
-    pub(crate) keys: Keys,
-    manifest: Manifest,
+    pub(crate) keys: KeySpace,
+    manifest: SnapshotManifest,
     /// Whether the catalog has records of gradual pins, which a receiver must not miss.
     has_totals: bool,
-    tier: Option<Tier>,
+    tier: Option<BucketTier>,
 }
 
-impl<'a> Export<'a> {
-    pub(crate) fn new(view: Box<dyn View + 'a>, group: Keys) -> Result<Self, RowError> {
+impl<'a> CatalogExport<'a> {
+    pub(crate) fn new(view: Box<dyn View + 'a>, group: KeySpace) -> Result<Self, RowError> {
         let (record, keys) = moment_of(view.as_ref(), group)?;
         let StateRecord { state, .. } = record.ok_or(RowError::NoState)?;
         let membership = view.get(&keys.membership()).map_err(|source| RowError::Table { source })?;
         let membership = membership.map(|record| decode(&record)).transpose();
         let membership = membership.map_err(|source| RowError::State { source })?;
-        let tier = cold_record_in(view.as_ref(), &keys.first(Kind::Tier))?;
+        let tier = cold_record_in(view.as_ref(), &keys.first(RecordKind::Tier))?;
         let has_totals = view.get(&keys.totals()).map_err(|source| RowError::Table { source })?.is_some();
-        Ok(Self { view, keys, manifest: Manifest { state, membership }, has_totals, tier })
+        Ok(Self { view, keys, manifest: SnapshotManifest { state, membership }, has_totals, tier })
     }
 
     /// The metadata of the snapshot.
     #[must_use]
-    pub const fn manifest(&self) -> &Manifest {
+    pub const fn manifest(&self) -> &SnapshotManifest {
         &self.manifest
     }
 
@@ -144,7 +144,7 @@ impl<'a> Export<'a> {
             LoadError::Record(source) => RowError::State { source },
         };
         let sessions = Sessions::load(self.view.as_ref(), self.keys).map_err(unloaded)?;
-        Ok(Clients { sessions, imports: Imports::load(self.view.as_ref(), self.keys).map_err(unloaded)? })
+        Ok(Clients { sessions, imports: OpenImports::load(self.view.as_ref(), self.keys).map_err(unloaded)? })
     }
 
     /// The records of gradual pins, from the first record after the record named `after`.
@@ -172,13 +172,13 @@ impl<'a> Export<'a> {
         Ok(record.map_or(0, |record| record.totals.sum().saturating_add(1)).saturating_add(of_bucket))
     }
 
-    pub(crate) fn carried(&self, multihash: Multihash, bond: Bond) -> Result<Bytes, RowError> {
+    pub(crate) fn carried(&self, multihash: Multihash, bond: BlockRefs) -> Result<Bytes, RowError> {
         let links = |&codec| {
-            let links = links_in(self.view.as_ref(), self.keys, &Vertex { multihash, codec })?;
+            let links = links_in(self.view.as_ref(), self.keys, &DagNodeId { multihash, codec })?;
             links.ok_or(RowError::Bond { multihash, source: DecodeRecordError::Bond })
         };
         let links = bond.linked.iter().map(links).collect::<Result<_, _>>()?;
-        let carried = CarriedBond { bond, links };
+        let carried = SnapshotBlockRefs { bond, links };
         Ok(if self.has_totals { carried.encode_with_gradual_pins() } else { carried.encode() })
     }
 }
@@ -192,16 +192,16 @@ impl<'a> Export<'a> {
 /// twice.
 #[derive(Debug)]
 pub struct SnapshotImporter<T: Table> {
-    shared: Arc<Shared<T>>,
-    group: Keys,
+    shared: Arc<SharedCatalog<T>>,
+    group: KeySpace,
     /// The last name written: the next range begins after it.
     after: Option<Multihash>,
     blocks: u64,
     bytes: u64,
     /// The number of rows with a place.
     places: u64,
-    state: State,
-    pins: Pins,
+    state: SnapshotImportState,
+    pins: PinExpectation,
     /// The records of gradual pins, for the import with this number.
     received: (u64, ReceivedRecords),
     /// The number of the import: an import that begins again forgets the records of the previous one.
@@ -210,13 +210,13 @@ pub struct SnapshotImporter<T: Table> {
 
 /// Whether the rows belong to a snapshot with gradual pins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Pins {
+enum PinExpectation {
     Unknown,
     Expected,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum SnapshotImportState {
     Open,
     /// All rows are written.
     Complete,
@@ -289,9 +289,9 @@ pub enum SnapshotImportError {
 }
 
 impl<T: Table> SnapshotImporter<T> {
-    pub(crate) fn new(shared: Arc<Shared<T>>, group: Keys) -> Self {
+    pub(crate) fn new(shared: Arc<SharedCatalog<T>>, group: KeySpace) -> Self {
         let received = (0, ReceivedRecords::default());
-        let (state, pins) = (State::Open, Pins::Unknown);
+        let (state, pins) = (SnapshotImportState::Open, PinExpectation::Unknown);
         Self { shared, group, after: None, blocks: 0, bytes: 0, places: 0, state, pins, received, import: 0 }
     }
 
@@ -305,22 +305,22 @@ impl<T: Table> SnapshotImporter<T> {
         let mut names = self.after.iter().chain(rows.iter().map(|row| &row.multihash));
         let mut next = names.clone().skip(1);
         let in_order = names.all(|name| next.next().is_none_or(|next| name < next));
-        if self.state == State::Complete || !in_order {
+        if self.state == SnapshotImportState::Complete || !in_order {
             return Err(SnapshotImportError::OutOfOrder);
         }
         let keys = self.keys();
-        let first = self.after.map_or_else(|| keys.first(Kind::Rows), |after| keys.behind(Kind::Rows, &after));
+        let first = self.after.map_or_else(|| keys.first(RecordKind::Rows), |after| keys.behind(RecordKind::Rows, &after));
         let newest = rows.last().map(|row| row.multihash).or(self.after);
         let end = match newest {
-            Some(newest) if !last => keys.behind(Kind::Rows, &newest),
-            _ => keys.end(Kind::Rows),
+            Some(newest) if !last => keys.behind(RecordKind::Rows, &newest),
+            _ => keys.end(RecordKind::Rows),
         };
         let mut changes = vec![Change::RemoveRange { first, end }];
         if self.after.is_none() {
             self.received = (self.import, ReceivedRecords::default());
             // The previously sealed snapshot is no longer complete.
             changes.push(Change::Remove { key: self.group.next() });
-            let others = Kind::ALL.into_iter().filter(|&kind| kind != Kind::Rows);
+            let others = RecordKind::ALL.into_iter().filter(|&kind| kind != RecordKind::Rows);
             changes.extend(others.map(|kind| Change::RemoveRange { first: keys.first(kind), end: keys.end(kind) }));
         }
         let mut places = 0;
@@ -338,15 +338,15 @@ impl<T: Table> SnapshotImporter<T> {
             put_bond(multihash, bond, keys, &mut changes)?;
         }
         self.write(changes)?;
-        if rows.iter().any(|row| CarriedBond::is_with_gradual_pins(&row.bond)) {
-            self.pins = Pins::Expected;
+        if rows.iter().any(|row| SnapshotBlockRefs::is_with_gradual_pins(&row.bond)) {
+            self.pins = PinExpectation::Expected;
         }
         self.after = newest;
         self.places += places;
         self.blocks += rows.len() as u64;
         self.bytes += rows.iter().map(|row| u64::from(row.row.length)).sum::<u64>();
         if last {
-            self.state = State::Complete;
+            self.state = SnapshotImportState::Complete;
         }
         Ok(())
     }
@@ -364,7 +364,7 @@ impl<T: Table> SnapshotImporter<T> {
         self.write(clients.sessions.iter().map(set).chain(clients.imports.changes(keys)).collect())
     }
 
-    /// Writes the next [records of gradual pins](Export::pins), after the first call of [`put`](Self::put) with rows.
+    /// Writes the next [records of gradual pins](CatalogExport::pins), after the first call of [`put`](Self::put) with rows.
     ///
     /// Without these records, no snapshot with gradual pins can be [sealed](Self::seal).
     ///
@@ -377,7 +377,7 @@ impl<T: Table> SnapshotImporter<T> {
         }
         let keys = self.keys();
         let changes = self.received.1.take(keys, records).map_err(|source| {
-            self.pins = Pins::Expected;
+            self.pins = PinExpectation::Expected;
             SnapshotImportError::Pins { source }
         })?;
         self.write(changes)
@@ -387,15 +387,15 @@ impl<T: Table> SnapshotImporter<T> {
     ///
     /// # Errors
     /// [`SnapshotImportError::Totals`] if the snapshot is incomplete; see [`SnapshotImportError`].
-    pub fn seal(&self, manifest: &Manifest) -> Result<(), SnapshotImportError> {
+    pub fn seal(&self, manifest: &SnapshotManifest) -> Result<(), SnapshotImportError> {
         let CatalogState { blocks, bytes, .. } = manifest.state;
-        if self.state == State::Open || (self.blocks, self.bytes) != (blocks, bytes) {
+        if self.state == SnapshotImportState::Open || (self.blocks, self.bytes) != (blocks, bytes) {
             return Err(SnapshotImportError::Totals { expected: blocks, found: self.blocks });
         }
         let received = (self.received.0 == self.import).then_some(&self.received.1);
         let has_places = received.map_or(0, ReceivedRecords::places) == self.places;
         let is_whole = has_places && received.is_none_or(ReceivedRecords::is_whole);
-        if !is_whole || self.pins == Pins::Expected && received.is_none_or(ReceivedRecords::is_empty) {
+        if !is_whole || self.pins == PinExpectation::Expected && received.is_none_or(ReceivedRecords::is_empty) {
             return Err(SnapshotImportError::PinTotals);
         }
         self.write(vec![Change::Set { key: self.group.next(), value: encode(manifest) }])?;
@@ -414,7 +414,7 @@ impl<T: Table> SnapshotImporter<T> {
     pub fn clear(&mut self) -> Result<bool, SnapshotImportError> {
         let keys = self.keys();
         self.restart();
-        let ranges = Kind::ALL.map(|kind| (keys.first(kind), keys.end(kind)));
+        let ranges = RecordKind::ALL.map(|kind| (keys.first(kind), keys.end(kind)));
         let mut found = false;
         for (first, end) in &ranges {
             let pairs = self.shared.table().view().scan(KeyRange { first, end }, 1);
@@ -428,7 +428,7 @@ impl<T: Table> SnapshotImporter<T> {
     }
 
     /// Removes the counted records whose keys begin with `prefix` from a sealed snapshot.
-    pub(crate) fn remove_below(&self, kind: Kind, prefix: &[u8]) -> Result<(), SnapshotImportError> {
+    pub(crate) fn remove_below(&self, kind: RecordKind, prefix: &[u8]) -> Result<(), SnapshotImportError> {
         let keys = self.keys();
         let first = [&keys.first(kind), prefix].concat();
         let end = after_prefix(first.clone());
@@ -450,11 +450,11 @@ impl<T: Table> SnapshotImporter<T> {
 
     /// Begins again from the first name, with another snapshot.
     pub const fn restart(&mut self) {
-        (self.after, self.blocks, self.bytes, self.state) = (None, 0, 0, State::Open);
-        (self.places, self.pins, self.import) = (0, Pins::Unknown, self.import + 1);
+        (self.after, self.blocks, self.bytes, self.state) = (None, 0, 0, SnapshotImportState::Open);
+        (self.places, self.pins, self.import) = (0, PinExpectation::Unknown, self.import + 1);
     }
 
-    fn keys(&self) -> Keys {
+    fn keys(&self) -> KeySpace {
         self.group.in_slot(self.shared.slot().other())
     }
 
@@ -522,16 +522,16 @@ pub enum InstallError {
 fn put_bond(
     multihash: Multihash,
     bond: &[u8],
-    keys: Keys,
+    keys: KeySpace,
     changes: &mut Vec<Change>,
 ) -> Result<(), SnapshotImportError> {
     if bond.is_empty() {
         return Ok(());
     }
-    let carried = CarriedBond::decode(bond).map_err(|source| SnapshotImportError::Bond { multihash, source })?;
+    let carried = SnapshotBlockRefs::decode(bond).map_err(|source| SnapshotImportError::Bond { multihash, source })?;
     changes.push(Change::Set { key: keys.bond(&multihash), value: carried.bond.encode() });
     for (&codec, links) in carried.bond.linked.iter().zip(&carried.links) {
-        changes.push(Change::Set { key: keys.links(&Vertex { multihash, codec }), value: links.encode() });
+        changes.push(Change::Set { key: keys.links(&DagNodeId { multihash, codec }), value: links.encode() });
     }
     Ok(())
 }
@@ -541,7 +541,7 @@ fn put_bond(
 /// A single bond may take up to 16 MiB, and is then alone in its page.
 pub const PAGE_BOND_BYTES_MAX: usize = 512 * 1024;
 
-impl core::fmt::Debug for Export<'_> {
+impl core::fmt::Debug for CatalogExport<'_> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.debug_struct("Export").field("manifest", &self.manifest).finish_non_exhaustive()
     }

@@ -5,18 +5,18 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::Codec;
-use blockraft_blocks::stand_in::StandIn;
+use blockraft_blocks::stand_in::IdentityPlaceholder;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::graph::links::Links;
-use crate::graph::vertex::Vertex;
+use crate::graph::links::DagLinks;
+use crate::graph::vertex::DagNodeId;
 use crate::pins::pin::PinMode;
 use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
 
 /// The links and pins that bind a block to other blocks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Bond {
+pub struct BlockRefs {
     /// The codecs under which links of the block are recorded.
     pub linked: BTreeSet<Codec>,
     /// The pins whose root is the block.
@@ -27,7 +27,7 @@ pub struct Bond {
     pub holders: u64,
 }
 
-impl Bond {
+impl BlockRefs {
     /// Whether a pin covers the block.
     #[must_use]
     pub const fn is_held(&self) -> bool {
@@ -67,14 +67,14 @@ impl Bond {
 
 /// A bond together with the links, as a snapshot carries it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CarriedBond {
+pub struct SnapshotBlockRefs {
     /// The bond.
-    pub bond: Bond,
-    /// The links under each codec of [`Bond::linked`], in the same order.
-    pub links: Vec<Links>,
+    pub bond: BlockRefs,
+    /// The links under each codec of [`BlockRefs::linked`], in the same order.
+    pub links: Vec<DagLinks>,
 }
 
-impl CarriedBond {
+impl SnapshotBlockRefs {
     /// The encoded bond; never empty.
     #[must_use]
     pub fn encode(&self) -> Bytes {
@@ -93,7 +93,7 @@ impl CarriedBond {
     }
 
     fn encode_as(&self, version: u8) -> Bytes {
-        let links: Vec<&[Vertex]> = self.links.iter().map(Links::as_slice).collect();
+        let links: Vec<&[DagNodeId]> = self.links.iter().map(DagLinks::as_slice).collect();
         encode_as(version, &(&self.bond, links)).into()
     }
 
@@ -103,10 +103,10 @@ impl CarriedBond {
     /// The bytes are not a valid bond.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeRecordError> {
         let version = if Self::is_with_gradual_pins(bytes) { GRADUAL_VERSION } else { BOND_VERSION };
-        let (bond, links): (Bond, Vec<Vec<Vertex>>) = decode_as(version, bytes)?;
+        let (bond, links): (BlockRefs, Vec<Vec<DagNodeId>>) = decode_as(version, bytes)?;
         let bond = bond.checked()?;
-        let links: Vec<Links> =
-            links.into_iter().map(Links::wide).collect::<Result<_, _>>().map_err(|_| DecodeRecordError::Bond)?;
+        let links: Vec<DagLinks> =
+            links.into_iter().map(DagLinks::wide).collect::<Result<_, _>>().map_err(|_| DecodeRecordError::Bond)?;
         if links.len() != bond.linked.len() {
             return Err(DecodeRecordError::Bond);
         }
@@ -116,7 +116,7 @@ impl CarriedBond {
 
 /// Whether the format of a codec has no links.
 pub(crate) fn is_plain(codec: Codec) -> bool {
-    PLAIN_CODECS.contains(&StandIn::unmarked(codec))
+    PLAIN_CODECS.contains(&IdentityPlaceholder::unmarked(codec))
 }
 
 /// The most codecs under which links or pins of one block are recorded. From

@@ -6,7 +6,7 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::table::Table;
 
-use crate::audit::underflows::Underflows;
+use crate::audit::underflows::UnderflowCount;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
@@ -16,7 +16,7 @@ use crate::storage::moment::{RowError, bond_in, pin_in};
 
 /// A page of the pins that cover a block.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Cover {
+pub struct CoveringPinPage {
     /// The immediate pins whose root is the block, on the first page.
     pub immediate: BTreeSet<(Codec, PinMode)>,
     /// The gradual pins that hold the block and aren't being released, the oldest first.
@@ -32,7 +32,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn cover(&self, multihash: &Multihash, after: Option<PinId>, limit: usize) -> Result<AsOf<Cover>, RowError> {
+    pub fn cover(&self, multihash: &Multihash, after: Option<PinId>, limit: usize) -> Result<AsOf<CoveringPinPage>, RowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
@@ -40,7 +40,7 @@ impl<T: Table> CatalogReader<T> {
         let (holds, counted) = holders_in(view.as_ref(), keys, multihash, last_hold, limit)?;
         // A pin may hold a block under several codecs.
         let ids: BTreeSet<PinId> = holds.items.iter().map(|(id, _)| *id).collect();
-        let mut cover = Cover { next: holds.next.map(|(id, _)| id), ..Cover::default() };
+        let mut cover = CoveringPinPage { next: holds.next.map(|(id, _)| id), ..CoveringPinPage::default() };
         for id in &ids {
             let pin = pin_in(view.as_ref(), keys, id)?;
             cover.gradual.extend(pin.filter(|pin| pin.phase != PinPhase::Releasing));
@@ -48,7 +48,7 @@ impl<T: Table> CatalogReader<T> {
         if after.is_none() {
             let bond = bond_in(view.as_ref(), keys, multihash)?.unwrap_or_default();
             if cover.next.is_none() {
-                let mut underflows = Underflows::default();
+                let mut underflows = UnderflowCount::default();
                 cover.untraced = bond.holders;
                 underflows.take(&mut cover.untraced, (counted + bond.pins.len()) as u64);
                 self.note(underflows);

@@ -5,38 +5,38 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, Position};
 
-use crate::audit::underflows::Underflows;
+use crate::audit::underflows::UnderflowCount;
 use crate::commands::cluster_version::ClusterVersion;
-use crate::graph::bond::{Bond, CODECS_MAX, is_plain};
-use crate::graph::links::Links;
-use crate::graph::reach::{Extent, Lack, Reach, Sight};
-use crate::graph::vertex::Vertex;
+use crate::graph::bond::{BlockRefs, CODECS_MAX, is_plain};
+use crate::graph::links::DagLinks;
+use crate::graph::reach::{WalkExtent, MissingPart, DagWalk, LinkLookup};
+use crate::graph::vertex::DagNodeId;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::{PinLimits, PinMode};
 use crate::pins::totals::version_in;
-use crate::storage::cache::Cache;
-use crate::storage::keys::Keys;
+use crate::storage::cache::RecordCache;
+use crate::storage::keys::KeySpace;
 use crate::storage::moment::{RowError, bond_in, bonds_in, bonds_of, links_in, links_of, row_in, rows_of};
-use crate::storage::row::Row;
+use crate::storage::row::BlockRecord;
 use blockraft_table::table::{Change, View};
 
 /// Changes on top of a view of the table.
 pub(crate) struct DagRun<'a> {
     view: Box<dyn View + 'a>,
-    keys: Keys,
+    keys: KeySpace,
     limits: PinLimits,
     /// The version that these entries have brought. The view may have a higher one.
     pub(crate) raised: ClusterVersion,
-    rows: Cache<Multihash, Row>,
-    bonds: Cache<Multihash, Bond>,
+    rows: RecordCache<Multihash, BlockRecord>,
+    bonds: RecordCache<Multihash, BlockRefs>,
     /// Only the changed links, since lists can be long. `None` stands for removed links.
-    links: BTreeMap<Vertex, Option<Links>>,
+    links: BTreeMap<DagNodeId, Option<DagLinks>>,
     /// Links in the view that the current step of a pin has read ahead. Changed links take precedence.
-    links_ahead: Cache<Vertex, Links>,
+    links_ahead: RecordCache<DagNodeId, DagLinks>,
     /// The position of the current command, which gives renewed rows their age; `None` until the first collection by
     /// age.
     renewal: Option<Position>,
-    pub(crate) underflows: Underflows,
+    pub(crate) underflows: UnderflowCount,
     /// The roots of the immediate pins that were set or removed.
     pub(crate) repinned: Vec<Multihash>,
     /// The blocks that are no uploads after the current command: they got a hold, or have no row.
@@ -47,26 +47,26 @@ pub(crate) struct DagRun<'a> {
 
 /// The result of removing a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Removal {
-    Removed(Row),
+pub(crate) enum RemovalOutcome {
+    Removed(BlockRecord),
     Absent,
     /// A pin covers the block.
     Held,
 }
 
 impl<'a> DagRun<'a> {
-    pub(crate) fn on(view: Box<dyn View + 'a>, keys: Keys, limits: PinLimits) -> Self {
+    pub(crate) fn on(view: Box<dyn View + 'a>, keys: KeySpace, limits: PinLimits) -> Self {
         Self {
             view,
             keys,
             limits,
             raised: ClusterVersion::Initial,
-            rows: Cache::new(),
-            bonds: Cache::new(),
+            rows: RecordCache::new(),
+            bonds: RecordCache::new(),
             links: BTreeMap::new(),
-            links_ahead: Cache::new(),
+            links_ahead: RecordCache::new(),
             renewal: None,
-            underflows: Underflows::default(),
+            underflows: UnderflowCount::default(),
             repinned: Vec::new(),
             discharged: Vec::new(),
             unpinned: Vec::new(),
@@ -85,12 +85,12 @@ impl<'a> DagRun<'a> {
 
     /// Looks up what a pin needs to hold `vertices`. Returns the first `limit` links that were found, in the order in
     /// which a step would examine them.
-    pub(crate) fn look_below(&mut self, mut vertices: Vec<Vertex>, limit: usize) -> Vec<Vertex> {
-        let names = |vertices: &[Vertex]| vertices.iter().map(|vertex| vertex.multihash).collect();
+    pub(crate) fn look_below(&mut self, mut vertices: Vec<DagNodeId>, limit: usize) -> Vec<DagNodeId> {
+        let names = |vertices: &[DagNodeId]| vertices.iter().map(|vertex| vertex.multihash).collect();
         self.look_ahead(names(&vertices));
         vertices.retain(|vertex| self.row(&vertex.multihash).is_ok_and(|row| row.is_some()));
         self.look_ahead_bonds(names(&vertices));
-        let is_short = |vertex: &Vertex| self.length(&vertex.multihash).is_ok_and(|bytes| bytes <= SHORT_BYTES_MAX);
+        let is_short = |vertex: &DagNodeId| self.length(&vertex.multihash).is_ok_and(|bytes| bytes <= SHORT_BYTES_MAX);
         vertices.retain(|vertex| !vertex.is_raw() && is_short(vertex));
         let stored = vertices.iter().copied().filter(|vertex| !self.links.contains_key(vertex)).collect();
         self.links_ahead.look_ahead(stored, |stored| links_of(self.view.as_ref(), self.keys, stored));
@@ -112,7 +112,7 @@ impl<'a> DagRun<'a> {
         if let Some(now) = self.renewal
             && let Some(row) = self.row(multihash)?
         {
-            self.rows.set(*multihash, Some(Row { created: now, ..row }));
+            self.rows.set(*multihash, Some(BlockRecord { created: now, ..row }));
         }
         Ok(())
     }
@@ -128,30 +128,30 @@ impl<'a> DagRun<'a> {
             self.renew(&multihash)?;
             return Ok(Outcome::AlreadyPresent);
         }
-        self.rows.set(multihash, Some(Row { length, created }));
+        self.rows.set(multihash, Some(BlockRecord { length, created }));
         Ok(Outcome::Created)
     }
 
     /// Makes a block invisible and removes its links, unless a pin covers the block.
-    pub(crate) fn remove(&mut self, multihash: Multihash) -> Result<Removal, RowError> {
-        let Some(row) = self.row(&multihash)? else { return Ok(Removal::Absent) };
+    pub(crate) fn remove(&mut self, multihash: Multihash) -> Result<RemovalOutcome, RowError> {
+        let Some(row) = self.row(&multihash)? else { return Ok(RemovalOutcome::Absent) };
         let bond = self.bond(&multihash)?;
         if bond.is_held() {
-            return Ok(Removal::Held);
+            return Ok(RemovalOutcome::Held);
         }
         self.rows.set(multihash, None);
         self.discharged.push(multihash);
         for &codec in &bond.linked {
-            self.links.insert(Vertex { multihash, codec }, None);
+            self.links.insert(DagNodeId { multihash, codec }, None);
         }
         if !bond.is_empty() {
             self.bonds.set(multihash, None);
         }
-        Ok(Removal::Removed(row))
+        Ok(RemovalOutcome::Removed(row))
     }
 
     /// Records the links of a visible block. The first record stands, since the bytes of the block don't change.
-    pub(crate) fn link(&mut self, parent: Vertex, links: Links) -> Result<Outcome, RowError> {
+    pub(crate) fn link(&mut self, parent: DagNodeId, links: DagLinks) -> Result<Outcome, RowError> {
         if self.row(&parent.multihash)?.is_none() {
             return Ok(Outcome::Absent);
         }
@@ -169,16 +169,16 @@ impl<'a> DagRun<'a> {
     }
 
     /// Sets a pin and holds all covered blocks, unless a block or its links are missing.
-    pub(crate) fn pin(&mut self, root: Vertex, mode: PinMode) -> Result<Outcome, RowError> {
+    pub(crate) fn pin(&mut self, root: DagNodeId, mode: PinMode) -> Result<Outcome, RowError> {
         let bond = self.bond(&root.multihash)?;
         if bond.pins.contains(&(root.codec, mode)) {
             return Ok(Outcome::AlreadyPinned);
         }
-        if !self.has_room(&bond, root, &Links::default())? {
+        if !self.has_room(&bond, root, &DagLinks::default())? {
             return Ok(Outcome::TooManyCodecs);
         }
         let reach = self.reach(root, mode)?;
-        if reach.extent == Extent::TooLarge {
+        if reach.extent == WalkExtent::TooLarge {
             return Ok(Outcome::TooLarge);
         }
         if !reach.missing.is_empty() {
@@ -198,7 +198,7 @@ impl<'a> DagRun<'a> {
 
     /// Removes a pin. The walk meets the same blocks as when the pin was set: neither the row nor the links of a held
     /// block can vanish or change.
-    pub(crate) fn unpin(&mut self, root: Vertex, mode: PinMode) -> Result<Outcome, RowError> {
+    pub(crate) fn unpin(&mut self, root: DagNodeId, mode: PinMode) -> Result<Outcome, RowError> {
         let mut bond = self.bond(&root.multihash)?;
         if !bond.pins.remove(&(root.codec, mode)) {
             return Ok(Outcome::NotPinned);
@@ -212,7 +212,7 @@ impl<'a> DagRun<'a> {
     }
 
     /// Whether a root has an immediate pin.
-    pub(crate) fn has_pin(&self, root: Vertex, mode: PinMode) -> Result<bool, RowError> {
+    pub(crate) fn has_pin(&self, root: DagNodeId, mode: PinMode) -> Result<bool, RowError> {
         Ok(self.bond(&root.multihash)?.pins.contains(&(root.codec, mode)))
     }
 
@@ -228,7 +228,7 @@ impl<'a> DagRun<'a> {
     }
 
     /// Whether the block of a held vertex may have a shared hold under another codec too.
-    pub(crate) fn may_have_twin(&self, vertex: &Vertex) -> Result<bool, RowError> {
+    pub(crate) fn may_have_twin(&self, vertex: &DagNodeId) -> Result<bool, RowError> {
         Ok(self.bond(&vertex.multihash)?.may_have_twin())
     }
 
@@ -254,14 +254,14 @@ impl<'a> DagRun<'a> {
     }
 
     /// The links that a pin follows from a vertex, or the missing part.
-    pub(crate) fn sight(&self, vertex: &Vertex, mode: PinMode) -> Result<Sight, RowError> {
+    pub(crate) fn sight(&self, vertex: &DagNodeId, mode: PinMode) -> Result<LinkLookup, RowError> {
         if self.row(&vertex.multihash)?.is_none() {
-            return Ok(Sight::Lacks(Lack::Block));
+            return Ok(LinkLookup::Lacks(MissingPart::Block));
         }
         if vertex.is_raw() || mode == PinMode::Direct {
-            return Ok(Sight::Known(Links::default()));
+            return Ok(LinkLookup::Known(DagLinks::default()));
         }
-        Ok(self.links(vertex)?.map_or(Sight::Lacks(Lack::Links), Sight::Known))
+        Ok(self.links(vertex)?.map_or(LinkLookup::Lacks(MissingPart::Links), LinkLookup::Known))
     }
 
     pub(crate) fn view(&self) -> &dyn View {
@@ -280,21 +280,21 @@ impl<'a> DagRun<'a> {
             None => Change::Remove { key },
         };
         let mut changes = Vec::with_capacity(rows.len() + bonds.len() + links.len() + further);
-        let rows = rows.finish(|name| keys.row(name), Row::encode);
-        let bonds = bonds.sorted_if_large().finish(|name| keys.bond(name), Bond::encode);
-        let links = links.iter().map(|(vertex, links)| changed(keys.links(vertex), links.as_ref().map(Links::encode)));
+        let rows = rows.finish(|name| keys.row(name), BlockRecord::encode);
+        let bonds = bonds.sorted_if_large().finish(|name| keys.bond(name), BlockRefs::encode);
+        let links = links.iter().map(|(vertex, links)| changed(keys.links(vertex), links.as_ref().map(DagLinks::encode)));
         changes.extend(rows.chain(bonds).chain(links));
         changes
     }
 
     /// Whether the block stays within [`CODECS_MAX`] if `new` is recorded with `links`.
-    fn has_room(&self, bond: &Bond, new: Vertex, links: &Links) -> Result<bool, RowError> {
+    fn has_room(&self, bond: &BlockRefs, new: DagNodeId, links: &DagLinks) -> Result<bool, RowError> {
         let mut codecs = bond.codecs();
         codecs.insert(new.codec);
         let mut places = codecs.len();
         if CODECS_MAX < places && ClusterVersion::Upkeep <= self.raised.max(version_in(self.view(), self.keys)?) {
             for codec in codecs.into_iter().filter(|codec| is_plain(*codec)) {
-                let recorded = self.links(&Vertex { codec, ..new })?;
+                let recorded = self.links(&DagNodeId { codec, ..new })?;
                 let links = recorded.as_ref().or((codec == new.codec).then_some(links));
                 places -= usize::from(links.is_none_or(|links| links.as_slice().is_empty()));
             }
@@ -303,31 +303,31 @@ impl<'a> DagRun<'a> {
     }
 
     /// The blocks that a pin of `root` covers, and the missing parts.
-    fn reach(&self, root: Vertex, mode: PinMode) -> Result<Reach, RowError> {
-        Reach::from(root, self.limits, |vertex| self.sight(vertex, mode))
+    fn reach(&self, root: DagNodeId, mode: PinMode) -> Result<DagWalk, RowError> {
+        DagWalk::from(root, self.limits, |vertex| self.sight(vertex, mode))
     }
 
     fn length(&self, multihash: &Multihash) -> Result<u64, RowError> {
         Ok(self.row(multihash)?.map_or(0, |row| u64::from(row.length)))
     }
 
-    pub(crate) fn row(&self, multihash: &Multihash) -> Result<Option<Row>, RowError> {
+    pub(crate) fn row(&self, multihash: &Multihash) -> Result<Option<BlockRecord>, RowError> {
         self.rows.get(multihash, || row_in(self.view(), self.keys, multihash))
     }
 
     /// The bond of a block; an empty bond if none is recorded.
-    pub(crate) fn bond(&self, multihash: &Multihash) -> Result<Bond, RowError> {
+    pub(crate) fn bond(&self, multihash: &Multihash) -> Result<BlockRefs, RowError> {
         Ok(self.bonds.get(multihash, || bond_in(self.view(), self.keys, multihash))?.unwrap_or_default())
     }
 
     /// A bond with fewer holders than pins couldn't be decoded again.
-    fn count_down(&mut self, bond: &mut Bond) {
+    fn count_down(&mut self, bond: &mut BlockRefs) {
         self.underflows.take_above(bond.pins.len() as u64, &mut bond.holders, 1);
     }
 
     /// Records a bond with one holder less. Without a holder, the block has the age of a new one: imports may have
     /// found the block while a pin held it, and a user may want the pin back.
-    fn let_go(&mut self, multihash: Multihash, bond: Bond) -> Result<(), RowError> {
+    fn let_go(&mut self, multihash: Multihash, bond: BlockRefs) -> Result<(), RowError> {
         if bond.holders == 0 {
             self.renew(&multihash)?;
             self.unpinned.push(multihash);
@@ -336,18 +336,18 @@ impl<'a> DagRun<'a> {
         Ok(())
     }
 
-    fn set_bond(&mut self, multihash: Multihash, bond: Bond) {
+    fn set_bond(&mut self, multihash: Multihash, bond: BlockRefs) {
         if bond.holders == 1 {
             self.discharged.push(multihash);
         }
         self.bonds.set(multihash, Some(bond).filter(|bond| !bond.is_empty()));
     }
 
-    fn links(&self, vertex: &Vertex) -> Result<Option<Links>, RowError> {
+    fn links(&self, vertex: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
         self.links_in_memory(vertex).map_or_else(|| links_in(self.view.as_ref(), self.keys, vertex), Ok)
     }
 
-    fn links_in_memory(&self, vertex: &Vertex) -> Option<Option<Links>> {
+    fn links_in_memory(&self, vertex: &DagNodeId) -> Option<Option<DagLinks>> {
         self.links.get(vertex).cloned().or_else(|| self.links_ahead.peek(vertex))
     }
 }

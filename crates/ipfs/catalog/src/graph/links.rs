@@ -6,14 +6,14 @@ use foldhash::fast::RandomState;
 use indexmap::IndexSet;
 use thiserror::Error;
 
-use crate::graph::vertex::Vertex;
+use crate::graph::vertex::DagNodeId;
 use crate::storage::record::{DecodeRecordError, decode, encode};
 
 /// The links of one vertex, without repetitions, in the order of the block.
 ///
 /// Clones share the memory.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Links(Arc<[Vertex]>);
+pub struct DagLinks(Arc<[DagNodeId]>);
 
 /// More links than can be recorded: a block with so many links can't be part of a recursive pin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
@@ -25,19 +25,19 @@ pub enum LinksError {
     /// The encoded links take too many bytes in all.
     #[error("the links of a block may take {LINKS_BYTES_MAX} bytes at most")]
     TooLong,
-    /// The encoded links take too many bytes even for [`Links::wide`].
+    /// The encoded links take too many bytes even for [`DagLinks::wide`].
     #[error("the links of a block may take {WIDE_LINKS_BYTES_MAX} bytes at most")]
     TooWide,
 }
 
-impl Links {
+impl DagLinks {
     /// Collects the links of a block.
     ///
     /// Of repeated links the first is kept.
     ///
     /// # Errors
     /// [`LinksError`] beyond [`LINKS_MAX`] or [`LINKS_BYTES_MAX`]. No further links are taken from `links` then.
-    pub fn new(links: impl IntoIterator<Item = Vertex>) -> Result<Self, LinksError> {
+    pub fn new(links: impl IntoIterator<Item = DagNodeId>) -> Result<Self, LinksError> {
         Self::collect(links, check_narrow)
     }
 
@@ -45,7 +45,7 @@ impl Links {
     ///
     /// # Errors
     /// [`LinksError::TooWide`] beyond [`WIDE_LINKS_BYTES_MAX`].
-    pub fn wide(links: impl IntoIterator<Item = Vertex>) -> Result<Self, LinksError> {
+    pub fn wide(links: impl IntoIterator<Item = DagNodeId>) -> Result<Self, LinksError> {
         Self::collect(links, |_, bytes| if WIDE_LINKS_BYTES_MAX < bytes { Err(LinksError::TooWide) } else { Ok(()) })
     }
 
@@ -57,11 +57,11 @@ impl Links {
 
     /// `check` gets the number of links so far, and their bytes.
     fn collect(
-        links: impl IntoIterator<Item = Vertex>,
+        links: impl IntoIterator<Item = DagNodeId>,
         check: impl Fn(usize, usize) -> Result<(), LinksError>,
     ) -> Result<Self, LinksError> {
         // The set keeps the order of insertion, so the hasher's seed affects no result.
-        let (mut kept, mut bytes) = (IndexSet::<Vertex, RandomState>::default(), 0);
+        let (mut kept, mut bytes) = (IndexSet::<DagNodeId, RandomState>::default(), 0);
         for link in links {
             if !kept.insert(link) {
                 continue;
@@ -74,7 +74,7 @@ impl Links {
 
     /// All links.
     #[must_use]
-    pub fn as_slice(&self) -> &[Vertex] {
+    pub fn as_slice(&self) -> &[DagNodeId] {
         &self.0
     }
 
@@ -84,7 +84,7 @@ impl Links {
 
     /// Decodes what [`encode`](Self::encode) wrote to this replica's table, which has no repetitions.
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
-        let links: Vec<Vertex> = decode(record)?;
+        let links: Vec<DagNodeId> = decode(record)?;
         if WIDE_LINKS_BYTES_MAX < links.iter().map(encoded_bytes).sum() {
             return Err(DecodeRecordError::Bond);
         }
@@ -92,7 +92,7 @@ impl Links {
     }
 }
 
-impl Default for Links {
+impl Default for DagLinks {
     /// No links at all.
     fn default() -> Self {
         Self(Arc::new([]))
@@ -110,7 +110,7 @@ const fn check_narrow(links: usize, bytes: usize) -> Result<(), LinksError> {
 }
 
 /// The bytes of a link in a batch and in a table: a length, the multihash, and the codec as a varint.
-fn encoded_bytes(link: &Vertex) -> usize {
+fn encoded_bytes(link: &DagNodeId) -> usize {
     let codec_bits = (u64::BITS - link.codec.0.leading_zeros()) as usize;
     let codec_bytes = if codec_bits == 0 { 1 } else { codec_bits.div_ceil(7) };
     1 + link.multihash.as_bytes().len() + codec_bytes

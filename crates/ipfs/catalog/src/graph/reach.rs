@@ -4,23 +4,23 @@ use std::collections::{BTreeSet, VecDeque};
 
 use blockraft_blocks::Multihash;
 
-use crate::graph::links::Links;
-use crate::graph::vertex::Vertex;
+use crate::graph::links::DagLinks;
+use crate::graph::vertex::DagNodeId;
 use crate::pins::pin::PinLimits;
 
 /// The graph below a root, as far as links are recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Reach {
+pub(crate) struct DagWalk {
     /// The visible blocks.
     pub(crate) found: BTreeSet<Multihash>,
     /// The missing parts in the order of the walk, nearest to the root first.
-    pub(crate) missing: Vec<Missing>,
-    pub(crate) extent: Extent,
+    pub(crate) missing: Vec<MissingDagNode>,
+    pub(crate) extent: WalkExtent,
 }
 
 /// Whether the walk was finished.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Extent {
+pub(crate) enum WalkExtent {
     Whole,
     /// The walk reached the limits.
     TooLarge,
@@ -28,16 +28,16 @@ pub(crate) enum Extent {
 
 /// A vertex that makes a graph incomplete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Missing {
+pub struct MissingDagNode {
     /// The vertex.
-    pub vertex: Vertex,
+    pub vertex: DagNodeId,
     /// The missing part.
-    pub lack: Lack,
+    pub lack: MissingPart,
 }
 
 /// The missing part of a vertex.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Lack {
+pub enum MissingPart {
     /// The block isn't visible.
     Block,
     /// The block is visible, but its links under this codec are not recorded.
@@ -46,35 +46,35 @@ pub enum Lack {
 
 /// The links of a vertex, or the missing part.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Sight {
-    Known(Links),
-    Lacks(Lack),
+pub(crate) enum LinkLookup {
+    Known(DagLinks),
+    Lacks(MissingPart),
 }
 
-impl Reach {
+impl DagWalk {
     /// Walks from `root` through the graph below, visiting each vertex once. The result and its order depend only on
     /// the answers of `look`. The walk takes memory for at most `limits.vertices_max` vertices.
     pub(crate) fn from<E>(
-        root: Vertex,
+        root: DagNodeId,
         limits: PinLimits,
-        mut look: impl FnMut(&Vertex) -> Result<Sight, E>,
+        mut look: impl FnMut(&DagNodeId) -> Result<LinkLookup, E>,
     ) -> Result<Self, E> {
-        let mut reach = Self { found: BTreeSet::new(), missing: Vec::new(), extent: Extent::Whole };
+        let mut reach = Self { found: BTreeSet::new(), missing: Vec::new(), extent: WalkExtent::Whole };
         let mut met = BTreeSet::from([root]);
         let mut ahead = VecDeque::from([root]);
         let mut links = 0;
         while let Some(vertex) = ahead.pop_front() {
             let known = match look(&vertex)? {
-                Sight::Known(known) => known,
-                Sight::Lacks(lack) => {
-                    reach.missing.push(Missing { vertex, lack });
+                LinkLookup::Known(known) => known,
+                LinkLookup::Lacks(lack) => {
+                    reach.missing.push(MissingDagNode { vertex, lack });
                     continue;
                 }
             };
             reach.found.insert(vertex.multihash);
             links += known.as_slice().len();
             if limits.links_max < links {
-                reach.extent = Extent::TooLarge;
+                reach.extent = WalkExtent::TooLarge;
                 return Ok(reach);
             }
             for &link in known.as_slice() {
@@ -82,7 +82,7 @@ impl Reach {
                     ahead.push_back(link);
                 }
                 if limits.vertices_max < met.len() {
-                    reach.extent = Extent::TooLarge;
+                    reach.extent = WalkExtent::TooLarge;
                     return Ok(reach);
                 }
             }

@@ -7,26 +7,26 @@ use serde::{Deserialize, Serialize};
 ///
 /// The same block may have other links under another codec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Vertex {
+pub struct DagNodeId {
     /// The block.
     pub multihash: Multihash,
     /// The codec used to read the bytes.
     pub codec: Codec,
 }
 
-impl Vertex {
+impl DagNodeId {
     /// The vertex that a CID refers to; `None` for a CID that contains the bytes itself, since such blocks are never
     /// stored.
     ///
     /// # Examples
     /// ```
     /// use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
-    /// use blockraft_catalog::Vertex;
+    /// use blockraft_catalog::DagNodeId;
     ///
     /// let multihash = Multihash::of(HashCode::Sha2_256, b"a block");
-    /// let vertex = Vertex { multihash, codec: Codec::DAG_PB };
-    /// assert_eq!(Vertex::of(&Cid::v0(multihash)?), Some(vertex), "both spellings are one vertex");
-    /// assert_eq!(Vertex::of(&Cid::v1(Codec::DAG_PB, multihash)), Some(vertex));
+    /// let vertex = DagNodeId { multihash, codec: Codec::DAG_PB };
+    /// assert_eq!(DagNodeId::of(&Cid::v0(multihash)?), Some(vertex), "both spellings are one vertex");
+    /// assert_eq!(DagNodeId::of(&Cid::v1(Codec::DAG_PB, multihash)), Some(vertex));
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     #[must_use]

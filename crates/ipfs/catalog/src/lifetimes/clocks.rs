@@ -10,12 +10,12 @@ use serde::{Deserialize, Serialize};
 /// A round ends with its term, with a change of members, or by the leader's command. So the wrong clocks of different
 /// days add up to no majority.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Clocks {
+pub struct ClockReports {
     pub(crate) round: Position,
     pub(crate) times: BTreeMap<NodeId, u64>,
 }
 
-impl Clocks {
+impl ClockReports {
     /// The entry with the first report.
     #[must_use]
     pub const fn round(&self) -> Position {

@@ -12,7 +12,7 @@ use crate::pins::pin_id::PinId;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum LifetimeCommand {
-    /// Record a voter's wall clock in the current [round](crate::Clocks), or in a new one. Needs no turn.
+    /// Record a voter's wall clock in the current [round](crate::ClockReports), or in a new one. Needs no turn.
     ReportClock {
         /// The voter.
         node: NodeId,
@@ -30,7 +30,7 @@ pub enum LifetimeCommand {
         /// The voters and the outgoing voters during the round. The log lacks a group's first configuration.
         voters: [Vec<NodeId>; 2],
     },
-    /// Set the number of [versions](crate::Retention) of a reference. `NotAllowed` for an unfit name or number.
+    /// Set the number of [versions](crate::ReferenceRetention) of a reference. `NotAllowed` for an unfit name or number.
     Keep {
         /// The reference.
         name: Label,

@@ -5,13 +5,13 @@ use core::ops::RangeInclusive;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_table::table::{Pair, Table};
 
-use crate::lifetimes::clocks::Clocks;
-use crate::lifetimes::retention::Retention;
+use crate::lifetimes::clocks::ClockReports;
+use crate::lifetimes::retention::ReferenceRetention;
 use crate::pins::label::Label;
 use crate::pins::pin_id::PinId;
 use crate::reader::{AsOf, CatalogReader};
 use crate::references::reference::Reference;
-use crate::references::settings_records::{Head, PIN_EXPIRY_PAUSED, SETTINGS};
+use crate::references::settings_records::{KeyRecord, PIN_EXPIRY_PAUSED, SETTINGS};
 use crate::storage::moment::{RowError, record_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
@@ -21,7 +21,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn clocks(&self) -> Result<Option<Clocks>, RowError> {
+    pub fn clocks(&self) -> Result<Option<ClockReports>, RowError> {
         let view = self.view();
         record_in(view.as_ref(), &self.moment(view.as_ref())?.1.clocks())
     }
@@ -52,9 +52,9 @@ impl<T: Table> CatalogReader<T> {
             let found: Option<Reference> = record_in(view.as_ref(), &keys.reference(&name))?;
             Ok::<_, RowError>(found.map(|reference| reference.target))
         };
-        let value = match target(format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"))?.map(|head| head.record::<Head>()) {
-            None | Some(Ok(Head { value: None, .. })) => false,
-            Some(Ok(Head { value: Some(runs), .. })) => {
+        let value = match target(format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"))?.map(|head| head.record::<KeyRecord>()) {
+            None | Some(Ok(KeyRecord { value: None, .. })) => false,
+            Some(Ok(KeyRecord { value: Some(runs), .. })) => {
                 // A valid value is shorter than one part.
                 let texts = runs.iter().map(|run| Ok(run.join(target(run.part_name(PIN_EXPIRY_PAUSED, 0))?)));
                 texts.collect::<Result<Option<String>, RowError>>()?.as_deref() != Some("false")
@@ -68,7 +68,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn retention(&self, name: &Label) -> Result<AsOf<Option<Retention>>, RowError> {
+    pub fn retention(&self, name: &Label) -> Result<AsOf<Option<ReferenceRetention>>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         Ok(AsOf { position, value: record_in(view.as_ref(), &keys.retention(name.as_str()))? })
@@ -78,7 +78,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn retentions(&self, after: Option<&Label>) -> Result<Vec<(Label, Retention)>, RowError> {
+    pub fn retentions(&self, after: Option<&Label>) -> Result<Vec<(Label, ReferenceRetention)>, RowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
         let all = keys.retention("");

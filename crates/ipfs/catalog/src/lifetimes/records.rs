@@ -2,11 +2,11 @@
 
 use blockraft_table::table::View;
 
-use crate::lifetimes::retention::Retention;
+use crate::lifetimes::retention::ReferenceRetention;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::RowError;
 use crate::storage::record::encode;
 
@@ -18,14 +18,14 @@ impl PinStore {
             return;
         }
         if let Some(time) = before {
-            self.take(Kind::Ledger, self.keys.expiry(time, id));
+            self.take(RecordKind::Ledger, self.keys.expiry(time, id));
         }
         if let Some(time) = after {
-            self.add(Kind::Ledger, self.keys.expiry(time, id), encode(&(time, id)));
+            self.add(RecordKind::Ledger, self.keys.expiry(time, id), encode(&(time, id)));
         }
     }
 
-    pub(crate) fn retention(&self, view: &dyn View, name: &str) -> Result<Option<Retention>, RowError> {
+    pub(crate) fn retention(&self, view: &dyn View, name: &str) -> Result<Option<ReferenceRetention>, RowError> {
         self.record(view, &self.keys.retention(name))
     }
 
@@ -48,7 +48,7 @@ impl GradualPin {
     }
 }
 
-impl Keys {
+impl KeySpace {
     pub(crate) fn clocks(self) -> Vec<u8> {
         self.ledger(CLOCKS)
     }

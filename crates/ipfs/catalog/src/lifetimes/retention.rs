@@ -16,7 +16,7 @@ use crate::references::reserved::Reserved;
 /// one. No removal, replacement or expiry takes a version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Retention {
+pub struct ReferenceRetention {
     /// The number of versions that a user has asked for; 0 for a present or former site without such a request.
     pub versions: u8,
     /// The members that serve the reference as a site.
@@ -25,7 +25,7 @@ pub struct Retention {
     pub pins: Vec<PinId>,
 }
 
-impl Retention {
+impl ReferenceRetention {
     /// The lifetime for a pin that is about to become a version, in case its move never comes.
     pub const STAGING_TIME: Duration = Duration::from_secs(24 * 3_600);
 

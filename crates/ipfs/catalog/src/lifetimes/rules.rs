@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use blockraft_types::Position;
 
-use crate::commands::author::Author;
+use crate::commands::author::CommandAuthor;
 use crate::commands::request_command::NewPin;
-use crate::lifetimes::clocks::Clocks;
+use crate::lifetimes::clocks::ClockReports;
 use crate::lifetimes::command::LifetimeCommand;
-use crate::lifetimes::retention::{Retention, VERSIONS_MAX};
-use crate::outcomes::graph_outcome::GraphOutcome;
-use crate::pins::gradual_pin::{GradualPin, Holding, PinPhase};
+use crate::lifetimes::retention::{ReferenceRetention, VERSIONS_MAX};
+use crate::outcomes::graph_outcome::DagOutcome;
+use crate::pins::gradual_pin::{GradualPin, HoldMode, PinPhase};
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
@@ -18,7 +18,7 @@ use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::PinRules;
 use crate::references::reference::Reference;
-use crate::storage::keys::Kind;
+use crate::storage::keys::RecordKind;
 use crate::storage::moment::RowError;
 use crate::storage::record::encode;
 
@@ -27,13 +27,13 @@ impl PinRules<'_, '_> {
         &mut self,
         position: Position,
         command: LifetimeCommand,
-    ) -> Result<GraphOutcome, RowError> {
+    ) -> Result<DagOutcome, RowError> {
         if self.gradual.owner().is_some() {
-            return Ok(GraphOutcome::NotAllowed);
+            return Ok(DagOutcome::NotAllowed);
         }
         match command {
             LifetimeCommand::ReportClock { node, time } => {
-                let mut clocks = self.clocks(position)?.unwrap_or(Clocks { round: position, times: BTreeMap::new() });
+                let mut clocks = self.clocks(position)?.unwrap_or(ClockReports { round: position, times: BTreeMap::new() });
                 clocks.times.insert(node, time);
                 let store = &mut self.gradual.store;
                 store.set_ledger(self.dag.view(), store.keys.clocks(), Some(encode(&clocks)))?;
@@ -43,16 +43,16 @@ impl PinRules<'_, '_> {
                 let clocks = self.clocks(position)?.filter(|clocks| clocks.round == round);
                 let due = self.gradual.pin(self.dag, &pin)?.and_then(|pin| pin.due());
                 let is_due = due.is_some() && due <= clocks.and_then(|clocks| clocks.agreed(&voters));
-                return if is_due { self.gradual.release(self.dag, &pin) } else { Ok(GraphOutcome::PinAbsent) };
+                return if is_due { self.gradual.release(self.dag, &pin) } else { Ok(DagOutcome::PinAbsent) };
             }
-            LifetimeCommand::Keep { versions, .. } if VERSIONS_MAX < versions => return Ok(GraphOutcome::NotAllowed),
+            LifetimeCommand::Keep { versions, .. } if VERSIONS_MAX < versions => return Ok(DagOutcome::NotAllowed),
             LifetimeCommand::Keep { name, .. } | LifetimeCommand::Serve { name, .. }
                 if name.version_pin().is_none() =>
             {
-                return Ok(GraphOutcome::NotAllowed);
+                return Ok(DagOutcome::NotAllowed);
             }
             LifetimeCommand::Keep { name, versions } => {
-                let retention = Retention { versions, ..self.retention(&name)?.unwrap_or_default() };
+                let retention = ReferenceRetention { versions, ..self.retention(&name)?.unwrap_or_default() };
                 let stays = 0 < versions || !retention.servers.is_empty();
                 self.retain(&name, stays.then_some(&retention), if stays { &[] } else { &retention.pins })?;
                 self.gradual.review(name);
@@ -66,11 +66,11 @@ impl PinRules<'_, '_> {
             LifetimeCommand::StopServing { name, node } => {
                 if let Some(mut retention) = self.retention(&name)? {
                     retention.servers.remove(&node);
-                    self.retain(&name, Some(&retention).filter(|left| **left != Retention::default()), &[])?;
+                    self.retain(&name, Some(&retention).filter(|left| **left != ReferenceRetention::default()), &[])?;
                 }
             }
         }
-        Ok(GraphOutcome::Done)
+        Ok(DagOutcome::Done)
     }
 
     /// Changes nothing in a catalog without reports, whose format may be an earlier one.
@@ -78,18 +78,18 @@ impl PinRules<'_, '_> {
         let key = self.gradual.store.keys.clocks();
         if self.gradual.store.has(self.dag.view(), &key)? {
             self.gradual.begin(self.dag)?;
-            self.gradual.store.take(Kind::Ledger, key);
+            self.gradual.store.take(RecordKind::Ledger, key);
         }
         Ok(())
     }
 
     /// See [`SetExpiry`](crate::RequestCommand::SetExpiry).
-    pub(crate) fn set_expiry(&mut self, request: &NewPin) -> Result<GraphOutcome, RowError> {
+    pub(crate) fn set_expiry(&mut self, request: &NewPin) -> Result<DagOutcome, RowError> {
         let (root, mode, expires) = (request.scope(), request.mode, self.gradual.asked_expiry());
         let pins = self.gradual.named(self.dag, self.gradual.owner(), root, mode, &request.name)?;
         for (id, pin) in &pins {
             if pin.is_of_folders() || self.gradual.store.is_version(self.dag.view(), id, pin)? {
-                return Ok(GraphOutcome::PinKept);
+                return Ok(DagOutcome::PinKept);
             }
         }
         let is_plain = self.gradual.owner().is_none() && request.name.as_str().is_empty();
@@ -97,11 +97,11 @@ impl PinRules<'_, '_> {
         if has_immediate && expires.is_some() {
             // An immediate pin has no record for an expiry, so a complete twin takes its place.
             if !pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete) {
-                return Ok(GraphOutcome::PinIncomplete);
+                return Ok(DagOutcome::PinIncomplete);
             }
             self.dag.unpin(root.vertex, mode)?;
         }
-        let outcome = if pins.is_empty() && !has_immediate { GraphOutcome::PinAbsent } else { GraphOutcome::Done };
+        let outcome = if pins.is_empty() && !has_immediate { DagOutcome::PinAbsent } else { DagOutcome::Done };
         for (id, pin) in pins {
             self.gradual.set_pin(self.dag, &id, &GradualPin { expires, ..pin })?;
         }
@@ -153,7 +153,7 @@ impl PinRules<'_, '_> {
         &mut self,
         new_id: PinId,
         mut wanted: GradualPin,
-        author: Option<&Author>,
+        author: Option<&CommandAuthor>,
     ) -> Result<PinId, RowError> {
         let root = wanted.spelled_root();
         let alike = |owner| self.gradual.named(self.dag, owner, root, wanted.mode, &wanted.name);
@@ -164,25 +164,25 @@ impl PinRules<'_, '_> {
             return self.gradual.set_pin(self.dag, &id, &pin).map(|()| id);
         }
         (wanted.created, wanted.holding, wanted.terms.waits) =
-            (author.map(|author| author.time), Holding::Shared, true);
+            (author.map(|author| author.time), HoldMode::Shared, true);
         self.gradual.open(self.dag, new_id, wanted)?;
         // One step completes the version if another pin shares the whole graph.
         self.gradual.advance(self.dag, &new_id).map(|_| new_id)
     }
 
     /// Stores or removes a retention, and releases its former versions.
-    fn retain(&mut self, name: &Label, retention: Option<&Retention>, former: &[PinId]) -> Result<(), RowError> {
+    fn retain(&mut self, name: &Label, retention: Option<&ReferenceRetention>, former: &[PinId]) -> Result<(), RowError> {
         let store = &mut self.gradual.store;
         store.set_ledger(self.dag.view(), store.keys.retention(name.as_str()), retention.map(encode))?;
         former.iter().try_for_each(|pin| self.gradual.release(self.dag, pin).map(drop))
     }
 
-    fn retention(&self, name: &Label) -> Result<Option<Retention>, RowError> {
+    fn retention(&self, name: &Label) -> Result<Option<ReferenceRetention>, RowError> {
         self.gradual.store.retention(self.dag.view(), name.as_str())
     }
 
-    fn clocks(&self, position: Position) -> Result<Option<Clocks>, RowError> {
-        let clocks = self.gradual.store.record::<Clocks>(self.dag.view(), &self.gradual.store.keys.clocks())?;
+    fn clocks(&self, position: Position) -> Result<Option<ClockReports>, RowError> {
+        let clocks = self.gradual.store.record::<ClockReports>(self.dag.view(), &self.gradual.store.keys.clocks())?;
         Ok(clocks.filter(|clocks| clocks.round.term == position.term))
     }
 }

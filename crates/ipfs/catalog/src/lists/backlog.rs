@@ -7,35 +7,35 @@ use serde::{Deserialize, Serialize};
 use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::request_command::RequestCommand;
 use crate::graph::dag::DagRun;
-use crate::lists::tag::Tag;
+use crate::lists::tag::IndexKeyTag;
 use crate::pins::pin_id::{PinCursor, PinId};
 use crate::pins::pin_store::PinStore;
 use crate::pins::totals::version_in;
 use crate::reader::CatalogReader;
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::{RowError, record_in};
 use crate::storage::record::encode;
 
 /// The record exists from the raise of the version until the index is complete.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Backlog {
+pub(crate) struct IndexBacklog {
     /// The index has the pins up to here.
     pub(crate) done: Option<PinCursor>,
     /// The command that raised the version, if any. The index has all later gradual pins.
     raise: Option<PinId>,
 }
 
-impl Backlog {
+impl IndexBacklog {
     /// `None` if the index is complete.
-    pub(crate) fn load(view: &dyn View, keys: Keys) -> Result<Option<Self>, RowError> {
+    pub(crate) fn load(view: &dyn View, keys: KeySpace) -> Result<Option<Self>, RowError> {
         if version_in(view, keys)? < ClusterVersion::Upkeep {
             return Ok(Some(Self::default()));
         }
         record_in(view, &Self::key(keys))
     }
 
-    pub(crate) fn key(keys: Keys) -> Vec<u8> {
-        Tag::Backlog.key(keys, &[])
+    pub(crate) fn key(keys: KeySpace) -> Vec<u8> {
+        IndexKeyTag::Backlog.key(keys, &[])
     }
 
     /// Whether the index has the pins at a place.
@@ -56,7 +56,7 @@ impl Backlog {
     pub(crate) fn begin(store: &mut PinStore, dag: &DagRun<'_>, raise: PinId) -> Result<(), RowError> {
         let pins = store.totals.map_or(0, |record| record.totals.pins);
         if (SMALL as u64) < pins || dag.has_more_bonds_than(SMALL)? {
-            store.add(Kind::Ledger, Self::key(store.keys), encode(&Self { done: None, raise: Some(raise) }));
+            store.add(RecordKind::Ledger, Self::key(store.keys), encode(&Self { done: None, raise: Some(raise) }));
         }
         Ok(())
     }
@@ -66,7 +66,7 @@ impl Backlog {
         let key = Self::key(store.keys);
         match store.record::<Self>(view, &key)? {
             None => {}
-            Some(_) if through.is_none() => store.take(Kind::Ledger, key),
+            Some(_) if through.is_none() => store.take(RecordKind::Ledger, key),
             Some(backlog) => store.records.set(key, encode(&Self { done: backlog.done.max(through), ..backlog })),
         }
         Ok(())
@@ -80,9 +80,9 @@ impl<T: Table> CatalogReader<T> {
     /// # Errors
     /// As [`visible`](Self::visible).
     pub fn next_index_step(&self) -> Result<Option<RequestCommand>, RowError> {
-        let backlog: Option<Backlog> = {
+        let backlog: Option<IndexBacklog> = {
             let view = self.view();
-            record_in(view.as_ref(), &Backlog::key(self.moment(view.as_ref())?.1))?
+            record_in(view.as_ref(), &IndexBacklog::key(self.moment(view.as_ref())?.1))?
         };
         let Some(backlog) = backlog else { return Ok(None) };
         let next = self.pins(backlog.done, LIST_LIMIT_MAX)?.value.next;

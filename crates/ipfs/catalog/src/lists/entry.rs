@@ -4,32 +4,32 @@ use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_table::table::{Pair, View};
 use blockraft_types::LogIndex;
 
-use crate::graph::bond::Bond;
-use crate::graph::vertex::Vertex;
-use crate::lists::tag::Tag;
-use crate::lists::timeline::{Class, Timeline, scope};
+use crate::graph::bond::BlockRefs;
+use crate::graph::vertex::DagNodeId;
+use crate::lists::tag::IndexKeyTag;
+use crate::lists::timeline::{PinClass, PinTimeline, scope};
 use crate::owners::owner::Owner;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::notes::ORDER_NOTE;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_reader::ListedPin;
-use crate::storage::keys::Keys;
+use crate::storage::keys::KeySpace;
 use crate::storage::moment::{RowError, pin_in};
 use crate::storage::record::{DecodeRecordError, encode};
 
 /// A pin as lists see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Entry {
+pub(crate) struct PinListEntry {
     pub(crate) owner: Option<Owner>,
-    pub(crate) class: Class,
+    pub(crate) class: PinClass,
     pub(crate) name: String,
     pub(crate) moment: u64,
     /// The end of the keys: the inverted moment, and the inverted id or the root.
     rank: Vec<u8>,
 }
 
-impl Entry {
+impl PinListEntry {
     pub(crate) fn of(pin: &ListedPin) -> Option<Self> {
         match pin {
             ListedPin::Gradual { id, pin } => Self::gradual(*id, pin),
@@ -48,7 +48,7 @@ impl Entry {
         let (opened, number) = ((!id.opened.0).to_be_bytes(), (!id.number).to_be_bytes());
         Some(Self {
             owner: pin.owner.clone(),
-            class: Class { is_order, is_complete: pin.phase == PinPhase::Complete },
+            class: PinClass { is_order, is_complete: pin.phase == PinPhase::Complete },
             // An order without a name is stored under the key of its note.
             name: if name == ORDER_NOTE { "" } else { name }.to_owned(),
             moment,
@@ -57,22 +57,22 @@ impl Entry {
     }
 
     /// The immediate pins of a block.
-    pub(crate) fn of_bond(multihash: Multihash, bond: &Bond) -> Vec<Self> {
-        bond.pins.iter().map(|&(codec, mode)| Self::immediate(Vertex { multihash, codec }, mode)).collect()
+    pub(crate) fn of_bond(multihash: Multihash, bond: &BlockRefs) -> Vec<Self> {
+        bond.pins.iter().map(|&(codec, mode)| Self::immediate(DagNodeId { multihash, codec }, mode)).collect()
     }
 
-    fn immediate(root: Vertex, mode: PinMode) -> Self {
+    fn immediate(root: DagNodeId, mode: PinMode) -> Self {
         let kind = if mode == PinMode::Direct { DIRECT } else { RECURSIVE };
         let rank = [&[0xff; 8][..], &[kind], &root.codec.0.to_be_bytes(), root.multihash.as_bytes()].concat();
-        Self { owner: None, class: Class { is_order: false, is_complete: true }, name: String::new(), moment: 0, rank }
+        Self { owner: None, class: PinClass { is_order: false, is_complete: true }, name: String::new(), moment: 0, rank }
     }
 
-    pub(crate) fn timelines(&self, keys: Keys) -> impl Iterator<Item = Timeline> {
-        self.scopes().map(move |owner| Timeline::new(keys, owner, self.class))
+    pub(crate) fn timelines(&self, keys: KeySpace) -> impl Iterator<Item = PinTimeline> {
+        self.scopes().map(move |owner| PinTimeline::new(keys, owner, self.class))
     }
 
     /// The records by time and by name. Each holds the name, so that a search reads only the pins that match.
-    pub(crate) fn records(&self, keys: Keys) -> impl Iterator<Item = Pair> {
+    pub(crate) fn records(&self, keys: KeySpace) -> impl Iterator<Item = Pair> {
         let by_name = self.scopes().filter(|_| !self.name.is_empty()).map(move |owner| named(keys, owner, &self.name));
         let starts = self.timelines(keys).map(|timeline| timeline.entries).chain(by_name);
         starts.map(|start| ([&start[..], &self.rank].concat(), encode(&self.name)))
@@ -87,16 +87,16 @@ impl Entry {
 ///
 /// The tables of Unicode change with the compiler, so no key may depend on them. Only the Kelvin sign has its lower case
 /// in ASCII.
-pub(crate) fn named(keys: Keys, owner: Option<&Owner>, name: &str) -> Vec<u8> {
+pub(crate) fn named(keys: KeySpace, owner: Option<&Owner>, name: &str) -> Vec<u8> {
     let folded = name.replace('\u{212a}', "k").to_ascii_lowercase();
     let hash = Multihash::of(HashCode::Sha2_256, folded.as_bytes());
-    let mut key = Tag::ByName.key(keys, &scope(owner));
+    let mut key = IndexKeyTag::ByName.key(keys, &scope(owner));
     key.extend(hash.as_bytes().iter().rev().take(NAME_HASH_BYTES));
     key
 }
 
 /// The pin with this rank.
-pub(crate) fn pin_at(view: &dyn View, keys: Keys, rank: &[u8]) -> Result<Option<ListedPin>, RowError> {
+pub(crate) fn pin_at(view: &dyn View, keys: KeySpace, rank: &[u8]) -> Result<Option<ListedPin>, RowError> {
     let damaged = || RowError::Pin { source: DecodeRecordError::Pin };
     let (&[.., kind], rest) = rank.split_first_chunk::<9>().ok_or_else(damaged)?;
     let (first, rest) = rest.split_first_chunk().ok_or_else(damaged)?;
@@ -106,7 +106,7 @@ pub(crate) fn pin_at(view: &dyn View, keys: Keys, rank: &[u8]) -> Result<Option<
         let id = PinId { opened: LogIndex(!first), number };
         return Ok(pin_in(view, keys, &id)?.map(|pin| ListedPin::Gradual { id, pin: Box::new(pin) }));
     }
-    let root = Vertex { multihash: Multihash::from_bytes(rest).map_err(|_| damaged())?, codec: Codec(first) };
+    let root = DagNodeId { multihash: Multihash::from_bytes(rest).map_err(|_| damaged())?, codec: Codec(first) };
     Ok(Some(ListedPin::Immediate { root, mode: if kind == DIRECT { PinMode::Direct } else { PinMode::Recursive } }))
 }
 

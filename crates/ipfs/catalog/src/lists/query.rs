@@ -5,8 +5,8 @@ use core::fmt;
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use serde::{Deserialize, Serialize};
 
-use crate::lists::entry::Entry;
-use crate::lists::timeline::Class;
+use crate::lists::entry::PinListEntry;
+use crate::lists::timeline::PinClass;
 use crate::pins::pin_id::PinCursor;
 use crate::storage::record::{decode, encode};
 
@@ -47,14 +47,14 @@ impl PinQuery {
         self.before.is_none_or(|before| moment < before) && self.after.is_none_or(|after| after < moment)
     }
 
-    pub(crate) fn takes(&self, entry: &Entry) -> bool {
+    pub(crate) fn takes(&self, entry: &PinListEntry) -> bool {
         self.classes().any(|class| class == entry.class)
             && self.takes_moment(entry.moment)
             && self.takes_name(&entry.name)
     }
 
-    pub(crate) fn classes(&self) -> impl Iterator<Item = Class> {
-        let all = [true, false].map(|is_order| [true, false].map(|is_complete| Class { is_order, is_complete }));
+    pub(crate) fn classes(&self) -> impl Iterator<Item = PinClass> {
+        let all = [true, false].map(|is_order| [true, false].map(|is_complete| PinClass { is_order, is_complete }));
         let all = all.into_iter().flatten();
         all.filter(|class| (class.is_order || !self.only_orders) && self.is_complete != Some(!class.is_complete))
     }
@@ -76,19 +76,19 @@ impl PinQuery {
 
 /// The place at which a search goes on. Any member can read its text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PinPlace(pub(crate) Place);
+pub struct PinListPosition(pub(crate) QueryPosition);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Place {
+pub(crate) enum QueryPosition {
     /// At this rank of the index.
     Index(Vec<u8>),
     /// In a pass over the records of all pins.
     Scan(Option<PinCursor>),
 }
 
-impl PinPlace {
+impl PinListPosition {
     /// The start of a search without the index, in no order of time: the quicker way to read all pins of the cluster.
-    pub const UNSORTED: Self = Self(Place::Scan(None));
+    pub const UNSORTED: Self = Self(QueryPosition::Scan(None));
 
     /// Reads the text of a place.
     #[must_use]
@@ -97,7 +97,7 @@ impl PinPlace {
     }
 }
 
-impl fmt::Display for PinPlace {
+impl fmt::Display for PinListPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&HEXLOWER.encode(&encode(&self.0)))
     }

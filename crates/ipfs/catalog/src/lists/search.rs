@@ -3,15 +3,15 @@
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_table::table::{Table, View};
 
-use crate::lists::backlog::Backlog;
-use crate::lists::entry::{Entry, named, pin_at};
-use crate::lists::query::{PinPlace, PinQuery, Place};
-use crate::lists::timeline::{Span, Timeline, age_of, ranks};
+use crate::lists::backlog::IndexBacklog;
+use crate::lists::entry::{PinListEntry, named, pin_at};
+use crate::lists::query::{PinListPosition, PinQuery, QueryPosition};
+use crate::lists::timeline::{AgeSpan, PinTimeline, age_of, ranks};
 use crate::owners::owner::Owner;
 use crate::pins::pin_id::PinCursor;
 use crate::pins::pin_reader::{ListedPin, PinPage, pins_in};
 use crate::reader::{AsOf, CatalogReader};
-use crate::storage::keys::Keys;
+use crate::storage::keys::KeySpace;
 use crate::storage::moment::RowError;
 use crate::storage::record::decode;
 
@@ -27,16 +27,16 @@ impl<T: Table> CatalogReader<T> {
         &self,
         owner: Option<&Owner>,
         query: &PinQuery,
-        after: Option<PinPlace>,
+        after: Option<PinListPosition>,
         limit: usize,
-    ) -> Result<AsOf<PinPage<ListedPin, PinPlace>>, RowError> {
+    ) -> Result<AsOf<PinPage<ListedPin, PinListPosition>>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let search = Search { view: view.as_ref(), keys, owner, query, limit: limit.clamp(1, LIST_LIMIT_MAX) };
+        let search = PinSearch { view: view.as_ref(), keys, owner, query, limit: limit.clamp(1, LIST_LIMIT_MAX) };
         let value = match after {
-            Some(PinPlace(Place::Scan(after))) => search.scan(after),
-            Some(PinPlace(Place::Index(from))) => search.look_up(from),
-            None if Backlog::load(search.view, keys)?.is_some() => search.scan(None),
+            Some(PinListPosition(QueryPosition::Scan(after))) => search.scan(after),
+            Some(PinListPosition(QueryPosition::Index(from))) => search.look_up(from),
+            None if IndexBacklog::load(search.view, keys)?.is_some() => search.scan(None),
             None => search.look_up(Vec::new()),
         }?;
         Ok(AsOf { position, value })
@@ -50,13 +50,13 @@ impl<T: Table> CatalogReader<T> {
     pub fn count_pins(&self, owner: Option<&Owner>, query: &PinQuery) -> Result<AsOf<Option<u64>>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        if query.name.is_some() || Backlog::load(view.as_ref(), keys)?.is_some() {
+        if query.name.is_some() || IndexBacklog::load(view.as_ref(), keys)?.is_some() {
             return Ok(AsOf { position, value: None });
         }
         let mut sum = 0_u64;
         if let Some((first, last)) = query.ages() {
-            for timeline in query.classes().map(|class| Timeline::new(keys, owner, class)) {
-                let from = |age| timeline.count(view.as_ref(), Span::ROOT, age);
+            for timeline in query.classes().map(|class| PinTimeline::new(keys, owner, class)) {
+                let from = |age| timeline.count(view.as_ref(), AgeSpan::ROOT, age);
                 sum = sum.saturating_add(from(first)?.saturating_sub(last.checked_add(1).map_or(Ok(0), from)?));
             }
         }
@@ -64,16 +64,16 @@ impl<T: Table> CatalogReader<T> {
     }
 }
 
-struct Search<'a> {
+struct PinSearch<'a> {
     view: &'a dyn View,
-    keys: Keys,
+    keys: KeySpace,
     owner: Option<&'a Owner>,
     query: &'a PinQuery,
     limit: usize,
 }
 
-impl Search<'_> {
-    fn look_up(&self, from: Vec<u8>) -> Result<PinPage<ListedPin, PinPlace>, RowError> {
+impl PinSearch<'_> {
+    fn look_up(&self, from: Vec<u8>) -> Result<PinPage<ListedPin, PinListPosition>, RowError> {
         let Self { view, keys, owner, query, limit } = *self;
         let mut page = PinPage { items: Vec::new(), next: None };
         let Some((first, last)) = query.ages().filter(|(_, last)| age_of(&from) <= *last) else { return Ok(page) };
@@ -85,13 +85,13 @@ impl Search<'_> {
         } else {
             looks = if query.name.is_some() { LIST_LIMIT_MAX } else { limit };
             for class in query.classes() {
-                found.extend(Timeline::new(keys, owner, class).page(view, Span::ROOT, &from, looks + 1)?);
+                found.extend(PinTimeline::new(keys, owner, class).page(view, AgeSpan::ROOT, &from, looks + 1)?);
             }
             found.sort();
         }
         for (seen, (rank, name)) in found.into_iter().take_while(|(rank, _)| age_of(rank) <= last).enumerate() {
             if seen == looks || page.items.len() == limit {
-                page.next = Some(PinPlace(Place::Index(rank)));
+                page.next = Some(PinListPosition(QueryPosition::Index(rank)));
                 break;
             }
             if query.takes_name(&decode::<String>(&name).map_err(|source| RowError::Pin { source })?) {
@@ -101,7 +101,7 @@ impl Search<'_> {
         Ok(page)
     }
 
-    fn scan(&self, after: Option<PinCursor>) -> Result<PinPage<ListedPin, PinPlace>, RowError> {
+    fn scan(&self, after: Option<PinCursor>) -> Result<PinPage<ListedPin, PinListPosition>, RowError> {
         let PinPage { mut items, mut next } = pins_in(self.view, self.keys, after, LIST_LIMIT_MAX)?;
         items.retain(|pin| self.takes(pin));
         if let Some(surplus) = items.get(self.limit).map(ListedPin::cursor) {
@@ -113,11 +113,11 @@ impl Search<'_> {
         let takes_immediate =
             self.owner.is_none() && !only_orders && is_complete != Some(false) && self.query.takes_name("");
         let next = next.filter(|next| takes_immediate || matches!(next, PinCursor::Gradual(_)));
-        Ok(PinPage { items, next: next.map(|next| PinPlace(Place::Scan(Some(next)))) })
+        Ok(PinPage { items, next: next.map(|next| PinListPosition(QueryPosition::Scan(Some(next)))) })
     }
 
     fn takes(&self, pin: &ListedPin) -> bool {
-        let is_seen = |entry: &Entry| self.owner.is_none() || self.owner == entry.owner.as_ref();
-        Entry::of(pin).is_some_and(|entry| is_seen(&entry) && self.query.takes(&entry))
+        let is_seen = |entry: &PinListEntry| self.owner.is_none() || self.owner == entry.owner.as_ref();
+        PinListEntry::of(pin).is_some_and(|entry| is_seen(&entry) && self.query.takes(&entry))
     }
 }

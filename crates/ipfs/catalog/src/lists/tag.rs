@@ -1,11 +1,11 @@
 //! The records of the index within the ledger.
 
-use crate::storage::keys::Keys;
+use crate::storage::keys::KeySpace;
 
 /// A *scope* is an owner or the whole cluster, and a *rank* is the inverted time of a pin with its id.
 #[derive(Clone, Copy, Debug)]
 #[repr(u8)]
-pub(crate) enum Tag {
+pub(crate) enum IndexKeyTag {
     /// Names of pins, by scope, class and rank.
     ByTime = b'0',
     /// Names of pins, by scope, hash of the name, and rank.
@@ -15,8 +15,8 @@ pub(crate) enum Tag {
     Backlog = b'3',
 }
 
-impl Tag {
-    pub(crate) fn key(self, keys: Keys, rest: &[u8]) -> Vec<u8> {
+impl IndexKeyTag {
+    pub(crate) fn key(self, keys: KeySpace, rest: &[u8]) -> Vec<u8> {
         let mut key = keys.ledger(self as u8);
         key.extend_from_slice(rest);
         key

@@ -5,58 +5,58 @@
 
 use blockraft_table::table::{Pair, View};
 
-use crate::lists::tag::Tag;
+use crate::lists::tag::IndexKeyTag;
 use crate::owners::owner::Owner;
-use crate::storage::keys::Keys;
+use crate::storage::keys::KeySpace;
 use crate::storage::moment::{RowError, record_in, scan};
 use crate::storage::overlay::after_prefix;
 
 /// The pins of one class, of one owner or of the whole cluster.
-pub(crate) struct Timeline {
+pub(crate) struct PinTimeline {
     /// The start of the keys of all entries.
     pub(crate) entries: Vec<u8>,
     counters: Vec<u8>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Class {
+pub(crate) struct PinClass {
     /// Whether the Pinning Service API lists the pin.
     pub(crate) is_order: bool,
     pub(crate) is_complete: bool,
 }
 
 /// The record of a span: its parts with pins in ascending order, and the number of pins in each.
-pub(crate) type Counter = Vec<(u16, u64)>;
+pub(crate) type SpanCounts = Vec<(u16, u64)>;
 
 /// A node of the tree: a range of ages.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Span {
+pub(crate) struct AgeSpan {
     /// The ages differ in so many low bits.
     bits: u8,
     first: u64,
 }
 
-impl Timeline {
-    pub(crate) fn new(keys: Keys, owner: Option<&Owner>, class: Class) -> Self {
+impl PinTimeline {
+    pub(crate) fn new(keys: KeySpace, owner: Option<&Owner>, class: PinClass) -> Self {
         let mut name = scope(owner);
         name.push(2 * u8::from(class.is_order) + u8::from(class.is_complete));
         Self::named(keys, &name)
     }
 
-    fn named(keys: Keys, name: &[u8]) -> Self {
-        Self { entries: Tag::ByTime.key(keys, name), counters: Tag::Counters.key(keys, name) }
+    fn named(keys: KeySpace, name: &[u8]) -> Self {
+        Self { entries: IndexKeyTag::ByTime.key(keys, name), counters: IndexKeyTag::Counters.key(keys, name) }
     }
 
     /// Reads the key of a counter behind its tag.
-    pub(crate) fn of_counter(keys: Keys, key: &[u8]) -> Option<(Self, Span)> {
+    pub(crate) fn of_counter(keys: KeySpace, key: &[u8]) -> Option<(Self, AgeSpan)> {
         let (name, &[bits, first @ ..]) = key.split_last_chunk::<9>()?;
-        let span = Span { bits, first: u64::from_be_bytes(first) };
+        let span = AgeSpan { bits, first: u64::from_be_bytes(first) };
         LEVELS.contains(&bits).then(|| (Self::named(keys, name), span))
     }
 
     /// The key of each counter above a moment, and the part with the moment.
     pub(crate) fn path(&self, moment: u64) -> [(Vec<u8>, u16); LEVELS.len()] {
-        let mut span = Span::ROOT;
+        let mut span = AgeSpan::ROOT;
         LEVELS.map(|_| {
             let number = u16::try_from((!moment - span.first) >> span.part(0).bits).unwrap_or(u16::MAX);
             let key = self.counter(span);
@@ -66,7 +66,7 @@ impl Timeline {
     }
 
     /// The number of pins in a span whose age is at least `age`.
-    pub(crate) fn count(&self, view: &dyn View, span: Span, age: u64) -> Result<u64, RowError> {
+    pub(crate) fn count(&self, view: &dyn View, span: AgeSpan, age: u64) -> Result<u64, RowError> {
         let mut sum = 0_u64;
         if span.is_leaf() {
             let mut from = age.to_be_bytes().to_vec();
@@ -84,7 +84,7 @@ impl Timeline {
     }
 
     /// The first `limit` ranks of a span that aren't before `from`, each with its record.
-    pub(crate) fn page(&self, view: &dyn View, span: Span, from: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {
+    pub(crate) fn page(&self, view: &dyn View, span: AgeSpan, from: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {
         if span.is_leaf() {
             return self.leaf(view, span, from, limit);
         }
@@ -99,21 +99,21 @@ impl Timeline {
         Ok(found)
     }
 
-    pub(crate) fn parts(&self, view: &dyn View, span: Span) -> Result<impl Iterator<Item = (Span, u64)>, RowError> {
-        let counter: Counter = record_in(view, &self.counter(span))?.unwrap_or_default();
+    pub(crate) fn parts(&self, view: &dyn View, span: AgeSpan) -> Result<impl Iterator<Item = (AgeSpan, u64)>, RowError> {
+        let counter: SpanCounts = record_in(view, &self.counter(span))?.unwrap_or_default();
         Ok(counter.into_iter().map(move |(number, pins)| (span.part(number), pins)))
     }
 
-    fn leaf(&self, view: &dyn View, span: Span, from: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {
+    fn leaf(&self, view: &dyn View, span: AgeSpan, from: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {
         ranks(view, &self.entries, from.max(&span.first.to_be_bytes()[..]), span.last(), limit)
     }
 
-    fn counter(&self, span: Span) -> Vec<u8> {
+    fn counter(&self, span: AgeSpan) -> Vec<u8> {
         [&self.counters[..], &[span.bits], &span.first.to_be_bytes()].concat()
     }
 }
 
-impl Span {
+impl AgeSpan {
     pub(crate) const ROOT: Self = Self { bits: 64, first: 0 };
 
     fn part(self, number: u16) -> Self {

@@ -9,20 +9,20 @@ use blockraft_table::table::View;
 
 use crate::commands::cluster_version::ClusterVersion;
 use crate::graph::dag::DagRun;
-use crate::lists::backlog::Backlog;
-use crate::lists::entry::Entry;
-use crate::lists::timeline::Counter;
+use crate::lists::backlog::IndexBacklog;
+use crate::lists::entry::PinListEntry;
+use crate::lists::timeline::SpanCounts;
 use crate::pins::gradual::GradualRun;
 use crate::pins::pin_id::PinCursor;
 use crate::pins::pin_reader::{ListedPin, pins_in};
 use crate::pins::pin_store::PinStore;
 use crate::pins::totals::version_in;
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::{RowError, bond_in, pin_in};
 use crate::storage::record::encode;
 
 /// The changes of counters, by key and part.
-type Changes = BTreeMap<Vec<u8>, BTreeMap<u16, i64>>;
+type CounterChanges = BTreeMap<Vec<u8>, BTreeMap<u16, i64>>;
 
 /// Call once, after the last command of the run.
 pub(crate) fn update_index(gradual: &mut GradualRun, dag: &DagRun<'_>) -> Result<(), RowError> {
@@ -33,29 +33,29 @@ pub(crate) fn update_index(gradual: &mut GradualRun, dag: &DagRun<'_>) -> Result
     if !gradual.knows_upkeep() {
         return Ok(());
     }
-    let (old, new) = (Backlog::load(view, keys)?, gradual.store.record(view, &Backlog::key(keys))?);
+    let (old, new) = (IndexBacklog::load(view, keys)?, gradual.store.record(view, &IndexBacklog::key(keys))?);
     let mut places = caught_up(view, keys, old, new)?;
     places.extend(dag.repinned.iter().map(|root| PinCursor::Immediate(Some(*root))));
-    for key in gradual.store.records.changed_keys(keys.first(Kind::Pins)..keys.end(Kind::Pins)) {
+    for key in gradual.store.records.changed_keys(keys.first(RecordKind::Pins)..keys.end(RecordKind::Pins)) {
         places.insert(PinCursor::Gradual(keys.pin_id(key).map_err(|source| RowError::Pin { source })?));
     }
-    let mut changes = Changes::new();
+    let mut changes = CounterChanges::new();
     for place in places {
         let [mut before, mut after] = match place {
             PinCursor::Gradual(id) => [pin_in(view, keys, &id)?, gradual.pin(dag, &id)?]
-                .map(|pin| Vec::from_iter(pin.and_then(|pin| Entry::gradual(id, &pin)))),
+                .map(|pin| Vec::from_iter(pin.and_then(|pin| PinListEntry::gradual(id, &pin)))),
             PinCursor::Immediate(Some(root)) => [bond_in(view, keys, &root)?.unwrap_or_default(), dag.bond(&root)?]
-                .map(|bond| Entry::of_bond(root, &bond)),
+                .map(|bond| PinListEntry::of_bond(root, &bond)),
             PinCursor::Immediate(None) => continue,
         };
-        before.retain(|_| Backlog::is_indexed(old, place));
-        after.retain(|_| Backlog::is_indexed(new, place));
+        before.retain(|_| IndexBacklog::is_indexed(old, place));
+        after.retain(|_| IndexBacklog::is_indexed(new, place));
         for entry in before.iter().filter(|entry| !after.contains(entry)) {
-            entry.records(keys).for_each(|(key, _)| gradual.store.take(Kind::Ledger, key));
+            entry.records(keys).for_each(|(key, _)| gradual.store.take(RecordKind::Ledger, key));
             count(&mut changes, keys, entry, -1);
         }
         for entry in after.iter().filter(|entry| !before.contains(entry)) {
-            entry.records(keys).for_each(|(key, record)| gradual.store.add(Kind::Ledger, key, record));
+            entry.records(keys).for_each(|(key, record)| gradual.store.add(RecordKind::Ledger, key, record));
             count(&mut changes, keys, entry, 1);
         }
     }
@@ -65,9 +65,9 @@ pub(crate) fn update_index(gradual: &mut GradualRun, dag: &DagRun<'_>) -> Result
 /// The pins that have left the backlog, and perhaps some more.
 fn caught_up(
     view: &dyn View,
-    keys: Keys,
-    old: Option<Backlog>,
-    new: Option<Backlog>,
+    keys: KeySpace,
+    old: Option<IndexBacklog>,
+    new: Option<IndexBacklog>,
 ) -> Result<BTreeSet<PinCursor>, RowError> {
     let mut places = BTreeSet::new();
     let Some(old) = old else { return Ok(places) };
@@ -81,7 +81,7 @@ fn caught_up(
     Ok(places)
 }
 
-fn count(changes: &mut Changes, keys: Keys, entry: &Entry, change: i64) {
+fn count(changes: &mut CounterChanges, keys: KeySpace, entry: &PinListEntry, change: i64) {
     for (key, part) in entry.timelines(keys).flat_map(|timeline| timeline.path(entry.moment)) {
         *changes.entry(key).or_default().entry(part).or_default() += change;
     }
@@ -93,7 +93,7 @@ fn write_counter(
     key: Vec<u8>,
     changes: BTreeMap<u16, i64>,
 ) -> Result<(), RowError> {
-    let before: Option<Counter> = store.record(view, &key)?;
+    let before: Option<SpanCounts> = store.record(view, &key)?;
     let mut parts: BTreeMap<u16, u64> = before.iter().flatten().copied().collect();
     for (part, change) in changes {
         let pins = parts.entry(part).or_default();
@@ -103,11 +103,11 @@ fn write_counter(
             *pins = pins.saturating_add_signed(change);
         }
     }
-    let counter: Counter = parts.into_iter().filter(|(_, pins)| 0 < *pins).collect();
+    let counter: SpanCounts = parts.into_iter().filter(|(_, pins)| 0 < *pins).collect();
     match (before, counter.is_empty()) {
         (None, true) => {}
-        (None, false) => store.add(Kind::Ledger, key, encode(&counter)),
-        (Some(_), true) => store.take(Kind::Ledger, key),
+        (None, false) => store.add(RecordKind::Ledger, key, encode(&counter)),
+        (Some(_), true) => store.take(RecordKind::Ledger, key),
         (Some(_), false) => store.records.set(key, encode(&counter)),
     }
     Ok(())

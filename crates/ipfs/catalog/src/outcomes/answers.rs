@@ -21,7 +21,7 @@ pub struct ForeignOutcome {
 
 /// Why a command of a session was not carried out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum TurnRefusal {
+pub enum SessionRejection {
     /// The session has expired, or never existed.
     SessionExpired,
     /// The session has too many outcomes that the client hasn't acknowledged.
@@ -238,11 +238,11 @@ impl Command {
 impl Outcome {
     /// Why the command of a session was not carried out; `None` if the session let the command through.
     #[must_use]
-    pub const fn turn_refusal(self) -> Option<TurnRefusal> {
+    pub const fn turn_refusal(self) -> Option<SessionRejection> {
         match self {
-            Self::SessionExpired => Some(TurnRefusal::SessionExpired),
-            Self::SessionFull => Some(TurnRefusal::SessionFull),
-            Self::Overtaken => Some(TurnRefusal::Overtaken),
+            Self::SessionExpired => Some(SessionRejection::SessionExpired),
+            Self::SessionFull => Some(SessionRejection::SessionFull),
+            Self::Overtaken => Some(SessionRejection::Overtaken),
             Self::Created
             | Self::AlreadyPresent
             | Self::Deleted

@@ -12,7 +12,7 @@ use blockraft_table::table::WriteError;
 
 /// The result of applying one entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Applied {
+pub struct AppliedEntry {
     /// The position of the entry.
     pub position: Position,
     /// The outcome of each command in the body, in order; empty for an entry of consensus itself.

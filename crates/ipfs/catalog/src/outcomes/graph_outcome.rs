@@ -3,17 +3,17 @@
 use blockraft_types::{ImportId, Position};
 use serde::{Deserialize, Serialize};
 
-use crate::cold::stamp::Stamp;
-use crate::outcomes::outcome::{Outcome, Settled};
+use crate::cold::stamp::CommandPosition;
+use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 
-/// The effect of one [`GraphCommand`](crate::GraphCommand), or the reason for none.
+/// The effect of one [`DagCommand`](crate::DagCommand), or the reason for none.
 ///
 /// The order of the variants belongs to the format of outcomes: new variants come last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum GraphOutcome {
+pub enum DagOutcome {
     /// A pin is open, and holds no block yet.
     PinOpened {
         /// The pin.
@@ -101,7 +101,7 @@ pub enum GraphOutcome {
     /// A command for a bucket is carried out.
     ColdDone {
         /// The stamp of the command.
-        stamp: Stamp,
+        stamp: CommandPosition,
     },
     /// No change: the state of the bucket doesn't allow the command.
     ColdRefused,
@@ -113,7 +113,7 @@ pub enum GraphOutcome {
     OverQuota,
     /// No change: the owner lacks the right, or the [change of the owner](crate::OwnerChange) is refused.
     NotAllowed,
-    /// No change: a reference keeps the selected pins as its [versions](crate::Retention).
+    /// No change: a reference keeps the selected pins as its [versions](crate::ReferenceRetention).
     PinKept,
 }
 
@@ -122,19 +122,19 @@ pub enum GraphOutcome {
 #[non_exhaustive]
 pub enum AnyOutcome {
     /// The outcome of a [`Command`](crate::Command).
-    Basic(Settled),
-    /// The outcome of a [`GraphCommand`](crate::GraphCommand).
-    Graph(GraphOutcome),
+    Basic(RecordedOutcome),
+    /// The outcome of a [`DagCommand`](crate::DagCommand).
+    Graph(DagOutcome),
 }
 
 impl AnyOutcome {
-    /// The outcome as a session records it: [`Outcome::Nothing`] for a [`GraphCommand`](crate::GraphCommand) of the
+    /// The outcome as a session records it: [`Outcome::Nothing`] for a [`DagCommand`](crate::DagCommand) of the
     /// entry at `position`.
     #[must_use]
-    pub const fn settled(self, position: Position) -> Settled {
+    pub const fn settled(self, position: Position) -> RecordedOutcome {
         match self {
             Self::Basic(settled) => settled,
-            Self::Graph(_) => Settled { outcome: Outcome::Nothing, position },
+            Self::Graph(_) => RecordedOutcome { outcome: Outcome::Nothing, position },
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::commands::batch::COMMANDS_MAX;
 
 /// The outcome of one command, and the entry that carried the command out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Settled {
+pub struct RecordedOutcome {
     /// The outcome.
     pub outcome: Outcome,
     /// The entry that carried the command out. For a repeated command of a session, the first entry with the command.

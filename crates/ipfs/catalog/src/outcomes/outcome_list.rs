@@ -7,13 +7,13 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::commands::batch::COMMANDS_MAX;
-use crate::outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
-use crate::outcomes::outcome::{DecodeOutcomesError, Outcome, Settled};
+use crate::outcomes::graph_outcome::{AnyOutcome, DagOutcome};
+use crate::outcomes::outcome::{DecodeOutcomesError, Outcome, RecordedOutcome};
 
 #[derive(Serialize, Deserialize)]
 enum WireOutcome {
-    Basic(Settled),
-    Graph(GraphOutcome),
+    Basic(RecordedOutcome),
+    Graph(DagOutcome),
 }
 
 impl AnyOutcome {
@@ -24,7 +24,7 @@ impl AnyOutcome {
             Self::Basic(settled) => Some(*settled),
             Self::Graph(_) => None,
         };
-        if let Some(settled) = outcomes.iter().map(basic).collect::<Option<Vec<Settled>>>() {
+        if let Some(settled) = outcomes.iter().map(basic).collect::<Option<Vec<RecordedOutcome>>>() {
             return encode_basic(&settled, position);
         }
         let outcome = |outcome: &Self| match outcome {
@@ -60,8 +60,8 @@ impl AnyOutcome {
 }
 
 /// A version byte, then a byte per outcome. If another entry carried the command out, its position follows the byte.
-fn encode_basic(settled: &[Settled], position: Position) -> Bytes {
-    let is_repeated = |settled: &Settled| settled.position != position;
+fn encode_basic(settled: &[RecordedOutcome], position: Position) -> Bytes {
+    let is_repeated = |settled: &RecordedOutcome| settled.position != position;
     let version = if settled.iter().any(is_repeated) { REPEATS_VERSION } else { OUTCOMES_VERSION };
     let mut bytes = vec![version];
     for settled in settled {
@@ -77,7 +77,7 @@ fn encode_basic(settled: &[Settled], position: Position) -> Bytes {
     bytes.into()
 }
 
-fn decode_basic(bytes: &[u8], position: Position) -> Result<Vec<Settled>, DecodeOutcomesError> {
+fn decode_basic(bytes: &[u8], position: Position) -> Result<Vec<RecordedOutcome>, DecodeOutcomesError> {
     let (&version, mut rest) = bytes.split_first().ok_or(DecodeOutcomesError::Empty)?;
     if !(OUTCOMES_VERSION..=REPEATS_VERSION).contains(&version) {
         return Err(DecodeOutcomesError::Version { found: version, supported: GRAPH_VERSION });
@@ -95,7 +95,7 @@ fn decode_basic(bytes: &[u8], position: Position) -> Result<Vec<Settled>, Decode
         } else {
             (number, position)
         };
-        list.push(Settled { outcome: Outcome::try_from(number)?, position });
+        list.push(RecordedOutcome { outcome: Outcome::try_from(number)?, position });
     }
     Ok(list)
 }

@@ -7,12 +7,12 @@ use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 
 use crate::owners::owner::Owner;
-use crate::storage::keys::Keys;
+use crate::storage::keys::KeySpace;
 use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
 
 /// The charges for one block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Charges {
+pub(crate) struct BlockCharges {
     /// The last entry that announced a put of the block.
     pub(crate) announced: LogIndex,
     /// The bytes that each owner has paid.
@@ -22,8 +22,8 @@ pub(crate) struct Charges {
     pub(crate) uploads: BTreeMap<Owner, BTreeSet<u64>>,
 }
 
-impl Charges {
-    pub(crate) fn key(keys: Keys, multihash: &Multihash) -> Vec<u8> {
+impl BlockCharges {
+    pub(crate) fn key(keys: KeySpace, multihash: &Multihash) -> Vec<u8> {
         [&keys.ledger(CHARGES), multihash.as_bytes()].concat()
     }
 

@@ -5,11 +5,11 @@ use blockraft_table::table::View;
 use blockraft_types::SessionId;
 
 use crate::graph::dag::DagRun;
-use crate::owners::charges::Charges;
+use crate::owners::charges::BlockCharges;
 use crate::owners::owner::Owner;
-use crate::owners::waste::{HAS_ORIGINS, Origin, Waste, garbage_of};
+use crate::owners::waste::{HAS_ORIGINS, BlockOrigin, UnchargedBytes, garbage_of};
 use crate::pins::gradual::GradualRun;
-use crate::storage::keys::Kind;
+use crate::storage::keys::RecordKind;
 use crate::storage::moment::RowError;
 use crate::storage::record::encode;
 
@@ -17,11 +17,11 @@ impl GradualRun {
     /// Makes `owner` the origin of an absent block that nobody was charged for.
     pub(super) fn add_origin(&mut self, view: &dyn View, name: &Multihash, owner: &Owner) -> Result<(), RowError> {
         if !self.has_origins(view)? {
-            self.store.add(Kind::Ledger, self.store.keys.ledger(HAS_ORIGINS), encode(&()));
+            self.store.add(RecordKind::Ledger, self.store.keys.ledger(HAS_ORIGINS), encode(&()));
             self.has_origins = Some(true);
         }
-        let origin = Origin { owner: owner.clone(), sessions: Vec::new(), garbage: None };
-        self.store.set_ledger(view, Origin::key(self.store.keys, name), Some(encode(&origin)))
+        let origin = BlockOrigin { owner: owner.clone(), sessions: Vec::new(), garbage: None };
+        self.store.set_ledger(view, BlockOrigin::key(self.store.keys, name), Some(encode(&origin)))
     }
 
     /// Notes that `owner` is about to put a block in `session`.
@@ -35,7 +35,7 @@ impl GradualRun {
         let Some(before) = self.origin(dag.view(), name)? else { return Ok(()) };
         let earlier = before.sessions.iter().copied().filter(|earlier| *earlier != session);
         let sessions = [session].into_iter().chain(earlier).take(SESSIONS_MAX).collect();
-        let after = (before.owner == *owner).then(|| Origin { sessions, ..before.clone() });
+        let after = (before.owner == *owner).then(|| BlockOrigin { sessions, ..before.clone() });
         self.change_origin(dag, name, &before, after.as_ref())
     }
 
@@ -46,7 +46,7 @@ impl GradualRun {
         name: &Multihash,
         session: Option<SessionId>,
     ) -> Result<(), RowError> {
-        let is_foreign = |origin: &Origin| session.is_none_or(|session| !origin.sessions.contains(&session));
+        let is_foreign = |origin: &BlockOrigin| session.is_none_or(|session| !origin.sessions.contains(&session));
         let origin = self.origin(dag.view(), name)?.filter(is_foreign);
         origin.map_or(Ok(()), |origin| self.change_origin(dag, name, &origin, None))
     }
@@ -54,9 +54,9 @@ impl GradualRun {
     /// Follows a change of a block's presence, holders or charges.
     pub(super) fn review_garbage(&mut self, dag: &DagRun<'_>, name: &Multihash) -> Result<(), RowError> {
         let Some(before) = self.origin(dag.view(), name)? else { return Ok(()) };
-        let is_used = dag.has_holder(name)? || self.store.has(dag.view(), &Charges::key(self.store.keys, name))?;
+        let is_used = dag.has_holder(name)? || self.store.has(dag.view(), &BlockCharges::key(self.store.keys, name))?;
         let garbage = if is_used { None } else { dag.row(name)?.map(|row| row.length) };
-        let after = (is_used || garbage.is_some()).then(|| Origin { garbage, ..before.clone() });
+        let after = (is_used || garbage.is_some()).then(|| BlockOrigin { garbage, ..before.clone() });
         self.change_origin(dag, name, &before, after.as_ref())
     }
 
@@ -65,41 +65,41 @@ impl GradualRun {
         &mut self,
         view: &dyn View,
         owner: &Owner,
-        count: fn(&mut Waste) -> &mut u64,
+        count: fn(&mut UnchargedBytes) -> &mut u64,
         [before, after]: [u64; 2],
     ) -> Result<(), RowError> {
         if before == after {
             return Ok(());
         }
-        let key = Waste::key(self.store.keys, owner);
-        let mut waste: Waste = self.store.record(view, &key)?.unwrap_or_default();
+        let key = UnchargedBytes::key(self.store.keys, owner);
+        let mut waste: UnchargedBytes = self.store.record(view, &key)?.unwrap_or_default();
         let count = count(&mut waste);
         self.store.underflows.take(count, before);
         *count = count.saturating_add(after);
-        self.store.set_ledger(view, key, (waste != Waste::default()).then(|| encode(&waste)))
+        self.store.set_ledger(view, key, (waste != UnchargedBytes::default()).then(|| encode(&waste)))
     }
 
     fn change_origin(
         &mut self,
         dag: &DagRun<'_>,
         name: &Multihash,
-        before: &Origin,
-        after: Option<&Origin>,
+        before: &BlockOrigin,
+        after: Option<&BlockOrigin>,
     ) -> Result<(), RowError> {
         if after == Some(before) {
             return Ok(());
         }
         self.begin(dag)?;
         let (keys, garbage) = (self.store.keys, after.and_then(|origin| origin.garbage));
-        self.store.write(Kind::Ledger, Origin::key(keys, name), true, after.map(encode));
+        self.store.write(RecordKind::Ledger, BlockOrigin::key(keys, name), true, after.map(encode));
         let listed = [&garbage_of(keys, &before.owner), name.as_bytes()].concat();
-        self.store.write(Kind::Ledger, listed, before.garbage.is_some(), garbage.map(|_| encode(&())));
+        self.store.write(RecordKind::Ledger, listed, before.garbage.is_some(), garbage.map(|_| encode(&())));
         let lengths = [before.garbage, garbage].map(|length| length.map_or(0, u64::from));
         self.change_waste(dag.view(), &before.owner, |waste| &mut waste.garbage_bytes, lengths)
     }
 
-    fn origin(&mut self, view: &dyn View, name: &Multihash) -> Result<Option<Origin>, RowError> {
-        if self.has_origins(view)? { self.store.record(view, &Origin::key(self.store.keys, name)) } else { Ok(None) }
+    fn origin(&mut self, view: &dyn View, name: &Multihash) -> Result<Option<BlockOrigin>, RowError> {
+        if self.has_origins(view)? { self.store.record(view, &BlockOrigin::key(self.store.keys, name)) } else { Ok(None) }
     }
 
     fn has_origins(&mut self, view: &dyn View) -> Result<bool, RowError> {

@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use blockraft_table::table::{KeyRange, Pair, View};
 use serde::{Deserialize, Serialize};
 
-use crate::graph::vertex::Vertex;
+use crate::graph::vertex::DagNodeId;
 use crate::owners::owner::Owner;
 use crate::owners::record::{OWNERS, OwnerUsage};
 use crate::pins::gradual::GradualRun;
-use crate::pins::gradual_pin::{GradualPin, Holding, PinPhase};
+use crate::pins::gradual_pin::{GradualPin, HoldMode, PinPhase};
 use crate::pins::pin_id::PinId;
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::RowError;
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode, encode};
@@ -22,7 +22,7 @@ use crate::storage::record::{DecodeRecordError, decode, encode};
 pub(crate) struct RootSizes(BTreeMap<u64, u64>);
 
 impl RootSizes {
-    pub(crate) fn key(keys: Keys, owner: &Owner, root: &Vertex) -> Vec<u8> {
+    pub(crate) fn key(keys: KeySpace, owner: &Owner, root: &DagNodeId) -> Vec<u8> {
         let codec = root.codec.0.to_be_bytes();
         [&keys.ledger(ROOT_SIZES), root.multihash.as_bytes(), &codec, owner.as_str().as_bytes()].concat()
     }
@@ -48,7 +48,7 @@ impl RootSizes {
 
 /// The size of a pin, or 0 for an incomplete pin request. Only private holds can be checked against the quota later.
 pub(crate) fn counted_bytes(pin: &GradualPin) -> u64 {
-    if pin.phase == PinPhase::Filling && pin.terms.waits && pin.holding == Holding::Private { 0 } else { pin.bytes }
+    if pin.phase == PinPhase::Filling && pin.terms.waits && pin.holding == HoldMode::Private { 0 } else { pin.bytes }
 }
 
 impl GradualRun {
@@ -85,7 +85,7 @@ impl GradualRun {
         if self.page(view, &keys.ledger(OWNERS), None, 1)?.is_empty() {
             return Ok(());
         }
-        self.each(view, &keys.first(Kind::Pins), |this, record| {
+        self.each(view, &keys.first(RecordKind::Pins), |this, record| {
             let pin = GradualPin::decode(record).map_err(damaged)?;
             let Some((owner, _)) = OwnerUsage::of_pin(&pin) else { return Ok(()) };
             let (key, mut sizes) = (RootSizes::key(keys, owner, &pin.root), RootSizes::default());
@@ -94,7 +94,7 @@ impl GradualRun {
                 this.each(view, &keys.roots_by(&pin.root, owner), |this, id| {
                     this.add_size(view, &decode(id).map_err(damaged)?, &mut sizes)
                 })?;
-                this.store.write(Kind::Ledger, key, false, sizes.is_stored().then(|| encode(&sizes)));
+                this.store.write(RecordKind::Ledger, key, false, sizes.is_stored().then(|| encode(&sizes)));
             }
             let bytes = |pinned_bytes| OwnerUsage { pinned_bytes, ..OwnerUsage::default() };
             this.take_usage(view, owner, bytes(pin.bytes))?;
@@ -110,7 +110,7 @@ impl GradualRun {
         let Some(mut sizes) = self.store.record::<RootSizes>(view, &key)? else { return Ok(bytes) };
         self.store.underflows.take(sizes.0.entry(bytes).or_default(), 1);
         sizes.0.retain(|_, pins| 0 < *pins);
-        self.store.write(Kind::Ledger, key, true, sizes.is_stored().then(|| encode(&sizes)));
+        self.store.write(RecordKind::Ledger, key, true, sizes.is_stored().then(|| encode(&sizes)));
         Ok(bytes.saturating_sub(sizes.largest()))
     }
 
@@ -132,7 +132,7 @@ impl GradualRun {
         view: &dyn View,
         owner: &Owner,
         id: PinId,
-        root: &Vertex,
+        root: &DagNodeId,
     ) -> Result<RootSizes, RowError> {
         if let Some(sizes) = self.store.record(view, &RootSizes::key(self.store.keys, owner, root))? {
             return Ok(sizes);

@@ -10,12 +10,12 @@ use blockraft_types::LogIndex;
 use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::names::Names;
 use crate::owners::change::{OwnerChange, may_keep};
-use crate::owners::charges::{CHARGES, Charges};
+use crate::owners::charges::{CHARGES, BlockCharges};
 use crate::owners::owner::Owner;
 use crate::owners::pin_usage::RootSizes;
 use crate::owners::record::{OWNERS, OwnerRecord};
-use crate::owners::waste::{HAS_ORIGINS, Origin, WASTE, Waste, garbage_of};
-use crate::pins::gradual_pin::{GradualPin, Holding};
+use crate::owners::waste::{HAS_ORIGINS, BlockOrigin, WASTE, UnchargedBytes, garbage_of};
+use crate::pins::gradual_pin::{GradualPin, HoldMode};
 use crate::pins::pin_reader::PinPage;
 use crate::pins::totals::version_in;
 use crate::reader::{AsOf, CatalogReader, RowPage};
@@ -58,8 +58,8 @@ impl<T: Table> CatalogReader<T> {
     ) -> Result<AsOf<PinPage<Multihash, Multihash>>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let after = after.map(|after| Charges::key(keys, &after));
-        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, Charges::decode)?;
+        let after = after.map(|after| BlockCharges::key(keys, &after));
+        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockCharges::decode)?;
         let mut items = Vec::new();
         for (name, charges) in charged.items {
             if charges.announced <= through && row_in(view.as_ref(), keys, &name)?.is_none() {
@@ -81,10 +81,10 @@ impl<T: Table> CatalogReader<T> {
     ) -> Result<AsOf<PinPage<Multihash, Multihash>>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let after = after.map(|after| Charges::key(keys, &after));
-        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, Charges::decode)?;
+        let after = after.map(|after| BlockCharges::key(keys, &after));
+        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockCharges::decode)?;
         let pays =
-            |(name, charges): &(Multihash, Charges)| charges.uploads.get(owner)?.contains(&upload).then_some(*name);
+            |(name, charges): &(Multihash, BlockCharges)| charges.uploads.get(owner)?.contains(&upload).then_some(*name);
         Ok(AsOf {
             position,
             value: PinPage { items: charged.items.iter().filter_map(pays).collect(), next: charged.next },
@@ -102,8 +102,8 @@ impl<T: Table> CatalogReader<T> {
         let (position, keys) = self.moment(view.as_ref())?;
         let mut value = Vec::new();
         for name in names {
-            let record = view.get(&Charges::key(keys, name)).map_err(|source| RowError::Table { source })?;
-            let charges = record.as_deref().map(Charges::from_record).transpose();
+            let record = view.get(&BlockCharges::key(keys, name)).map_err(|source| RowError::Table { source })?;
+            let charges = record.as_deref().map(BlockCharges::from_record).transpose();
             let Some(charges) = charges.map_err(|source| RowError::Pin { source })? else { continue };
             if charges.uploads.get(owner).is_some_and(|uploads| uploads.contains(&upload)) {
                 value.extend(charges.payers.get(owner).map(|length| (*name, *length)));
@@ -127,8 +127,8 @@ impl<T: Table> CatalogReader<T> {
         let through = through.min(position.index);
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
-        let after = after.map(|after| Charges::key(keys, &after));
-        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, Charges::decode)?;
+        let after = after.map(|after| BlockCharges::key(keys, &after));
+        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockCharges::decode)?;
         let (mut blocks, mut changes) = (BTreeMap::<_, Vec<Multihash>>::new(), Vec::new());
         for (name, charges) in charged.items.iter().filter(|(_, found)| found.announced <= through) {
             for (owner, uploads) in &charges.uploads {
@@ -148,20 +148,20 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn waste(&self, owner: &Owner) -> Result<AsOf<Waste>, RowError> {
+    pub fn waste(&self, owner: &Owner) -> Result<AsOf<UnchargedBytes>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        Ok(AsOf { position, value: record_in(view.as_ref(), &Waste::key(keys, owner))?.unwrap_or_default() })
+        Ok(AsOf { position, value: record_in(view.as_ref(), &UnchargedBytes::key(keys, owner))?.unwrap_or_default() })
     }
 
-    /// The [garbage](Waste::garbage_bytes) of all owners.
+    /// The [garbage](UnchargedBytes::garbage_bytes) of all owners.
     pub fn total_garbage_bytes(&self) -> Result<u64, RowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
         let (prefix, mut after, mut total) = (keys.ledger(WASTE), None, 0_u64);
         loop {
             let listed = page(view.as_ref(), &prefix, after, LIST_LIMIT_MAX, |key, record| {
-                let waste: Waste = decode(record)?;
+                let waste: UnchargedBytes = decode(record)?;
                 Ok((key.to_vec(), waste.garbage_bytes))
             })?;
             total = listed.items.iter().fold(total, |total, (_, bytes)| total.saturating_add(*bytes));
@@ -170,7 +170,7 @@ impl<T: Table> CatalogReader<T> {
         }
     }
 
-    /// The next [`LIST_LIMIT_MAX`] blocks of an owner's [garbage](Waste::garbage_bytes).
+    /// The next [`LIST_LIMIT_MAX`] blocks of an owner's [garbage](UnchargedBytes::garbage_bytes).
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -193,11 +193,11 @@ impl<T: Table> CatalogReader<T> {
     pub fn sole_uploads(&self, owner: &Owner, after: Option<Multihash>) -> Result<AsOf<RowPage>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
-        let after = after.map(|after| Charges::key(keys, &after));
-        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, Charges::decode)?;
+        let after = after.map(|after| BlockCharges::key(keys, &after));
+        let charged = page(view.as_ref(), &keys.ledger(CHARGES), after, LIST_LIMIT_MAX, BlockCharges::decode)?;
         let mut rows = Vec::new();
         for (name, _) in charged.items.into_iter().filter(|(_, charges)| charges.payers.keys().eq([owner])) {
-            let origin: Option<Origin> = record_in(view.as_ref(), &Origin::key(keys, &name))?;
+            let origin: Option<BlockOrigin> = record_in(view.as_ref(), &BlockOrigin::key(keys, &name))?;
             if origin.is_some_and(|origin| origin.owner == *owner) {
                 rows.extend(row_in(view.as_ref(), keys, &name)?.map(|row| (name, row)));
             }
@@ -216,7 +216,7 @@ impl<T: Table> CatalogReader<T> {
         let has =
             |key: Vec<u8>| view.get(&key).map(|record| record.is_some()).map_err(|source| RowError::Table { source });
         let has_origins = has(keys.ledger(HAS_ORIGINS))?;
-        names.iter().map(|name| Ok(has_origins && (has(Origin::key(keys, name))? || !has(keys.row(name))?))).collect()
+        names.iter().map(|name| Ok(has_origins && (has(BlockOrigin::key(keys, name))? || !has(keys.row(name))?))).collect()
     }
 
     /// The least size of a pin that has stopped at its owner's quota: what it holds, and the block that didn't fit.
@@ -237,7 +237,7 @@ impl<T: Table> CatalogReader<T> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
         let record: OwnerRecord = record_in(view.as_ref(), &OwnerRecord::key(keys, owner))?.unwrap_or_default();
-        if pin.holding != Holding::Private {
+        if pin.holding != HoldMode::Private {
             return Ok(record.exceeds_quota());
         }
         let Some(mut room) = record.room() else { return Ok(false) };
@@ -250,9 +250,9 @@ impl<T: Table> CatalogReader<T> {
             }
         }
         let length = row_in(view.as_ref(), keys, name)?.map_or(0, |row| row.length);
-        let charges = view.get(&Charges::key(keys, name)).map_err(|source| RowError::Table { source })?;
-        let charges = charges.as_deref().map(Charges::from_record).transpose();
-        Ok(room < Charges::unpaid(charges.map_err(|source| RowError::Pin { source })?, owner, length))
+        let charges = view.get(&BlockCharges::key(keys, name)).map_err(|source| RowError::Table { source })?;
+        let charges = charges.as_deref().map(BlockCharges::from_record).transpose();
+        Ok(room < BlockCharges::unpaid(charges.map_err(|source| RowError::Pin { source })?, owner, length))
     }
 }
 

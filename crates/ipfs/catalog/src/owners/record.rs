@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::audit::underflows::Underflows;
+use crate::audit::underflows::UnderflowCount;
 use crate::owners::owner::Owner;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::label::Label;
-use crate::storage::keys::Keys;
+use crate::storage::keys::KeySpace;
 use crate::storage::record::{DecodeRecordError, decode};
 
 /// The rights and the usage of an owner.
@@ -58,7 +58,7 @@ impl OwnerRecord {
         self.quota.is_some_and(|quota| quota < self.usage.bytes())
     }
 
-    pub(crate) fn key(keys: Keys, owner: &Owner) -> Vec<u8> {
+    pub(crate) fn key(keys: KeySpace, owner: &Owner) -> Vec<u8> {
         [&keys.ledger(OWNERS), owner.as_str().as_bytes()].concat()
     }
 
@@ -90,7 +90,7 @@ impl OwnerUsage {
         self.counts().into_iter().zip(part.counts()).for_each(|(count, part)| *count = count.saturating_add(*part));
     }
 
-    pub(crate) fn take(&mut self, mut part: Self, underflows: &mut Underflows) {
+    pub(crate) fn take(&mut self, mut part: Self, underflows: &mut UnderflowCount) {
         self.counts().into_iter().zip(part.counts()).for_each(|(count, part)| underflows.take(count, *part));
     }
 

@@ -3,7 +3,7 @@
 use blockraft_types::LogIndex;
 
 use crate::commands::request_command::RequestCommand;
-use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::outcomes::graph_outcome::DagOutcome;
 use crate::owners::change::{OwnerChange, OwnerUpdate};
 use crate::owners::owner::Owner;
 use crate::owners::record::{GRANTS_MAX, OwnerRecord, OwnerUsage, SHARED_PREFIX};
@@ -16,37 +16,37 @@ use crate::storage::record::encode;
 
 impl PinRules<'_, '_> {
     /// Why the current author may not give this command. The rules of pins see to it that a root leads to no foreign pin.
-    pub(crate) fn refusal(&self, command: &RequestCommand) -> Result<Option<GraphOutcome>, RowError> {
+    pub(crate) fn refusal(&self, command: &RequestCommand) -> Result<Option<DagOutcome>, RowError> {
         let Some(owner) = self.gradual.owner() else { return Ok(None) };
         let Some(record) = self.gradual.owner_record(self.dag.view(), owner)? else {
-            return Ok(Some(GraphOutcome::OwnerAbsent));
+            return Ok(Some(DagOutcome::OwnerAbsent));
         };
         let unless_own = |id, outcome| Ok(self.gradual.visible_pin(self.dag, id)?.is_none().then_some(outcome));
         Ok(match command {
             RequestCommand::AddPin(request) | RequestCommand::PinLeaf(request) => {
                 let name = request.name.as_str();
                 if name == FOLDERS_PIN || (name.starts_with(SHARED_PREFIX) && !record.may_share) {
-                    return Ok(Some(GraphOutcome::NotAllowed));
+                    return Ok(Some(DagOutcome::NotAllowed));
                 }
                 let is_full = record.pins_max().is_some_and(|pins_max| pins_max <= record.usage.pins);
-                (is_full && self.joined(request)?.is_none()).then_some(GraphOutcome::OverQuota)
+                (is_full && self.joined(request)?.is_none()).then_some(DagOutcome::OverQuota)
             }
             RequestCommand::AbandonPin { pin, .. } | RequestCommand::ReleasePin(pin) => {
-                return unless_own(pin, GraphOutcome::PinAbsent);
+                return unless_own(pin, DagOutcome::PinAbsent);
             }
             RequestCommand::ReplacePin { old, new } | RequestCommand::FinishReplacement { old, new } => {
-                unless_own(new, GraphOutcome::PinIncomplete)?.or(unless_own(old, GraphOutcome::PinAbsent)?)
+                unless_own(new, DagOutcome::PinIncomplete)?.or(unless_own(old, DagOutcome::PinAbsent)?)
             }
             RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }
                 if !record.references.contains(&change.name) =>
             {
-                Some(GraphOutcome::NotAllowed)
+                Some(DagOutcome::NotAllowed)
             }
             // A site must not serve what its owner doesn't pay for.
             RequestCommand::ChangeReference(change) => {
                 let Some(target) = &change.target else { return Ok(None) };
                 let root = PinRoot::any(PinRoot::for_cid(&target.0).vertex);
-                (!self.is_pinned_recursively(root)?).then_some(GraphOutcome::PinIncomplete)
+                (!self.is_pinned_recursively(root)?).then_some(DagOutcome::PinIncomplete)
             }
             _ => None,
         })
@@ -58,11 +58,11 @@ impl PinRules<'_, '_> {
         index: LogIndex,
         owner: &Owner,
         change: OwnerChange,
-    ) -> Result<GraphOutcome, RowError> {
+    ) -> Result<DagOutcome, RowError> {
         let after = match (change, self.gradual.owner_record(self.dag.view(), owner)?) {
             (OwnerChange::Charge(uploads), _) => return self.gradual.charge(self.dag, index, owner, &uploads, None),
             (OwnerChange::Upload { .. } | OwnerChange::Discard { .. }, _) if !self.gradual.knows_hosting() => {
-                return Ok(GraphOutcome::NotAllowed);
+                return Ok(DagOutcome::NotAllowed);
             }
             (OwnerChange::Upload { upload, session, blocks }, _) => {
                 return self.gradual.charge(self.dag, index, owner, &blocks, Some((upload, session)));
@@ -72,15 +72,15 @@ impl PinRules<'_, '_> {
             }
             (OwnerChange::Set(update), before) => match updated(before.unwrap_or_default(), update) {
                 Some(record) => Some(encode(&record)),
-                None => return Ok(GraphOutcome::NotAllowed),
+                None => return Ok(DagOutcome::NotAllowed),
             },
-            (OwnerChange::Remove, None) => return Ok(GraphOutcome::OwnerAbsent),
+            (OwnerChange::Remove, None) => return Ok(DagOutcome::OwnerAbsent),
             (OwnerChange::Remove, Some(record)) if record.usage == OwnerUsage::default() => None,
-            (OwnerChange::Remove, Some(_)) => return Ok(GraphOutcome::NotAllowed),
+            (OwnerChange::Remove, Some(_)) => return Ok(DagOutcome::NotAllowed),
         };
         let store = &mut self.gradual.store;
         store.set_ledger(self.dag.view(), OwnerRecord::key(store.keys, owner), after)?;
-        Ok(GraphOutcome::Done)
+        Ok(DagOutcome::Done)
     }
 }
 

@@ -8,18 +8,18 @@ use blockraft_types::{LogIndex, SessionId};
 
 use crate::commands::names::Names;
 use crate::graph::dag::DagRun;
-use crate::graph::reach::Sight;
-use crate::graph::vertex::Vertex;
-use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::graph::reach::LinkLookup;
+use crate::graph::vertex::DagNodeId;
+use crate::outcomes::graph_outcome::DagOutcome;
 use crate::owners::change::Uploads;
-use crate::owners::charges::{CHARGED_BLOCKS, Charges};
+use crate::owners::charges::{CHARGED_BLOCKS, BlockCharges};
 use crate::owners::owner::Owner;
 use crate::owners::pin_usage::RootSizes;
 use crate::owners::record::{OwnerRecord, OwnerUsage};
 use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::pin_id::PinId;
-use crate::storage::keys::Kind;
+use crate::storage::keys::RecordKind;
 use crate::storage::moment::RowError;
 use crate::storage::record::encode;
 
@@ -40,17 +40,17 @@ impl GradualRun {
         dag: &DagRun<'_>,
         id: &PinId,
         pin: &GradualPin,
-        vertex: &Vertex,
+        vertex: &DagNodeId,
     ) -> Result<u64, RowError> {
         let (view, name) = (dag.view(), &vertex.multihash);
-        let (Some(owner), Some(row), Sight::Known(_)) = (&pin.owner, dag.row(name)?, dag.sight(vertex, pin.mode)?)
+        let (Some(owner), Some(row), LinkLookup::Known(_)) = (&pin.owner, dag.row(name)?, dag.sight(vertex, pin.mode)?)
         else {
             return Ok(0);
         };
         if dag.has_holder(name)? {
             return Ok(if self.store.holds_block(view, id, name)? { 0 } else { row.length.into() });
         }
-        Ok(Charges::unpaid(self.charges(view, name)?, owner, row.length))
+        Ok(BlockCharges::unpaid(self.charges(view, name)?, owner, row.length))
     }
 
     /// The bytes that the next private step may take, with `room` left in the quota. `None` if the pin must stop.
@@ -67,15 +67,15 @@ impl GradualRun {
         owner: &Owner,
         uploads: &Uploads,
         upload: Option<(u64, SessionId)>,
-    ) -> Result<GraphOutcome, RowError> {
-        let Some(record) = self.owner_record(dag.view(), owner)? else { return Ok(GraphOutcome::OwnerAbsent) };
+    ) -> Result<DagOutcome, RowError> {
+        let Some(record) = self.owner_record(dag.view(), owner)? else { return Ok(DagOutcome::OwnerAbsent) };
         let (mut bill, mut changed) = (OwnerUsage::default(), BTreeMap::new());
         for &(name, length) in uploads.as_slice() {
             if changed.contains_key(&name) || dag.has_holder(&name)? {
                 continue;
             }
-            let unpaid = Charges { announced, payers: BTreeMap::new(), uploads: BTreeMap::new() };
-            let mut charges = Charges { announced, ..self.charges(dag.view(), &name)?.unwrap_or(unpaid) };
+            let unpaid = BlockCharges { announced, payers: BTreeMap::new(), uploads: BTreeMap::new() };
+            let mut charges = BlockCharges { announced, ..self.charges(dag.view(), &name)?.unwrap_or(unpaid) };
             let is_new = charges.payers.is_empty();
             if charges.add(owner, length, upload.map(|(upload, _)| upload)) {
                 bill.add(OwnerUsage::of_upload(length));
@@ -83,16 +83,16 @@ impl GradualRun {
             changed.insert(name, (is_new, charges));
         }
         if record.room().is_some_and(|room| room < bill.bytes()) {
-            return Ok(GraphOutcome::OverQuota);
+            return Ok(DagOutcome::OverQuota);
         }
         let mut count = self.charged_blocks(dag.view())?;
         for (name, (is_new, charges)) in changed {
             // A collection before the put would take the charge away with the old row.
             dag.renew(&name)?;
-            let (key, value) = (Charges::key(self.store.keys, &name), charges.encode());
+            let (key, value) = (BlockCharges::key(self.store.keys, &name), charges.encode());
             count += u64::from(is_new);
             if is_new {
-                self.store.add(Kind::Ledger, key, value);
+                self.store.add(RecordKind::Ledger, key, value);
             } else {
                 self.store.records.set(key, value);
             }
@@ -107,7 +107,7 @@ impl GradualRun {
         }
         self.set_charged_blocks(dag.view(), count)?;
         self.add_usage(dag.view(), owner, bill)?;
-        Ok(GraphOutcome::Done)
+        Ok(DagOutcome::Done)
     }
 
     /// See [`OwnerChange::Discard`](crate::OwnerChange::Discard).
@@ -117,18 +117,18 @@ impl GradualRun {
         owner: &Owner,
         upload: u64,
         names: &Names,
-    ) -> Result<GraphOutcome, RowError> {
+    ) -> Result<DagOutcome, RowError> {
         let mut refund = OwnerUsage::default();
         for name in names.as_slice() {
             let Some(mut charges) = self.charges(dag.view(), name)? else { continue };
             refund.add(charges.discard(owner, upload).map(OwnerUsage::of_upload).unwrap_or_default());
-            self.store.records.set(Charges::key(self.store.keys, name), charges.encode());
+            self.store.records.set(BlockCharges::key(self.store.keys, name), charges.encode());
             if charges.payers.is_empty() {
                 dag.discharged.push(*name);
             }
         }
         self.take_usage(dag.view(), owner, refund)?;
-        Ok(GraphOutcome::Done)
+        Ok(DagOutcome::Done)
     }
 
     /// See [`Refund`](crate::RequestCommand::Refund).
@@ -137,14 +137,14 @@ impl GradualRun {
         dag: &mut DagRun<'_>,
         names: &Names,
         through: LogIndex,
-    ) -> Result<GraphOutcome, RowError> {
+    ) -> Result<DagOutcome, RowError> {
         for name in names.as_slice() {
             let is_old = self.charges(dag.view(), name)?.is_some_and(|charges| charges.announced <= through);
             if is_old && dag.row(name)?.is_none() {
                 dag.discharged.push(*name);
             }
         }
-        Ok(GraphOutcome::Done)
+        Ok(DagOutcome::Done)
     }
 
     /// Drops the charges that the last command has ended, and updates the owners' garbage.
@@ -164,7 +164,7 @@ impl GradualRun {
         let (mut count, mut refunds) = (self.charged_blocks(dag.view())?, BTreeMap::<Owner, OwnerUsage>::new());
         for &name in &dag.discharged {
             let Some(charges) = self.charges(dag.view(), &name)? else { continue };
-            self.store.take(Kind::Ledger, Charges::key(self.store.keys, &name));
+            self.store.take(RecordKind::Ledger, BlockCharges::key(self.store.keys, &name));
             self.store.underflows.take(&mut count, 1);
             for (owner, length) in charges.payers {
                 refunds.entry(owner).or_default().add(OwnerUsage::of_upload(length));
@@ -174,10 +174,10 @@ impl GradualRun {
         refunds.into_iter().try_for_each(|(owner, part)| self.take_usage(dag.view(), &owner, part))
     }
 
-    fn charges(&self, view: &dyn View, name: &Multihash) -> Result<Option<Charges>, RowError> {
-        let record = self.store.records.get(view, &Charges::key(self.store.keys, name));
+    fn charges(&self, view: &dyn View, name: &Multihash) -> Result<Option<BlockCharges>, RowError> {
+        let record = self.store.records.get(view, &BlockCharges::key(self.store.keys, name));
         let record = record.map_err(|source| RowError::Table { source })?;
-        record.as_deref().map(Charges::from_record).transpose().map_err(|source| RowError::Pin { source })
+        record.as_deref().map(BlockCharges::from_record).transpose().map_err(|source| RowError::Pin { source })
     }
 
     fn charged_blocks(&mut self, view: &dyn View) -> Result<u64, RowError> {

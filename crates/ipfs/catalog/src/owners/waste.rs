@@ -5,28 +5,28 @@ use blockraft_types::SessionId;
 use serde::{Deserialize, Serialize};
 
 use crate::owners::owner::Owner;
-use crate::storage::keys::Keys;
+use crate::storage::keys::KeySpace;
 
 /// The bytes of an owner that use disk space but no quota.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Waste {
+pub struct UnchargedBytes {
     /// Blocks that only this owner has stored, and that are neither pinned nor charged.
     pub garbage_bytes: u64,
     /// The sizes of its incomplete pin requests.
     pub requested_bytes: u64,
 }
 
-impl Waste {
+impl UnchargedBytes {
     /// The record is stored unless it is the default.
-    pub(crate) fn key(keys: Keys, owner: &Owner) -> Vec<u8> {
+    pub(crate) fn key(keys: KeySpace, owner: &Owner) -> Vec<u8> {
         [&keys.ledger(WASTE), owner.as_str().as_bytes()].concat()
     }
 }
 
 /// Marks a block that one owner with a quota has stored, and nobody else.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Origin {
+pub(crate) struct BlockOrigin {
     pub(crate) owner: Owner,
     /// The sessions of the owner's latest puts, newest first. A put in any other session removes the record.
     pub(crate) sessions: Vec<SessionId>,
@@ -34,14 +34,14 @@ pub(crate) struct Origin {
     pub(crate) garbage: Option<u32>,
 }
 
-impl Origin {
-    pub(crate) fn key(keys: Keys, name: &Multihash) -> Vec<u8> {
+impl BlockOrigin {
+    pub(crate) fn key(keys: KeySpace, name: &Multihash) -> Vec<u8> {
         [&keys.ledger(ORIGINS), name.as_bytes()].concat()
     }
 }
 
 /// The prefix of the keys that list an owner's garbage. The multihash follows.
-pub(crate) fn garbage_of(keys: Keys, owner: &Owner) -> Vec<u8> {
+pub(crate) fn garbage_of(keys: KeySpace, owner: &Owner) -> Vec<u8> {
     [&keys.ledger(GARBAGE), owner.as_str().as_bytes(), &[0]].concat()
 }
 

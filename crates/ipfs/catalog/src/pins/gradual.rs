@@ -9,14 +9,14 @@
 
 use blockraft_types::{LogIndex, Position};
 
-use crate::commands::author::Author;
+use crate::commands::author::CommandAuthor;
 use crate::commands::cluster_version::ClusterVersion;
 use crate::graph::dag::DagRun;
-use crate::graph::reach::Sight;
-use crate::graph::vertex::Vertex;
-use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::graph::reach::LinkLookup;
+use crate::graph::vertex::DagNodeId;
+use crate::outcomes::graph_outcome::DagOutcome;
 use crate::owners::owner::Owner;
-use crate::pins::gradual_pin::{GradualPin, Holding, Part, PinPhase, PinSize};
+use crate::pins::gradual_pin::{GradualPin, HoldMode, FrontierPart, PinPhase, PinSize};
 use crate::pins::label::Label;
 use crate::pins::pin::{PinMode, StepLimits};
 use crate::pins::pin_id::PinId;
@@ -24,11 +24,11 @@ use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_store::PinStore;
 use crate::pins::totals::TotalsRecord;
 use crate::references::folders::FOLDERS_REFERENCE;
-use crate::references::reference::{Reference, ReferenceChange, Target};
-use crate::sharing::share::Share;
-use crate::sharing::step::Step;
-use crate::storage::cache::Cache;
-use crate::storage::keys::{Keys, Kind};
+use crate::references::reference::{Reference, ReferenceChange, ReferenceTarget};
+use crate::sharing::share::SharedHold;
+use crate::sharing::step::SharingStep;
+use crate::storage::cache::RecordCache;
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::RowError;
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
@@ -36,17 +36,17 @@ use blockraft_table::table::{Change, KeyRange};
 
 /// The records of gradual pins on top of a view of the table.
 pub(crate) struct GradualRun {
-    keys: Keys,
+    keys: KeySpace,
     limits: StepLimits,
     pub(crate) store: PinStore,
     /// Counted in the totals of `store`, but not among its records.
-    pub(crate) shares: Cache<Vertex, Share>,
+    pub(crate) shares: RecordCache<DagNodeId, SharedHold>,
     /// The pins that were opened, filled or released, once per change.
     pub(super) changed: Vec<PinId>,
     /// The author of the current command.
-    pub(crate) author: Option<Author>,
+    pub(crate) author: Option<CommandAuthor>,
     /// The reference whose versions are brought up to date after the current command, with the command's author.
-    pub(crate) reviewed: Option<(Label, Option<Author>)>,
+    pub(crate) reviewed: Option<(Label, Option<CommandAuthor>)>,
     /// The number of blocks with charges, once it was read.
     pub(crate) charged_blocks: Option<u64>,
     /// Whether any block ever had an origin, once that was read.
@@ -54,8 +54,8 @@ pub(crate) struct GradualRun {
 }
 
 impl GradualRun {
-    pub(crate) fn on(keys: Keys, limits: StepLimits) -> Self {
-        let (store, shares) = (PinStore::on(keys), Cache::new());
+    pub(crate) fn on(keys: KeySpace, limits: StepLimits) -> Self {
+        let (store, shares) = (PinStore::on(keys), RecordCache::new());
         Self {
             keys,
             limits,
@@ -196,7 +196,7 @@ impl GradualRun {
         let totals = self.store.totals.map(|record| TotalsRecord { collects_since, ..record });
         let totals = totals.map(|record| Change::Set { key: self.keys.totals(), value: record.encode() });
         let keys = self.keys;
-        let shares = self.shares.sorted_if_large().finish(move |vertex| keys.share(vertex), encode::<Share>);
+        let shares = self.shares.sorted_if_large().finish(move |vertex| keys.share(vertex), encode::<SharedHold>);
         self.store.records.finish().chain(shares).chain(totals)
     }
 
@@ -206,53 +206,53 @@ impl GradualRun {
         dag: &mut DagRun<'_>,
         id: PinId,
         mut pin: GradualPin,
-    ) -> Result<GraphOutcome, RowError> {
+    ) -> Result<DagOutcome, RowError> {
         let by_root = self.keys.root_of(&pin);
         if let Some(found) = self.store.record(dag.view(), &by_root)? {
             self.note_request(dag, found, id, &pin.notes)?;
-            return Ok(GraphOutcome::PinExists { pin: found });
+            return Ok(DagOutcome::PinExists { pin: found });
         }
         // Only private holds give exact counts at each step.
         if self.limiting_owner(dag.view(), &pin)?.is_some() {
-            pin.holding = Holding::Private;
+            pin.holding = HoldMode::Private;
         }
-        self.store.add(Kind::Roots, by_root, encode(&id));
+        self.store.add(RecordKind::Roots, by_root, encode(&id));
         let root = pin.root;
-        self.store.want(&id, &mut pin.frontier, Part::Ahead, &root);
-        if pin.holding != Holding::Private {
-            Step::new(&mut self.store, &mut self.shares, dag, id, &mut pin, self.limits).refer_to_root()?;
+        self.store.want(&id, &mut pin.frontier, FrontierPart::Ahead, &root);
+        if pin.holding != HoldMode::Private {
+            SharingStep::new(&mut self.store, &mut self.shares, dag, id, &mut pin, self.limits).refer_to_root()?;
         }
         self.write_pin(dag.view(), id, None, Some(&pin))?;
         self.changed.push(id);
-        Ok(GraphOutcome::PinOpened { pin: id })
+        Ok(DagOutcome::PinOpened { pin: id })
     }
 
     /// Begins to give back the blocks of a pin.
-    pub(crate) fn release(&mut self, dag: &DagRun<'_>, id: &PinId) -> Result<GraphOutcome, RowError> {
-        let Some(mut pin) = self.pin(dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
+    pub(crate) fn release(&mut self, dag: &DagRun<'_>, id: &PinId) -> Result<DagOutcome, RowError> {
+        let Some(mut pin) = self.pin(dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         if pin.phase == PinPhase::Releasing {
-            return Ok(GraphOutcome::PinReleasing);
+            return Ok(DagOutcome::PinReleasing);
         }
         if self.store.is_version(dag.view(), id, &pin)? {
-            return Ok(GraphOutcome::PinAbsent);
+            return Ok(DagOutcome::PinAbsent);
         }
         if pin.is_of_folders() && self.has_requests() {
             let folders = self.store.record::<Reference>(dag.view(), &self.keys.reference(FOLDERS_REFERENCE))?;
             if self.folders_pin(dag, folders.as_ref().map(|folders| &folders.target))? == Some(*id) {
-                return Ok(GraphOutcome::PinAbsent);
+                return Ok(DagOutcome::PinAbsent);
             }
         }
         self.changed.push(*id);
         let before = pin.clone();
         (pin.phase, pin.stopped_at) = (PinPhase::Releasing, None);
-        self.store.take(Kind::Roots, self.keys.root_of(&pin));
+        self.store.take(RecordKind::Roots, self.keys.root_of(&pin));
         let root = pin.root;
         // Otherwise the root is on the frontier already, or the next step begins with the root's share.
-        if pin.holding == Holding::Private && self.store.holds(dag.view(), id, &root)? {
-            self.store.want(id, &mut pin.frontier, Part::Ahead, &root);
+        if pin.holding == HoldMode::Private && self.store.holds(dag.view(), id, &root)? {
+            self.store.want(id, &mut pin.frontier, FrontierPart::Ahead, &root);
         }
         self.write_pin(dag.view(), *id, Some(&before), Some(&pin))?;
-        Ok(GraphOutcome::PinReleasing)
+        Ok(DagOutcome::PinReleasing)
     }
 
     /// Changes a reference that is as expected.
@@ -261,21 +261,21 @@ impl GradualRun {
         dag: &DagRun<'_>,
         position: Position,
         ReferenceChange { name, expected, target }: ReferenceChange,
-    ) -> Result<GraphOutcome, RowError> {
+    ) -> Result<DagOutcome, RowError> {
         let key = self.keys.reference(name.as_str());
         let before = self.store.record::<Reference>(dag.view(), &key)?;
         if before.as_ref().map(|before| &before.target) != expected.as_ref() {
-            return Ok(GraphOutcome::ReferenceDiffers);
+            return Ok(DagOutcome::ReferenceDiffers);
         }
         let is_of_folders = name.as_str() == FOLDERS_REFERENCE && self.has_requests();
         if is_of_folders && target.is_some() && self.folders_pin(dag, target.as_ref())?.is_none() {
-            return Ok(GraphOutcome::PinIncomplete);
+            return Ok(DagOutcome::PinIncomplete);
         }
         match (before, target) {
             (None, None) => {}
-            (Some(_), None) => self.store.take(Kind::References, key),
+            (Some(_), None) => self.store.take(RecordKind::References, key),
             (None, Some(target)) => {
-                self.store.add(Kind::References, key, encode(&Reference::moved(None, target, position)));
+                self.store.add(RecordKind::References, key, encode(&Reference::moved(None, target, position)));
             }
             (before, Some(target)) => self.store.records.set(key, encode(&Reference::moved(before, target, position))),
         }
@@ -283,11 +283,11 @@ impl GradualRun {
             self.release(dag, &pin)?;
         }
         self.review(name);
-        Ok(GraphOutcome::ReferenceMoved)
+        Ok(DagOutcome::ReferenceMoved)
     }
 
     /// The complete pin that keeps `root` for MFS.
-    pub(crate) fn folders_pin(&self, dag: &DagRun<'_>, root: Option<&Target>) -> Result<Option<PinId>, RowError> {
+    pub(crate) fn folders_pin(&self, dag: &DagRun<'_>, root: Option<&ReferenceTarget>) -> Result<Option<PinId>, RowError> {
         let Some(root) = root.and_then(|root| PinRoot::of(&root.0)) else { return Ok(None) };
         let pins = self.named(dag, None, root, PinMode::Recursive, &Label::folders_pin())?;
         let keeps = |pin: &GradualPin| pin.phase == PinPhase::Complete && pin.spelled_root() == root;
@@ -306,85 +306,85 @@ impl GradualRun {
         position: Position,
         pin: Option<PinId>,
         reference: Option<ReferenceChange>,
-    ) -> Result<GraphOutcome, RowError> {
+    ) -> Result<DagOutcome, RowError> {
         if let Some(pin) = pin {
             match self.pin(dag, &pin)? {
-                None => return Ok(GraphOutcome::PinAbsent),
-                Some(pin) if pin.phase != PinPhase::Complete => return Ok(GraphOutcome::PinIncomplete),
+                None => return Ok(DagOutcome::PinAbsent),
+                Some(pin) if pin.phase != PinPhase::Complete => return Ok(DagOutcome::PinIncomplete),
                 Some(_) => {}
             }
         }
-        let Some(reference) = reference else { return Ok(GraphOutcome::Published) };
+        let Some(reference) = reference else { return Ok(DagOutcome::Published) };
         Ok(match self.move_reference(dag, position, reference)? {
-            GraphOutcome::ReferenceMoved => GraphOutcome::Published,
+            DagOutcome::ReferenceMoved => DagOutcome::Published,
             refused => refused,
         })
     }
 
     /// Does the next step of a pin.
-    pub(crate) fn advance(&mut self, dag: &mut DagRun<'_>, id: &PinId) -> Result<GraphOutcome, RowError> {
-        let Some(mut pin) = self.pin(dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
+    pub(crate) fn advance(&mut self, dag: &mut DagRun<'_>, id: &PinId) -> Result<DagOutcome, RowError> {
+        let Some(mut pin) = self.pin(dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         if pin.phase == PinPhase::Complete {
-            return Ok(GraphOutcome::PinComplete);
+            return Ok(DagOutcome::PinComplete);
         }
         if pin.phase == PinPhase::Filling {
             self.changed.push(*id);
         }
         let (before, owner) = (pin.clone(), self.limiting_owner(dag.view(), &pin)?);
         pin.stopped_at = None;
-        if pin.holding == Holding::Private {
+        if pin.holding == HoldMode::Private {
             self.private_step(dag, id, &mut pin, owner.and_then(|owner| owner.room()))?;
         } else if owner.is_some_and(|owner| owner.exceeds_quota()) {
             // The pin is older than the quota, and its steps can't tell their price.
             pin.stopped_at = Some(pin.root.multihash.into());
         } else {
-            Step::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).take()?;
+            SharingStep::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).take()?;
         }
         let wanted = pin.wanted();
-        let is_done = wanted == 0 && pin.frontier.count(Part::Visited) == 0;
+        let is_done = wanted == 0 && pin.frontier.count(FrontierPart::Visited) == 0;
         let outcome = match pin.phase {
             PinPhase::Releasing if is_done => {
                 self.write_pin(dag.view(), *id, Some(&before), None)?;
-                return Ok(GraphOutcome::PinReleased);
+                return Ok(DagOutcome::PinReleased);
             }
-            PinPhase::Filling if pin.is_over_quota() => GraphOutcome::OverQuota,
+            PinPhase::Filling if pin.is_over_quota() => DagOutcome::OverQuota,
             PinPhase::Filling if is_done => {
                 pin.phase = PinPhase::Complete;
                 if let Some(Ok(reference)) = pin.name.kept_reference().map(Label::new) {
                     self.review(reference);
                 }
-                GraphOutcome::PinComplete
+                DagOutcome::PinComplete
             }
             PinPhase::Filling if 0 < wanted && pin.frontier.ahead == 0 && pin.frontier.is_round_over() => {
-                GraphOutcome::PinStuck { lacking: wanted }
+                DagOutcome::PinStuck { lacking: wanted }
             }
-            PinPhase::Filling | PinPhase::Complete | PinPhase::Releasing => GraphOutcome::PinGoesOn { wanted },
+            PinPhase::Filling | PinPhase::Complete | PinPhase::Releasing => DagOutcome::PinGoesOn { wanted },
         };
         self.write_pin(dag.view(), *id, Some(&before), Some(&pin))?;
         Ok(outcome)
     }
 
     /// Does the next step of the conversion from private to shared holds, if the pin needs one.
-    pub(crate) fn convert(&mut self, dag: &mut DagRun<'_>, id: &PinId) -> Result<GraphOutcome, RowError> {
-        let Some(mut pin) = self.pin(dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
+    pub(crate) fn convert(&mut self, dag: &mut DagRun<'_>, id: &PinId) -> Result<DagOutcome, RowError> {
+        let Some(mut pin) = self.pin(dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         if pin.needs_converting() {
-            if pin.holding == Holding::Private {
-                pin.holding = Holding::Converting;
-                self.store.want(id, &mut pin.frontier, Part::Ahead, &pin.root);
-                Step::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).refer_to_root()?;
+            if pin.holding == HoldMode::Private {
+                pin.holding = HoldMode::Converting;
+                self.store.want(id, &mut pin.frontier, FrontierPart::Ahead, &pin.root);
+                SharingStep::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).refer_to_root()?;
             }
-            Step::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).take()?;
+            SharingStep::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).take()?;
             self.set_pin(dag, id, &pin)?;
         }
-        Ok(if pin.needs_converting() { GraphOutcome::PinGoesOn { wanted: 0 } } else { completeness(&pin) })
+        Ok(if pin.needs_converting() { DagOutcome::PinGoesOn { wanted: 0 } } else { completeness(&pin) })
     }
 
     /// Replaces the counts of a pin that needs measuring.
-    pub(crate) fn set_size(&mut self, dag: &DagRun<'_>, id: &PinId, size: PinSize) -> Result<GraphOutcome, RowError> {
-        let Some(mut pin) = self.pin(dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
+    pub(crate) fn set_size(&mut self, dag: &DagRun<'_>, id: &PinId, size: PinSize) -> Result<DagOutcome, RowError> {
+        let Some(mut pin) = self.pin(dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         if pin.needs_measuring() {
             (pin.vertices, pin.blocks, pin.bytes, pin.holding) =
-                (size.vertices, size.blocks, size.bytes, Holding::Shared);
+                (size.vertices, size.blocks, size.bytes, HoldMode::Shared);
             self.set_pin(dag, id, &pin)?;
         }
         Ok(completeness(&pin))
@@ -432,16 +432,16 @@ impl GradualRun {
         dag: &mut DagRun<'_>,
         id: &PinId,
         pin: &mut GradualPin,
-        part: Part,
-        vertex: &Vertex,
+        part: FrontierPart,
+        vertex: &DagNodeId,
     ) -> Result<usize, RowError> {
-        let Sight::Known(links) = dag.sight(vertex, pin.mode)? else {
+        let LinkLookup::Known(links) = dag.sight(vertex, pin.mode)? else {
             let is_round_over = pin.frontier.is_round_over();
-            if part == Part::Ahead {
+            if part == FrontierPart::Ahead {
                 self.store.unwant(id, &mut pin.frontier, part, vertex);
-                self.store.want(id, &mut pin.frontier, Part::Lacking, vertex);
+                self.store.want(id, &mut pin.frontier, FrontierPart::Lacking, vertex);
             }
-            if part == Part::Lacking || is_round_over {
+            if part == FrontierPart::Lacking || is_round_over {
                 pin.frontier.missed += 1;
             }
             return Ok(0);
@@ -454,15 +454,15 @@ impl GradualRun {
             pin.blocks += 1;
             pin.bytes = pin.bytes.saturating_add(length);
         }
-        self.store.add(Kind::Holds, self.keys.hold(vertex, id), encode(&()));
+        self.store.add(RecordKind::Holds, self.keys.hold(vertex, id), encode(&()));
         pin.vertices += 1;
         for link in links.as_slice() {
             let is_known = self.store.holds(dag.view(), id, link)?
-                || self.store.is_wanted(dag.view(), id, Part::Ahead, link)?
-                || (0 < pin.frontier.count(Part::Lacking)
-                    && self.store.is_wanted(dag.view(), id, Part::Lacking, link)?);
+                || self.store.is_wanted(dag.view(), id, FrontierPart::Ahead, link)?
+                || (0 < pin.frontier.count(FrontierPart::Lacking)
+                    && self.store.is_wanted(dag.view(), id, FrontierPart::Lacking, link)?);
             if !is_known {
-                self.store.want(id, &mut pin.frontier, Part::Ahead, link);
+                self.store.want(id, &mut pin.frontier, FrontierPart::Ahead, link);
             }
         }
         Ok(links.as_slice().len())
@@ -475,16 +475,16 @@ impl GradualRun {
         dag: &mut DagRun<'_>,
         id: &PinId,
         pin: &mut GradualPin,
-        part: Part,
-        vertex: &Vertex,
+        part: FrontierPart,
+        vertex: &DagNodeId,
     ) -> Result<usize, RowError> {
         self.store.unwant(id, &mut pin.frontier, part, vertex);
         if !self.store.holds(dag.view(), id, vertex)? {
             return Ok(0);
         }
         let links = match dag.sight(vertex, pin.mode)? {
-            Sight::Known(links) => links,
-            Sight::Lacks(_) => return Err(RowError::Pin { source: DecodeRecordError::Pin }),
+            LinkLookup::Known(links) => links,
+            LinkLookup::Lacks(_) => return Err(RowError::Pin { source: DecodeRecordError::Pin }),
         };
         dag.underflows.take(&mut pin.vertices, 1);
         if let Some(length) = self.store.drop_hold(dag, id, vertex)? {
@@ -492,16 +492,16 @@ impl GradualRun {
             dag.underflows.take(&mut pin.bytes, length);
         }
         for link in links.as_slice() {
-            if self.store.holds(dag.view(), id, link)? && !self.store.is_wanted(dag.view(), id, Part::Ahead, link)? {
-                self.store.want(id, &mut pin.frontier, Part::Ahead, link);
+            if self.store.holds(dag.view(), id, link)? && !self.store.is_wanted(dag.view(), id, FrontierPart::Ahead, link)? {
+                self.store.want(id, &mut pin.frontier, FrontierPart::Ahead, link);
             }
         }
         Ok(links.as_slice().len())
     }
 }
 
-fn completeness(pin: &GradualPin) -> GraphOutcome {
-    if pin.phase == PinPhase::Complete { GraphOutcome::PinComplete } else { GraphOutcome::PinIncomplete }
+fn completeness(pin: &GradualPin) -> DagOutcome {
+    if pin.phase == PinPhase::Complete { DagOutcome::PinComplete } else { DagOutcome::PinIncomplete }
 }
 
 /// Pins of a root that a search reads at a time.

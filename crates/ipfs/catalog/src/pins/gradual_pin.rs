@@ -5,9 +5,9 @@ use blockraft_blocks::cid::CidVersion;
 use blockraft_types::Position;
 use serde::{Deserialize, Serialize};
 
-use crate::graph::vertex::Vertex;
+use crate::graph::vertex::DagNodeId;
 use crate::owners::owner::Owner;
-use crate::pins::claims::Claims;
+use crate::pins::claims::ReplacementClaims;
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
@@ -23,7 +23,7 @@ use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encod
 #[non_exhaustive]
 pub struct GradualPin {
     /// The root.
-    pub root: Vertex,
+    pub root: DagNodeId,
     /// The extent.
     pub mode: PinMode,
     /// The name, chosen by the user.
@@ -41,11 +41,11 @@ pub struct GradualPin {
     /// The total length of the held blocks in bytes.
     pub bytes: u64,
     /// The vertices on the frontier.
-    pub frontier: Frontier,
+    pub frontier: PinFrontier,
     /// The owner.
     #[serde(skip)]
     pub owner: Option<Owner>,
-    /// The time of the first request, in milliseconds since 1970, if the request had an [author](crate::Author).
+    /// The time of the first request, in milliseconds since 1970, if the request had an [author](crate::CommandAuthor).
     #[serde(skip)]
     pub created: Option<u64>,
     /// The time from which on the pin may be released, in milliseconds since 1970.
@@ -55,16 +55,16 @@ pub struct GradualPin {
     #[serde(skip)]
     pub(crate) stopped_at: Option<Box<Multihash>>,
     #[serde(skip)]
-    pub(crate) terms: Terms,
+    pub(crate) terms: PinAttributes,
     #[serde(skip)]
-    pub(crate) holding: Holding,
+    pub(crate) holding: HoldMode,
     #[serde(skip)]
-    pub(crate) claims: Claims,
+    pub(crate) claims: ReplacementClaims,
 }
 
 /// How a pin holds its blocks. The order of the variants belongs to the format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Holding {
+pub(crate) enum HoldMode {
     /// The pin has a record at each vertex.
     #[default]
     Private,
@@ -98,7 +98,7 @@ impl PinSize {
 
 /// What a [request](crate::NewPin) adds to the record of a pin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Terms {
+pub(crate) struct PinAttributes {
     pub(crate) version: Option<CidVersion>,
     /// Whether the pin stays after a failed request.
     pub(crate) waits: bool,
@@ -122,7 +122,7 @@ pub enum PinPhase {
 /// The frontier has two parts. Steps serve the vertices ahead first, so that missing blocks don't slow down the rest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Frontier {
+pub struct PinFrontier {
     /// The number of vertices that no step has examined yet.
     pub ahead: u64,
     /// The number of vertices without a block or without links when a step examined them.
@@ -130,17 +130,17 @@ pub struct Frontier {
     /// The last steps examined so many lacking vertices in a row without success.
     pub(crate) missed: u64,
     /// The last vertex that a step examined in each part: the next step continues behind it.
-    pub(crate) after_ahead: Option<Vertex>,
-    pub(crate) after_lacking: Option<Vertex>,
+    pub(crate) after_ahead: Option<DagNodeId>,
+    pub(crate) after_lacking: Option<DagNodeId>,
     #[serde(skip)]
     visited: u64,
     #[serde(skip)]
-    after_visited: Option<Vertex>,
+    after_visited: Option<DagNodeId>,
 }
 
 /// The parts of a frontier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Part {
+pub(crate) enum FrontierPart {
     Ahead,
     Lacking,
     /// Held vertices whose links a pin with shared holds has followed, and that aren't marked as whole yet.
@@ -150,8 +150,8 @@ pub(crate) enum Part {
 impl GradualPin {
     /// A pin that holds no block yet.
     pub(crate) fn new(root: PinRoot, mode: PinMode, name: Label, notes: Notes, opened: Position) -> Self {
-        let (phase, frontier) = (PinPhase::Filling, Frontier::default());
-        let (root, terms) = (root.vertex, Terms { version: root.version, ..Terms::default() });
+        let (phase, frontier) = (PinPhase::Filling, PinFrontier::default());
+        let (root, terms) = (root.vertex, PinAttributes { version: root.version, ..PinAttributes::default() });
         Self {
             root,
             mode,
@@ -168,8 +168,8 @@ impl GradualPin {
             expires: None,
             stopped_at: None,
             terms,
-            holding: Holding::Private,
-            claims: Claims::default(),
+            holding: HoldMode::Private,
+            claims: ReplacementClaims::default(),
         }
     }
 
@@ -181,36 +181,36 @@ impl GradualPin {
 
     /// Encodes in the oldest version that can represent the record.
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let Frontier { visited, after_visited, .. } = self.frontier;
+        let PinFrontier { visited, after_visited, .. } = self.frontier;
         if self.owner.is_some() || self.created.is_some() || self.expires.is_some() {
             let author = (&self.owner, self.created, self.expires, &self.stopped_at);
             let shared = (self, self.terms, self.holding, visited, after_visited);
             return encode_as(AUTHOR_VERSION, &((shared, self.claims), author));
         }
-        if self.claims != Claims::default() {
+        if self.claims != ReplacementClaims::default() {
             return encode_as(CLAIMS_VERSION, &((self, self.terms, self.holding, visited, after_visited), self.claims));
         }
-        if self.holding != Holding::Private {
+        if self.holding != HoldMode::Private {
             return encode_as(SHARED_VERSION, &(self, self.terms, self.holding, visited, after_visited));
         }
-        if self.terms == Terms::default() { encode(self) } else { encode_as(TERMS_VERSION, &(self, self.terms)) }
+        if self.terms == PinAttributes::default() { encode(self) } else { encode_as(TERMS_VERSION, &(self, self.terms)) }
     }
 
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
         if let Some(version @ SHARED_VERSION..=AUTHOR_VERSION) = record.first().copied() {
             let ((shared, claims), (owner, created, expires, stopped_at)) = match version {
-                SHARED_VERSION => ((decode_as(version, record)?, Claims::default()), Default::default()),
+                SHARED_VERSION => ((decode_as(version, record)?, ReplacementClaims::default()), Default::default()),
                 CLAIMS_VERSION => (decode_as(version, record)?, Default::default()),
                 _ => decode_as(version, record)?,
             };
             let (pin, terms, holding, visited, after_visited): (Self, _, _, _, _) = shared;
-            let frontier = Frontier { visited, after_visited, ..pin.frontier };
+            let frontier = PinFrontier { visited, after_visited, ..pin.frontier };
             return Ok(Self { frontier, owner, created, expires, stopped_at, terms, holding, claims, ..pin });
         }
         if record.first() != Some(&TERMS_VERSION) {
             return decode(record);
         }
-        decode_as(TERMS_VERSION, record).map(|(pin, terms): (Self, Terms)| Self { terms, ..pin })
+        decode_as(TERMS_VERSION, record).map(|(pin, terms): (Self, PinAttributes)| Self { terms, ..pin })
     }
 
     /// The number of known vertices that the pin does not hold yet, or has yet to give back.
@@ -223,14 +223,14 @@ impl GradualPin {
     /// Whether the pin is complete, and waits for [`SetPinSize`](crate::RequestCommand::SetPinSize) to correct its counts.
     #[must_use]
     pub fn needs_measuring(&self) -> bool {
-        self.phase == PinPhase::Complete && self.holding == Holding::Unmeasured && !self.is_of_folders()
+        self.phase == PinPhase::Complete && self.holding == HoldMode::Unmeasured && !self.is_of_folders()
     }
 
     /// Whether the pin stays while blocks are missing. Otherwise the pin goes when its request fails.
     #[must_use]
     pub fn waits_for_blocks(&self) -> bool {
         // `OpenPin` records no terms, and its pins wait.
-        self.terms.waits || (self.terms.version.is_none() && self.holding == Holding::Private && self.created.is_none())
+        self.terms.waits || (self.terms.version.is_none() && self.holding == HoldMode::Private && self.created.is_none())
     }
 
     /// Whether the last step stopped at the owner's quota. There may be [room](crate::CatalogReader::lacks_room) by now.
@@ -258,7 +258,7 @@ impl GradualPin {
         // A single vertex has no subgraph to share.
         self.phase == PinPhase::Complete
             && 1 < self.vertices
-            && matches!(self.holding, Holding::Private | Holding::Converting)
+            && matches!(self.holding, HoldMode::Private | HoldMode::Converting)
     }
 
     pub(crate) const fn size(&self) -> PinSize {
@@ -266,7 +266,7 @@ impl GradualPin {
     }
 }
 
-impl Frontier {
+impl PinFrontier {
     pub(crate) const fn wanted(&self) -> u64 {
         self.ahead.saturating_add(self.lacking)
     }
@@ -275,16 +275,16 @@ impl Frontier {
         self.wanted() == 0 && self.visited == 0
     }
 
-    pub(crate) const fn count(&self, part: Part) -> u64 {
+    pub(crate) const fn count(&self, part: FrontierPart) -> u64 {
         match part {
-            Part::Ahead => self.ahead,
-            Part::Lacking => self.lacking,
-            Part::Visited => self.visited,
+            FrontierPart::Ahead => self.ahead,
+            FrontierPart::Lacking => self.lacking,
+            FrontierPart::Visited => self.visited,
         }
     }
 
     /// Returns the part for a step, and begins a new round over the lacking vertices if one is due.
-    pub(crate) const fn begin_step(&mut self) -> Part {
+    pub(crate) const fn begin_step(&mut self) -> FrontierPart {
         if self.ahead == 0 && self.is_round_over() {
             self.missed = 0;
         }
@@ -292,32 +292,32 @@ impl Frontier {
     }
 
     /// The part for the next step.
-    pub(crate) const fn next_part(&self) -> Part {
-        if 0 < self.ahead { Part::Ahead } else { Part::Lacking }
+    pub(crate) const fn next_part(&self) -> FrontierPart {
+        if 0 < self.ahead { FrontierPart::Ahead } else { FrontierPart::Lacking }
     }
 
-    pub(crate) const fn after(&self, part: Part) -> Option<Vertex> {
+    pub(crate) const fn after(&self, part: FrontierPart) -> Option<DagNodeId> {
         match part {
-            Part::Ahead => self.after_ahead,
-            Part::Lacking => self.after_lacking,
-            Part::Visited => self.after_visited,
+            FrontierPart::Ahead => self.after_ahead,
+            FrontierPart::Lacking => self.after_lacking,
+            FrontierPart::Visited => self.after_visited,
         }
     }
 
     /// A step examined `vertex`.
-    pub(crate) const fn pass(&mut self, part: Part, vertex: Vertex) {
+    pub(crate) const fn pass(&mut self, part: FrontierPart, vertex: DagNodeId) {
         match part {
-            Part::Ahead => self.after_ahead = Some(vertex),
-            Part::Lacking => self.after_lacking = Some(vertex),
-            Part::Visited => self.after_visited = Some(vertex),
+            FrontierPart::Ahead => self.after_ahead = Some(vertex),
+            FrontierPart::Lacking => self.after_lacking = Some(vertex),
+            FrontierPart::Visited => self.after_visited = Some(vertex),
         }
     }
 
-    pub(crate) const fn count_mut(&mut self, part: Part) -> &mut u64 {
+    pub(crate) const fn count_mut(&mut self, part: FrontierPart) -> &mut u64 {
         match part {
-            Part::Ahead => &mut self.ahead,
-            Part::Lacking => &mut self.lacking,
-            Part::Visited => &mut self.visited,
+            FrontierPart::Ahead => &mut self.ahead,
+            FrontierPart::Lacking => &mut self.lacking,
+            FrontierPart::Visited => &mut self.visited,
         }
     }
 
@@ -327,11 +327,11 @@ impl Frontier {
     }
 }
 
-/// The record of a pin with [`Terms`].
+/// The record of a pin with [`PinAttributes`].
 const TERMS_VERSION: u8 = 2;
 /// The record of a pin with shared holds.
 const SHARED_VERSION: u8 = 3;
-/// The record of a pin with [`Claims`].
+/// The record of a pin with [`ReplacementClaims`].
 const CLAIMS_VERSION: u8 = 4;
 /// The record of a pin with an owner, a time or an expiry.
 const AUTHOR_VERSION: u8 = 5;

@@ -5,19 +5,19 @@ use blockraft_blocks::{Codec, Multihash};
 use blockraft_types::LogIndex;
 
 use crate::commands::cluster_version::ClusterVersion;
-use crate::graph::reach::{Lack, Missing};
-use crate::graph::vertex::Vertex;
+use crate::graph::reach::{MissingPart, MissingDagNode};
+use crate::graph::vertex::DagNodeId;
 use crate::owners::owner::Owner;
-use crate::pins::gradual_pin::{GradualPin, Part, PinPhase};
+use crate::pins::gradual_pin::{GradualPin, FrontierPart, PinPhase};
 use crate::pins::label::Label;
 use crate::pins::pin::{PinMode, StepLimits};
 use crate::pins::pin_id::{PinCursor, PinId};
 use crate::pins::pin_root::PinRoot;
 use crate::pins::totals::version_in;
 use crate::reader::{AsOf, CatalogReader};
-use crate::sharing::ancestry::Ancestry;
+use crate::sharing::ancestry::CoveringPinQuery;
 use crate::sharing::view::SharesView;
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::{RowError, bond_in, bonds_in, pin_in, record_in, rows_of, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
@@ -36,7 +36,7 @@ pub enum ListedPin {
     /// A pin that a single [`Pin`](crate::Command::Pin) command set.
     Immediate {
         /// The root.
-        root: Vertex,
+        root: DagNodeId,
         /// The extent.
         mode: PinMode,
     },
@@ -52,7 +52,7 @@ impl ListedPin {
 }
 
 /// A gradual pin that holds a block, and the codec under which the pin met the block.
-pub type Hold = (PinId, Codec);
+pub type PinHold = (PinId, Codec);
 
 /// Part of a listing with its place: `next` is the `after` for the next page, and `None` at the end.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,7 +88,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn find_pin(&self, root: &Vertex, mode: PinMode, name: &Label) -> Result<AsOf<Option<PinId>>, RowError> {
+    pub fn find_pin(&self, root: &DagNodeId, mode: PinMode, name: &Label) -> Result<AsOf<Option<PinId>>, RowError> {
         let AsOf { position, value } = self.find_pins(root, mode, name)?;
         Ok(AsOf { position, value: value.first().map(|(id, _)| *id) })
     }
@@ -100,7 +100,7 @@ impl<T: Table> CatalogReader<T> {
     /// As [`visible`](Self::visible).
     pub fn find_pins(
         &self,
-        root: &Vertex,
+        root: &DagNodeId,
         mode: PinMode,
         name: &Label,
     ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
@@ -114,7 +114,7 @@ impl<T: Table> CatalogReader<T> {
     pub fn find_pins_of(
         &self,
         owner: Option<&Owner>,
-        root: &Vertex,
+        root: &DagNodeId,
         mode: PinMode,
         name: &Label,
     ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
@@ -169,7 +169,7 @@ impl<T: Table> CatalogReader<T> {
     pub fn owned_pins(
         &self,
         owner: &Owner,
-        root: &Vertex,
+        root: &DagNodeId,
         after: Option<&GradualPin>,
         limit: usize,
     ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
@@ -178,7 +178,7 @@ impl<T: Table> CatalogReader<T> {
 
     fn pins_below(
         &self,
-        prefix: impl FnOnce(Keys) -> Vec<u8>,
+        prefix: impl FnOnce(KeySpace) -> Vec<u8>,
         after: Option<&GradualPin>,
         limit: usize,
     ) -> Result<AsOf<Vec<(PinId, GradualPin)>>, RowError> {
@@ -199,18 +199,18 @@ impl<T: Table> CatalogReader<T> {
     /// Lists the gradual pins that hold a block, and the codecs under which they met the block.
     ///
     /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. The cost grows with the held ancestors of the block, at
-    /// most. [`Bond::holders`] counts the immediate pins too.
+    /// most. [`BlockRefs::holders`] counts the immediate pins too.
     ///
-    /// [`Bond::holders`]: crate::Bond::holders
+    /// [`BlockRefs::holders`]: crate::Bond::holders
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
     pub fn holders(
         &self,
         multihash: &Multihash,
-        after: Option<Hold>,
+        after: Option<PinHold>,
         limit: usize,
-    ) -> Result<AsOf<PinPage<Hold, Hold>>, RowError> {
+    ) -> Result<AsOf<PinPage<PinHold, PinHold>>, RowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
@@ -227,19 +227,19 @@ impl<T: Table> CatalogReader<T> {
     pub fn lacking(
         &self,
         id: &PinId,
-        after: Option<Vertex>,
+        after: Option<DagNodeId>,
         limit: usize,
-    ) -> Result<AsOf<PinPage<Missing, Vertex>>, RowError> {
+    ) -> Result<AsOf<PinPage<MissingDagNode, DagNodeId>>, RowError> {
         let limit = limit.clamp(1, LIST_LIMIT_MAX);
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let Some(GradualPin { mode, .. }) = pin_in(view.as_ref(), keys, id)? else {
             return Ok(AsOf { position, value: PinPage { items: Vec::new(), next: None } });
         };
-        let all = keys.frontier_of(id, Part::Lacking);
-        let first = after.map_or_else(|| all.clone(), |after| behind(keys.frontier(id, Part::Lacking, &after)));
+        let all = keys.frontier_of(id, FrontierPart::Lacking);
+        let first = after.map_or_else(|| all.clone(), |after| behind(keys.frontier(id, FrontierPart::Lacking, &after)));
         let pairs = scan(view.as_ref(), &first, &after_prefix(all), limit)?;
-        let vertex = |(key, _): &Pair| keys.frontier_vertex(id, Part::Lacking, key);
+        let vertex = |(key, _): &Pair| keys.frontier_vertex(id, FrontierPart::Lacking, key);
         let vertices = pairs.iter().map(vertex).collect::<Result<Vec<_>, _>>();
         let vertices = vertices.map_err(|source| RowError::Pin { source })?;
         let items = missing_of(view.as_ref(), keys, mode, &vertices)?;
@@ -252,24 +252,24 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn lacking_next(&self, id: &PinId) -> Result<AsOf<Vec<Missing>>, RowError> {
+    pub fn lacking_next(&self, id: &PinId) -> Result<AsOf<Vec<MissingDagNode>>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         let pin = pin_in(view.as_ref(), keys, id)?;
-        let is_next = |pin: &GradualPin| pin.phase == PinPhase::Filling && pin.frontier.next_part() == Part::Lacking;
+        let is_next = |pin: &GradualPin| pin.phase == PinPhase::Filling && pin.frontier.next_part() == FrontierPart::Lacking;
         let Some(GradualPin { mode, frontier, .. }) = pin.filter(is_next) else {
             return Ok(AsOf { position, value: Vec::new() });
         };
-        let first = keys.frontier_of(id, Part::Lacking);
+        let first = keys.frontier_of(id, FrontierPart::Lacking);
         let end = after_prefix(first.clone());
-        let after = frontier.after(Part::Lacking);
-        let next = after.map_or_else(|| first.clone(), |after| behind(keys.frontier(id, Part::Lacking, &after)));
+        let after = frontier.after(FrontierPart::Lacking);
+        let next = after.map_or_else(|| first.clone(), |after| behind(keys.frontier(id, FrontierPart::Lacking, &after)));
         let limit = StepLimits::FORMAT.vertices_max;
         let mut pairs = scan(view.as_ref(), &next, &end, limit)?;
         if pairs.len() < limit && first < next {
             pairs.extend(scan(view.as_ref(), &first, &next, limit - pairs.len())?);
         }
-        let vertices = pairs.iter().map(|(key, _)| keys.frontier_vertex(id, Part::Lacking, key));
+        let vertices = pairs.iter().map(|(key, _)| keys.frontier_vertex(id, FrontierPart::Lacking, key));
         let vertices = vertices.collect::<Result<Vec<_>, _>>().map_err(|source| RowError::Pin { source })?;
         Ok(AsOf { position, value: missing_of(view.as_ref(), keys, mode, &vertices)? })
     }
@@ -278,7 +278,7 @@ impl<T: Table> CatalogReader<T> {
 /// A page of [`CatalogReader::pins`].
 pub(crate) fn pins_in(
     view: &dyn View,
-    keys: Keys,
+    keys: KeySpace,
     after: Option<PinCursor>,
     limit: usize,
 ) -> Result<PinPage<ListedPin, PinCursor>, RowError> {
@@ -287,8 +287,8 @@ pub(crate) fn pins_in(
         Some(PinCursor::Gradual(id)) => Some(id),
         Some(PinCursor::Immediate(after)) => return immediate_in(view, keys, after, limit),
     };
-    let first = after.map_or_else(|| keys.first(Kind::Pins), |after| behind(keys.pin(&after)));
-    let pairs = scan(view, &first, &keys.end(Kind::Pins), limit)?;
+    let first = after.map_or_else(|| keys.first(RecordKind::Pins), |after| behind(keys.pin(&after)));
+    let pairs = scan(view, &first, &keys.end(RecordKind::Pins), limit)?;
     let is_last = pairs.len() < limit;
     let gradual = |(key, record): Pair| Ok((keys.pin_id(&key)?, GradualPin::decode(&record)?));
     let pins = pairs.into_iter().map(gradual).collect::<Result<Vec<(PinId, GradualPin)>, DecodeRecordError>>();
@@ -302,13 +302,13 @@ pub(crate) fn pins_in(
 /// A page of the pins that hold a block. If the page has all pins, the number is their part of the bond's holders.
 pub(crate) fn holders_in(
     view: &dyn View,
-    keys: Keys,
+    keys: KeySpace,
     multihash: &Multihash,
-    after: Option<Hold>,
+    after: Option<PinHold>,
     limit: usize,
-) -> Result<(PinPage<Hold, Hold>, usize), RowError> {
+) -> Result<(PinPage<PinHold, PinHold>, usize), RowError> {
     let all = keys.holds_of(multihash);
-    let hold = |(id, codec)| behind(keys.hold(&Vertex { multihash: *multihash, codec }, &id));
+    let hold = |(id, codec)| behind(keys.hold(&DagNodeId { multihash: *multihash, codec }, &id));
     let pairs = scan(view, &after.map_or_else(|| all.clone(), hold), &after_prefix(all), limit)?;
     let private = pairs.iter().map(|(key, _)| keys.holder(multihash, key)).collect::<Result<Vec<_>, _>>();
     let mut items = private.map_err(|source| RowError::Pin { source })?;
@@ -317,7 +317,7 @@ pub(crate) fn holders_in(
     let counted = items.chunk_by(|one, other| one.0 == other.0).count() + held.len();
     let first = after.map_or(PinId { opened: LogIndex(0), number: 0 }, |(id, _)| id);
     for vertex in held {
-        let pins = Ancestry { vertex, first, limit: limit + 1 }.pins(&shares)?;
+        let pins = CoveringPinQuery { vertex, first, limit: limit + 1 }.pins(&shares)?;
         items.extend(pins.into_iter().map(|id| (id, vertex.codec)).filter(|hold| after < Some(*hold)));
     }
     items.sort();
@@ -329,19 +329,19 @@ pub(crate) fn holders_in(
 }
 
 /// The vertices without a block or without links. This runs between a pin's steps, so it must not decode any links.
-fn missing_of(view: &dyn View, keys: Keys, mode: PinMode, vertices: &[Vertex]) -> Result<Vec<Missing>, RowError> {
+fn missing_of(view: &dyn View, keys: KeySpace, mode: PinMode, vertices: &[DagNodeId]) -> Result<Vec<MissingDagNode>, RowError> {
     let names: Vec<Multihash> = vertices.iter().map(|vertex| vertex.multihash).collect();
     let mut missing = Vec::new();
     for (&vertex, row) in vertices.iter().zip(rows_of(view, keys, &names)?) {
         let lack = if row.is_none() {
-            Some(Lack::Block)
+            Some(MissingPart::Block)
         } else if mode == PinMode::Direct || vertex.is_raw() {
             None
         } else {
             let bond = bond_in(view, keys, &vertex.multihash)?;
-            bond.is_none_or(|bond| !bond.linked.contains(&vertex.codec)).then_some(Lack::Links)
+            bond.is_none_or(|bond| !bond.linked.contains(&vertex.codec)).then_some(MissingPart::Links)
         };
-        missing.extend(lack.map(|lack| Missing { vertex, lack }));
+        missing.extend(lack.map(|lack| MissingDagNode { vertex, lack }));
     }
     Ok(missing)
 }
@@ -349,7 +349,7 @@ fn missing_of(view: &dyn View, keys: Keys, mode: PinMode, vertices: &[Vertex]) -
 /// The immediate pins among `limit` bonds.
 fn immediate_in(
     view: &dyn View,
-    keys: Keys,
+    keys: KeySpace,
     after: Option<Multihash>,
     limit: usize,
 ) -> Result<PinPage<ListedPin, PinCursor>, RowError> {
@@ -357,6 +357,6 @@ fn immediate_in(
     let next = bonds.last().map(|(multihash, _)| PinCursor::Immediate(Some(*multihash)));
     let next = next.filter(|_| bonds.len() == limit);
     let pins = bonds.iter().flat_map(|(multihash, bond)| bond.pins.iter().map(|pin| (*multihash, *pin)));
-    let listed = |(multihash, (codec, mode))| ListedPin::Immediate { root: Vertex { multihash, codec }, mode };
+    let listed = |(multihash, (codec, mode))| ListedPin::Immediate { root: DagNodeId { multihash, codec }, mode };
     Ok(PinPage { items: pins.map(listed).collect(), next })
 }

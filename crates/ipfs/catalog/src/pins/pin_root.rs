@@ -1,18 +1,18 @@
 //! The root of a pin, with the version of its CID.
 
 use blockraft_blocks::cid::CidVersion;
-use blockraft_blocks::stand_in::StandIn;
+use blockraft_blocks::stand_in::IdentityPlaceholder;
 use blockraft_blocks::{Cid, Codec};
 use serde::{Deserialize, Serialize};
 
-use crate::graph::vertex::Vertex;
+use crate::graph::vertex::DagNodeId;
 
 /// A vertex, and the spelling of its CID.
 ///
 /// Only dag-pb under sha2-256 has two spellings, CIDv0 and CIDv1. A root without a version stands for both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PinRoot {
-    pub(crate) vertex: Vertex,
+    pub(crate) vertex: DagNodeId,
     pub(crate) version: Option<CidVersion>,
 }
 
@@ -20,33 +20,33 @@ impl PinRoot {
     /// The root as `cid` spells it; `None` for an identity CID.
     #[must_use]
     pub fn of(cid: &Cid) -> Option<Self> {
-        let vertex = Vertex::of(cid)?;
+        let vertex = DagNodeId::of(cid)?;
         Some(Self { vertex, version: version_0(vertex).map(|_| cid.version()) })
     }
 
-    /// Like [`of`](Self::of). The root for an identity CID is its [`StandIn`].
+    /// Like [`of`](Self::of). The root for an identity CID is its [`IdentityPlaceholder`].
     #[must_use]
     pub fn for_cid(cid: &Cid) -> Self {
         let stand_in =
-            || StandIn::of(cid).map(|StandIn { block, codec, .. }| Vertex { multihash: *block.multihash(), codec });
+            || IdentityPlaceholder::of(cid).map(|IdentityPlaceholder { block, codec, .. }| DagNodeId { multihash: *block.multihash(), codec });
         Self::of(cid).or_else(|| stand_in().map(Self::any)).expect("a CID names a block, or has the bytes itself")
     }
 
-    /// Whether the root is the [`StandIn`] of an identity CID.
+    /// Whether the root is the [`IdentityPlaceholder`] of an identity CID.
     #[must_use]
     pub const fn is_stand_in(&self) -> bool {
-        StandIn::marks(self.vertex.codec)
+        IdentityPlaceholder::marks(self.vertex.codec)
     }
 
     /// The root in any spelling.
     #[must_use]
-    pub const fn any(vertex: Vertex) -> Self {
+    pub const fn any(vertex: DagNodeId) -> Self {
         Self { vertex, version: None }
     }
 
     /// The block and its codec.
     #[must_use]
-    pub const fn vertex(&self) -> Vertex {
+    pub const fn vertex(&self) -> DagNodeId {
         self.vertex
     }
 
@@ -55,7 +55,7 @@ impl PinRoot {
     #[must_use]
     pub fn cid(&self) -> Cid {
         let short = version_0(self.vertex).filter(|_| self.version != Some(CidVersion::V1));
-        short.unwrap_or_else(|| Cid::v1(StandIn::unmarked(self.vertex.codec), self.vertex.multihash))
+        short.unwrap_or_else(|| Cid::v1(IdentityPlaceholder::unmarked(self.vertex.codec), self.vertex.multihash))
     }
 
     /// Whether the two roots have a spelling in common.
@@ -71,6 +71,6 @@ impl PinRoot {
     }
 }
 
-fn version_0(vertex: Vertex) -> Option<Cid> {
+fn version_0(vertex: DagNodeId) -> Option<Cid> {
     Cid::v0(vertex.multihash).ok().filter(|_| vertex.codec == Codec::DAG_PB)
 }

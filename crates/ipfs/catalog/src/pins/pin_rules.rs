@@ -4,11 +4,11 @@ use blockraft_types::Position;
 
 use crate::commands::request_command::{NewPin, PinModes, PinNames, PinSelection};
 use crate::graph::dag::DagRun;
-use crate::graph::links::Links;
-use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::graph::links::DagLinks;
+use crate::outcomes::graph_outcome::DagOutcome;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::gradual::GradualRun;
-use crate::pins::gradual_pin::{GradualPin, Holding, PinPhase};
+use crate::pins::gradual_pin::{GradualPin, HoldMode, PinPhase};
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
@@ -29,15 +29,15 @@ impl PinRules<'_, '_> {
         position: Position,
         new_id: PinId,
         request: &NewPin,
-        holding: Holding,
-    ) -> Result<GraphOutcome, RowError> {
+        holding: HoldMode,
+    ) -> Result<DagOutcome, RowError> {
         let NewPin { root, mode, name, notes, is_exclusive, waits, .. } = request.clone();
         if is_exclusive && mode == PinMode::Direct && self.is_pinned_recursively(request.scope())? {
-            return Ok(GraphOutcome::PinnedRecursively);
+            return Ok(DagOutcome::PinnedRecursively);
         }
         let alike = self.gradual.named(self.dag, self.gradual.owner(), request.scope(), mode, &name)?;
         if !waits && !alike.is_empty() && !alike.iter().any(|(_, pin)| pin.notes.includes(&notes)) {
-            return Ok(GraphOutcome::OtherNotes);
+            return Ok(DagOutcome::OtherNotes);
         }
         let is_plain = name == Label::default() && notes == Notes::default();
         let was_pinned = alike.iter().any(|(_, pin)| pin.phase == PinPhase::Complete)
@@ -49,7 +49,7 @@ impl PinRules<'_, '_> {
             pin.terms.replaces_direct = Some(request.scope());
         }
         let outcome = if id == new_id {
-            pin.holding = if mode == PinMode::Recursive { holding } else { Holding::Private };
+            pin.holding = if mode == PinMode::Recursive { holding } else { HoldMode::Private };
             if let Some(author) = &self.gradual.author {
                 (pin.owner, pin.created, pin.expires) = (author.owner.clone(), Some(author.time), author.expires);
             }
@@ -57,9 +57,9 @@ impl PinRules<'_, '_> {
         } else {
             self.gradual.set_pin(self.dag, &id, &pin)?;
             self.gradual.note_request(self.dag, id, new_id, &request.notes)?;
-            GraphOutcome::PinExists { pin: id }
+            DagOutcome::PinExists { pin: id }
         };
-        Ok(if was_pinned { GraphOutcome::AlreadyPinned { pin: id } } else { outcome })
+        Ok(if was_pinned { DagOutcome::AlreadyPinned { pin: id } } else { outcome })
     }
 
     /// Pins a present block without links.
@@ -68,17 +68,17 @@ impl PinRules<'_, '_> {
         position: Position,
         new_id: PinId,
         request: &NewPin,
-    ) -> Result<GraphOutcome, RowError> {
-        if matches!(self.dag.link(request.root.vertex, Links::default())?, Outcome::Absent | Outcome::TooManyCodecs) {
-            return Ok(GraphOutcome::PinAbsent);
+    ) -> Result<DagOutcome, RowError> {
+        if matches!(self.dag.link(request.root.vertex, DagLinks::default())?, Outcome::Absent | Outcome::TooManyCodecs) {
+            return Ok(DagOutcome::PinAbsent);
         }
-        match self.add(position, new_id, request, Holding::Shared)? {
-            GraphOutcome::PinOpened { pin } | GraphOutcome::PinExists { pin } | GraphOutcome::AlreadyPinned { pin } => {
+        match self.add(position, new_id, request, HoldMode::Shared)? {
+            DagOutcome::PinOpened { pin } | DagOutcome::PinExists { pin } | DagOutcome::AlreadyPinned { pin } => {
                 // Links that were recorded earlier stay, and may need further steps.
                 match self.advance(&pin)? {
-                    GraphOutcome::PinComplete => Ok(GraphOutcome::PinComplete),
-                    GraphOutcome::OverQuota => self.abandon(&pin, &request.notes).map(|_| GraphOutcome::OverQuota),
-                    _ => Ok(GraphOutcome::PinIncomplete),
+                    DagOutcome::PinComplete => Ok(DagOutcome::PinComplete),
+                    DagOutcome::OverQuota => self.abandon(&pin, &request.notes).map(|_| DagOutcome::OverQuota),
+                    _ => Ok(DagOutcome::PinIncomplete),
                 }
             }
             refusal => Ok(refusal),
@@ -96,9 +96,9 @@ impl PinRules<'_, '_> {
     }
 
     /// Does the next step of a pin. A complete pin replaces the direct pin, if a request has asked for that.
-    pub(crate) fn advance(&mut self, id: &PinId) -> Result<GraphOutcome, RowError> {
+    pub(crate) fn advance(&mut self, id: &PinId) -> Result<DagOutcome, RowError> {
         let outcome = self.gradual.advance(self.dag, id)?;
-        if outcome == GraphOutcome::PinComplete
+        if outcome == DagOutcome::PinComplete
             && let Some(mut pin) = self.gradual.pin(self.dag, id)?
             && let Some(root) = pin.terms.replaces_direct.take()
         {
@@ -108,67 +108,67 @@ impl PinRules<'_, '_> {
             let nameless =
                 self.gradual.named(self.dag, pin.owner.as_ref(), root, PinMode::Direct, &Label::default())?;
             for (direct, _) in nameless.into_iter().filter(|(_, direct)| outlives(direct.expires)) {
-                self.remove_one(root, PinMode::Direct, Selected::Gradual(direct))?;
+                self.remove_one(root, PinMode::Direct, SelectedPin::Gradual(direct))?;
             }
             if pin.owner.is_none() && outlives(None) {
-                self.remove_one(root, PinMode::Direct, Selected::Immediate)?;
+                self.remove_one(root, PinMode::Direct, SelectedPin::Immediate)?;
             }
         }
         Ok(outcome)
     }
 
     /// Releases the pin of a failed request, unless another request may rely on the pin.
-    pub(crate) fn abandon(&mut self, id: &PinId, notes: &Notes) -> Result<GraphOutcome, RowError> {
-        let Some(mut pin) = self.gradual.pin(self.dag, id)? else { return Ok(GraphOutcome::PinAbsent) };
+    pub(crate) fn abandon(&mut self, id: &PinId, notes: &Notes) -> Result<DagOutcome, RowError> {
+        let Some(mut pin) = self.gradual.pin(self.dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         match pin.phase {
-            PinPhase::Complete => Ok(GraphOutcome::PinComplete),
+            PinPhase::Complete => Ok(DagOutcome::PinComplete),
             PinPhase::Filling if pin.terms.waits || pin.notes != *notes => {
                 // The failed request must not take the direct pin later.
                 pin.terms.replaces_direct = None;
                 self.gradual.set_pin(self.dag, id, &pin)?;
-                Ok(GraphOutcome::PinIncomplete)
+                Ok(DagOutcome::PinIncomplete)
             }
             PinPhase::Filling | PinPhase::Releasing => self.gradual.release(self.dag, id),
         }
     }
 
-    pub(crate) fn replace(&mut self, old: &PinId, new: &PinId) -> Result<GraphOutcome, RowError> {
+    pub(crate) fn replace(&mut self, old: &PinId, new: &PinId) -> Result<DagOutcome, RowError> {
         // A node may have proposed the end of a replacement before the catalog began to record claims.
         if self.gradual.pin(self.dag, old)?.is_some_and(|pin| !pin.claims.allow(*new))
             && self.gradual.pin(self.dag, new)?.is_some_and(|pin| pin.notes.replaced_pin().is_some())
         {
-            return Ok(GraphOutcome::PinAbsent);
+            return Ok(DagOutcome::PinAbsent);
         }
         let is_complete = self.gradual.pin(self.dag, new)?.is_some_and(|pin| pin.phase == PinPhase::Complete);
         if !is_complete || old == new {
-            return Ok(GraphOutcome::PinIncomplete);
+            return Ok(DagOutcome::PinIncomplete);
         }
         self.inherit_from_interim(old, new)?;
         self.gradual.release(self.dag, old)
     }
 
-    pub(crate) fn remove(&mut self, selection: &PinSelection, whose: Whose) -> Result<GraphOutcome, RowError> {
+    pub(crate) fn remove(&mut self, selection: &PinSelection, whose: OwnerFilter) -> Result<DagOutcome, RowError> {
         let PinSelection { root, modes, names, successor } = selection;
         let until = self.gradual.asked_expiry();
         if let Some(successor) = successor
             && !self.keeps_graph(*successor, until, |root, name| selection.may_take_recursive(root, name))?
         {
-            return Ok(GraphOutcome::PinIncomplete);
+            return Ok(DagOutcome::PinIncomplete);
         }
         let takes_owned =
-            whose == Whose::Visible && self.gradual.owner().is_none() && *names == PinNames::All && successor.is_none();
+            whose == OwnerFilter::Visible && self.gradual.owner().is_none() && *names == PinNames::All && successor.is_none();
         let mut pins = Vec::new();
         for mode in [PinMode::Direct, PinMode::Recursive] {
             pins.extend(self.selected(*root, mode, names)?.into_iter().map(|pin| (mode, pin)));
             if takes_owned {
                 let prefix = self.gradual.store.keys.owned_roots(&root.vertex);
                 let owned = self.gradual.search_below(self.dag, prefix, *root, usize::MAX, |pin| pin.mode == mode)?;
-                pins.extend(owned.into_iter().map(|id| (mode, Selected::Gradual(id))));
+                pins.extend(owned.into_iter().map(|id| (mode, SelectedPin::Gradual(id))));
             }
         }
         let mut is_kept = false;
         for (mode, pin) in core::mem::take(&mut pins) {
-            if let Selected::Gradual(id) = pin
+            if let SelectedPin::Gradual(id) = pin
                 && let Some(record) = self.gradual.pin(self.dag, &id)?
                 && self.gradual.store.is_version(self.dag.view(), &id, &record)?
             {
@@ -178,14 +178,14 @@ impl PinRules<'_, '_> {
             }
         }
         let Some(modes) = modes.resolve(pins.last().map(|(mode, _)| *mode)) else {
-            return Ok(GraphOutcome::PinnedRecursively);
+            return Ok(DagOutcome::PinnedRecursively);
         };
         let mut widest = None;
         for (mode, pin) in pins.into_iter().filter(|(mode, _)| modes.contains(mode)) {
             self.remove_one(*root, mode, pin)?;
             widest = Some(mode);
         }
-        Ok(if is_kept && widest.is_none() { GraphOutcome::PinKept } else { GraphOutcome::PinsRemoved { widest } })
+        Ok(if is_kept && widest.is_none() { DagOutcome::PinKept } else { DagOutcome::PinsRemoved { widest } })
     }
 
     /// Whether the current owner has a complete recursive pin of a root, which lasts as long as the command asks for.
@@ -215,7 +215,7 @@ impl PinRules<'_, '_> {
         Ok(!self.gradual.search(self.dag, root, PinMode::Recursive, 1, stays)?.is_empty())
     }
 
-    fn selected(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> Result<Vec<Selected>, RowError> {
+    fn selected(&self, root: PinRoot, mode: PinMode, names: &PinNames) -> Result<Vec<SelectedPin>, RowError> {
         let gradual = match names {
             PinNames::Only(name) => self
                 .gradual
@@ -228,7 +228,7 @@ impl PinRules<'_, '_> {
             }
         };
         let has_immediate = names.contains(&Label::default()) && self.has_immediate(root, mode)?;
-        Ok(gradual.into_iter().map(Selected::Gradual).chain(has_immediate.then_some(Selected::Immediate)).collect())
+        Ok(gradual.into_iter().map(SelectedPin::Gradual).chain(has_immediate.then_some(SelectedPin::Immediate)).collect())
     }
 
     /// Immediate pins have no owner.
@@ -236,8 +236,8 @@ impl PinRules<'_, '_> {
         Ok(self.gradual.owner().is_none() && self.dag.has_pin(root.vertex, mode)?)
     }
 
-    fn remove_one(&mut self, root: PinRoot, mode: PinMode, pin: Selected) -> Result<(), RowError> {
-        let Selected::Gradual(id) = pin else { return self.dag.unpin(root.vertex, mode).map(drop) };
+    fn remove_one(&mut self, root: PinRoot, mode: PinMode, pin: SelectedPin) -> Result<(), RowError> {
+        let SelectedPin::Gradual(id) = pin else { return self.dag.unpin(root.vertex, mode).map(drop) };
         self.gradual.release(self.dag, &id)?;
         if mode == PinMode::Direct {
             // One small step ends the release.
@@ -249,13 +249,13 @@ impl PinRules<'_, '_> {
 
 /// The pins that a removal of all names takes. The two differ only for an author without an owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Whose {
+pub(crate) enum OwnerFilter {
     Own,
     Visible,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Selected {
+enum SelectedPin {
     Immediate,
     Gradual(PinId),
 }

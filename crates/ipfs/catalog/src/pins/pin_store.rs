@@ -4,29 +4,29 @@ use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::table::{KeyRange, View};
 use serde::de::DeserializeOwned;
 
-use crate::audit::underflows::Underflows;
+use crate::audit::underflows::UnderflowCount;
 use crate::graph::dag::DagRun;
-use crate::graph::vertex::Vertex;
-use crate::pins::gradual_pin::{Frontier, Part};
+use crate::graph::vertex::DagNodeId;
+use crate::pins::gradual_pin::{PinFrontier, FrontierPart};
 use crate::pins::pin_id::PinId;
 use crate::pins::totals::TotalsRecord;
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::RowError;
-use crate::storage::overlay::{Overlay, after_prefix, behind};
+use crate::storage::overlay::{RecordOverlay, after_prefix, behind};
 use crate::storage::record::{decode, encode};
 
 /// Records under construction, with their totals.
 pub(crate) struct PinStore {
-    pub(crate) keys: Keys,
-    pub(crate) records: Overlay,
+    pub(crate) keys: KeySpace,
+    pub(crate) records: RecordOverlay,
     /// `None` until the first command for a gradual pin.
     pub(crate) totals: Option<TotalsRecord>,
-    pub(crate) underflows: Underflows,
+    pub(crate) underflows: UnderflowCount,
 }
 
 impl PinStore {
-    pub(crate) fn on(keys: Keys) -> Self {
-        Self { keys, records: Overlay::default(), totals: None, underflows: Underflows::default() }
+    pub(crate) fn on(keys: KeySpace) -> Self {
+        Self { keys, records: RecordOverlay::default(), totals: None, underflows: UnderflowCount::default() }
     }
 
     pub(crate) fn has(&self, view: &dyn View, key: &[u8]) -> Result<bool, RowError> {
@@ -39,31 +39,31 @@ impl PinStore {
     }
 
     /// Adds a record that doesn't exist yet.
-    pub(crate) fn add(&mut self, kind: Kind, key: Vec<u8>, record: Vec<u8>) {
+    pub(crate) fn add(&mut self, kind: RecordKind, key: Vec<u8>, record: Vec<u8>) {
         self.count_added(kind);
         self.records.set(key, record);
     }
 
     /// Removes an existing record.
-    pub(crate) fn take(&mut self, kind: Kind, key: Vec<u8>) {
+    pub(crate) fn take(&mut self, kind: RecordKind, key: Vec<u8>) {
         self.count_removed(kind);
         self.records.remove(key);
     }
 
-    pub(crate) fn count_added(&mut self, kind: Kind) {
+    pub(crate) fn count_added(&mut self, kind: RecordKind) {
         if let Some(total) = self.totals.as_mut().and_then(|record| record.totals.of(kind)) {
             *total += 1;
         }
     }
 
-    pub(crate) fn count_removed(&mut self, kind: Kind) {
+    pub(crate) fn count_removed(&mut self, kind: RecordKind) {
         if let Some(total) = self.totals.as_mut().and_then(|record| record.totals.of(kind)) {
             self.underflows.take(total, 1);
         }
     }
 
     /// Adds, replaces or removes a record.
-    pub(crate) fn write(&mut self, kind: Kind, key: Vec<u8>, exists: bool, record: Option<Vec<u8>>) {
+    pub(crate) fn write(&mut self, kind: RecordKind, key: Vec<u8>, exists: bool, record: Option<Vec<u8>>) {
         match (exists, record) {
             (false, None) => {}
             (false, Some(record)) => self.add(kind, key, record),
@@ -80,23 +80,23 @@ impl PinStore {
         record: Option<Vec<u8>>,
     ) -> Result<(), RowError> {
         let exists = self.has(view, &key)?;
-        self.write(Kind::Ledger, key, exists, record);
+        self.write(RecordKind::Ledger, key, exists, record);
         Ok(())
     }
 
     /// Puts a vertex on the frontier that isn't there yet.
-    pub(crate) fn want(&mut self, id: &PinId, frontier: &mut Frontier, part: Part, vertex: &Vertex) {
+    pub(crate) fn want(&mut self, id: &PinId, frontier: &mut PinFrontier, part: FrontierPart, vertex: &DagNodeId) {
         *frontier.count_mut(part) += 1;
-        self.add(Kind::Frontiers, self.keys.frontier(id, part, vertex), encode(&()));
+        self.add(RecordKind::Frontiers, self.keys.frontier(id, part, vertex), encode(&()));
     }
 
     /// Takes a vertex from the frontier.
-    pub(crate) fn unwant(&mut self, id: &PinId, frontier: &mut Frontier, part: Part, vertex: &Vertex) {
+    pub(crate) fn unwant(&mut self, id: &PinId, frontier: &mut PinFrontier, part: FrontierPart, vertex: &DagNodeId) {
         self.underflows.take(frontier.count_mut(part), 1);
-        self.take(Kind::Frontiers, self.keys.frontier(id, part, vertex));
+        self.take(RecordKind::Frontiers, self.keys.frontier(id, part, vertex));
     }
 
-    pub(crate) fn is_wanted(&self, view: &dyn View, id: &PinId, part: Part, vertex: &Vertex) -> Result<bool, RowError> {
+    pub(crate) fn is_wanted(&self, view: &dyn View, id: &PinId, part: FrontierPart, vertex: &DagNodeId) -> Result<bool, RowError> {
         self.has(view, &self.keys.frontier(id, part, vertex))
     }
 
@@ -105,10 +105,10 @@ impl PinStore {
         &self,
         view: &dyn View,
         id: &PinId,
-        frontier: &Frontier,
-        part: Part,
+        frontier: &PinFrontier,
+        part: FrontierPart,
         limit: usize,
-    ) -> Result<Vec<Vertex>, RowError> {
+    ) -> Result<Vec<DagNodeId>, RowError> {
         let count = usize::try_from(frontier.count(part)).unwrap_or(usize::MAX);
         let limit = limit.min(count);
         let scan = |first, end, limit| {
@@ -133,7 +133,7 @@ impl PinStore {
     }
 
     /// Whether the pin has a private hold on a vertex.
-    pub(crate) fn holds(&self, view: &dyn View, id: &PinId, vertex: &Vertex) -> Result<bool, RowError> {
+    pub(crate) fn holds(&self, view: &dyn View, id: &PinId, vertex: &DagNodeId) -> Result<bool, RowError> {
         self.has(view, &self.keys.hold(vertex, id))
     }
 
@@ -150,12 +150,12 @@ impl PinStore {
         &mut self,
         dag: &mut DagRun<'_>,
         id: &PinId,
-        vertex: &Vertex,
+        vertex: &DagNodeId,
     ) -> Result<Option<u64>, RowError> {
-        self.take(Kind::Holds, self.keys.hold(vertex, id));
+        self.take(RecordKind::Holds, self.keys.hold(vertex, id));
         // Lookups are cheaper than a scan. A direct pin has one hold, and a recursive pin holds only vertices with known links.
         for codec in dag.bond(&vertex.multihash)?.linked.into_iter().chain([Codec::RAW]) {
-            if self.holds(dag.view(), id, &Vertex { codec, ..*vertex })? {
+            if self.holds(dag.view(), id, &DagNodeId { codec, ..*vertex })? {
                 return Ok(None);
             }
         }

@@ -6,7 +6,7 @@ use crate::graph::dag::DagRun;
 use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
-use crate::storage::keys::Kind;
+use crate::storage::keys::RecordKind;
 use crate::storage::moment::RowError;
 
 impl GradualRun {
@@ -24,7 +24,7 @@ impl GradualRun {
         before: Option<&GradualPin>,
         after: Option<&GradualPin>,
     ) -> Result<(), RowError> {
-        self.store.write(Kind::Pins, self.store.keys.pin(&id), before.is_some(), after.map(GradualPin::encode));
+        self.store.write(RecordKind::Pins, self.store.keys.pin(&id), before.is_some(), after.map(GradualPin::encode));
         if !self.knows_upkeep() {
             return Ok(());
         }

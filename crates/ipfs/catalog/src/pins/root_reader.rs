@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 
-use crate::graph::vertex::Vertex;
+use crate::graph::vertex::DagNodeId;
 use crate::pins::gradual_pin::PinPhase;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_reader::{ListedPin, PinPage};
 use crate::reader::{AsOf, CatalogReader};
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::{RowError, bonds_in, pin_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
@@ -20,7 +20,7 @@ use blockraft_table::table::{Table, View};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RootPage {
     /// The roots of pins, in the order of their multihashes.
-    pub pins: Vec<(Vertex, PinMode)>,
+    pub pins: Vec<(DagNodeId, PinMode)>,
     /// The `after` for the next page; `None` at the end of the listing.
     pub next: Option<Multihash>,
 }
@@ -42,7 +42,7 @@ impl<T: Table> CatalogReader<T> {
                 (pin.name.as_str().is_empty() && pin.phase == PinPhase::Complete).then_some((pin.root, pin.mode))
             }
         };
-        let pins: BTreeSet<(Vertex, PinMode)> = items.into_iter().filter_map(nameless).collect();
+        let pins: BTreeSet<(DagNodeId, PinMode)> = items.into_iter().filter_map(nameless).collect();
         Ok(AsOf { position, value: RootPage { pins: pins.into_iter().collect(), next } })
     }
 
@@ -64,7 +64,7 @@ impl<T: Table> CatalogReader<T> {
         let PinPage { items: gradual, next: cut } = gradual_pins(view.as_ref(), keys, (after, last), limit)?;
         let next = cut.or(last);
         let immediate = bonds.into_iter().flat_map(|(multihash, bond)| {
-            bond.pins.into_iter().map(move |(codec, mode)| (Vertex { multihash, codec }, mode))
+            bond.pins.into_iter().map(move |(codec, mode)| (DagNodeId { multihash, codec }, mode))
         });
         let immediate = immediate.filter(|(root, _)| next.is_none_or(|next| root.multihash <= next));
         let items = immediate.map(|(root, mode)| ListedPin::Immediate { root, mode }).chain(gradual).collect();
@@ -75,13 +75,13 @@ impl<T: Table> CatalogReader<T> {
 /// The gradual pins whose roots are behind `after` and not behind `last`, among about `limit` pins.
 fn gradual_pins(
     view: &dyn View,
-    keys: Keys,
+    keys: KeySpace,
     (after, last): (Option<Multihash>, Option<Multihash>),
     limit: usize,
 ) -> Result<PinPage<ListedPin, Multihash>, RowError> {
     let behind_root = |root: Multihash| after_prefix(keys.roots_of(&root));
-    let mut first = after.map_or_else(|| keys.first(Kind::Roots), behind_root);
-    let end = last.map_or_else(|| keys.end(Kind::Roots), behind_root);
+    let mut first = after.map_or_else(|| keys.first(RecordKind::Roots), behind_root);
+    let end = last.map_or_else(|| keys.end(RecordKind::Roots), behind_root);
     let (mut pins, mut seen, mut root) = (Vec::new(), 0, None);
     loop {
         let pairs = scan(view, &first, &end, limit)?;

@@ -3,8 +3,8 @@
 use blockraft_table::table::Table;
 
 use crate::graph::dag::DagRun;
-use crate::outcomes::graph_outcome::GraphOutcome;
-use crate::pins::claims::Claims;
+use crate::outcomes::graph_outcome::DagOutcome;
+use crate::pins::claims::ReplacementClaims;
 use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::notes::Notes;
@@ -48,7 +48,7 @@ impl GradualRun {
         }
         if let Some(mut pin) = self.pin(dag, &id)? {
             if is_replaceable(&pin) {
-                pin.claims = Claims { cancelled: Some(place), renewed: None };
+                pin.claims = ReplacementClaims { cancelled: Some(place), renewed: None };
             }
             let requested = self.asked_expiry();
             pin.expires = pin.expires.zip(requested).map(|(own, requested)| own.max(requested));
@@ -62,11 +62,11 @@ impl GradualRun {
         dag: &DagRun<'_>,
         old: PinId,
         new: PinId,
-    ) -> Result<GraphOutcome, RowError> {
+    ) -> Result<DagOutcome, RowError> {
         if self.pin(dag, &new)?.is_none_or(|successor| successor.phase != PinPhase::Complete) {
-            return Ok(GraphOutcome::PinIncomplete);
+            return Ok(DagOutcome::PinIncomplete);
         }
-        let mut outcome = GraphOutcome::PinAbsent;
+        let mut outcome = DagOutcome::PinAbsent;
         for id in chain(old, new, |id| self.pin(dag, id))? {
             outcome = self.release(dag, &id)?;
         }
@@ -95,7 +95,7 @@ fn chain(
 }
 
 /// Whether `successor`, with this record, may replace `old`, with these claims. An inherited claim keeps its age.
-fn has_claim(successor: PinId, record: Option<&GradualPin>, old: PinId, claims: Claims) -> bool {
+fn has_claim(successor: PinId, record: Option<&GradualPin>, old: PinId, claims: ReplacementClaims) -> bool {
     let first = record.and_then(|pin| pin.notes.first_claimant(old));
     claims.renewed == Some(successor) || claims.allow(first.unwrap_or(successor))
 }

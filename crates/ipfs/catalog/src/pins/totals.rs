@@ -5,13 +5,13 @@ use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 
 use crate::commands::cluster_version::ClusterVersion;
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::RowError;
 use crate::storage::record::{DecodeRecordError, LoadError, decode, decode_as, encode, encode_as};
 
 /// The number of records of each kind. The record exists once the catalog had a command for gradual pins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Totals {
+pub(crate) struct RecordCounts {
     pub(crate) pins: u64,
     pub(crate) roots: u64,
     pub(crate) frontiers: u64,
@@ -28,8 +28,8 @@ pub(crate) struct Totals {
 /// The record of the totals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TotalsRecord {
-    pub(crate) totals: Totals,
-    /// The entry with the first [`CollectOlder`](crate::GraphCommand::CollectOlder).
+    pub(crate) totals: RecordCounts,
+    /// The entry with the first [`CollectOlder`](crate::DagCommand::CollectOlder).
     pub(crate) collects_since: Option<LogIndex>,
     pub(crate) version: ClusterVersion,
 }
@@ -37,7 +37,7 @@ pub(crate) struct TotalsRecord {
 impl TotalsRecord {
     /// The bytes are part of the digest that members compare, so each state keeps the version that it always had.
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let Totals { shares, referrers, ledger, .. } = self.totals;
+        let RecordCounts { shares, referrers, ledger, .. } = self.totals;
         match self.collects_since {
             // From `Upkeep` on, the record's version is the cluster's.
             since if 0 < ledger => encode_as(self.version as u8, &(self.totals, since, shares, referrers, ledger)),
@@ -63,7 +63,7 @@ impl TotalsRecord {
                 Err(DecodeRecordError::Trailing { .. }) if format != SHARES_VERSION => decode_as(format, record)?,
                 without_ledger => (without_ledger?, 0),
             };
-            return Ok(Self { totals: Totals { shares, referrers, ledger, ..totals }, collects_since, version });
+            return Ok(Self { totals: RecordCounts { shares, referrers, ledger, ..totals }, collects_since, version });
         }
         if record.first() == Some(&REQUESTS_VERSION) {
             let (totals, collects_since) = decode_as(REQUESTS_VERSION, record)?;
@@ -77,14 +77,14 @@ impl TotalsRecord {
     }
 
     /// The record in `view`, if one exists.
-    pub(crate) fn load(view: &dyn View, keys: Keys) -> Result<Option<Self>, LoadError> {
+    pub(crate) fn load(view: &dyn View, keys: KeySpace) -> Result<Option<Self>, LoadError> {
         let record = view.get(&keys.totals()).map_err(LoadError::Table)?;
         record.map(|record| Self::decode(&record)).transpose().map_err(LoadError::Record)
     }
 }
 
 /// The cluster version in `view`.
-pub(crate) fn version_in(view: &dyn View, keys: Keys) -> Result<ClusterVersion, RowError> {
+pub(crate) fn version_in(view: &dyn View, keys: KeySpace) -> Result<ClusterVersion, RowError> {
     match TotalsRecord::load(view, keys) {
         Ok(record) => Ok(record.unwrap_or_default().version),
         Err(LoadError::Table(source)) => Err(RowError::Table { source }),
@@ -92,7 +92,7 @@ pub(crate) fn version_in(view: &dyn View, keys: Keys) -> Result<ClusterVersion, 
     }
 }
 
-impl Totals {
+impl RecordCounts {
     /// The number of records of all kinds.
     pub(crate) fn sum(&self) -> u64 {
         let Self { pins, roots, frontiers, holds, references, shares, referrers, ledger } = *self;
@@ -100,23 +100,23 @@ impl Totals {
     }
 
     /// The number for one kind; `None` for a kind that isn't counted.
-    pub(crate) const fn of(&mut self, kind: Kind) -> Option<&mut u64> {
+    pub(crate) const fn of(&mut self, kind: RecordKind) -> Option<&mut u64> {
         match kind {
-            Kind::Pins => Some(&mut self.pins),
-            Kind::Roots => Some(&mut self.roots),
-            Kind::Frontiers => Some(&mut self.frontiers),
-            Kind::Holds => Some(&mut self.holds),
-            Kind::References => Some(&mut self.references),
-            Kind::Shares => Some(&mut self.shares),
-            Kind::Referrers => Some(&mut self.referrers),
-            Kind::Ledger => Some(&mut self.ledger),
-            Kind::Rows | Kind::Bonds | Kind::Links | Kind::Sessions | Kind::Imports | Kind::Totals => None,
-            Kind::Tier | Kind::Packs | Kind::Places | Kind::Contents => None,
+            RecordKind::Pins => Some(&mut self.pins),
+            RecordKind::Roots => Some(&mut self.roots),
+            RecordKind::Frontiers => Some(&mut self.frontiers),
+            RecordKind::Holds => Some(&mut self.holds),
+            RecordKind::References => Some(&mut self.references),
+            RecordKind::Shares => Some(&mut self.shares),
+            RecordKind::Referrers => Some(&mut self.referrers),
+            RecordKind::Ledger => Some(&mut self.ledger),
+            RecordKind::Rows | RecordKind::Bonds | RecordKind::Links | RecordKind::Sessions | RecordKind::Imports | RecordKind::Totals => None,
+            RecordKind::Tier | RecordKind::Packs | RecordKind::Places | RecordKind::Contents => None,
         }
     }
 }
 
-/// A record of a catalog that had a [`CollectOlder`](crate::GraphCommand::CollectOlder).
+/// A record of a catalog that had a [`CollectOlder`](crate::DagCommand::CollectOlder).
 const COLLECTS_VERSION: u8 = 2;
 /// A record of a catalog that had a request command.
 const REQUESTS_VERSION: u8 = 3;

@@ -1,33 +1,33 @@
 //! Changes pins in place, and recognises the interim pins that earlier cluster versions use instead.
 
 use crate::commands::pin_update::PinUpdate;
-use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::outcomes::graph_outcome::DagOutcome;
 use crate::owners::record::{OwnerRecord, SHARED_PREFIX};
-use crate::pins::claims::Claims;
+use crate::pins::claims::ReplacementClaims;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::notes::parse_id;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_rules::PinRules;
-use crate::storage::keys::Kind;
+use crate::storage::keys::RecordKind;
 use crate::storage::moment::RowError;
 use crate::storage::record::encode;
 
 impl PinRules<'_, '_> {
     /// Applies the [`UpdatePin`](crate::RequestCommand::UpdatePin) at `place`.
-    pub(crate) fn update(&mut self, place: PinId, update: &PinUpdate) -> Result<GraphOutcome, RowError> {
+    pub(crate) fn update(&mut self, place: PinId, update: &PinUpdate) -> Result<DagOutcome, RowError> {
         let (author, owner) = (self.gradual.owner(), update.owner.as_ref());
         if !self.gradual.knows_hosting() || (author.is_some() && (author != owner || update.new_owner.is_some())) {
-            return Ok(GraphOutcome::NotAllowed);
+            return Ok(DagOutcome::NotAllowed);
         }
         let mut pins = self.gradual.named(self.dag, owner, update.root, update.mode, &update.name)?;
         pins.retain(|(id, _)| update.id.is_none_or(|wanted| wanted == *id));
         if pins.is_empty() {
             let is_plain = owner.is_none() && update.id.is_none() && update.name.as_str().is_empty();
             let has_immediate = is_plain && self.dag.has_pin(update.root.vertex, update.mode)?;
-            return Ok(if has_immediate { GraphOutcome::PinIncomplete } else { GraphOutcome::PinAbsent });
+            return Ok(if has_immediate { DagOutcome::PinIncomplete } else { DagOutcome::PinAbsent });
         }
         if pins.iter().any(|(_, pin)| pin.is_of_folders() || pin.name.kept_reference().is_some()) {
-            return Ok(GraphOutcome::PinKept);
+            return Ok(DagOutcome::PinKept);
         }
         let mut receiver = None;
         if let Some(new_owner) = update.new_owner.as_ref().filter(|new_owner| **new_owner != update.owner) {
@@ -37,15 +37,15 @@ impl PinRules<'_, '_> {
                     .named(self.dag, new_owner.as_ref(), pin.spelled_root(), pin.mode, &pin.name)?
                     .is_empty()
                 {
-                    return Ok(GraphOutcome::OtherNotes);
+                    return Ok(DagOutcome::OtherNotes);
                 }
             }
             if let Some(new_owner) = new_owner {
                 let Some(record) = self.gradual.owner_record(self.dag.view(), new_owner)? else {
-                    return Ok(GraphOutcome::OwnerAbsent);
+                    return Ok(DagOutcome::OwnerAbsent);
                 };
                 if update.name.as_str().starts_with(SHARED_PREFIX) && !record.may_share {
-                    return Ok(GraphOutcome::NotAllowed);
+                    return Ok(DagOutcome::NotAllowed);
                 }
                 receiver = Some((new_owner, record));
             }
@@ -60,9 +60,9 @@ impl PinRules<'_, '_> {
             for (id, pin) in pins.iter().rev() {
                 self.rewrite(*id, &pin.updated(place, update), pin)?;
             }
-            return Ok(GraphOutcome::OverQuota);
+            return Ok(DagOutcome::OverQuota);
         }
-        Ok(GraphOutcome::Done)
+        Ok(DagOutcome::Done)
     }
 
     /// If `old` is an interim pin for `new`, gives `new` the longer life of the two.
@@ -81,8 +81,8 @@ impl PinRules<'_, '_> {
     fn rewrite(&mut self, id: PinId, before: &GradualPin, after: &GradualPin) -> Result<(), RowError> {
         if before.owner != after.owner {
             let store = &mut self.gradual.store;
-            store.take(Kind::Roots, store.keys.root_of(before));
-            store.add(Kind::Roots, store.keys.root_of(after), encode(&id));
+            store.take(RecordKind::Roots, store.keys.root_of(before));
+            store.add(RecordKind::Roots, store.keys.root_of(after), encode(&id));
             self.gradual.changed.push(id);
         }
         self.gradual.write_pin(self.dag.view(), id, Some(before), Some(after))
@@ -107,7 +107,7 @@ impl GradualPin {
             // The former owner's request must not take a direct pin of the new owner.
             (pin.owner, pin.stopped_at, pin.terms.replaces_direct) = (owner.clone(), None, None);
         }
-        (pin.claims, pin.terms.waits) = (Claims { cancelled: Some(place), renewed: None }, true);
+        (pin.claims, pin.terms.waits) = (ReplacementClaims { cancelled: Some(place), renewed: None }, true);
         pin
     }
 }

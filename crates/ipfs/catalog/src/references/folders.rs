@@ -10,27 +10,27 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::graph::vertex::Vertex;
+use crate::graph::vertex::DagNodeId;
 use crate::pins::label::Label;
-use crate::references::reference::{ReferenceChange, Target};
+use crate::references::reference::{ReferenceChange, ReferenceTarget};
 use crate::references::reserved::Reserved;
 
 /// A new root for the mutable folders, with the links that its pin needs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct FoldersCommit {
+pub struct MfsCommit {
     /// The root that the changes were applied to; `None` before the first change.
-    pub expected: Option<Target>,
+    pub expected: Option<ReferenceTarget>,
     /// The new root.
-    pub root: Target,
+    pub root: ReferenceTarget,
     /// The new blocks, each with its links.
-    pub links: Vec<(Vertex, Vec<Vertex>)>,
+    pub links: Vec<(DagNodeId, Vec<DagNodeId>)>,
 }
 
-impl FoldersCommit {
+impl MfsCommit {
     /// A commit of these parts.
     #[must_use]
-    pub const fn new(expected: Option<Target>, root: Target, links: Vec<(Vertex, Vec<Vertex>)>) -> Self {
+    pub const fn new(expected: Option<ReferenceTarget>, root: ReferenceTarget, links: Vec<(DagNodeId, Vec<DagNodeId>)>) -> Self {
         Self { expected, root, links }
     }
 

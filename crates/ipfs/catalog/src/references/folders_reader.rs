@@ -2,7 +2,7 @@
 
 use blockraft_table::table::Table;
 
-use crate::graph::vertex::Vertex;
+use crate::graph::vertex::DagNodeId;
 use crate::reader::{AsOf, CatalogReader};
 use crate::sharing::view::SharesView;
 use crate::storage::moment::RowError;
@@ -12,7 +12,7 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
-    pub fn is_held_whole(&self, vertex: &Vertex) -> Result<AsOf<bool>, RowError> {
+    pub fn is_held_whole(&self, vertex: &DagNodeId) -> Result<AsOf<bool>, RowError> {
         let view = self.view();
         let (position, keys) = self.moment(view.as_ref())?;
         Ok(AsOf { position, value: SharesView::new(view.as_ref(), keys).share(vertex)?.is_whole() })

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 
-use crate::references::reference::Target;
+use crate::references::reference::ReferenceTarget;
 
 /// A record is too long for a CID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
@@ -21,7 +21,7 @@ pub struct RecordTooLong;
 #[error("the reference holds no record that this release can read")]
 pub struct ForeignRecord;
 
-impl Target {
+impl ReferenceTarget {
     /// The target that carries `record`.
     ///
     /// # Errors
@@ -60,22 +60,22 @@ mod tests {
     use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
 
     use super::{ForeignRecord, RECORD_BYTES_MAX, RecordTooLong};
-    use crate::references::reference::Target;
+    use crate::references::reference::ReferenceTarget;
 
     #[test]
     fn a_record_survives_its_target_and_nothing_else_is_taken_for_one() {
         let record = ("laptop".to_owned(), 7_u64);
-        let target = Target::of_record(&record).unwrap();
+        let target = ReferenceTarget::of_record(&record).unwrap();
         assert_eq!(target.0.to_bytes(), b"\x01\x55\x00\x09\x01\x06laptop\x07");
         assert_eq!(target.record(), Ok(record));
         assert_eq!(target.record::<u8>(), Err(ForeignRecord), "trailing bytes");
         assert_eq!(target.record::<(String, u64, String)>(), Err(ForeignRecord), "missing bytes");
-        let block = Target(Cid::v1(Codec::RAW, Multihash::of(HashCode::Sha2_256, b"a block")));
+        let block = ReferenceTarget(Cid::v1(Codec::RAW, Multihash::of(HashCode::Sha2_256, b"a block")));
         assert_eq!(block.record::<()>(), Err(ForeignRecord));
 
         // The text's length takes a byte.
         let longest = "a".repeat(RECORD_BYTES_MAX - 1);
-        assert_eq!(Target::of_record(&longest).unwrap().record(), Ok(longest.clone()));
-        assert_eq!(Target::of_record(&(longest + "a")), Err(RecordTooLong));
+        assert_eq!(ReferenceTarget::of_record(&longest).unwrap().record(), Ok(longest.clone()));
+        assert_eq!(ReferenceTarget::of_record(&(longest + "a")), Err(RecordTooLong));
     }
 }

@@ -13,17 +13,17 @@ use crate::references::reserved::Reserved;
 #[non_exhaustive]
 pub struct Reference {
     /// The CID.
-    pub target: Target,
+    pub target: ReferenceTarget,
     /// The entry that set the reference to the CID.
     pub set: Position,
     /// The previous CIDs with the entries that set them, newest first: at most [`HISTORY_MAX`].
-    pub history: Vec<(Target, Position)>,
+    pub history: Vec<(ReferenceTarget, Position)>,
 }
 
 /// The CID of a reference.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(into = "Vec<u8>", try_from = "Vec<u8>")]
-pub struct Target(pub Cid);
+pub struct ReferenceTarget(pub Cid);
 
 /// A change of a reference, carried out only if the reference is as expected.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -31,14 +31,14 @@ pub struct ReferenceChange {
     /// The name of the reference.
     pub name: Label,
     /// The CID before the change; `None` if the reference must not exist.
-    pub expected: Option<Target>,
+    pub expected: Option<ReferenceTarget>,
     /// The CID after the change; `None` deletes the reference and its history.
-    pub target: Option<Target>,
+    pub target: Option<ReferenceTarget>,
 }
 
 impl Reference {
     /// The reference after the entry at `position` set it to `target`.
-    pub(crate) fn moved(before: Option<Self>, target: Target, position: Position) -> Self {
+    pub(crate) fn moved(before: Option<Self>, target: ReferenceTarget, position: Position) -> Self {
         let mut history = Vec::new();
         if let Some(Self { target, set, history: older }) = before {
             history.push((target, set));
@@ -55,7 +55,7 @@ impl Label {
 
     /// The reference that tells when this reference was changed; `None` for the program's own references.
     ///
-    /// Each of its targets, current or previous, is a [record](Target::record) of two `u64`: the log index of a change,
+    /// Each of its targets, current or previous, is a [record](ReferenceTarget::record) of two `u64`: the log index of a change,
     /// and its time in seconds since 1970. A change may have no record.
     #[must_use]
     pub fn times_reference(&self) -> Option<Self> {
@@ -67,13 +67,13 @@ impl Label {
     }
 }
 
-impl From<Target> for Vec<u8> {
-    fn from(Target(cid): Target) -> Self {
+impl From<ReferenceTarget> for Vec<u8> {
+    fn from(ReferenceTarget(cid): ReferenceTarget) -> Self {
         cid.to_bytes()
     }
 }
 
-impl TryFrom<Vec<u8>> for Target {
+impl TryFrom<Vec<u8>> for ReferenceTarget {
     type Error = ParseCidError;
 
     fn try_from(bytes: Vec<u8>) -> Result<Self, ParseCidError> {

@@ -4,7 +4,7 @@
 //! the bucket or read by its CID, and a replica has it as soon as the entry is applied. The value of a large denylist
 //! only names a file in the block store, which the server manages.
 //!
-//! A writer claims a generation in the key's [`Head`], writes the parts, and then names them in the head. A later claim
+//! A writer claims a generation in the key's [`KeyRecord`], writes the parts, and then names them in the head. A later claim
 //! makes that last step fail. So nobody will ever name the unnamed parts of an earlier generation, and they may go.
 //!
 //! A value consists of a few runs of parts, each of one generation. A change keeps the runs that the new value begins with.
@@ -12,28 +12,28 @@
 use blockraft_blocks::Cid;
 use serde::{Deserialize, Serialize};
 
-use crate::references::reference::Target;
+use crate::references::reference::ReferenceTarget;
 use crate::references::reserved::Reserved;
 
 /// The record of a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Head {
+pub struct KeyRecord {
     /// The latest generation: the index of the entry that had set the head before the claim.
     pub claimed: u64,
     /// The runs, if the key has a value.
-    pub value: Option<Vec<Stored>>,
+    pub value: Option<Vec<StoredChunk>>,
 }
 
 /// Where a run of a value lies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Stored {
+pub struct StoredChunk {
     /// The generation of the writer.
     pub generation: u64,
     /// The length.
     pub bytes: usize,
 }
 
-impl Stored {
+impl StoredChunk {
     /// The beginning of the names of the parts.
     #[must_use]
     pub fn prefix(self, key: &str) -> String {
@@ -48,7 +48,7 @@ impl Stored {
 
     /// The text; `None` if a part is missing, as after a later change.
     #[must_use]
-    pub fn join(self, parts: impl IntoIterator<Item = Target>) -> Option<String> {
+    pub fn join(self, parts: impl IntoIterator<Item = ReferenceTarget>) -> Option<String> {
         let parts: Option<Vec<Vec<u8>>> = parts.into_iter().map(|part| part.record().ok()).collect();
         String::from_utf8(parts?.concat()).ok().filter(|text| text.len() == self.bytes)
     }
@@ -72,7 +72,7 @@ pub fn reuse<'a>(runs: &[String], value: &'a str) -> (usize, &'a str) {
 /// # Panics
 /// The record is too long.
 pub fn cid_of(record: &impl Serialize) -> Cid {
-    Target::of_record(record).expect("heads, parts and the stances of all keys fit into a record").0
+    ReferenceTarget::of_record(record).expect("heads, parts and the stances of all keys fit into a record").0
 }
 
 /// The longest value in bytes.
@@ -102,7 +102,7 @@ pub const PIN_EXPIRY_PAUSED: &str = "pin_expiry_paused";
 
 #[cfg(test)]
 mod tests {
-    use super::{Head, RUNS_MAX, Stored, VALUE_BYTES_MAX, cid_of, reuse};
+    use super::{KeyRecord, RUNS_MAX, StoredChunk, VALUE_BYTES_MAX, cid_of, reuse};
 
     #[test]
     fn appended_lines_cost_a_few_lines_each_and_the_head_stays_a_record() {
@@ -118,7 +118,7 @@ mod tests {
         }
         assert!(written < 1_000 * 64 * 32, "{written}");
         assert_eq!(reuse(&runs, "other"), (0, "other"));
-        let longest = vec![Stored { generation: u64::MAX, bytes: VALUE_BYTES_MAX }; RUNS_MAX];
-        let _fits = cid_of(&Head { claimed: u64::MAX, value: Some(longest) });
+        let longest = vec![StoredChunk { generation: u64::MAX, bytes: VALUE_BYTES_MAX }; RUNS_MAX];
+        let _fits = cid_of(&KeyRecord { claimed: u64::MAX, value: Some(longest) });
     }
 }

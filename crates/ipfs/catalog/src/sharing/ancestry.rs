@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::graph::vertex::Vertex;
+use crate::graph::vertex::DagNodeId;
 use crate::pins::pin_id::PinId;
 use crate::sharing::share::Referrer;
 use crate::sharing::view::SharesView;
@@ -14,14 +14,14 @@ use crate::storage::moment::RowError;
 
 /// A request for the oldest pins that cover a held vertex.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Ancestry {
-    pub(crate) vertex: Vertex,
+pub(crate) struct CoveringPinQuery {
+    pub(crate) vertex: DagNodeId,
     /// Pins with a lower id are left out.
     pub(crate) first: PinId,
     pub(crate) limit: usize,
 }
 
-impl Ancestry {
+impl CoveringPinQuery {
     pub(crate) fn pins(self, shares: &SharesView<'_>) -> Result<Vec<PinId>, RowError> {
         let mut budget = FIRST_BUDGET;
         loop {
@@ -77,8 +77,8 @@ impl Ancestry {
     fn is_below(
         self,
         shares: &SharesView<'_>,
-        root: Vertex,
-        barren: &mut BTreeSet<Vertex>,
+        root: DagNodeId,
+        barren: &mut BTreeSet<DagNodeId>,
         reads_max: usize,
     ) -> Result<bool, RowError> {
         if root == self.vertex {

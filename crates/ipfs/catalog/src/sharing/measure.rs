@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use blockraft_blocks::Multihash;
 use blockraft_table::table::Table;
 
-use crate::graph::vertex::Vertex;
-use crate::pins::gradual_pin::{GradualPin, Holding, PinPhase, PinSize};
+use crate::graph::vertex::DagNodeId;
+use crate::pins::gradual_pin::{GradualPin, HoldMode, PinPhase, PinSize};
 use crate::pins::pin_id::PinId;
 use crate::reader::CatalogReader;
 use crate::sharing::share::Referrer;
@@ -33,17 +33,17 @@ impl<T: Table> CatalogReader<T> {
     }
 }
 
-fn race(shares: &SharesView<'_>, root: Vertex, goes_on: &dyn Fn() -> bool) -> Result<Option<PinSize>, RowError> {
-    let mut plain = Count::new(root, None);
-    let mut difference = base_of(shares, root)?.map(|base| Difference::new(root, &base));
+fn race(shares: &SharesView<'_>, root: DagNodeId, goes_on: &dyn Fn() -> bool) -> Result<Option<PinSize>, RowError> {
+    let mut plain = DagNodeCounter::new(root, None);
+    let mut difference = base_of(shares, root)?.map(|base| DagDifference::new(root, &base));
     while goes_on() {
         let before = shares.reads();
         match difference.as_mut().map(|difference| difference.go_on(shares, TURN_READS)).transpose()? {
-            Some(Progress::Done(size)) => return Ok(Some(size)),
-            Some(Progress::TooCostly) => difference = None,
-            Some(Progress::GoesOn) | None => {}
+            Some(MeasureProgress::Done(size)) => return Ok(Some(size)),
+            Some(MeasureProgress::TooCostly) => difference = None,
+            Some(MeasureProgress::GoesOn) | None => {}
         }
-        if let Progress::Done(size) = plain.go_on(shares, TURN_READS.max(shares.reads() - before))? {
+        if let MeasureProgress::Done(size) = plain.go_on(shares, TURN_READS.max(shares.reads() - before))? {
             return Ok(Some(size));
         }
     }
@@ -51,7 +51,7 @@ fn race(shares: &SharesView<'_>, root: Vertex, goes_on: &dyn Fn() -> bool) -> Re
 }
 
 /// The measured pin that covers most of some shared vertices near `root`, the newest among equals.
-fn base_of(shares: &SharesView<'_>, root: Vertex) -> Result<Option<GradualPin>, RowError> {
+fn base_of(shares: &SharesView<'_>, root: DagNodeId) -> Result<Option<GradualPin>, RowError> {
     let (mut votes, mut ahead, mut samples) = (BTreeMap::<PinId, usize>::new(), VecDeque::from([root]), 0);
     while let Some(vertex) = ahead.pop_front().filter(|_| samples < SAMPLES_MAX && shares.reads() < SEARCH_READS_MAX) {
         let share = shares.share(&vertex)?;
@@ -66,14 +66,14 @@ fn base_of(shares: &SharesView<'_>, root: Vertex) -> Result<Option<GradualPin>, 
     }
     let mut candidates = BTreeMap::new();
     for (id, votes) in votes {
-        let base = shares.pin(&id)?.filter(|pin| pin.phase == PinPhase::Complete && pin.holding == Holding::Shared);
+        let base = shares.pin(&id)?.filter(|pin| pin.phase == PinPhase::Complete && pin.holding == HoldMode::Shared);
         candidates.extend(base.map(|base| ((base.root == root, votes, id), base)));
     }
     Ok(candidates.into_values().next_back())
 }
 
 /// Some pins that cover a vertex, found through the newest referrers.
-fn recent_pins_above(shares: &SharesView<'_>, vertex: Vertex) -> Result<BTreeSet<PinId>, RowError> {
+fn recent_pins_above(shares: &SharesView<'_>, vertex: DagNodeId) -> Result<BTreeSet<PinId>, RowError> {
     let (mut pins, mut ahead, reads_max) = (BTreeSet::new(), vec![vertex], shares.reads() + SAMPLE_READS_MAX);
     while let Some(vertex) = ahead.pop().filter(|_| shares.reads() < reads_max) {
         for referrer in shares.referrers(&vertex, SAMPLE_FAR_MAX)? {
@@ -87,7 +87,7 @@ fn recent_pins_above(shares: &SharesView<'_>, vertex: Vertex) -> Result<BTreeSet
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Progress {
+pub(crate) enum MeasureProgress {
     GoesOn,
     Done(PinSize),
     /// A vertex has more ancestors than the base has vertices.
@@ -95,66 +95,66 @@ pub(crate) enum Progress {
 }
 
 /// Counts the difference between a graph and a base.
-pub(crate) struct Difference {
+pub(crate) struct DagDifference {
     base: PinSize,
-    added: Count,
-    removed: Count,
+    added: DagNodeCounter,
+    removed: DagNodeCounter,
 }
 
-impl Difference {
-    pub(crate) fn new(root: Vertex, base: &GradualPin) -> Self {
+impl DagDifference {
+    pub(crate) fn new(root: DagNodeId, base: &GradualPin) -> Self {
         let search_reads_max = usize::try_from(base.vertices).unwrap_or(usize::MAX).max(TURN_READS);
-        let only = |root, other| Count::new(root, Some(Graph::below(other, search_reads_max)));
+        let only = |root, other| DagNodeCounter::new(root, Some(DagMembership::below(other, search_reads_max)));
         Self { base: base.size(), added: only(root, base.root), removed: only(base.root, root) }
     }
 
-    pub(crate) fn go_on(&mut self, shares: &SharesView<'_>, reads: usize) -> Result<Progress, RowError> {
+    pub(crate) fn go_on(&mut self, shares: &SharesView<'_>, reads: usize) -> Result<MeasureProgress, RowError> {
         Ok(match (self.added.go_on(shares, reads)?, self.removed.go_on(shares, reads)?) {
-            (Progress::Done(added), Progress::Done(removed)) => {
+            (MeasureProgress::Done(added), MeasureProgress::Done(removed)) => {
                 let sum = |of: fn(PinSize) -> u64| of(self.base).saturating_add(of(added)).checked_sub(of(removed));
                 match (sum(|size| size.vertices), sum(|size| size.blocks), sum(|size| size.bytes)) {
                     (Some(vertices), Some(blocks), Some(bytes)) => {
-                        Progress::Done(PinSize::new(vertices, blocks, bytes))
+                        MeasureProgress::Done(PinSize::new(vertices, blocks, bytes))
                     }
                     // The size of the base is wrong, so only the plain count will do.
-                    _ => Progress::TooCostly,
+                    _ => MeasureProgress::TooCostly,
                 }
             }
-            (Progress::TooCostly, _) | (_, Progress::TooCostly) => Progress::TooCostly,
-            _ => Progress::GoesOn,
+            (MeasureProgress::TooCostly, _) | (_, MeasureProgress::TooCostly) => MeasureProgress::TooCostly,
+            _ => MeasureProgress::GoesOn,
         })
     }
 }
 
 /// Counts the vertices below a whole root that another graph lacks.
-struct Count {
-    other: Option<Graph>,
-    ahead: Vec<Vertex>,
+struct DagNodeCounter {
+    other: Option<DagMembership>,
+    ahead: Vec<DagNodeId>,
     /// The counted vertices with several referrers. No other vertex can be met twice.
-    vertices: BTreeSet<Vertex>,
+    vertices: BTreeSet<DagNodeId>,
     /// The counted blocks that may be held under several codecs.
     twins: BTreeSet<Multihash>,
     size: PinSize,
 }
 
-impl Count {
-    fn new(root: Vertex, other: Option<Graph>) -> Self {
+impl DagNodeCounter {
+    fn new(root: DagNodeId, other: Option<DagMembership>) -> Self {
         Self { other, ahead: vec![root], vertices: BTreeSet::new(), twins: BTreeSet::new(), size: PinSize::default() }
     }
 
-    fn go_on(&mut self, shares: &SharesView<'_>, reads: usize) -> Result<Progress, RowError> {
+    fn go_on(&mut self, shares: &SharesView<'_>, reads: usize) -> Result<MeasureProgress, RowError> {
         let reads_max = shares.reads().saturating_add(reads);
         while shares.reads() < reads_max {
-            let Some(vertex) = self.ahead.pop() else { return Ok(Progress::Done(self.size)) };
+            let Some(vertex) = self.ahead.pop() else { return Ok(MeasureProgress::Done(self.size)) };
             self.visit(shares, vertex)?;
             if self.other.as_ref().is_some_and(|other| other.has_given_up) {
-                return Ok(Progress::TooCostly);
+                return Ok(MeasureProgress::TooCostly);
             }
         }
-        Ok(Progress::GoesOn)
+        Ok(MeasureProgress::GoesOn)
     }
 
-    fn visit(&mut self, shares: &SharesView<'_>, vertex: Vertex) -> Result<(), RowError> {
+    fn visit(&mut self, shares: &SharesView<'_>, vertex: DagNodeId) -> Result<(), RowError> {
         if self.vertices.contains(&vertex) || self.is_in_other(shares, vertex)? {
             return Ok(());
         }
@@ -181,26 +181,26 @@ impl Count {
         Ok(())
     }
 
-    fn is_in_other(&mut self, shares: &SharesView<'_>, vertex: Vertex) -> Result<bool, RowError> {
+    fn is_in_other(&mut self, shares: &SharesView<'_>, vertex: DagNodeId) -> Result<bool, RowError> {
         self.other.as_mut().map_or(Ok(false), |other| other.contains(shares, vertex))
     }
 }
 
 /// The vertices below a whole root, as far as searches up the referrers have found them.
-struct Graph {
-    inside: BTreeSet<Vertex>,
-    outside: BTreeSet<Vertex>,
+struct DagMembership {
+    inside: BTreeSet<DagNodeId>,
+    outside: BTreeSet<DagNodeId>,
     search_reads_max: usize,
     /// Whether a search was cut short, which voids its answer.
     has_given_up: bool,
 }
 
-impl Graph {
-    fn below(root: Vertex, search_reads_max: usize) -> Self {
+impl DagMembership {
+    fn below(root: DagNodeId, search_reads_max: usize) -> Self {
         Self { inside: BTreeSet::from([root]), outside: BTreeSet::new(), search_reads_max, has_given_up: false }
     }
 
-    fn contains(&mut self, shares: &SharesView<'_>, start: Vertex) -> Result<bool, RowError> {
+    fn contains(&mut self, shares: &SharesView<'_>, start: DagNodeId) -> Result<bool, RowError> {
         if self.inside.contains(&start) {
             return Ok(true);
         }

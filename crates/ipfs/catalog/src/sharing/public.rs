@@ -11,14 +11,14 @@ use blockraft_table::table::{Table, View};
 use blockraft_types::Position;
 use parking_lot::Mutex;
 
-use crate::graph::vertex::Vertex;
+use crate::graph::vertex::DagNodeId;
 use crate::owners::record::{OwnerRecord, SHARED_PREFIX};
 use crate::pins::gradual_pin::PinPhase;
 use crate::pins::pin_id::PinId;
 use crate::reader::{AsOf, CatalogReader};
 use crate::sharing::share::Referrer;
 use crate::sharing::view::SharesView;
-use crate::storage::keys::Keys;
+use crate::storage::keys::KeySpace;
 use crate::storage::moment::{RowError, record_in, scan};
 use crate::storage::overlay::after_prefix;
 
@@ -26,23 +26,23 @@ use crate::storage::overlay::after_prefix;
 #[derive(Debug)]
 pub struct PublicBlocks {
     needs_mark: bool,
-    memory: Mutex<Memory>,
+    memory: Mutex<PublicSearchCache>,
 }
 
 #[derive(Debug, Default)]
-struct Memory {
-    witnesses: BTreeMap<Vertex, PinId>,
+struct PublicSearchCache {
+    witnesses: BTreeMap<DagNodeId, PinId>,
     /// The previous generation of `witnesses`.
-    older: BTreeMap<Vertex, PinId>,
+    older: BTreeMap<DagNodeId, PinId>,
     /// Vertices without a public pin above, at the position `barren_at` only.
-    barren: BTreeSet<Vertex>,
+    barren: BTreeSet<DagNodeId>,
     barren_at: Option<Position>,
 }
 
-struct Search<'a> {
+struct PublicPinSearch<'a> {
     blocks: &'a PublicBlocks,
     view: &'a dyn View,
-    keys: Keys,
+    keys: KeySpace,
     position: Position,
     shares: SharesView<'a>,
     reads_max: usize,
@@ -76,7 +76,7 @@ impl PublicBlocks {
         let view = catalog.view();
         let (position, keys) = catalog.moment(view.as_ref())?;
         let shares = SharesView::new(view.as_ref(), keys);
-        let search = Search { blocks: self, view: view.as_ref(), keys, position, shares, reads_max };
+        let search = PublicPinSearch { blocks: self, view: view.as_ref(), keys, position, shares, reads_max };
         // A block may have millions of referrers, and mostly one of the first few leads to a witness.
         let mut width = 8_usize;
         loop {
@@ -89,7 +89,7 @@ impl PublicBlocks {
     }
 }
 
-impl Search<'_> {
+impl PublicPinSearch<'_> {
     /// Reads `width` records of each list of holds or referrers. `None` if that doesn't tell.
     fn block(&self, multihash: &Multihash, width: usize) -> Result<Option<bool>, RowError> {
         let bond = self.shares.bond(multihash)?;
@@ -114,7 +114,7 @@ impl Search<'_> {
     }
 
     /// Goes depth first, and takes the newest referrers first.
-    fn walk_up(&self, start: Vertex, width: usize) -> Result<Option<bool>, RowError> {
+    fn walk_up(&self, start: DagNodeId, width: usize) -> Result<Option<bool>, RowError> {
         let (mut ahead, mut path, mut met) = (vec![(Referrer::Parent(start), 0)], Vec::new(), BTreeSet::new());
         let mut is_whole = true;
         while let Some((referrer, depth)) = ahead.pop() {
@@ -168,12 +168,12 @@ impl Search<'_> {
     }
 }
 
-impl Memory {
-    fn witness(&self, vertex: &Vertex) -> Option<PinId> {
+impl PublicSearchCache {
+    fn witness(&self, vertex: &DagNodeId) -> Option<PinId> {
         self.witnesses.get(vertex).or_else(|| self.older.get(vertex)).copied()
     }
 
-    fn note_witness<'a>(&mut self, id: PinId, vertices: impl Iterator<Item = &'a Vertex>) {
+    fn note_witness<'a>(&mut self, id: PinId, vertices: impl Iterator<Item = &'a DagNodeId>) {
         for vertex in vertices.take(VERTICES_MAX) {
             if VERTICES_MAX <= self.witnesses.len() {
                 self.older = core::mem::take(&mut self.witnesses);
@@ -182,11 +182,11 @@ impl Memory {
         }
     }
 
-    fn is_barren(&self, vertex: &Vertex, position: Position) -> bool {
+    fn is_barren(&self, vertex: &DagNodeId, position: Position) -> bool {
         self.barren_at == Some(position) && self.barren.contains(vertex)
     }
 
-    fn note_barren(&mut self, position: Position, vertices: impl Iterator<Item = Vertex>) {
+    fn note_barren(&mut self, position: Position, vertices: impl Iterator<Item = DagNodeId>) {
         if self.barren_at.replace(position) != Some(position) || VERTICES_MAX <= self.barren.len() {
             self.barren.clear();
         }

@@ -3,16 +3,16 @@
 use blockraft_table::table::View;
 use serde::{Deserialize, Serialize};
 
-use crate::graph::vertex::Vertex;
+use crate::graph::vertex::DagNodeId;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::{RowError, records_of};
 use crate::storage::record::{decode, encode};
 
 /// The state and the referrers of a vertex.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Share {
+pub(crate) struct SharedHold {
     pub(crate) state: ShareState,
     /// The length of the block, once the vertex is held.
     pub(crate) length: u64,
@@ -42,10 +42,10 @@ pub(crate) enum ShareState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Referrer {
     Pin(PinId),
-    Parent(Vertex),
+    Parent(DagNodeId),
 }
 
-impl Share {
+impl SharedHold {
     pub(crate) fn is_held(&self) -> bool {
         self.state != ShareState::Wanted
     }
@@ -65,10 +65,10 @@ impl Share {
     }
 
     /// Adds a new referrer. The caller stores the share.
-    pub(crate) fn add(&mut self, store: &mut PinStore, vertex: &Vertex, referrer: Referrer) {
+    pub(crate) fn add(&mut self, store: &mut PinStore, vertex: &DagNodeId, referrer: Referrer) {
         if NEAR_MAX <= self.near.len() {
             let oldest = self.near.remove(0);
-            store.add(Kind::Referrers, oldest.key(store.keys, vertex), encode(&()));
+            store.add(RecordKind::Referrers, oldest.key(store.keys, vertex), encode(&()));
             self.far += 1;
         }
         // A run keeps many shares in memory, and most have one referrer.
@@ -81,7 +81,7 @@ impl Share {
         &mut self,
         store: &mut PinStore,
         view: &dyn View,
-        vertex: &Vertex,
+        vertex: &DagNodeId,
         referrer: Referrer,
     ) -> Result<bool, RowError> {
         if let Some(place) = self.near.iter().position(|near| *near == referrer) {
@@ -91,7 +91,7 @@ impl Share {
         let key = referrer.key(store.keys, vertex);
         let is_far = 0 < self.far && store.has(view, &key)?;
         if is_far {
-            store.take(Kind::Referrers, key);
+            store.take(RecordKind::Referrers, key);
             self.far -= 1;
         }
         Ok(is_far)
@@ -100,13 +100,13 @@ impl Share {
 
 impl Referrer {
     /// The key of a referrer that has no room in the share of `vertex`.
-    pub(crate) fn key(&self, keys: Keys, vertex: &Vertex) -> Vec<u8> {
+    pub(crate) fn key(&self, keys: KeySpace, vertex: &DagNodeId) -> Vec<u8> {
         [keys.referrers_of(vertex), encode(self)].concat()
     }
 }
 
 /// The stored share of each vertex.
-pub(crate) fn shares_of(view: &dyn View, keys: Keys, vertices: &[Vertex]) -> Result<Vec<Option<Share>>, RowError> {
+pub(crate) fn shares_of(view: &dyn View, keys: KeySpace, vertices: &[DagNodeId]) -> Result<Vec<Option<SharedHold>>, RowError> {
     let decode = |_: &_, record: &_| decode(record).map_err(|source| RowError::Pin { source });
     records_of(view, vertices, |vertex| keys.share(vertex), decode)
 }

@@ -7,38 +7,38 @@ use foldhash::fast::RandomState;
 use indexmap::IndexSet;
 
 use crate::graph::dag::DagRun;
-use crate::graph::links::Links;
-use crate::graph::reach::Sight;
-use crate::graph::vertex::Vertex;
-use crate::pins::gradual_pin::{GradualPin, Holding, Part, PinPhase};
+use crate::graph::links::DagLinks;
+use crate::graph::reach::LinkLookup;
+use crate::graph::vertex::DagNodeId;
+use crate::pins::gradual_pin::{GradualPin, HoldMode, FrontierPart, PinPhase};
 use crate::pins::pin::{PinMode, StepLimits};
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
-use crate::sharing::share::{Referrer, Share, ShareState, shares_of};
-use crate::storage::cache::Cache;
-use crate::storage::keys::Kind;
+use crate::sharing::share::{Referrer, SharedHold, ShareState, shares_of};
+use crate::storage::cache::RecordCache;
+use crate::storage::keys::RecordKind;
 use crate::storage::moment::{RowError, record_in};
 use crate::storage::record::DecodeRecordError;
 
 /// A step under way.
-pub(crate) struct Step<'run, 'view> {
+pub(crate) struct SharingStep<'run, 'view> {
     store: &'run mut PinStore,
-    shares: &'run mut Cache<Vertex, Share>,
+    shares: &'run mut RecordCache<DagNodeId, SharedHold>,
     dag: &'run mut DagRun<'view>,
     id: PinId,
     pin: &'run mut GradualPin,
     /// The unused part of the limits.
     left: StepLimits,
     /// Discovered vertices that wait for their turn, and aren't on the frontier.
-    stack: IndexSet<Vertex, RandomState>,
+    stack: IndexSet<DagNodeId, RandomState>,
     /// The vertices whose records were [read ahead](Self::look_ahead).
-    foreseen: IndexSet<Vertex, RandomState>,
+    foreseen: IndexSet<DagNodeId, RandomState>,
 }
 
-impl<'run, 'view> Step<'run, 'view> {
+impl<'run, 'view> SharingStep<'run, 'view> {
     pub(crate) fn new(
         store: &'run mut PinStore,
-        shares: &'run mut Cache<Vertex, Share>,
+        shares: &'run mut RecordCache<DagNodeId, SharedHold>,
         dag: &'run mut DagRun<'view>,
         id: PinId,
         pin: &'run mut GradualPin,
@@ -59,13 +59,13 @@ impl<'run, 'view> Step<'run, 'view> {
     /// Takes the step. The pin has no work left if its frontier is empty afterwards.
     pub(crate) fn take(mut self) -> Result<(), RowError> {
         // A conversion ends before a release begins, since the frontier can serve only one of the two.
-        if self.pin.holding == Holding::Converting {
+        if self.pin.holding == HoldMode::Converting {
             self.walk(Self::convert)?;
             self.drain_visited(Self::seal)?;
             if !self.pin.frontier.is_empty() {
                 return Ok(());
             }
-            self.pin.holding = Holding::Shared;
+            self.pin.holding = HoldMode::Shared;
         }
         match self.pin.phase {
             PinPhase::Filling => self.walk(Self::fill).and_then(|()| self.drain_visited(Self::seal)),
@@ -80,15 +80,15 @@ impl<'run, 'view> Step<'run, 'view> {
     }
 
     /// Examines vertices up to the limits. `examine` returns false for a vertex without block or links.
-    fn walk(&mut self, examine: impl Fn(&mut Self, &Vertex) -> Result<bool, RowError>) -> Result<(), RowError> {
+    fn walk(&mut self, examine: impl Fn(&mut Self, &DagNodeId) -> Result<bool, RowError>) -> Result<(), RowError> {
         let part = self.pin.frontier.begin_step();
         let mut due = self.next(part)?.into_iter();
         while 0 < self.left.vertices_max && 0 < self.left.links_max {
             let (vertex, from) = if let Some(vertex) = self.stack.pop() {
-                (vertex, Part::Ahead)
+                (vertex, FrontierPart::Ahead)
             } else if let Some(vertex) = due.next() {
                 self.pin.frontier.pass(part, vertex);
-                if part == Part::Ahead {
+                if part == FrontierPart::Ahead {
                     self.store.unwant(&self.id, &mut self.pin.frontier, part, &vertex);
                 }
                 (vertex, part)
@@ -104,23 +104,23 @@ impl<'run, 'view> Step<'run, 'view> {
             let frontier = &mut self.pin.frontier;
             frontier.missed = match is_done {
                 true => 0,
-                false => frontier.missed + u64::from(from == Part::Lacking || frontier.is_round_over()),
+                false => frontier.missed + u64::from(from == FrontierPart::Lacking || frontier.is_round_over()),
             };
             match (is_done, from) {
-                (true, Part::Lacking) => self.store.unwant(&self.id, frontier, Part::Lacking, &vertex),
-                (false, Part::Ahead) => self.store.want(&self.id, frontier, Part::Lacking, &vertex),
+                (true, FrontierPart::Lacking) => self.store.unwant(&self.id, frontier, FrontierPart::Lacking, &vertex),
+                (false, FrontierPart::Ahead) => self.store.want(&self.id, frontier, FrontierPart::Lacking, &vertex),
                 _ => {}
             }
         }
         for vertex in self.stack.drain(..) {
-            self.store.want(&self.id, &mut self.pin.frontier, Part::Ahead, &vertex);
+            self.store.want(&self.id, &mut self.pin.frontier, FrontierPart::Ahead, &vertex);
         }
         Ok(())
     }
 
     /// Reads the records of the next vertices, and of those below them, with one batch per kind of record and level.
     /// This only fills caches, so it has no effect on the result of the step.
-    fn look_ahead(&mut self, mut level: Vec<Vertex>) {
+    fn look_ahead(&mut self, mut level: Vec<DagNodeId>) {
         let mut left = self.left.vertices_max.min(AHEAD_MAX);
         level.truncate(left);
         while !level.is_empty() {
@@ -132,34 +132,34 @@ impl<'run, 'view> Step<'run, 'view> {
         }
     }
 
-    fn look_ahead_shares(&mut self, vertices: &[Vertex]) {
+    fn look_ahead_shares(&mut self, vertices: &[DagNodeId]) {
         self.shares.look_ahead(vertices.to_vec(), |vertices| shares_of(self.dag.view(), self.store.keys, vertices));
     }
 
     /// Takes visited vertices from the frontier, once no vertex is wanted.
-    fn drain_visited(&mut self, each: impl Fn(&mut Self, &Vertex) -> Result<(), RowError>) -> Result<(), RowError> {
+    fn drain_visited(&mut self, each: impl Fn(&mut Self, &DagNodeId) -> Result<(), RowError>) -> Result<(), RowError> {
         if self.pin.frontier.wanted() == 0 {
-            let visited = self.next(Part::Visited)?;
+            let visited = self.next(FrontierPart::Visited)?;
             self.look_ahead_shares(&visited);
             for vertex in visited {
                 self.left.vertices_max -= 1;
-                self.pin.frontier.pass(Part::Visited, vertex);
-                self.store.unwant(&self.id, &mut self.pin.frontier, Part::Visited, &vertex);
+                self.pin.frontier.pass(FrontierPart::Visited, vertex);
+                self.store.unwant(&self.id, &mut self.pin.frontier, FrontierPart::Visited, &vertex);
                 each(self, &vertex)?;
             }
         }
         Ok(())
     }
 
-    fn seal(&mut self, vertex: &Vertex) -> Result<(), RowError> {
+    fn seal(&mut self, vertex: &DagNodeId) -> Result<(), RowError> {
         let share = self.find(vertex)?.ok_or_else(contradiction)?;
-        self.save(vertex, Share { state: ShareState::Whole, ..share });
+        self.save(vertex, SharedHold { state: ShareState::Whole, ..share });
         Ok(())
     }
 
-    fn fill(&mut self, vertex: &Vertex) -> Result<bool, RowError> {
+    fn fill(&mut self, vertex: &DagNodeId) -> Result<bool, RowError> {
         let mut share = self.find(vertex)?.ok_or_else(contradiction)?;
-        let links = if share.is_whole() { Some(Links::default()) } else { self.follow(vertex)? };
+        let links = if share.is_whole() { Some(DagLinks::default()) } else { self.follow(vertex)? };
         let Some(links) = links else { return Ok(false) };
         let referrer = self.hold(vertex, &mut share, &links)?;
         self.count(vertex, &mut share)?;
@@ -171,7 +171,7 @@ impl<'run, 'view> Step<'run, 'view> {
                 self.count(link, &mut below)?;
             } else {
                 // Each vertex on the frontier of a filling pin has a share.
-                self.discover(link, if is_new { &[] } else { &[Part::Visited, Part::Ahead, Part::Lacking] })?;
+                self.discover(link, if is_new { &[] } else { &[FrontierPart::Visited, FrontierPart::Ahead, FrontierPart::Lacking] })?;
             }
             self.save(link, below);
         }
@@ -179,7 +179,7 @@ impl<'run, 'view> Step<'run, 'view> {
     }
 
     /// Replaces a private hold of a complete pin. The counts of the pin stay.
-    fn convert(&mut self, vertex: &Vertex) -> Result<bool, RowError> {
+    fn convert(&mut self, vertex: &DagNodeId) -> Result<bool, RowError> {
         let mut share = self.find(vertex)?.ok_or_else(contradiction)?;
         let links = self.follow(vertex)?.ok_or_else(contradiction)?;
         let referrer = self.hold(vertex, &mut share, &links)?;
@@ -192,16 +192,16 @@ impl<'run, 'view> Step<'run, 'view> {
                 self.save(link, below);
             }
             if self.store.holds(self.dag.view(), &self.id, link)? {
-                self.discover(link, &[Part::Ahead])?;
+                self.discover(link, &[FrontierPart::Ahead])?;
             }
         }
         Ok(true)
     }
 
     /// Gives a vertex back, unless the vertex has a referrer: another pin may have come since the last step.
-    fn release(&mut self, vertex: &Vertex) -> Result<bool, RowError> {
+    fn release(&mut self, vertex: &DagNodeId) -> Result<bool, RowError> {
         let Some(share) = self.find(vertex)?.filter(|orphan| orphan.referrers() == 0) else { return Ok(true) };
-        self.store.count_removed(Kind::Shares);
+        self.store.count_removed(RecordKind::Shares);
         self.shares.set(*vertex, None);
         if share.is_parent() {
             for link in self.follow(vertex)?.ok_or_else(contradiction)?.as_slice() {
@@ -219,14 +219,14 @@ impl<'run, 'view> Step<'run, 'view> {
     }
 
     /// Removes a referrer, if present. The pin that removes the last referrer gives the vertex back.
-    fn withdraw(&mut self, vertex: &Vertex, referrer: Referrer) -> Result<(), RowError> {
+    fn withdraw(&mut self, vertex: &DagNodeId, referrer: Referrer) -> Result<(), RowError> {
         let cached = self.shares.get_mut(vertex, || record_in(self.dag.view(), &self.store.keys.share(vertex)))?;
         if let Some(share) = &mut cached.value
             && share.remove(self.store, self.dag.view(), vertex, referrer)?
         {
             cached.is_changed = true;
             if share.referrers() == 0 {
-                self.discover(vertex, &[Part::Ahead, Part::Lacking])?;
+                self.discover(vertex, &[FrontierPart::Ahead, FrontierPart::Lacking])?;
             }
         }
         Ok(())
@@ -234,29 +234,29 @@ impl<'run, 'view> Step<'run, 'view> {
 
     /// Holds a vertex, and lists an open vertex as visited. Returns the referrer to add to the links, unless the vertex
     /// was held before.
-    fn hold(&mut self, vertex: &Vertex, share: &mut Share, links: &Links) -> Result<Option<Referrer>, RowError> {
+    fn hold(&mut self, vertex: &DagNodeId, share: &mut SharedHold, links: &DagLinks) -> Result<Option<Referrer>, RowError> {
         let is_first = !share.is_held();
         if is_first {
             share.length = self.dag.hold(vertex.multihash)?;
             share.state = if links.as_slice().is_empty() { ShareState::Leaf } else { ShareState::Open };
         }
         if share.state == ShareState::Open {
-            self.store.want(&self.id, &mut self.pin.frontier, Part::Visited, vertex);
+            self.store.want(&self.id, &mut self.pin.frontier, FrontierPart::Visited, vertex);
         }
         Ok(is_first.then_some(Referrer::Parent(*vertex)))
     }
 
     /// Adds a held vertex to the counts of the pin, and notices when the counts stop being exact: the pin skips the
     /// vertices below, a newer pin has replaced the mark, or the pin may have counted the block under another codec.
-    fn count(&mut self, vertex: &Vertex, share: &mut Share) -> Result<(), RowError> {
+    fn count(&mut self, vertex: &DagNodeId, share: &mut SharedHold) -> Result<(), RowError> {
         let mark = Some(self.id);
         if share.counted_by == mark {
             return Ok(());
         }
-        if self.pin.holding == Holding::Shared
+        if self.pin.holding == HoldMode::Shared
             && (share.state == ShareState::Whole || mark < share.counted_by || self.dag.may_have_twin(vertex)?)
         {
-            self.pin.holding = Holding::Unmeasured;
+            self.pin.holding = HoldMode::Unmeasured;
         }
         share.counted_by = share.counted_by.max(mark);
         self.pin.vertices += 1;
@@ -266,7 +266,7 @@ impl<'run, 'view> Step<'run, 'view> {
     }
 
     /// Puts a vertex on the stack, unless the vertex is there already or in one of `parts`.
-    fn discover(&mut self, vertex: &Vertex, parts: &[Part]) -> Result<(), RowError> {
+    fn discover(&mut self, vertex: &DagNodeId, parts: &[FrontierPart]) -> Result<(), RowError> {
         for &part in parts {
             if 0 < self.pin.frontier.count(part) && self.store.is_wanted(self.dag.view(), &self.id, part, vertex)? {
                 return Ok(());
@@ -277,33 +277,33 @@ impl<'run, 'view> Step<'run, 'view> {
     }
 
     /// The links of a vertex, charged to the step; `None` if block or links are missing.
-    fn follow(&mut self, vertex: &Vertex) -> Result<Option<Links>, RowError> {
-        let Sight::Known(links) = self.dag.sight(vertex, PinMode::Recursive)? else { return Ok(None) };
+    fn follow(&mut self, vertex: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
+        let LinkLookup::Known(links) = self.dag.sight(vertex, PinMode::Recursive)? else { return Ok(None) };
         self.left.links_max = self.left.links_max.saturating_sub(links.as_slice().len());
         self.look_ahead_shares(links.as_slice());
         Ok(Some(links))
     }
 
-    fn next(&self, part: Part) -> Result<Vec<Vertex>, RowError> {
+    fn next(&self, part: FrontierPart) -> Result<Vec<DagNodeId>, RowError> {
         self.store.next(self.dag.view(), &self.id, &self.pin.frontier, part, self.left.vertices_max)
     }
 
-    fn find(&self, vertex: &Vertex) -> Result<Option<Share>, RowError> {
+    fn find(&self, vertex: &DagNodeId) -> Result<Option<SharedHold>, RowError> {
         self.shares.get(vertex, || record_in(self.dag.view(), &self.store.keys.share(vertex)))
     }
 
     /// Moves the share of a vertex out of the cache, and tells whether the share is new. The caller must [save](Self::save)
     /// the share before it looks up another.
-    fn take_or_new(&mut self, vertex: &Vertex) -> Result<(Share, bool), RowError> {
+    fn take_or_new(&mut self, vertex: &DagNodeId) -> Result<(SharedHold, bool), RowError> {
         let cached = self.shares.get_mut(vertex, || record_in(self.dag.view(), &self.store.keys.share(vertex)))?;
         let is_new = cached.value.is_none();
         if is_new {
-            self.store.count_added(Kind::Shares);
+            self.store.count_added(RecordKind::Shares);
         }
         Ok((cached.value.take().unwrap_or_default(), is_new))
     }
 
-    fn save(&mut self, vertex: &Vertex, share: Share) {
+    fn save(&mut self, vertex: &DagNodeId, share: SharedHold) {
         self.shares.set(*vertex, Some(share));
     }
 }

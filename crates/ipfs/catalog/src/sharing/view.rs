@@ -5,13 +5,13 @@ use core::cell::Cell;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::table::View;
 
-use crate::graph::bond::Bond;
-use crate::graph::links::Links;
-use crate::graph::vertex::Vertex;
+use crate::graph::bond::BlockRefs;
+use crate::graph::links::DagLinks;
+use crate::graph::vertex::DagNodeId;
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
-use crate::sharing::share::{Referrer, Share};
-use crate::storage::keys::{Keys, Kind};
+use crate::sharing::share::{Referrer, SharedHold};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::moment::{RowError, bond_in, links_in, pin_in, record_in, scan};
 use crate::storage::overlay::after_prefix;
 use crate::storage::record::decode;
@@ -19,12 +19,12 @@ use crate::storage::record::decode;
 /// The shared holds at one moment.
 pub(crate) struct SharesView<'a> {
     view: &'a dyn View,
-    keys: Keys,
+    keys: KeySpace,
     reads: Cell<usize>,
 }
 
 impl<'a> SharesView<'a> {
-    pub(crate) const fn new(view: &'a dyn View, keys: Keys) -> Self {
+    pub(crate) const fn new(view: &'a dyn View, keys: KeySpace) -> Self {
         Self { view, keys, reads: Cell::new(0) }
     }
 
@@ -34,12 +34,12 @@ impl<'a> SharesView<'a> {
     }
 
     /// The share of a vertex; an empty share if none is recorded.
-    pub(crate) fn share(&self, vertex: &Vertex) -> Result<Share, RowError> {
+    pub(crate) fn share(&self, vertex: &DagNodeId) -> Result<SharedHold, RowError> {
         self.charge(1);
         Ok(record_in(self.view, &self.keys.share(vertex))?.unwrap_or_default())
     }
 
-    pub(crate) fn bond(&self, multihash: &Multihash) -> Result<Bond, RowError> {
+    pub(crate) fn bond(&self, multihash: &Multihash) -> Result<BlockRefs, RowError> {
         self.charge(1);
         Ok(bond_in(self.view, self.keys, multihash)?.unwrap_or_default())
     }
@@ -51,31 +51,31 @@ impl<'a> SharesView<'a> {
 
     /// At most `limit` pins, from the id `first` on.
     pub(crate) fn pins(&self, first: &PinId, limit: usize) -> Result<Vec<(PinId, GradualPin)>, RowError> {
-        let pairs = scan(self.view, &self.keys.pin(first), &self.keys.end(Kind::Pins), limit)?;
+        let pairs = scan(self.view, &self.keys.pin(first), &self.keys.end(RecordKind::Pins), limit)?;
         self.charge(1 + pairs.len());
         let pins = pairs.iter().map(|(key, record)| Ok((self.keys.pin_id(key)?, GradualPin::decode(record)?)));
         pins.collect::<Result<_, _>>().map_err(|source| RowError::Pin { source })
     }
 
-    pub(crate) fn links(&self, vertex: &Vertex) -> Result<Links, RowError> {
+    pub(crate) fn links(&self, vertex: &DagNodeId) -> Result<DagLinks, RowError> {
         let links = links_in(self.view, self.keys, vertex)?.unwrap_or_default();
         self.charge(1 + links.as_slice().len() / LINKS_PER_READ);
         Ok(links)
     }
 
     /// The held vertices of a block with this bond.
-    pub(crate) fn held(&self, multihash: Multihash, bond: &Bond) -> Result<Vec<Vertex>, RowError> {
+    pub(crate) fn held(&self, multihash: Multihash, bond: &BlockRefs) -> Result<Vec<DagNodeId>, RowError> {
         let mut held = Vec::new();
         for &codec in [Codec::RAW].iter().chain(&bond.linked) {
-            let vertex = Vertex { multihash, codec };
+            let vertex = DagNodeId { multihash, codec };
             held.extend(self.share(&vertex)?.is_held().then_some(vertex));
         }
         Ok(held)
     }
 
     /// At most `far_max` referrers from outside the share, and then the referrers inside, the newest last.
-    pub(crate) fn referrers(&self, vertex: &Vertex, far_max: usize) -> Result<Vec<Referrer>, RowError> {
-        let Share { near, far, .. } = self.share(vertex)?;
+    pub(crate) fn referrers(&self, vertex: &DagNodeId, far_max: usize) -> Result<Vec<Referrer>, RowError> {
+        let SharedHold { near, far, .. } = self.share(vertex)?;
         let limit = far_max.min(far.try_into().unwrap_or(usize::MAX));
         if limit == 0 {
             return Ok(near);
@@ -88,13 +88,13 @@ impl<'a> SharesView<'a> {
     }
 
     /// All referrers of a vertex; `None` if the [reads](Self::reads) reach `reads_max`.
-    pub(crate) fn all_referrers(&self, vertex: &Vertex, reads_max: usize) -> Result<Option<Vec<Referrer>>, RowError> {
+    pub(crate) fn all_referrers(&self, vertex: &DagNodeId, reads_max: usize) -> Result<Option<Vec<Referrer>>, RowError> {
         let referrers = self.referrers(vertex, reads_max.saturating_sub(self.reads()))?;
         Ok((self.reads() < reads_max).then_some(referrers))
     }
 
-    pub(crate) fn has_referrer(&self, vertex: &Vertex, referrer: Referrer) -> Result<bool, RowError> {
-        let Share { near, far, .. } = self.share(vertex)?;
+    pub(crate) fn has_referrer(&self, vertex: &DagNodeId, referrer: Referrer) -> Result<bool, RowError> {
+        let SharedHold { near, far, .. } = self.share(vertex)?;
         Ok(near.contains(&referrer)
             || (0 < far && record_in::<()>(self.view, &referrer.key(self.keys, vertex))?.is_some()))
     }

@@ -11,17 +11,17 @@ use indexmap::map::Entry;
 use crate::storage::moment::RowError;
 
 /// The records of one kind that were read or changed, in order of first use: the hasher's seed affects no result.
-pub(crate) struct Cache<K, V>(RefCell<Records<K, V>>);
+pub(crate) struct RecordCache<K, V>(RefCell<CachedRecords<K, V>>);
 
-type Records<K, V> = IndexMap<K, Cached<V>, RandomState>;
+type CachedRecords<K, V> = IndexMap<K, CachedRecord<V>, RandomState>;
 
-pub(crate) struct Cached<V> {
+pub(crate) struct CachedRecord<V> {
     /// `None` for an absent or removed record.
     pub(crate) value: Option<V>,
     pub(crate) is_changed: bool,
 }
 
-impl<K: Copy + Ord + Hash, V: Clone> Cache<K, V> {
+impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
     pub(crate) fn new() -> Self {
         Self(RefCell::default())
     }
@@ -40,7 +40,7 @@ impl<K: Copy + Ord + Hash, V: Clone> Cache<K, V> {
         &mut self,
         key: &K,
         read: impl FnOnce() -> Result<Option<V>, RowError>,
-    ) -> Result<&mut Cached<V>, RowError> {
+    ) -> Result<&mut CachedRecord<V>, RowError> {
         Self::load(self.0.get_mut(), key, read)
     }
 
@@ -60,11 +60,11 @@ impl<K: Copy + Ord + Hash, V: Clone> Cache<K, V> {
         // After an error each record is read on first use, which reports the error only if the record is needed.
         let values = read(&keys).unwrap_or_default();
         records.reserve(values.len());
-        records.extend(keys.into_iter().zip(values.into_iter().map(|value| Cached { value, is_changed: false })));
+        records.extend(keys.into_iter().zip(values.into_iter().map(|value| CachedRecord { value, is_changed: false })));
     }
 
     pub(crate) fn set(&mut self, key: K, value: Option<V>) {
-        self.0.get_mut().insert(key, Cached { value, is_changed: true });
+        self.0.get_mut().insert(key, CachedRecord { value, is_changed: true });
     }
 
     /// Forgets all records, also the changed ones.
@@ -108,13 +108,13 @@ impl<K: Copy + Ord + Hash, V: Clone> Cache<K, V> {
     }
 
     fn load<'a>(
-        records: &'a mut Records<K, V>,
+        records: &'a mut CachedRecords<K, V>,
         key: &K,
         read: impl FnOnce() -> Result<Option<V>, RowError>,
-    ) -> Result<&'a mut Cached<V>, RowError> {
+    ) -> Result<&'a mut CachedRecord<V>, RowError> {
         Ok(match records.entry(*key) {
             Entry::Occupied(cached) => cached.into_mut(),
-            Entry::Vacant(place) => place.insert(Cached { value: read()?, is_changed: false }),
+            Entry::Vacant(place) => place.insert(CachedRecord { value: read()?, is_changed: false }),
         })
     }
 }

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use blockraft_types::Position;
 use thiserror::Error;
 
-use crate::storage::shared::Shared;
+use crate::storage::shared::SharedCatalog;
 use blockraft_table::table::{FlushError, Table};
 
 /// Flushes a catalog's table, from any thread, while entries are applied.
 #[derive(Debug)]
 pub struct CatalogFlusher<T: Table> {
-    shared: Arc<Shared<T>>,
+    shared: Arc<SharedCatalog<T>>,
 }
 
 /// Why the catalog was not flushed.
@@ -34,7 +34,7 @@ pub enum CatalogFlushError {
 }
 
 impl<T: Table> CatalogFlusher<T> {
-    pub(crate) const fn new(shared: Arc<Shared<T>>) -> Self {
+    pub(crate) const fn new(shared: Arc<SharedCatalog<T>>) -> Self {
         Self { shared }
     }
 

@@ -28,34 +28,34 @@
 //! | `k`, `K` | places of blocks | the multihash |
 //! | `q`, `Q` | lengths of blocks, by place | the pack or 0 for the queue, the offset or order, and the multihash |
 //!
-//! In each pair of letters, the lower case belongs to the first [`Slot`] and the upper case to the second.
+//! In each pair of letters, the lower case belongs to the first [`StorageSlot`] and the upper case to the second.
 
 use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::key_list::KeyList;
 use blockraft_types::{GroupId, ImportId, LogIndex, SessionId};
 
-use crate::cold::stamp::Stamp;
-use crate::graph::vertex::Vertex;
+use crate::cold::stamp::CommandPosition;
+use crate::graph::vertex::DagNodeId;
 use crate::owners::owner::Owner;
-use crate::pins::gradual_pin::{GradualPin, Part};
+use crate::pins::gradual_pin::{GradualPin, FrontierPart};
 use crate::pins::label::Label;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
 use crate::storage::record::DecodeRecordError;
-use crate::storage::row::Slot;
+use crate::storage::row::StorageSlot;
 
 /// The keys of one group in one slot.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Keys {
+pub(crate) struct KeySpace {
     group: GroupId,
-    slot: Slot,
+    slot: StorageSlot,
 }
 
 /// The kinds of records in a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum RecordKind {
     Rows,
     Bonds,
     Links,
@@ -76,12 +76,12 @@ pub(crate) enum Kind {
     Ledger,
 }
 
-impl Keys {
+impl KeySpace {
     pub(crate) const fn of(group: GroupId) -> Self {
-        Self { group, slot: Slot::First }
+        Self { group, slot: StorageSlot::First }
     }
 
-    pub(crate) const fn in_slot(self, slot: Slot) -> Self {
+    pub(crate) const fn in_slot(self, slot: StorageSlot) -> Self {
         Self { slot, ..self }
     }
 
@@ -110,44 +110,44 @@ impl Keys {
     }
 
     /// The first possible key of a kind.
-    pub(crate) fn first(self, kind: Kind) -> Vec<u8> {
+    pub(crate) fn first(self, kind: RecordKind) -> Vec<u8> {
         self.under(kind.letter(self.slot))
     }
 
     /// The key after all records of a kind.
-    pub(crate) fn end(self, kind: Kind) -> Vec<u8> {
+    pub(crate) fn end(self, kind: RecordKind) -> Vec<u8> {
         self.under(kind.letter(self.slot) + 1)
     }
 
     pub(crate) fn row(self, multihash: &Multihash) -> Vec<u8> {
-        self.of_block(Kind::Rows, multihash)
+        self.of_block(RecordKind::Rows, multihash)
     }
 
     /// As [`row`](Self::row), for each block.
     pub(crate) fn rows(self, multihashes: &[Multihash]) -> KeyList {
-        let (prefix, mut keys) = (self.first(Kind::Rows), KeyList::with_capacity(multihashes.len()));
+        let (prefix, mut keys) = (self.first(RecordKind::Rows), KeyList::with_capacity(multihashes.len()));
         multihashes.iter().for_each(|multihash| keys.push(&prefix, multihash.as_bytes()));
         keys
     }
 
     pub(crate) fn bond(self, multihash: &Multihash) -> Vec<u8> {
-        self.of_block(Kind::Bonds, multihash)
+        self.of_block(RecordKind::Bonds, multihash)
     }
 
-    pub(crate) fn links(self, vertex: &Vertex) -> Vec<u8> {
-        self.of_vertex(Kind::Links, vertex)
+    pub(crate) fn links(self, vertex: &DagNodeId) -> Vec<u8> {
+        self.of_vertex(RecordKind::Links, vertex)
     }
 
-    pub(crate) fn share(self, vertex: &Vertex) -> Vec<u8> {
-        self.of_vertex(Kind::Shares, vertex)
+    pub(crate) fn share(self, vertex: &DagNodeId) -> Vec<u8> {
+        self.of_vertex(RecordKind::Shares, vertex)
     }
 
     /// The start of all keys of a vertex's referrers.
-    pub(crate) fn referrers_of(self, vertex: &Vertex) -> Vec<u8> {
-        self.of_vertex(Kind::Referrers, vertex)
+    pub(crate) fn referrers_of(self, vertex: &DagNodeId) -> Vec<u8> {
+        self.of_vertex(RecordKind::Referrers, vertex)
     }
 
-    fn of_vertex(self, kind: Kind, vertex: &Vertex) -> Vec<u8> {
+    fn of_vertex(self, kind: RecordKind, vertex: &DagNodeId) -> Vec<u8> {
         let mut key = self.of_block(kind, &vertex.multihash);
         key.extend_from_slice(&vertex.codec.0.to_be_bytes());
         key
@@ -155,63 +155,63 @@ impl Keys {
 
     /// The first key that comes after every row, or bond, with a multihash up to `multihash`: no valid multihash is a
     /// prefix of another.
-    pub(crate) fn behind(self, kind: Kind, multihash: &Multihash) -> Vec<u8> {
+    pub(crate) fn behind(self, kind: RecordKind, multihash: &Multihash) -> Vec<u8> {
         let mut key = self.of_block(kind, multihash);
         key.push(0);
         key
     }
 
     /// The block whose row or bond has the key `key`.
-    pub(crate) fn multihash(self, kind: Kind, key: &[u8]) -> Result<Multihash, DecodeRecordError> {
+    pub(crate) fn multihash(self, kind: RecordKind, key: &[u8]) -> Result<Multihash, DecodeRecordError> {
         let bytes = key.strip_prefix(self.first(kind).as_slice()).unwrap_or_default();
         Multihash::from_bytes(bytes).map_err(|source| DecodeRecordError::Key { source })
     }
 
     pub(crate) fn session(self, id: &SessionId) -> Vec<u8> {
-        self.of_command(Kind::Sessions, id.opened, id.number)
+        self.of_command(RecordKind::Sessions, id.opened, id.number)
     }
 
     pub(crate) fn session_id(self, key: &[u8]) -> Result<SessionId, DecodeRecordError> {
-        let (opened, number) = self.command(Kind::Sessions, key).ok_or(DecodeRecordError::Session)?;
+        let (opened, number) = self.command(RecordKind::Sessions, key).ok_or(DecodeRecordError::Session)?;
         Ok(SessionId { opened, number })
     }
 
     pub(crate) fn import(self, id: &ImportId) -> Vec<u8> {
-        self.of_command(Kind::Imports, id.opened, id.number)
+        self.of_command(RecordKind::Imports, id.opened, id.number)
     }
 
     pub(crate) fn import_id(self, key: &[u8]) -> Result<ImportId, DecodeRecordError> {
-        let (opened, number) = self.command(Kind::Imports, key).ok_or(DecodeRecordError::Import)?;
+        let (opened, number) = self.command(RecordKind::Imports, key).ok_or(DecodeRecordError::Import)?;
         Ok(ImportId { opened, number })
     }
 
     pub(crate) fn totals(self) -> Vec<u8> {
-        self.first(Kind::Totals)
+        self.first(RecordKind::Totals)
     }
 
     pub(crate) fn pin(self, id: &PinId) -> Vec<u8> {
-        self.of_command(Kind::Pins, id.opened, id.number)
+        self.of_command(RecordKind::Pins, id.opened, id.number)
     }
 
     pub(crate) fn pin_id(self, key: &[u8]) -> Result<PinId, DecodeRecordError> {
-        let (opened, number) = self.command(Kind::Pins, key).ok_or(DecodeRecordError::Pin)?;
+        let (opened, number) = self.command(RecordKind::Pins, key).ok_or(DecodeRecordError::Pin)?;
         Ok(PinId { opened, number })
     }
 
     /// The start of all keys of pins by the root `multihash`.
     pub(crate) fn roots_of(self, multihash: &Multihash) -> Vec<u8> {
-        self.of_block(Kind::Roots, multihash)
+        self.of_block(RecordKind::Roots, multihash)
     }
 
     /// The start of all keys by `root` of pins with any owner.
-    pub(crate) fn owned_roots(self, root: &Vertex) -> Vec<u8> {
-        let mut key = self.of_vertex(Kind::Roots, root);
+    pub(crate) fn owned_roots(self, root: &DagNodeId) -> Vec<u8> {
+        let mut key = self.of_vertex(RecordKind::Roots, root);
         key.push(2);
         key
     }
 
     /// The start of all keys by `root` of one owner's pins.
-    pub(crate) fn roots_by(self, root: &Vertex, owner: &Owner) -> Vec<u8> {
+    pub(crate) fn roots_by(self, root: &DagNodeId, owner: &Owner) -> Vec<u8> {
         [&self.owned_roots(root), owner.as_str().as_bytes(), &[0]].concat()
     }
 
@@ -221,7 +221,7 @@ impl Keys {
 
     pub(crate) fn root(self, owner: Option<&Owner>, root: PinRoot, mode: PinMode, name: &Label) -> Vec<u8> {
         let PinRoot { vertex, version } = root;
-        let mut key = owner.map_or_else(|| self.of_vertex(Kind::Roots, &vertex), |owner| self.roots_by(&vertex, owner));
+        let mut key = owner.map_or_else(|| self.of_vertex(RecordKind::Roots, &vertex), |owner| self.roots_by(&vertex, owner));
         key.push(match mode {
             PinMode::Direct => 0,
             PinMode::Recursive => 1,
@@ -237,33 +237,33 @@ impl Keys {
     }
 
     /// The start of all keys of one part of a pin's frontier.
-    pub(crate) fn frontier_of(self, id: &PinId, part: Part) -> Vec<u8> {
-        let mut key = self.of_command(Kind::Frontiers, id.opened, id.number);
+    pub(crate) fn frontier_of(self, id: &PinId, part: FrontierPart) -> Vec<u8> {
+        let mut key = self.of_command(RecordKind::Frontiers, id.opened, id.number);
         key.push(match part {
-            Part::Ahead => 0,
-            Part::Lacking => 1,
-            Part::Visited => 2,
+            FrontierPart::Ahead => 0,
+            FrontierPart::Lacking => 1,
+            FrontierPart::Visited => 2,
         });
         key
     }
 
-    pub(crate) fn frontier(self, id: &PinId, part: Part, vertex: &Vertex) -> Vec<u8> {
+    pub(crate) fn frontier(self, id: &PinId, part: FrontierPart, vertex: &DagNodeId) -> Vec<u8> {
         let mut key = self.frontier_of(id, part);
         key.extend_from_slice(vertex.multihash.as_bytes());
         key.extend_from_slice(&vertex.codec.0.to_be_bytes());
         key
     }
 
-    pub(crate) fn frontier_vertex(self, id: &PinId, part: Part, key: &[u8]) -> Result<Vertex, DecodeRecordError> {
+    pub(crate) fn frontier_vertex(self, id: &PinId, part: FrontierPart, key: &[u8]) -> Result<DagNodeId, DecodeRecordError> {
         let vertex = key.strip_prefix(self.frontier_of(id, part).as_slice()).ok_or(DecodeRecordError::Pin)?;
         let (multihash, codec) = vertex.split_last_chunk::<8>().ok_or(DecodeRecordError::Pin)?;
         let multihash = Multihash::from_bytes(multihash).map_err(|source| DecodeRecordError::Key { source })?;
-        Ok(Vertex { multihash, codec: Codec(u64::from_be_bytes(*codec)) })
+        Ok(DagNodeId { multihash, codec: Codec(u64::from_be_bytes(*codec)) })
     }
 
     /// The start of all keys of gradual pins that hold a block.
     pub(crate) fn holds_of(self, multihash: &Multihash) -> Vec<u8> {
-        self.of_block(Kind::Holds, multihash)
+        self.of_block(RecordKind::Holds, multihash)
     }
 
     /// The start of all keys by which one pin holds a block.
@@ -274,7 +274,7 @@ impl Keys {
         key
     }
 
-    pub(crate) fn hold(self, vertex: &Vertex, id: &PinId) -> Vec<u8> {
+    pub(crate) fn hold(self, vertex: &DagNodeId, id: &PinId) -> Vec<u8> {
         let mut key = self.holds_by(&vertex.multihash, id);
         key.extend_from_slice(&vertex.codec.0.to_be_bytes());
         key
@@ -294,51 +294,51 @@ impl Keys {
 
     /// The key of a reference, and the start of the keys of all references with longer names.
     pub(crate) fn reference(self, name: &str) -> Vec<u8> {
-        let mut key = self.first(Kind::References);
+        let mut key = self.first(RecordKind::References);
         key.extend_from_slice(name.as_bytes());
         key
     }
 
     pub(crate) fn reference_name(self, key: &[u8]) -> Result<Label, DecodeRecordError> {
-        let name = key.strip_prefix(self.first(Kind::References).as_slice());
+        let name = key.strip_prefix(self.first(RecordKind::References).as_slice());
         let name = name.and_then(|name| Label::new(str::from_utf8(name).ok()?).ok());
         name.ok_or(DecodeRecordError::Pin)
     }
 
     /// The start of all keys of the ledger with a tag. Owners have small letters, lifetimes capitals, and indexes digits.
     pub(crate) fn ledger(self, tag: u8) -> Vec<u8> {
-        let mut key = self.first(Kind::Ledger);
+        let mut key = self.first(RecordKind::Ledger);
         key.push(tag);
         key
     }
 
-    pub(crate) fn pack(self, id: Stamp) -> Vec<u8> {
-        [&self.first(Kind::Packs)[..], &id.0.to_be_bytes()].concat()
+    pub(crate) fn pack(self, id: CommandPosition) -> Vec<u8> {
+        [&self.first(RecordKind::Packs)[..], &id.0.to_be_bytes()].concat()
     }
 
     pub(crate) fn place(self, multihash: &Multihash) -> Vec<u8> {
-        self.of_block(Kind::Places, multihash)
+        self.of_block(RecordKind::Places, multihash)
     }
 
     /// The start of all keys of the blocks in a pack, or in the queue.
-    pub(crate) fn contents_of(self, pack: Option<Stamp>) -> Vec<u8> {
-        [&self.first(Kind::Contents)[..], &pack.unwrap_or(Stamp::ZERO).0.to_be_bytes()].concat()
+    pub(crate) fn contents_of(self, pack: Option<CommandPosition>) -> Vec<u8> {
+        [&self.first(RecordKind::Contents)[..], &pack.unwrap_or(CommandPosition::ZERO).0.to_be_bytes()].concat()
     }
 
-    fn of_block(self, kind: Kind, multihash: &Multihash) -> Vec<u8> {
+    fn of_block(self, kind: RecordKind, multihash: &Multihash) -> Vec<u8> {
         let mut key = self.first(kind);
         key.extend_from_slice(multihash.as_bytes());
         key
     }
 
-    fn of_command(self, kind: Kind, opened: LogIndex, number: u32) -> Vec<u8> {
+    fn of_command(self, kind: RecordKind, opened: LogIndex, number: u32) -> Vec<u8> {
         let mut key = self.first(kind);
         key.extend_from_slice(&opened.0.to_be_bytes());
         key.extend_from_slice(&number.to_be_bytes());
         key
     }
 
-    fn command(self, kind: Kind, key: &[u8]) -> Option<(LogIndex, u32)> {
+    fn command(self, kind: RecordKind, key: &[u8]) -> Option<(LogIndex, u32)> {
         let (opened, number) = key.strip_prefix(self.first(kind).as_slice())?.split_first_chunk::<8>()?;
         Some((LogIndex(u64::from_be_bytes(*opened)), u32::from_be_bytes(number.try_into().ok()?)))
     }
@@ -351,7 +351,7 @@ impl Keys {
     }
 }
 
-impl Kind {
+impl RecordKind {
     /// All kinds, rows first.
     pub(crate) const ALL: [Self; 18] = [
         Self::Rows,
@@ -376,10 +376,10 @@ impl Kind {
 
     /// The letter of the kind in snapshots, whatever the slot.
     pub(crate) const fn name(self) -> u8 {
-        self.letter(Slot::First)
+        self.letter(StorageSlot::First)
     }
 
-    const fn letter(self, slot: Slot) -> u8 {
+    const fn letter(self, slot: StorageSlot) -> u8 {
         let letter = match self {
             Self::Rows => b'r',
             Self::Bonds => b'b',
@@ -401,8 +401,8 @@ impl Kind {
             Self::Ledger => b'x',
         };
         match slot {
-            Slot::First => letter,
-            Slot::Second => letter.to_ascii_uppercase(),
+            StorageSlot::First => letter,
+            StorageSlot::Second => letter.to_ascii_uppercase(),
         }
     }
 }

@@ -4,15 +4,15 @@ use blockraft_blocks::Multihash;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 
-use crate::graph::bond::Bond;
-use crate::graph::links::Links;
-use crate::graph::reach::{Lack, Sight};
-use crate::graph::vertex::Vertex;
+use crate::graph::bond::BlockRefs;
+use crate::graph::links::DagLinks;
+use crate::graph::reach::{MissingPart, LinkLookup};
+use crate::graph::vertex::DagNodeId;
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
-use crate::storage::keys::{Keys, Kind};
+use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, decode};
-use crate::storage::row::{Row, Slot};
+use crate::storage::row::{BlockRecord, StorageSlot};
 use crate::storage::state_record::StateRecord;
 use blockraft_table::table::{KeyRange, Pair, ReadError, View};
 
@@ -79,38 +79,38 @@ pub enum RowError {
 }
 
 /// The state in `view`, if one exists yet, and the keys of its rows.
-pub(crate) fn moment_of(view: &dyn View, group: Keys) -> Result<(Option<StateRecord>, Keys), RowError> {
+pub(crate) fn moment_of(view: &dyn View, group: KeySpace) -> Result<(Option<StateRecord>, KeySpace), RowError> {
     let record = view.get(&group.state()).map_err(|source| RowError::Table { source })?;
     let record = record.map(|record| StateRecord::decode(&record)).transpose();
     let record = record.map_err(|source| RowError::State { source })?;
-    Ok((record, group.in_slot(record.map_or(Slot::First, |record| record.slot))))
+    Ok((record, group.in_slot(record.map_or(StorageSlot::First, |record| record.slot))))
 }
 
 /// At most `limit` rows with names after `after`.
 pub(crate) fn rows_in(
     view: &dyn View,
-    keys: Keys,
+    keys: KeySpace,
     after: Option<Multihash>,
     limit: usize,
-) -> Result<Vec<(Multihash, Row)>, RowError> {
-    let first = after.map_or_else(|| keys.first(Kind::Rows), |after| keys.behind(Kind::Rows, &after));
-    let range = KeyRange { first: &first, end: &keys.end(Kind::Rows) };
+) -> Result<Vec<(Multihash, BlockRecord)>, RowError> {
+    let first = after.map_or_else(|| keys.first(RecordKind::Rows), |after| keys.behind(RecordKind::Rows, &after));
+    let range = KeyRange { first: &first, end: &keys.end(RecordKind::Rows) };
     let pairs = view.scan(range, limit).map_err(|source| RowError::Table { source })?;
     let row = |(key, record): Pair| {
-        let multihash = keys.multihash(Kind::Rows, &key).map_err(|source| RowError::Key { source })?;
-        let row = Row::decode(&record).map_err(|source| RowError::Row { multihash, source })?;
+        let multihash = keys.multihash(RecordKind::Rows, &key).map_err(|source| RowError::Key { source })?;
+        let row = BlockRecord::decode(&record).map_err(|source| RowError::Row { multihash, source })?;
         Ok((multihash, row))
     };
     pairs.into_iter().map(row).collect()
 }
 
-pub(crate) fn row_in(view: &dyn View, keys: Keys, multihash: &Multihash) -> Result<Option<Row>, RowError> {
+pub(crate) fn row_in(view: &dyn View, keys: KeySpace, multihash: &Multihash) -> Result<Option<BlockRecord>, RowError> {
     let record = view.get(&keys.row(multihash)).map_err(|source| RowError::Table { source })?;
     decode_row(multihash, record)
 }
 
 /// As [`row_in`], for each block.
-pub(crate) fn rows_of(view: &dyn View, keys: Keys, multihashes: &[Multihash]) -> Result<Vec<Option<Row>>, RowError> {
+pub(crate) fn rows_of(view: &dyn View, keys: KeySpace, multihashes: &[Multihash]) -> Result<Vec<Option<BlockRecord>>, RowError> {
     // Most reads ask for one block, and the lists below would only cost them allocations.
     if let [multihash] = multihashes {
         return Ok(vec![row_in(view, keys, multihash)?]);
@@ -124,55 +124,55 @@ pub(crate) fn rows_of(view: &dyn View, keys: Keys, multihashes: &[Multihash]) ->
     Ok(rows)
 }
 
-fn decode_row(multihash: &Multihash, record: Option<Vec<u8>>) -> Result<Option<Row>, RowError> {
-    let row = record.map(|record| Row::decode(&record)).transpose();
+fn decode_row(multihash: &Multihash, record: Option<Vec<u8>>) -> Result<Option<BlockRecord>, RowError> {
+    let row = record.map(|record| BlockRecord::decode(&record)).transpose();
     row.map_err(|source| RowError::Row { multihash: *multihash, source })
 }
 
 /// At most `limit` bonds of blocks after `after`, up to `last` if given.
 pub(crate) fn bonds_in<'a>(
     view: &dyn View,
-    keys: Keys,
+    keys: KeySpace,
     after: Option<Multihash>,
     last: impl Into<Option<&'a Multihash>>,
     limit: usize,
-) -> Result<Vec<(Multihash, Bond)>, RowError> {
-    let first = after.map_or_else(|| keys.first(Kind::Bonds), |after| keys.behind(Kind::Bonds, &after));
-    let end = last.into().map_or_else(|| keys.end(Kind::Bonds), |last| keys.behind(Kind::Bonds, last));
+) -> Result<Vec<(Multihash, BlockRefs)>, RowError> {
+    let first = after.map_or_else(|| keys.first(RecordKind::Bonds), |after| keys.behind(RecordKind::Bonds, &after));
+    let end = last.into().map_or_else(|| keys.end(RecordKind::Bonds), |last| keys.behind(RecordKind::Bonds, last));
     let range = KeyRange { first: &first, end: &end };
     let pairs = view.scan(range, limit).map_err(|source| RowError::Table { source })?;
     let bond = |(key, record): Pair| {
-        let multihash = keys.multihash(Kind::Bonds, &key).map_err(|source| RowError::Key { source })?;
-        let bond = Bond::decode(&record).map_err(|source| RowError::Bond { multihash, source })?;
+        let multihash = keys.multihash(RecordKind::Bonds, &key).map_err(|source| RowError::Key { source })?;
+        let bond = BlockRefs::decode(&record).map_err(|source| RowError::Bond { multihash, source })?;
         Ok((multihash, bond))
     };
     pairs.into_iter().map(bond).collect()
 }
 
-pub(crate) fn bond_in(view: &dyn View, keys: Keys, multihash: &Multihash) -> Result<Option<Bond>, RowError> {
+pub(crate) fn bond_in(view: &dyn View, keys: KeySpace, multihash: &Multihash) -> Result<Option<BlockRefs>, RowError> {
     let record = view.get(&keys.bond(multihash)).map_err(|source| RowError::Table { source })?;
-    let bond = record.map(|record| Bond::decode(&record)).transpose();
+    let bond = record.map(|record| BlockRefs::decode(&record)).transpose();
     bond.map_err(|source| RowError::Bond { multihash: *multihash, source })
 }
 
 /// The recorded links of a vertex.
-pub(crate) fn links_in(view: &dyn View, keys: Keys, vertex: &Vertex) -> Result<Option<Links>, RowError> {
+pub(crate) fn links_in(view: &dyn View, keys: KeySpace, vertex: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
     let record = view.get(&keys.links(vertex)).map_err(|source| RowError::Table { source })?;
-    let links = record.map(|record| Links::decode(&record)).transpose();
+    let links = record.map(|record| DagLinks::decode(&record)).transpose();
     links.map_err(|source| RowError::Bond { multihash: vertex.multihash, source })
 }
 
 /// As [`bond_in`], for each block.
-pub(crate) fn bonds_of(view: &dyn View, keys: Keys, multihashes: &[Multihash]) -> Result<Vec<Option<Bond>>, RowError> {
+pub(crate) fn bonds_of(view: &dyn View, keys: KeySpace, multihashes: &[Multihash]) -> Result<Vec<Option<BlockRefs>>, RowError> {
     let decode =
-        |&multihash: &_, record: &_| Bond::decode(record).map_err(|source| RowError::Bond { multihash, source });
+        |&multihash: &_, record: &_| BlockRefs::decode(record).map_err(|source| RowError::Bond { multihash, source });
     records_of(view, multihashes, |multihash| keys.bond(multihash), decode)
 }
 
 /// As [`links_in`], for each vertex.
-pub(crate) fn links_of(view: &dyn View, keys: Keys, vertices: &[Vertex]) -> Result<Vec<Option<Links>>, RowError> {
-    let decode = |&Vertex { multihash, .. }: &_, record: &_| {
-        Links::decode(record).map_err(|source| RowError::Bond { multihash, source })
+pub(crate) fn links_of(view: &dyn View, keys: KeySpace, vertices: &[DagNodeId]) -> Result<Vec<Option<DagLinks>>, RowError> {
+    let decode = |&DagNodeId { multihash, .. }: &_, record: &_| {
+        DagLinks::decode(record).map_err(|source| RowError::Bond { multihash, source })
     };
     records_of(view, vertices, |vertex| keys.links(vertex), decode)
 }
@@ -191,14 +191,14 @@ pub(crate) fn records_of<N, R>(
 }
 
 /// The links of a vertex, or the missing part.
-pub(crate) fn sight_in(view: &dyn View, keys: Keys, vertex: &Vertex) -> Result<Sight, RowError> {
+pub(crate) fn sight_in(view: &dyn View, keys: KeySpace, vertex: &DagNodeId) -> Result<LinkLookup, RowError> {
     if row_in(view, keys, &vertex.multihash)?.is_none() {
-        return Ok(Sight::Lacks(Lack::Block));
+        return Ok(LinkLookup::Lacks(MissingPart::Block));
     }
     if vertex.is_raw() {
-        return Ok(Sight::Known(Links::default()));
+        return Ok(LinkLookup::Known(DagLinks::default()));
     }
-    Ok(links_in(view, keys, vertex)?.map_or(Sight::Lacks(Lack::Links), Sight::Known))
+    Ok(links_in(view, keys, vertex)?.map_or(LinkLookup::Lacks(MissingPart::Links), LinkLookup::Known))
 }
 
 pub(crate) fn scan(view: &dyn View, first: &[u8], end: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {
@@ -216,7 +216,7 @@ pub(crate) fn cold_record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -
     record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Bucket { source })
 }
 
-pub(crate) fn pin_in(view: &dyn View, keys: Keys, id: &PinId) -> Result<Option<GradualPin>, RowError> {
+pub(crate) fn pin_in(view: &dyn View, keys: KeySpace, id: &PinId) -> Result<Option<GradualPin>, RowError> {
     let record = view.get(&keys.pin(id)).map_err(|source| RowError::Table { source })?;
     record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| RowError::Pin { source })
 }

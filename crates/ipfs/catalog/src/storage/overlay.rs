@@ -6,11 +6,11 @@ use blockraft_table::table::{Change, KeyRange, Pair, ReadError, View};
 
 /// Changed records by key: `None` stands for a removed record.
 #[derive(Debug, Default)]
-pub(crate) struct Overlay {
+pub(crate) struct RecordOverlay {
     changed: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
 }
 
-impl Overlay {
+impl RecordOverlay {
     pub(crate) fn get(&self, view: &dyn View, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
         match self.changed.get(key) {
             Some(value) => Ok(value.clone()),

@@ -7,7 +7,7 @@ use crate::storage::record::{DecodeRecordError, decode, encode};
 
 /// The record of a visible block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Row {
+pub struct BlockRecord {
     /// The block's length in bytes.
     pub length: u32,
     /// The position of the entry whose put made the block visible, or of a later entry that
@@ -30,13 +30,13 @@ pub struct CatalogState {
 
 /// One of two places for the rows. The other slot is empty, or holds a snapshot that is not yet or no longer in force.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Slot {
+pub(crate) enum StorageSlot {
     #[default]
     First,
     Second,
 }
 
-impl Slot {
+impl StorageSlot {
     pub(crate) const fn other(self) -> Self {
         match self {
             Self::First => Self::Second,
@@ -45,7 +45,7 @@ impl Slot {
     }
 }
 
-impl Row {
+impl BlockRecord {
     pub(crate) fn encode(&self) -> Vec<u8> {
         encode(self)
     }

@@ -2,9 +2,9 @@
 
 use blockraft_blocks::Multihash;
 
-use crate::storage::keys::Keys;
+use crate::storage::keys::KeySpace;
 use crate::storage::moment::{RowError, rows_of};
-use crate::storage::row::Slot;
+use crate::storage::row::StorageSlot;
 use blockraft_table::table::View;
 
 /// The names in a catalog's rows at one moment, unaffected by later entries.
@@ -12,11 +12,11 @@ use blockraft_table::table::View;
 /// While a `RowNames` exists, the table can't reclaim the space of replaced rows, so drop the value soon.
 pub struct RowNames<'a> {
     view: Box<dyn View + 'a>,
-    group: Keys,
+    group: KeySpace,
 }
 
 impl<'a> RowNames<'a> {
-    pub(crate) const fn new(view: Box<dyn View + 'a>, group: Keys) -> Self {
+    pub(crate) const fn new(view: Box<dyn View + 'a>, group: KeySpace) -> Self {
         Self { view, group }
     }
 
@@ -27,9 +27,9 @@ impl<'a> RowNames<'a> {
     /// The table is damaged or can't be read; never because a block is absent.
     pub fn include_many(&self, multihashes: &[Multihash]) -> Result<Vec<bool>, RowError> {
         let rows = |slot, names: &[Multihash]| rows_of(self.view.as_ref(), self.group.in_slot(slot), names);
-        let first = rows(Slot::First, multihashes)?;
+        let first = rows(StorageSlot::First, multihashes)?;
         let rest = multihashes.iter().zip(&first).filter(|(_, row)| row.is_none()).map(|(name, _)| *name);
-        let mut second = rows(Slot::Second, &Vec::from_iter(rest))?.into_iter();
+        let mut second = rows(StorageSlot::Second, &Vec::from_iter(rest))?.into_iter();
         Ok(first.iter().map(|row| row.is_some() || second.next().flatten().is_some()).collect())
     }
 }

@@ -5,18 +5,18 @@ use std::sync::Weak;
 
 use blockraft_types::{LogIndex, Position};
 
-use crate::audit::underflows::Underflows;
+use crate::audit::underflows::UnderflowCount;
 use crate::pins::pin::PinLimits;
 use crate::pins::pin_changes::{ChangedPins, PinChanges};
 use crate::pins::pin_id::PinId;
-use crate::storage::row::{CatalogState, Slot};
+use crate::storage::row::{CatalogState, StorageSlot};
 use blockraft_table::table::Table;
 use parking_lot::{Mutex, MutexGuard};
 
 #[derive(Debug)]
-pub(crate) struct Shared<T> {
+pub(crate) struct SharedCatalog<T> {
     table: T,
-    progress: Mutex<Progress>,
+    progress: Mutex<ApplyProgress>,
     /// The entry that opened the newest open import; 0 if no rows have to be renewed for imports.
     ///
     /// Never lower than in the state that the table shows.
@@ -32,25 +32,25 @@ pub(crate) struct Shared<T> {
 
 /// `flushed <= applied.position`, always.
 #[derive(Clone, Copy, Debug)]
-struct Progress {
+struct ApplyProgress {
     applied: CatalogState,
-    slot: Slot,
+    slot: StorageSlot,
     pin_limits: PinLimits,
     flushed: Position,
-    flushes: Flushes,
+    flushes: FlushHealth,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Flushes {
+enum FlushHealth {
     Sound,
     Failed,
 }
 
-impl<T: Table> Shared<T> {
+impl<T: Table> SharedCatalog<T> {
     /// For a freshly opened table: all content survived until now, so it is durable.
-    pub(crate) fn new(table: T, applied: CatalogState, slot: Slot) -> Self {
+    pub(crate) fn new(table: T, applied: CatalogState, slot: StorageSlot) -> Self {
         let (pin_limits, flushed) = (PinLimits::FORMAT, applied.position);
-        let progress = Progress { applied, slot, pin_limits, flushed, flushes: Flushes::Sound };
+        let progress = ApplyProgress { applied, slot, pin_limits, flushed, flushes: FlushHealth::Sound };
         Self {
             table,
             progress: Mutex::new(progress),
@@ -115,7 +115,7 @@ impl<T: Table> Shared<T> {
         self.pin_changes.lock().since(seen)
     }
 
-    pub(crate) fn note(&self, Underflows(count): Underflows) {
+    pub(crate) fn note(&self, UnderflowCount(count): UnderflowCount) {
         self.underflows.fetch_add(count, Ordering::Relaxed);
     }
 
@@ -143,12 +143,12 @@ impl<T: Table> Shared<T> {
     }
 
     /// The slot of the rows in force.
-    pub(crate) fn slot(&self) -> Slot {
+    pub(crate) fn slot(&self) -> StorageSlot {
         self.progress().slot
     }
 
     /// Called after the table shows the snapshot in `slot`, durably.
-    pub(crate) fn install(&self, applied: CatalogState, slot: Slot) {
+    pub(crate) fn install(&self, applied: CatalogState, slot: StorageSlot) {
         self.pin_changes.lock().forget();
         let progress = &mut *self.progress();
         self.installs.fetch_add(1, Ordering::SeqCst);
@@ -170,14 +170,14 @@ impl<T: Table> Shared<T> {
     }
 
     pub(crate) fn fail_flushes(&self) {
-        self.progress().flushes = Flushes::Failed;
+        self.progress().flushes = FlushHealth::Failed;
     }
 
     pub(crate) fn flush_failed(&self) -> bool {
-        self.progress().flushes == Flushes::Failed
+        self.progress().flushes == FlushHealth::Failed
     }
 
-    fn progress(&self) -> MutexGuard<'_, Progress> {
+    fn progress(&self) -> MutexGuard<'_, ApplyProgress> {
         // Progress consists of plain values, each assigned at once: still valid if an assertion failed under the lock.
         self.progress.lock()
     }

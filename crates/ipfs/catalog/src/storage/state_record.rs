@@ -5,7 +5,7 @@
 use blockraft_types::ChainDigest;
 
 use crate::storage::record::{DecodeRecordError, decode, decode_as, encode_as};
-use crate::storage::row::{CatalogState, Slot};
+use crate::storage::row::{CatalogState, StorageSlot};
 
 /// The value under the state's key in the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub(crate) struct StateRecord {
     pub(crate) genesis: ChainDigest,
     pub(crate) state: CatalogState,
     /// The slot of the rows in force.
-    pub(crate) slot: Slot,
+    pub(crate) slot: StorageSlot,
 }
 
 impl StateRecord {
@@ -24,7 +24,7 @@ impl StateRecord {
 
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
         let (genesis, state, slot) = match record.first().copied() {
-            Some(VERSION_WITHOUT_SLOT) => decode(record).map(|(genesis, state)| (genesis, state, Slot::First))?,
+            Some(VERSION_WITHOUT_SLOT) => decode(record).map(|(genesis, state)| (genesis, state, StorageSlot::First))?,
             Some(version @ FIRST_VERSION_WITH_SLOT..STATE_VERSION) => decode_as(version, record)?,
             _ => decode_as(STATE_VERSION, record)?,
         };

@@ -13,8 +13,8 @@ use crate::catalog::{Catalog, OpenError};
 use crate::commands::batch::DecodeBatchError;
 use crate::commands::command::Command;
 use crate::outcomes::applied::{ApplyError, PayloadChange};
-use crate::outcomes::outcome::{Outcome, Settled};
-use crate::storage::row::Row;
+use crate::outcomes::outcome::{Outcome, RecordedOutcome};
+use crate::storage::row::BlockRecord;
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{Change, Table, WriteBatch};
 
@@ -26,10 +26,10 @@ fn at(term: u64, index: u64) -> Position {
 fn a_put_makes_a_block_visible_with_its_length_and_position() {
     let mut catalog = open(&MemoryTable::new());
     let applied = catalog.apply_one(&Log::new().commands([put(1)])).unwrap();
-    assert_eq!(settled(&applied), [Settled { outcome: Outcome::Created, position: at(1, 1) }]);
+    assert_eq!(settled(&applied), [RecordedOutcome { outcome: Outcome::Created, position: at(1, 1) }]);
     assert_eq!(applied.effects, [PayloadChange::Live { multihash: name(1), length: 101, inline: None }]);
     let row = catalog.reader().visible(&name(1)).unwrap();
-    assert_eq!((row.position, row.value), (at(1, 1), Some(Row { length: 101, created: at(1, 1) })));
+    assert_eq!((row.position, row.value), (at(1, 1), Some(BlockRecord { length: 101, created: at(1, 1) })));
     assert_eq!(catalog.reader().visible(&name(2)).unwrap().value, None);
 }
 

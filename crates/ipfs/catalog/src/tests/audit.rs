@@ -8,11 +8,11 @@ use parking_lot::Mutex;
 use super::gradual::{basic, graph, leaf, link, node, open_pin, pin_id, settle};
 use super::history::{Log, delete, name, open, put};
 use super::sharing::add_pin;
-use crate::audit::{AUDIT_ALARM, AUDIT_ROUND, AuditError, GraphCheck};
-use crate::storage::keys::Keys;
+use crate::audit::{AUDIT_ALARM, AUDIT_ROUND, AuditError, DagCheck};
+use crate::storage::keys::KeySpace;
 use crate::{
-    Bond, Catalog, ClusterVersion, Command, Completeness, GraphCommand, GraphOutcome, Label, Names, PinMode,
-    ReferenceChange, RequestCommand, Target,
+    BlockRefs, Catalog, ClusterVersion, Command, DagCompleteness, DagCommand, DagOutcome, Label, Names, PinMode,
+    ReferenceChange, RequestCommand, ReferenceTarget,
 };
 
 /// A shared pin (entry 2), a private pin (entry 3) and an immediate pin, on overlapping graphs.
@@ -25,7 +25,7 @@ fn pinned() -> (MemoryTable, Catalog<MemoryTable>, Log) {
     graph(&mut catalog, &mut log, open_pin(node(2), PinMode::Recursive, "private"));
     basic(&mut catalog, &mut log, Command::Pin { root: node(3), mode: PinMode::Recursive });
     for opened in [2, 3] {
-        assert_eq!(settle(&mut catalog, &mut log, pin_id(opened, 0)), Some(GraphOutcome::PinComplete));
+        assert_eq!(settle(&mut catalog, &mut log, pin_id(opened, 0)), Some(DagOutcome::PinComplete));
     }
     (table, catalog, log)
 }
@@ -36,7 +36,7 @@ fn audit(catalog: &Catalog<MemoryTable>) -> ([u8; 16], Vec<String>) {
     (export.digest(&|| true).unwrap(), export.recount_in_windows(2, &|| true).unwrap().examples)
 }
 
-fn keys(catalog: &Catalog<MemoryTable>) -> Keys {
+fn keys(catalog: &Catalog<MemoryTable>) -> KeySpace {
     catalog.reader().export().unwrap().keys
 }
 
@@ -44,9 +44,9 @@ fn plant(table: &MemoryTable, change: Change) {
     table.write(WriteBatch { changes: vec![change] }).unwrap();
 }
 
-fn set(name: &str) -> GraphCommand {
-    let (name, target) = (Label::new(name).unwrap(), Target::of_record(&()).ok());
-    GraphCommand::MoveReference(ReferenceChange { name, expected: None, target })
+fn set(name: &str) -> DagCommand {
+    let (name, target) = (Label::new(name).unwrap(), ReferenceTarget::of_record(&()).ok());
+    DagCommand::MoveReference(ReferenceChange { name, expected: None, target })
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn the_loss_of_any_record_changes_the_digest_and_fails_the_recount() {
 fn a_recount_names_a_block_with_too_few_or_too_many_holders() {
     let (table, catalog, _) = pinned();
     for holders in [2, 4] {
-        let value = Bond { holders, ..Bond::default() }.encode();
+        let value = BlockRefs { holders, ..BlockRefs::default() }.encode();
         plant(&table, Change::Set { key: keys(&catalog).bond(&name(7)), value });
         assert_eq!(audit(&catalog).1, [format!("the holders of block {}: {holders} recorded, 3 counted", name(7))]);
     }
@@ -79,12 +79,12 @@ fn a_recount_names_a_block_with_too_few_or_too_many_holders() {
 fn an_underflow_is_counted_and_stops_no_replica() {
     let (table, mut catalog, mut log) = pinned();
     basic(&mut catalog, &mut log, Command::Pin { root: leaf(7), mode: PinMode::Direct });
-    let bond = Bond { holders: 1, ..catalog.reader().bond(&name(7)).unwrap().value.unwrap() };
+    let bond = BlockRefs { holders: 1, ..catalog.reader().bond(&name(7)).unwrap().value.unwrap() };
     plant(&table, Change::Set { key: keys(&catalog).bond(&name(7)), value: bond.encode() });
     plant(&table, Change::Remove { key: keys(&catalog).bond(&name(4)) });
-    graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin: pin_id(2, 0) });
+    graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin: pin_id(2, 0) });
     assert_eq!(catalog.reader().underflows(), 0);
-    assert_eq!(settle(&mut catalog, &mut log, pin_id(2, 0)), Some(GraphOutcome::PinReleased));
+    assert_eq!(settle(&mut catalog, &mut log, pin_id(2, 0)), Some(DagOutcome::PinReleased));
     assert_eq!(catalog.reader().underflows(), 2);
     assert_eq!(catalog.reader().bond(&name(7)).unwrap().value, Some(bond));
 }
@@ -105,11 +105,11 @@ fn a_round_is_seen_at_its_own_entry_amid_others() {
 #[test]
 fn an_alarm_holds_the_collection_once_all_members_know_the_rule() {
     let (_, mut catalog, mut log) = pinned();
-    let collect = GraphCommand::CollectOlder { names: Names::default(), before: log.position.index };
+    let collect = DagCommand::CollectOlder { names: Names::default(), before: log.position.index };
     graph(&mut catalog, &mut log, set(AUDIT_ALARM));
-    assert_ne!(graph(&mut catalog, &mut log, collect.clone()), GraphOutcome::CollectionHeld);
-    graph(&mut catalog, &mut log, GraphCommand::Request(RequestCommand::RaiseVersion(ClusterVersion::Upkeep)));
-    assert_eq!(graph(&mut catalog, &mut log, collect), GraphOutcome::CollectionHeld);
+    assert_ne!(graph(&mut catalog, &mut log, collect.clone()), DagOutcome::CollectionHeld);
+    graph(&mut catalog, &mut log, DagCommand::Request(RequestCommand::RaiseVersion(ClusterVersion::Upkeep)));
+    assert_eq!(graph(&mut catalog, &mut log, collect), DagOutcome::CollectionHeld);
 }
 
 #[test]
@@ -121,9 +121,9 @@ fn a_missing_block_is_found_beyond_the_limits_of_immediate_pins() {
     }
     basic(&mut catalog, &mut log, link(node(0), (1..5_000).map(leaf)));
     let reader = catalog.reader();
-    assert_eq!(reader.reach(node(0), 1).unwrap().value, Completeness::TooLarge);
+    assert_eq!(reader.reach(node(0), 1).unwrap().value, DagCompleteness::TooLarge);
     let missing = || {
-        let half = GraphCheck::new(node(0)).step(&reader).unwrap();
+        let half = DagCheck::new(node(0)).step(&reader).unwrap();
         assert_eq!(half.missing(), None);
         half.step(&reader).unwrap().missing().unwrap().iter().map(|missing| missing.vertex).collect::<Vec<_>>()
     };
@@ -144,7 +144,7 @@ fn a_check_that_forgets_parents_does_not_follow_every_path() {
         }
     }
     basic(&mut catalog, &mut log, link(node(60), [leaf(61)]));
-    let mut check = GraphCheck::new(node(0));
+    let mut check = DagCheck::new(node(0));
     check.half_max = 2;
     let check = check.step(&catalog.reader()).unwrap();
     assert_eq!(check.missing().map(<[_]>::len), Some(0));

@@ -13,7 +13,7 @@ use crate::commands::batch::{
 };
 use crate::commands::command::Command;
 use crate::commands::graph_command::{AnyCommand, Request};
-use crate::graph::links::{LINKS_BYTES_MAX, LINKS_MAX, Links, LinksError};
+use crate::graph::links::{LINKS_BYTES_MAX, LINKS_MAX, DagLinks, LinksError};
 use crate::pins::pin::PinMode;
 
 const FORMAT: BatchLimits =
@@ -119,14 +119,14 @@ fn a_batch_sets_so_many_recursive_pins_and_no_more() {
 #[test]
 fn a_block_has_so_many_links_and_no_more() {
     let links = |count: u64, codec| (0..count).map(move |block| vertex(block, Codec(codec)));
-    let most = Links::new(links(LINKS_MAX as u64, 1)).unwrap();
+    let most = DagLinks::new(links(LINKS_MAX as u64, 1)).unwrap();
     let command = Command::Link { parent: vertex(1, Codec::DAG_PB), links: most.clone() };
     let body = encode([command.clone()], BatchLimits::default()).unwrap();
     assert!(body.len() <= LINKS_BYTES_MAX + 100);
     assert_eq!(decode(&body).unwrap(), [command.into()]);
-    assert_eq!(Links::new(links(LINKS_MAX as u64 + 1, 1)), Err(LinksError::TooMany));
+    assert_eq!(DagLinks::new(links(LINKS_MAX as u64 + 1, 1)), Err(LinksError::TooMany));
     let twice = links(LINKS_MAX as u64, 1).chain(links(LINKS_MAX as u64, 1));
-    assert_eq!(Links::new(twice), Ok(most), "each counts once, and the first one's place is kept");
+    assert_eq!(DagLinks::new(twice), Ok(most), "each counts once, and the first one's place is kept");
 
     // Every third name is 67 bytes long, the others are 35, and a codec of `u64::MAX` takes 10.
     let lengths = (0..).map(|block| if block % 3 == 0 { 67 + 10 } else { 35 + 10 });
@@ -135,8 +135,8 @@ fn a_block_has_so_many_links_and_no_more() {
         Some(*bytes)
     });
     let fitting = fitting.take_while(|bytes| *bytes <= LINKS_BYTES_MAX).count() as u64;
-    assert!(Links::new(links(fitting, u64::MAX)).is_ok());
-    assert_eq!(Links::new(links(fitting + 1, u64::MAX)), Err(LinksError::TooLong));
+    assert!(DagLinks::new(links(fitting, u64::MAX)).is_ok());
+    assert_eq!(DagLinks::new(links(fitting + 1, u64::MAX)), Err(LinksError::TooLong));
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn graph_command() -> impl Strategy<Value = Command> {
     let vertex = || (0u64..50, any::<u64>()).prop_map(|(block, codec)| vertex(block, Codec(codec)));
     let mode = || prop_oneof![Just(PinMode::Direct), Just(PinMode::Recursive)];
     let import = || any::<(u64, u32)>().prop_map(|(opened, number)| ImportId { opened: LogIndex(opened), number });
-    let links = || prop::collection::vec(vertex(), 0..5).prop_map(|links| Links::new(links).unwrap());
+    let links = || prop::collection::vec(vertex(), 0..5).prop_map(|links| DagLinks::new(links).unwrap());
     prop_oneof![
         Just(Command::OpenImport),
         import().prop_map(|import| Command::KeepImport { import }),

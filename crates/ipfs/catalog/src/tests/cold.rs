@@ -10,14 +10,14 @@ use super::snapshot::{exported, import};
 use crate::catalog::Catalog;
 use crate::cold::ColdChange::{self, *};
 use crate::cold::{
-    Amount, Backfill, ColdCommand, Epoch, Offsets, Place, Report, Stamp, Tier, is_left_in_bucket, is_safe_in_bucket,
+    BlockTotals, BackfillProgress, ColdCommand, Epoch, BlockOffsets, TierLocation, Report, CommandPosition, BucketTier, is_left_in_bucket, is_safe_in_bucket,
 };
 use crate::commands::command::Command;
-use crate::commands::graph_command::{GraphCommand, Request};
+use crate::commands::graph_command::{DagCommand, Request};
 use crate::commands::names::Names;
 use crate::copies::dump::DumpPage;
 use crate::copies::snapshot::SnapshotImportError;
-use crate::outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
+use crate::outcomes::graph_outcome::{AnyOutcome, DagOutcome};
 use crate::pins::label::Label;
 
 struct Bench {
@@ -26,16 +26,16 @@ struct Bench {
     log: Log,
 }
 
-pub(super) fn cold(change: ColdChange) -> GraphCommand {
-    GraphCommand::Cold(ColdCommand { tier: 7, change })
+pub(super) fn cold(change: ColdChange) -> DagCommand {
+    DagCommand::Cold(ColdCommand { tier: 7, change })
 }
 
-pub(super) fn offsets(blocks: &[u64]) -> Offsets {
+pub(super) fn offsets(blocks: &[u64]) -> BlockOffsets {
     blocks.iter().map(|block| (name(*block), 1_000 * *block as u32)).collect::<Vec<_>>().try_into().unwrap()
 }
 
-pub(super) fn reserve(blocks: &[u64], seen: Stamp) -> ColdChange {
-    let written = Amount { blocks: blocks.len() as u64, bytes: blocks.iter().map(|block| 100 + block).sum() };
+pub(super) fn reserve(blocks: &[u64], seen: CommandPosition) -> ColdChange {
+    let written = BlockTotals { blocks: blocks.len() as u64, bytes: blocks.iter().map(|block| 100 + block).sum() };
     Reserve { nonce: 9, length: 5_000, written, seen, time: 300 }
 }
 
@@ -48,7 +48,7 @@ impl Bench {
         let since = bench.done(Propose(Label::new("s3://b").unwrap()));
         bench.done(Attach(since));
         bench.basic([put(2)]);
-        bench.done(Enqueue(Names::new(vec![name(1), name(2), name(3)]).unwrap(), Backfill::Done));
+        bench.done(Enqueue(Names::new(vec![name(1), name(2), name(3)]).unwrap(), BackfillProgress::Done));
         bench
     }
 
@@ -56,18 +56,18 @@ impl Bench {
         self.catalog.apply_one(&self.log.commands(commands)).unwrap();
     }
 
-    fn try_to(&mut self, change: ColdChange) -> Option<Stamp> {
+    fn try_to(&mut self, change: ColdChange) -> Option<CommandPosition> {
         match self.catalog.apply(&[self.log.commands([cold(change)])], |_| None).unwrap()[0].outcomes[..] {
-            [AnyOutcome::Graph(GraphOutcome::ColdDone { stamp })] => Some(stamp),
+            [AnyOutcome::Graph(DagOutcome::ColdDone { stamp })] => Some(stamp),
             ref outcomes => {
-                assert_eq!(outcomes, [AnyOutcome::Graph(GraphOutcome::ColdRefused)]);
+                assert_eq!(outcomes, [AnyOutcome::Graph(DagOutcome::ColdRefused)]);
                 None
             }
         }
     }
 
     #[track_caller]
-    fn done(&mut self, change: ColdChange) -> Stamp {
+    fn done(&mut self, change: ColdChange) -> CommandPosition {
         self.try_to(change).expect("the command is carried out")
     }
 
@@ -76,25 +76,25 @@ impl Bench {
         assert_eq!(self.try_to(change), None);
     }
 
-    fn open_pack(&mut self, blocks: &[u64]) -> Stamp {
-        self.done(reserve(blocks, Stamp::end_of(self.log.position.index)))
+    fn open_pack(&mut self, blocks: &[u64]) -> CommandPosition {
+        self.done(reserve(blocks, CommandPosition::end_of(self.log.position.index)))
     }
 
-    fn pack(&mut self, blocks: &[u64]) -> Stamp {
+    fn pack(&mut self, blocks: &[u64]) -> CommandPosition {
         let pack = self.open_pack(blocks);
         self.done(Locate(pack, offsets(blocks)));
         self.done(Seal(pack));
         pack
     }
 
-    fn checkpoint(&mut self) -> Stamp {
+    fn checkpoint(&mut self) -> CommandPosition {
         let begun = self.done(BeginCheckpoint(300));
         self.done(CompleteCheckpoint(begun, begun));
         self.done(PublishCheckpoint(begun));
         begun
     }
 
-    fn tier(&self) -> Tier {
+    fn tier(&self) -> BucketTier {
         self.catalog.reader().tier().unwrap().value.unwrap()
     }
 
@@ -108,13 +108,13 @@ fn an_inherited_pack_needs_a_free_past_id_and_replaces_no_copy_before_its_adopti
     let (mut bench, label) = (Bench::new(), Label::new("f").unwrap());
     let take = TakeOver { folder: label.clone(), holder: label, epoch: Epoch(5), former: vec![Epoch(0)], time: 900 };
     bench.done(take.clone());
-    let written = Amount { blocks: 1, bytes: 101 };
-    let inherit = |id| Inherit { id: Stamp(id), epoch: Epoch(0), nonce: 9, length: 5_000, written, time: 300 };
+    let written = BlockTotals { blocks: 1, bytes: 101 };
+    let inherit = |id| Inherit { id: CommandPosition(id), epoch: Epoch(0), nonce: 9, length: 5_000, written, time: 300 };
     bench.done(inherit(1));
     for change in [inherit(0), inherit(1), inherit(u64::MAX), take, WantPurge] {
         bench.refused(change);
     }
-    bench.done(Locate(Stamp(1), offsets(&[1])));
+    bench.done(Locate(CommandPosition(1), offsets(&[1])));
     bench.checkpoint();
     assert_eq!((bench.needed(1), bench.tier().checkpoint_time), (None, 901));
     bench.done(Adopt);
@@ -143,7 +143,7 @@ fn the_queue_has_old_and_new_blocks_once_and_in_the_order_of_their_puts() {
     bench.basic([put(9), put(4), put(2), put(6)]);
     let queue = bench.catalog.reader().contents(None, None).unwrap().value;
     assert_eq!(queue.iter().map(|block| block.name).collect::<Vec<_>>(), [1, 2, 9, 4, 6].map(name));
-    assert_eq!(bench.tier().queued, Amount { blocks: 5, bytes: 522 });
+    assert_eq!(bench.tier().queued, BlockTotals { blocks: 5, bytes: 522 });
 }
 
 #[test]
@@ -156,8 +156,8 @@ fn only_an_open_pack_takes_blocks_and_no_place_revives_or_outlives_a_row() {
     bench.done(Seal(pack));
     bench.basic([delete(1), put(1), put(2)]);
     bench.refused(Locate(pack, offsets(&[1, 2])));
-    bench.refused(Locate(Stamp(1), offsets(&[1, 2])));
-    assert!(matches!(bench.catalog.reader().place(&name(1)).unwrap().value, Some(Place::Queued { .. })));
+    bench.refused(Locate(CommandPosition(1), offsets(&[1, 2])));
+    assert!(matches!(bench.catalog.reader().place(&name(1)).unwrap().value, Some(TierLocation::Queued { .. })));
 }
 
 #[test]
@@ -222,7 +222,7 @@ fn a_dropped_checkpoint_is_never_completed_and_times_of_checkpoints_grow() {
 fn a_purge_takes_packs_with_earlier_deletes_and_refuses_uploads_of_earlier_states() {
     let mut bench = Bench::new();
     bench.basic([put(4)]);
-    let (hit, whole, seen) = (bench.pack(&[1]), bench.pack(&[2]), Stamp::end_of(bench.log.position.index));
+    let (hit, whole, seen) = (bench.pack(&[1]), bench.pack(&[2]), CommandPosition::end_of(bench.log.position.index));
     bench.basic([delete(1), delete(4)]);
     let late = bench.done(reserve(&[4], seen));
     bench.done(WantPurge);
@@ -270,7 +270,7 @@ fn a_detachment_ends_evictions_and_only_its_own_answers_end_it() {
     bench.refused(Detach(second));
     bench.done(Detach(bench.tier().since));
     let reader = bench.catalog.reader();
-    assert_eq!((reader.located(&name(1)).unwrap(), reader.packs(Stamp::ZERO, 9).unwrap()), (None, Vec::new()));
+    assert_eq!((reader.located(&name(1)).unwrap(), reader.packs(CommandPosition::ZERO, 9).unwrap()), (None, Vec::new()));
     assert_eq!(reader.contents(None, None).unwrap().value, []);
 }
 
@@ -306,14 +306,14 @@ fn a_dump_has_no_trace_of_the_bucket() {
 
 #[test]
 fn commands_and_records_are_read_and_written_as_ever() {
-    let (stamp, report) = (Stamp(300), Report { node: NodeId(2), is_ready: true, trouble: Label::new("t").ok() });
+    let (stamp, report) = (CommandPosition(300), Report { node: NodeId(2), is_ready: true, trouble: Label::new("t").ok() });
     let commands = [
         Propose(Label::new("s3://b").unwrap()),
         Report(stamp, report.clone()),
         Attach(stamp),
         BeginDetach,
         Detach(stamp),
-        Enqueue(Names::new(vec![name(1)]).unwrap(), Backfill::Through(name(1))),
+        Enqueue(Names::new(vec![name(1)]).unwrap(), BackfillProgress::Through(name(1))),
         reserve(&[1], stamp),
         Locate(stamp, offsets(&[1])),
         Seal(stamp),
@@ -323,7 +323,7 @@ fn commands_and_records_are_read_and_written_as_ever() {
         Forget(stamp),
         WantCheckpoint,
         BeginCheckpoint(5),
-        CompleteCheckpoint(stamp, Stamp(5)),
+        CompleteCheckpoint(stamp, CommandPosition(5)),
         PublishCheckpoint(stamp),
         DropCheckpoint(stamp),
         ForgetCheckpoint(stamp),
@@ -354,9 +354,9 @@ fn a_block_that_is_located_before_the_backfill_is_never_queued() {
     bench.done(Attach(since));
     bench.pack(&[1]);
     let names = [1, 2, 3].map(name);
-    bench.done(Enqueue(Names::new(names.to_vec()).unwrap(), Backfill::Done));
+    bench.done(Enqueue(Names::new(names.to_vec()).unwrap(), BackfillProgress::Done));
     let (tier, reader) = (bench.tier(), bench.catalog.reader());
     let places = reader.places(&names).unwrap();
-    assert!(matches!(places[..], [Some(Place::Packed { .. }), Some(Place::Queued { .. }), None]), "{places:?}");
+    assert!(matches!(places[..], [Some(TierLocation::Packed { .. }), Some(TierLocation::Queued { .. }), None]), "{places:?}");
     assert_eq!((tier.packed.blocks, tier.queued.blocks, reader.underflows()), (1, 1, 0));
 }

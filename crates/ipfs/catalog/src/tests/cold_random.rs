@@ -11,7 +11,7 @@ use super::history::{Log, delete, name, open, put};
 use super::snapshot::{sound_digest, take_over};
 use crate::catalog::Catalog;
 use crate::cold::ColdChange::*;
-use crate::cold::{Amount, Backfill, Pack, PackState, Placed, Stamp, Tier};
+use crate::cold::{BlockTotals, BackfillProgress, PackRecord, PackState, TieredBlock, CommandPosition, BucketTier};
 use crate::commands::graph_command::Request;
 use crate::commands::names::Names;
 use crate::pins::label::Label;
@@ -21,8 +21,8 @@ fn history(catalog: &mut Catalog<MemoryTable>, choices: &[(u8, u64)]) -> Vec<Ent
     let mut log = Log::new();
     let entry = |&(kind, choice): &(u8, u64)| {
         let (tier, packs, _) = image(catalog);
-        let (since, block) = (tier.map_or(Stamp::ZERO, |tier| tier.since), choice % 6);
-        let pack = packs.iter().rev().nth(choice as usize % 2).map_or(Stamp::ZERO, |pack| pack.id);
+        let (since, block) = (tier.map_or(CommandPosition::ZERO, |tier| tier.since), choice % 6);
+        let pack = packs.iter().rev().nth(choice as usize % 2).map_or(CommandPosition::ZERO, |pack| pack.id);
         let request: Request = match kind {
             0..6 => put(block).into(),
             6..9 => delete(block).into(),
@@ -30,8 +30,8 @@ fn history(catalog: &mut Catalog<MemoryTable>, choices: &[(u8, u64)]) -> Vec<Ent
             10..13 => cold(Attach(since)).into(),
             13 => cold(BeginDetach).into(),
             14 | 15 => cold(Detach(since)).into(),
-            16 => cold(Enqueue(Names::new((0..6).map(name).collect()).unwrap(), Backfill::Done)).into(),
-            17..20 => cold(reserve(&[block], Stamp::ZERO)).into(),
+            16 => cold(Enqueue(Names::new((0..6).map(name).collect()).unwrap(), BackfillProgress::Done)).into(),
+            17..20 => cold(reserve(&[block], CommandPosition::ZERO)).into(),
             20..26 => cold(Locate(pack, offsets(&[block, block + 1, block]))).into(),
             26 | 27 => cold(Seal(pack)).into(),
             28 => cold(MarkDamaged(pack)).into(),
@@ -47,9 +47,9 @@ fn history(catalog: &mut Catalog<MemoryTable>, choices: &[(u8, u64)]) -> Vec<Ent
 }
 
 /// The bucket, its packs, and the blocks of the queue and of each pack.
-fn image(catalog: &Catalog<MemoryTable>) -> (Option<Tier>, Vec<Pack>, Vec<Vec<Placed>>) {
+fn image(catalog: &Catalog<MemoryTable>) -> (Option<BucketTier>, Vec<PackRecord>, Vec<Vec<TieredBlock>>) {
     let reader = catalog.reader();
-    let packs = reader.packs(Stamp::ZERO, 1_000).unwrap();
+    let packs = reader.packs(CommandPosition::ZERO, 1_000).unwrap();
     let places = [None].into_iter().chain(packs.iter().map(|pack| Some(pack.id)));
     let contents = places.map(|pack| reader.contents(pack, None).unwrap().value).collect();
     (reader.tier().unwrap().value, packs, contents)
@@ -58,7 +58,7 @@ fn image(catalog: &Catalog<MemoryTable>) -> (Option<Tier>, Vec<Pack>, Vec<Vec<Pl
 fn check_totals(catalog: &Catalog<MemoryTable>) {
     let (tier, packs, contents) = image(catalog);
     let (tier, reader) = (tier.unwrap_or_default(), catalog.reader());
-    let amount = |blocks: &[Placed]| Amount {
+    let amount = |blocks: &[TieredBlock]| BlockTotals {
         blocks: blocks.len() as u64,
         bytes: blocks.iter().map(|block| u64::from(block.length)).sum(),
     };
@@ -73,7 +73,7 @@ fn check_totals(catalog: &Catalog<MemoryTable>) {
         let (row, place) = (reader.visible(&block.name).unwrap().value, reader.place(&block.name).unwrap().value);
         assert_eq!(place.unwrap().of(block.name, row.unwrap().length), block);
     }
-    if tier.backfill == Backfill::Done {
+    if tier.backfill == BackfillProgress::Done {
         assert_eq!(contents.concat().len() as u64, catalog.state().blocks);
     }
 }

@@ -7,9 +7,9 @@ use super::history::{Log, delete, image, in_turn, name, open, put};
 use super::snapshot::take_over;
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
-use crate::commands::graph_command::GraphCommand;
+use crate::commands::graph_command::DagCommand;
 use crate::commands::names::{NAMES_MAX, Names};
-use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::outcomes::graph_outcome::DagOutcome;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::PinMode;
 use blockraft_table::memory::MemoryTable;
@@ -36,7 +36,7 @@ impl Cluster {
         basic(&mut self.catalog, &mut self.log, command)
     }
 
-    fn graph(&mut self, command: GraphCommand) -> GraphOutcome {
+    fn graph(&mut self, command: DagCommand) -> DagOutcome {
         graph(&mut self.catalog, &mut self.log, command)
     }
 
@@ -53,13 +53,13 @@ impl Cluster {
         assert_eq!(self.basic(Command::EndImport { import }), Outcome::ImportEnded);
     }
 
-    fn collect(&mut self, blocks: &[u64], before: u64) -> GraphOutcome {
-        self.graph(GraphCommand::CollectOlder { names: names(blocks), before: LogIndex(before) })
+    fn collect(&mut self, blocks: &[u64], before: u64) -> DagOutcome {
+        self.graph(DagCommand::CollectOlder { names: names(blocks), before: LogIndex(before) })
     }
 
     /// Collects blocks of any age, and returns the blocks that are left.
     fn left_of(&mut self, blocks: &[u64]) -> Vec<u64> {
-        assert!(matches!(self.collect(blocks, u64::MAX), GraphOutcome::Collected { .. }));
+        assert!(matches!(self.collect(blocks, u64::MAX), DagOutcome::Collected { .. }));
         let reader = self.catalog.reader();
         blocks.iter().copied().filter(|block| reader.visible(&name(*block)).unwrap().value.is_some()).collect()
     }
@@ -72,7 +72,7 @@ impl Cluster {
         let renewed = blocks.iter().copied().filter(|block| unprotected.contains(&name(*block))).collect();
         if !unprotected.is_empty() {
             let names = Names::new(unprotected).unwrap();
-            assert_eq!(self.graph(GraphCommand::Renew { names }), GraphOutcome::Renewed);
+            assert_eq!(self.graph(DagCommand::Renew { names }), DagOutcome::Renewed);
         }
         renewed
     }
@@ -82,8 +82,8 @@ fn names(blocks: &[u64]) -> Names {
     Names::new(blocks.iter().map(|block| name(*block)).collect()).unwrap()
 }
 
-const fn collected(blocks: u32, bytes: u64) -> GraphOutcome {
-    GraphOutcome::Collected { blocks, bytes }
+const fn collected(blocks: u32, bytes: u64) -> DagOutcome {
+    DagOutcome::Collected { blocks, bytes }
 }
 
 #[test]
@@ -131,9 +131,9 @@ fn an_import_from_before_the_first_collection_protects_all_blocks() {
     cluster.put(1);
     let import = cluster.open_import();
     assert_eq!(cluster.find(&[1]), [0; 0], "without collections, a look costs nothing");
-    assert_eq!(cluster.collect(&[1], u64::MAX), GraphOutcome::CollectionHeld);
+    assert_eq!(cluster.collect(&[1], u64::MAX), DagOutcome::CollectionHeld);
     let later = cluster.open_import();
-    assert_eq!(cluster.collect(&[1], u64::MAX), GraphOutcome::CollectionHeld);
+    assert_eq!(cluster.collect(&[1], u64::MAX), DagOutcome::CollectionHeld);
     cluster.end(import);
     assert_eq!(cluster.left_of(&[1]), [0; 0]);
     cluster.end(later);
@@ -181,7 +181,7 @@ fn a_block_that_was_collected_before_its_renewal_is_absent_afterwards() {
     let row = reader.visible(&name(1)).unwrap().value.unwrap();
     assert_eq!(reader.unprotected([(name(1), row)]).unwrap(), [name(1)]);
     assert_eq!(cluster.collect(&[1], u64::MAX), collected(1, 101));
-    assert_eq!(cluster.graph(GraphCommand::Renew { names: names(&[1]) }), GraphOutcome::Renewed);
+    assert_eq!(cluster.graph(DagCommand::Renew { names: names(&[1]) }), DagOutcome::Renewed);
     assert_eq!(cluster.put(1), Outcome::Created);
 }
 
@@ -201,8 +201,8 @@ pub(super) fn an_import_keeps_a_block_whose_last_pin_is_taken_away() {
     let import = cluster.open_import();
     assert_eq!(cluster.find(&[1, 2, 3]), [0; 0]);
     assert_eq!(cluster.basic(Command::Unpin { root, mode }), Outcome::Unpinned);
-    cluster.graph(GraphCommand::ReleasePin { pin });
-    assert_eq!(settle(&mut cluster.catalog, &mut cluster.log, pin), Some(GraphOutcome::PinReleased));
+    cluster.graph(DagCommand::ReleasePin { pin });
+    assert_eq!(settle(&mut cluster.catalog, &mut cluster.log, pin), Some(DagOutcome::PinReleased));
     assert_eq!(cluster.left_of(&[1, 2, 3]), [1, 2, 3]);
     cluster.end(import);
     assert_eq!(cluster.left_of(&[1, 2, 3]), [0; 0]);
@@ -225,7 +225,7 @@ fn imports_and_commands_of_one_entry_are_taken_in_their_order() {
     let mut cluster = Cluster::that_collects();
     cluster.put(1);
     cluster.put(2);
-    let collect = |block| GraphCommand::CollectOlder { names: names(&[block]), before: LogIndex(u64::MAX) };
+    let collect = |block| DagCommand::CollectOlder { names: names(&[block]), before: LogIndex(u64::MAX) };
     let import = ImportId { opened: cluster.log.position.index.next(), number: 0 };
     let entry = cluster.log.commands([
         Command::OpenImport.into(),
@@ -283,7 +283,7 @@ fn the_age_of_a_block_begins_anew_with_each_put_and_each_renewal() {
     assert_eq!(cluster.catalog.reader().collects_since(), Some(cluster.log.position.index));
     assert_eq!(cluster.put(1), Outcome::AlreadyPresent);
     assert_eq!(cluster.collect(&[1, 2], created + 1), collected(1, 102));
-    assert_eq!(cluster.graph(GraphCommand::Renew { names: names(&[1, 2]) }), GraphOutcome::Renewed);
+    assert_eq!(cluster.graph(DagCommand::Renew { names: names(&[1, 2]) }), DagOutcome::Renewed);
     let renewed = cluster.log.position.index.0;
     assert_eq!(cluster.collect(&[1], renewed), collected(0, 0));
     assert_eq!(cluster.collect(&[1], renewed + 1), collected(1, 101));

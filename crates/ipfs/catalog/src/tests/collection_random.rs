@@ -10,13 +10,13 @@ use super::gradual::leaf;
 use super::history::{Log, name, open, put};
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
-use crate::commands::graph_command::{GraphCommand, Request};
+use crate::commands::graph_command::{DagCommand, Request};
 use crate::commands::names::Names;
 use crate::pins::pin::PinMode;
 use blockraft_table::memory::MemoryTable;
 
 /// The newest state, and a node that is behind.
-struct World {
+struct Simulation {
     newest: Catalog<MemoryTable>,
     node: Catalog<MemoryTable>,
     log: Log,
@@ -28,7 +28,7 @@ struct World {
     looks: Vec<(u64, Vec<ImportId>)>,
 }
 
-impl World {
+impl Simulation {
     fn new() -> Self {
         let (newest, node) = (open(&MemoryTable::new()), open(&MemoryTable::new()));
         let (ahead, found, looks) = (Vec::new(), BTreeMap::new(), Vec::new());
@@ -75,7 +75,7 @@ impl World {
 
     fn finish_look(&mut self) {
         let Some((block, imports)) = self.looks.pop() else { return };
-        self.commit(GraphCommand::Renew { names: Names::new(vec![name(block)]).unwrap() });
+        self.commit(DagCommand::Renew { names: Names::new(vec![name(block)]).unwrap() });
         self.catch_up(usize::MAX);
         if self.node.reader().visible(&name(block)).unwrap().value.is_some() {
             self.report(block, &imports);
@@ -109,7 +109,7 @@ impl World {
             _ => {
                 let before = if choice < 128 { u64::MAX } else { self.log.position.index.0.saturating_sub(3) };
                 let names = Names::new(vec![name(block)]).unwrap();
-                self.commit(GraphCommand::CollectOlder { names, before: LogIndex(before) });
+                self.commit(DagCommand::CollectOlder { names, before: LogIndex(before) });
             }
         }
     }
@@ -126,7 +126,7 @@ proptest! {
 
     #[test]
     fn no_import_loses_a_block_that_was_found_for_it(steps in prop::collection::vec(any::<(u8, u8)>(), 0..60)) {
-        let mut world = World::new();
+        let mut world = Simulation::new();
         for (kind, choice) in steps {
             world.step(kind, choice);
             prop_assert_eq!(world.lost(), None);

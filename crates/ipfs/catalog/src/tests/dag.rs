@@ -14,39 +14,39 @@ use super::model::{Limits, Model};
 use crate::callers::imports::ImportLimits;
 use crate::callers::sessions::SessionLimits;
 use crate::commands::command::Command;
-use crate::graph::bond::Bond;
-use crate::graph::links::Links;
-use crate::graph::reach::{Lack, Missing};
-use crate::graph::vertex::Vertex;
+use crate::graph::bond::BlockRefs;
+use crate::graph::links::DagLinks;
+use crate::graph::reach::{MissingPart, MissingDagNode};
+use crate::graph::vertex::DagNodeId;
 use crate::outcomes::applied::PayloadChange;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::{PinLimits, PinMode};
-use crate::reader::Completeness;
+use crate::reader::DagCompleteness;
 use blockraft_table::memory::MemoryTable;
 
 const DAG_PB: Codec = Codec::DAG_PB;
 
-fn node(block: u64) -> Vertex {
+fn node(block: u64) -> DagNodeId {
     vertex(block, DAG_PB)
 }
 
-fn leaf(block: u64) -> Vertex {
+fn leaf(block: u64) -> DagNodeId {
     vertex(block, Codec::RAW)
 }
 
-fn link(parent: Vertex, links: impl IntoIterator<Item = Vertex>) -> Command {
-    Command::Link { parent, links: Links::new(links).unwrap() }
+fn link(parent: DagNodeId, links: impl IntoIterator<Item = DagNodeId>) -> Command {
+    Command::Link { parent, links: DagLinks::new(links).unwrap() }
 }
 
-const fn pin(root: Vertex) -> Command {
+const fn pin(root: DagNodeId) -> Command {
     Command::Pin { root, mode: PinMode::Recursive }
 }
 
-const fn pin_directly(root: Vertex) -> Command {
+const fn pin_directly(root: DagNodeId) -> Command {
     Command::Pin { root, mode: PinMode::Direct }
 }
 
-const fn unpin(root: Vertex) -> Command {
+const fn unpin(root: DagNodeId) -> Command {
     Command::Unpin { root, mode: PinMode::Recursive }
 }
 
@@ -136,7 +136,7 @@ fn what_two_pins_cover_is_held_until_both_are_taken_away() {
     let graph = [link(node(1), [leaf(3)]), link(node(2), [leaf(3)]), pin(node(1)), pin(node(2)), pin_directly(leaf(3))];
     catalog.apply_one(&log.commands((1..=3).map(put).chain(graph))).unwrap();
     let bond = catalog.reader().bond(&name(3)).unwrap().value.unwrap();
-    assert_eq!(bond, Bond { holders: 3, pins: [(Codec::RAW, PinMode::Direct)].into(), ..Bond::default() });
+    assert_eq!(bond, BlockRefs { holders: 3, pins: [(Codec::RAW, PinMode::Direct)].into(), ..BlockRefs::default() });
     let unpin_directly = Command::Unpin { root: leaf(3), mode: PinMode::Direct };
     let commands = [unpin(node(1)), delete(3), unpin_directly, delete(3), unpin(node(2)), delete(3)];
     let expected = [
@@ -228,9 +228,9 @@ fn a_pin_covers_so_much_and_no_more() {
         (outcomes(&applied), catalog.reader().reach(node(0), 9).unwrap().value)
     };
     // Two children: three vertices with four links.
-    assert_eq!(graph(2), (vec![Outcome::Pinned; 2], Completeness::Complete { blocks: 3 }));
+    assert_eq!(graph(2), (vec![Outcome::Pinned; 2], DagCompleteness::Complete { blocks: 3 }));
     // Three: four vertices, and six links.
-    assert_eq!(graph(3), (vec![Outcome::TooLarge, Outcome::Pinned], Completeness::TooLarge));
+    assert_eq!(graph(3), (vec![Outcome::TooLarge, Outcome::Pinned], DagCompleteness::TooLarge));
 
     let flat = |children: u64, visible: u64| {
         let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
@@ -246,17 +246,17 @@ fn a_pin_covers_so_much_and_no_more() {
 fn what_is_missing_is_named_nearest_to_the_root_first() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     let reach = |catalog: &crate::Catalog<MemoryTable>, limit| catalog.reader().reach(node(1), limit).unwrap();
-    let missing = |missing: &[Missing]| Completeness::Incomplete { missing: missing.to_vec() };
-    let no_block = |vertex| Missing { vertex, lack: Lack::Block };
+    let missing = |missing: &[MissingDagNode]| DagCompleteness::Incomplete { missing: missing.to_vec() };
+    let no_block = |vertex| MissingDagNode { vertex, lack: MissingPart::Block };
     assert_eq!(reach(&catalog, 9).value, missing(&[no_block(node(1))]));
     let graph = [link(node(1), [node(2), leaf(3), node(4)]), link(node(2), [leaf(5)])];
     catalog.apply_one(&log.commands([put(1), put(2), put(4)].into_iter().chain(graph))).unwrap();
-    let all = [no_block(leaf(3)), Missing { vertex: node(4), lack: Lack::Links }, no_block(leaf(5))];
+    let all = [no_block(leaf(3)), MissingDagNode { vertex: node(4), lack: MissingPart::Links }, no_block(leaf(5))];
     assert_eq!((reach(&catalog, 9).value, reach(&catalog, 9).position.index), (missing(&all), LogIndex(1)));
     assert_eq!(reach(&catalog, 2).value, missing(&all[..2]));
     assert_eq!(reach(&catalog, 0).value, missing(&all[..1]));
     catalog.apply_one(&log.commands([put(3), put(5), link(node(4), [])])).unwrap();
-    assert_eq!(reach(&catalog, 9).value, Completeness::Complete { blocks: 5 });
+    assert_eq!(reach(&catalog, 9).value, DagCompleteness::Complete { blocks: 5 });
 }
 
 #[test]

@@ -12,7 +12,7 @@ use super::gradual::{graph, leaf, link, node, pin_id, settle};
 use super::gradual_costs::Counted;
 use super::history::{GENESIS, GROUP, Log, name, open, put, vertex};
 use super::sharing::add_pin;
-use crate::{Catalog, Command, GraphCommand, GraphOutcome, PinId, Request, Vertex};
+use crate::{Catalog, Command, DagCommand, DagOutcome, PinId, Request, DagNodeId};
 
 /// The commands that store a DAG with the root 0.
 #[derive(Default)]
@@ -25,7 +25,7 @@ impl Upload {
     /// The root has `shards` shards, each with 200 shards of 1 to 7 dag-pb files, as in a directory of 250,000 files.
     fn of_directory(shards: u64) -> Self {
         let (mut upload, mut last) = (Self::default(), 0);
-        let mut add = |links: Vec<Vertex>| {
+        let mut add = |links: Vec<DagNodeId>| {
             last += 1;
             upload.add(last, links)
         };
@@ -42,7 +42,7 @@ impl Upload {
         upload
     }
 
-    fn add(&mut self, block: u64, links: Vec<Vertex>) -> Vertex {
+    fn add(&mut self, block: u64, links: Vec<DagNodeId>) -> DagNodeId {
         self.puts.push(Command::Put { multihash: name(block), length: 200 + 50 * links.len() as u32, inline: None });
         self.links.push(link(node(block), links));
         node(block)
@@ -55,7 +55,7 @@ fn commit<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, commands: &[Command
     }
 }
 
-fn begin_pin<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, root: Vertex) -> PinId {
+fn begin_pin<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, root: DagNodeId) -> PinId {
     graph(catalog, log, add_pin(root, ""));
     pin_id(log.position.index.0, 0)
 }
@@ -84,7 +84,7 @@ fn the_pin_of_a_directory_reads_its_records_in_sorted_batches() {
         check("links", 2.05, 0.02);
         // Share, row, bond and links. A step reads a few records that only a later step needs.
         let pin = begin_pin(&mut catalog, &mut log, node(0));
-        assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
+        assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
         check("steps", 4.6, 0.2);
     }
     assert!(failures.is_empty(), "{failures:#?}");
@@ -111,7 +111,7 @@ fn reading_ahead_changes_no_byte_of_the_table() {
     let mut steps = |catalog: &mut Catalog<MemoryTable>, log: &mut Log, pins: &[PinId], rounds| {
         let mut outcomes = Vec::new();
         for _ in 0..rounds {
-            outcomes = pins.iter().map(|&pin| graph(catalog, log, GraphCommand::AdvancePin { pin })).collect();
+            outcomes = pins.iter().map(|&pin| graph(catalog, log, DagCommand::AdvancePin { pin })).collect();
             let mut pairs = table.view().scan(KeyRange { first: &[], end: &[0xff; 8] }, usize::MAX).unwrap();
             // The state record is local to a replica, and has a digest of the batches.
             pairs.retain(|(key, _)| key[..] != *b"\0\0\0\0s");
@@ -130,12 +130,12 @@ fn reading_ahead_changes_no_byte_of_the_table() {
     commit(&mut catalog, &mut log, &every(&upload.links, 0));
     steps(&mut catalog, &mut log, &pins, 2);
     // One entry records links between two steps, of which the first has found them missing.
-    let step = || [Request::from(GraphCommand::AdvancePin { pin: pins[1] })];
+    let step = || [Request::from(DagCommand::AdvancePin { pin: pins[1] })];
     let links = every(&upload.links, 1).into_iter().map(Request::from);
     catalog.apply(&[log.commands(step().into_iter().chain(links).chain(step()))], |_| None).unwrap();
-    assert_eq!(steps(&mut catalog, &mut log, &pins, 6), [GraphOutcome::PinComplete; 2]);
-    graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin: pins[0] });
-    assert_eq!(steps(&mut catalog, &mut log, &pins[..1], 5), [GraphOutcome::PinAbsent]);
+    assert_eq!(steps(&mut catalog, &mut log, &pins, 6), [DagOutcome::PinComplete; 2]);
+    graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin: pins[0] });
+    assert_eq!(steps(&mut catalog, &mut log, &pins[..1], 5), [DagOutcome::PinAbsent]);
     assert_eq!(hex(Multihash::of(HashCode::Blake3, &digests).as_bytes()), DIGEST);
 }
 

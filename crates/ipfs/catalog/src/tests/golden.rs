@@ -10,12 +10,12 @@ use crate::callers::sessions::Sessions;
 use crate::commands::batch::{self, BatchLimits};
 use crate::commands::command::Command;
 use crate::commands::graph_command::Request;
-use crate::copies::snapshot::Manifest;
-use crate::graph::bond::CarriedBond;
-use crate::graph::links::Links;
+use crate::copies::snapshot::SnapshotManifest;
+use crate::graph::bond::SnapshotBlockRefs;
+use crate::graph::links::DagLinks;
 use crate::pins::pin::PinMode;
 use crate::storage::record::DecodeRecordError;
-use crate::storage::row::{Row, Slot};
+use crate::storage::row::{BlockRecord, StorageSlot};
 use crate::storage::state_record::StateRecord;
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{KeyRange, Table};
@@ -38,7 +38,7 @@ fn a_batch_of_version_2_is_read_and_written_as_ever() {
 fn a_batch_of_version_3_is_read_and_written_as_ever() {
     let import = ImportId { opened: LogIndex(300), number: 7 };
     let root = vertex(1, Codec::DAG_PB);
-    let links = Links::new([vertex(2, Codec::RAW), vertex(3, Codec::DAG_JSON)]).unwrap();
+    let links = DagLinks::new([vertex(2, Codec::RAW), vertex(3, Codec::DAG_JSON)]).unwrap();
     let requests = [
         Command::OpenImport.into(),
         Command::KeepImport { import }.into(),
@@ -59,7 +59,7 @@ fn a_table_with_graphs_and_imports_is_read_and_written_as_ever() {
     let table = MemoryTable::new();
     let (mut catalog, mut log) = (open(&table), Log::with_old_batches());
     let root = vertex(1, Codec::DAG_PB);
-    let links = Links::new([vertex(2, Codec::RAW)]).unwrap();
+    let links = DagLinks::new([vertex(2, Codec::RAW)]).unwrap();
     let link = Command::Link { parent: root, links };
     let pin = Command::Pin { root, mode: PinMode::Recursive };
     catalog.apply_one(&log.commands([put(1), put(2), Command::OpenImport, link, pin])).unwrap();
@@ -76,7 +76,7 @@ fn a_table_with_graphs_and_imports_is_read_and_written_as_ever() {
         (golden[..2].iter().map(|&line| line.into()).collect(), golden[2].into())
     );
     assert_eq!(Clients::decode(&unhex(golden[2])).unwrap(), clients);
-    let carried: Vec<CarriedBond> = golden[..2].iter().map(|bond| CarriedBond::decode(&unhex(bond)).unwrap()).collect();
+    let carried: Vec<SnapshotBlockRefs> = golden[..2].iter().map(|bond| SnapshotBlockRefs::decode(&unhex(bond)).unwrap()).collect();
     assert_eq!(carried, image(&catalog).bonds.into_values().collect::<Vec<_>>());
 }
 
@@ -87,7 +87,7 @@ fn state_records_of_all_versions_are_read_and_the_newest_is_written() {
     catalog.apply_one(&Log::new().commands([put(1)])).unwrap();
     let newest = table.view().get(&unhex(STATE_KEY)).unwrap().unwrap();
     assert_eq!(newest[0], 6);
-    let expected = Ok(StateRecord { genesis: GENESIS, state: catalog.state(), slot: Slot::First });
+    let expected = Ok(StateRecord { genesis: GENESIS, state: catalog.state(), slot: StorageSlot::First });
     for version in 2..=6 {
         assert_eq!(StateRecord::decode(&with_version(version, &newest)), expected);
     }
@@ -121,9 +121,9 @@ fn a_table_of_version_1_is_read_and_written_as_ever() {
     let golden: Vec<&str> = include_str!("golden/table.v1.hex").lines().collect();
     assert_eq!(lines(&table), with_newest_state(&golden));
 
-    let row = Row { length: 101, created: Position { term: Term(300), index: LogIndex(1) } };
+    let row = BlockRecord { length: 101, created: Position { term: Term(300), index: LogIndex(1) } };
     let records: Vec<Vec<u8>> = golden.iter().filter_map(|line| line.split_once(' ')).map(|(_, v)| unhex(v)).collect();
-    assert!(records[..2].iter().any(|record| Row::decode(record).unwrap() == row));
+    assert!(records[..2].iter().any(|record| BlockRecord::decode(record).unwrap() == row));
     let state = StateRecord::decode(&records[2]).unwrap();
     assert_eq!((state.genesis, state.state), (GENESIS, catalog.state()));
 }
@@ -139,7 +139,7 @@ fn a_table_that_took_a_snapshot_is_read_and_written_as_ever() {
     let (position, chain) = (state.position, state.chain);
     let voter = (NodeId(4), Incarnation::from_bytes([4; 16]));
     let membership = Some((LogIndex(1), Membership::of_voters([voter])));
-    let manifest = Manifest { state, membership };
+    let manifest = SnapshotManifest { state, membership };
     let mut importer = catalog.importer();
     let rows = catalog.reader().export().unwrap().rows(None, 9).unwrap().rows;
     importer.put(&rows, true).unwrap();

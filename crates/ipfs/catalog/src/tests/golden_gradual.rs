@@ -3,43 +3,43 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_types::{ImportId, LogIndex, Sequence, SessionId, Turn};
+use blockraft_types::{ImportId, LogIndex, Sequence, SessionId, RequestId};
 
 use super::golden::{check_batch, hex, lines, with_newest_state};
 use super::gradual::{carry_out, leaf, link, node, pin_id};
 use super::history::{Log, image, name, open, pin_records, put};
-use crate::commands::graph_command::{AnyCommand, GraphCommand, Request};
+use crate::commands::graph_command::{AnyCommand, DagCommand, Request};
 use crate::commands::names::Names;
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
-use crate::references::reference::{ReferenceChange, Target};
+use crate::references::reference::{ReferenceChange, ReferenceTarget};
 use blockraft_table::memory::MemoryTable;
 
 fn label(text: &str) -> Label {
     Label::new(text).unwrap()
 }
 
-fn commands() -> [GraphCommand; 5] {
+fn commands() -> [DagCommand; 5] {
     let notes = Notes::new(BTreeMap::from([(label("key"), label("value"))])).unwrap();
-    let target = |block| Some(Target(Cid::v1(Codec::DAG_PB, name(block))));
+    let target = |block| Some(ReferenceTarget(Cid::v1(Codec::DAG_PB, name(block))));
     let pin = pin_id(2, 0);
     let import = Some(ImportId { opened: LogIndex(300), number: 7 });
     let reference = Some(ReferenceChange { name: label("a"), expected: target(1), target: None });
     [
-        GraphCommand::OpenPin { root: node(1), mode: PinMode::Recursive, name: label("name"), notes },
-        GraphCommand::AdvancePin { pin },
-        GraphCommand::MoveReference(ReferenceChange { name: label("a"), expected: None, target: target(1) }),
-        GraphCommand::ReleasePin { pin: pin_id(300, 7) },
-        GraphCommand::Publish { import, pin: Some(pin), reference },
+        DagCommand::OpenPin { root: node(1), mode: PinMode::Recursive, name: label("name"), notes },
+        DagCommand::AdvancePin { pin },
+        DagCommand::MoveReference(ReferenceChange { name: label("a"), expected: None, target: target(1) }),
+        DagCommand::ReleasePin { pin: pin_id(300, 7) },
+        DagCommand::Publish { import, pin: Some(pin), reference },
     ]
 }
 
 #[test]
 fn a_batch_of_version_4_is_read_and_written_as_ever() {
     let session = SessionId { opened: LogIndex(300), number: 0 };
-    let turn = Some(Turn { session, sequence: Sequence(7), first_unanswered: Sequence(2) });
-    let last = Request { turn, command: AnyCommand::Graph(GraphCommand::AdvancePin { pin: pin_id(2, 0) }) };
+    let turn = Some(RequestId { session, sequence: Sequence(7), first_unanswered: Sequence(2) });
+    let last = Request { turn, command: AnyCommand::Graph(DagCommand::AdvancePin { pin: pin_id(2, 0) }) };
     let requests: Vec<Request> = commands().map(Request::from).into_iter().chain([put(1).into(), last]).collect();
     check_batch(include_str!("golden/batch.v4.hex"), &requests);
 }
@@ -63,11 +63,11 @@ fn a_table_with_gradual_pins_is_read_and_written_as_ever() {
 fn commands_and_records_of_collections_are_read_and_written_as_ever() {
     let names = || Names::new(vec![name(1)]).unwrap();
     let commands =
-        [GraphCommand::CollectOlder { names: names(), before: LogIndex(300) }, GraphCommand::Renew { names: names() }];
+        [DagCommand::CollectOlder { names: names(), before: LogIndex(300) }, DagCommand::Renew { names: names() }];
     check_batch(include_str!("golden/collections.v4.hex"), &commands.map(Request::from));
 
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    carry_out(&mut catalog, log.commands([GraphCommand::CollectOlder { names: names(), before: LogIndex(1) }]));
+    carry_out(&mut catalog, log.commands([DagCommand::CollectOlder { names: names(), before: LogIndex(1) }]));
     let records = pin_records(&catalog);
     assert_eq!(records.iter().map(|record| hex(&record.value)).collect::<Vec<_>>(), ["02000000000001"]);
 }

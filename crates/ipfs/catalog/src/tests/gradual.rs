@@ -1,17 +1,17 @@
 //! The rules of gradual pins.
 
 use blockraft_blocks::Codec;
-use blockraft_types::{Entry, LogIndex, Sequence, SessionId, Turn};
+use blockraft_types::{Entry, LogIndex, Sequence, SessionId, RequestId};
 
 use super::history::{Log, delete, name, open, put, vertex};
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
-use crate::commands::graph_command::{AnyCommand, GraphCommand, Request};
-use crate::graph::links::Links;
-use crate::graph::reach::{Lack, Missing};
-use crate::graph::vertex::Vertex;
-use crate::outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
-use crate::outcomes::outcome::{Outcome, Settled};
+use crate::commands::graph_command::{AnyCommand, DagCommand, Request};
+use crate::graph::links::DagLinks;
+use crate::graph::reach::{MissingPart, MissingDagNode};
+use crate::graph::vertex::DagNodeId;
+use crate::outcomes::graph_outcome::{AnyOutcome, DagOutcome};
+use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::pins::gradual_pin::PinPhase;
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
@@ -22,20 +22,20 @@ use crate::pins::pin_reader::ListedPin;
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{Change, Table, WriteBatch};
 
-pub(super) fn node(block: u64) -> Vertex {
+pub(super) fn node(block: u64) -> DagNodeId {
     vertex(block, Codec::DAG_PB)
 }
 
-pub(super) fn leaf(block: u64) -> Vertex {
+pub(super) fn leaf(block: u64) -> DagNodeId {
     vertex(block, Codec::RAW)
 }
 
-pub(super) fn link(parent: Vertex, links: impl IntoIterator<Item = Vertex>) -> Command {
-    Command::Link { parent, links: Links::new(links).unwrap() }
+pub(super) fn link(parent: DagNodeId, links: impl IntoIterator<Item = DagNodeId>) -> Command {
+    Command::Link { parent, links: DagLinks::new(links).unwrap() }
 }
 
-pub(super) fn open_pin(root: Vertex, mode: PinMode, name: &str) -> GraphCommand {
-    GraphCommand::OpenPin { root, mode, name: Label::new(name).unwrap(), notes: Notes::default() }
+pub(super) fn open_pin(root: DagNodeId, mode: PinMode, name: &str) -> DagCommand {
+    DagCommand::OpenPin { root, mode, name: Label::new(name).unwrap(), notes: Notes::default() }
 }
 
 pub(super) const fn pin_id(opened: u64, number: u32) -> PinId {
@@ -47,7 +47,7 @@ pub(super) fn carry_out<T: Table>(catalog: &mut Catalog<T>, entry: Entry) -> Vec
 }
 
 /// Applies one command for gradual pins.
-pub(super) fn graph<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, command: impl Into<Request>) -> GraphOutcome {
+pub(super) fn graph<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, command: impl Into<Request>) -> DagOutcome {
     match carry_out(catalog, log.commands([command]))[..] {
         [AnyOutcome::Graph(outcome)] => outcome,
         ref other => panic!("{other:?}"),
@@ -63,9 +63,9 @@ pub(super) fn basic<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, command: 
 }
 
 /// Does steps until a pin has no more work; `None` if the pin never ends.
-pub(super) fn settle<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, pin: PinId) -> Option<GraphOutcome> {
-    let step = |_| match graph(catalog, log, GraphCommand::AdvancePin { pin }) {
-        GraphOutcome::PinGoesOn { .. } => None,
+pub(super) fn settle<T: Table>(catalog: &mut Catalog<T>, log: &mut Log, pin: PinId) -> Option<DagOutcome> {
+    let step = |_| match graph(catalog, log, DagCommand::AdvancePin { pin }) {
+        DagOutcome::PinGoesOn { .. } => None,
         outcome => Some(outcome),
     };
     (0..10_000).find_map(step)
@@ -84,17 +84,17 @@ fn a_gradual_pin_holds_one_vertex_after_the_other_and_gives_them_back_in_the_sam
     catalog.apply_one(&log.commands((1..=5).map(put).chain(graph_of_four))).unwrap();
     let pin = pin_id(2, 0);
     let opened = graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, "a"));
-    assert_eq!(opened, GraphOutcome::PinOpened { pin });
+    assert_eq!(opened, DagOutcome::PinOpened { pin });
     let held = |catalog: &Catalog<MemoryTable>| {
         let holders = |&block: &u64| catalog.reader().bond(&name(block)).unwrap().value.map_or(0, |bond| bond.holders);
         (1..=5).filter(|block| 0 < holders(block)).collect::<Vec<u64>>()
     };
     assert_eq!(held(&catalog), [0; 0]);
-    let advance = GraphCommand::AdvancePin { pin };
-    assert_eq!(graph(&mut catalog, &mut log, advance.clone()), GraphOutcome::PinGoesOn { wanted: 2 });
+    let advance = DagCommand::AdvancePin { pin };
+    assert_eq!(graph(&mut catalog, &mut log, advance.clone()), DagOutcome::PinGoesOn { wanted: 2 });
     assert_eq!(held(&catalog), [1]);
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
-    assert_eq!(graph(&mut catalog, &mut log, advance.clone()), GraphOutcome::PinComplete);
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
+    assert_eq!(graph(&mut catalog, &mut log, advance.clone()), DagOutcome::PinComplete);
     assert_eq!(held(&catalog), [1, 2, 3, 4]);
     let record = catalog.reader().gradual_pin(&pin).unwrap().value.unwrap();
     assert_eq!((record.phase, record.vertices, record.blocks, record.bytes), (PinPhase::Complete, 4, 4, 410));
@@ -104,15 +104,15 @@ fn a_gradual_pin_holds_one_vertex_after_the_other_and_gives_them_back_in_the_sam
     }
     assert_eq!(basic(&mut catalog, &mut log, Command::Collect { multihash: name(4) }), Outcome::HeldByPin);
 
-    assert_eq!(graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin }), GraphOutcome::PinReleasing);
-    assert_eq!(graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin }), GraphOutcome::PinReleasing);
-    assert_eq!(graph(&mut catalog, &mut log, advance.clone()), GraphOutcome::PinGoesOn { wanted: 2 });
+    assert_eq!(graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin }), DagOutcome::PinReleasing);
+    assert_eq!(graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin }), DagOutcome::PinReleasing);
+    assert_eq!(graph(&mut catalog, &mut log, advance.clone()), DagOutcome::PinGoesOn { wanted: 2 });
     assert_eq!(held(&catalog), [2, 3, 4]);
     assert_eq!(basic(&mut catalog, &mut log, delete(1)), Outcome::Deleted, "the rest is found without the root");
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinReleased));
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinReleased));
     assert_eq!(held(&catalog), [0; 0]);
-    assert_eq!(graph(&mut catalog, &mut log, advance), GraphOutcome::PinAbsent);
-    assert_eq!(graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin }), GraphOutcome::PinAbsent);
+    assert_eq!(graph(&mut catalog, &mut log, advance), DagOutcome::PinAbsent);
+    assert_eq!(graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin }), DagOutcome::PinAbsent);
     assert_eq!(super::history::pin_records(&catalog).len(), 1, "only the totals are left");
 }
 
@@ -121,8 +121,8 @@ fn a_direct_gradual_pin_holds_its_root_alone() {
     let (mut catalog, mut log) = step_by_step();
     catalog.apply_one(&log.commands([put(1), put(2), link(node(1), [leaf(2)])])).unwrap();
     graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Direct, ""));
-    let advance = GraphCommand::AdvancePin { pin: pin_id(2, 0) };
-    assert_eq!(graph(&mut catalog, &mut log, advance), GraphOutcome::PinComplete);
+    let advance = DagCommand::AdvancePin { pin: pin_id(2, 0) };
+    assert_eq!(graph(&mut catalog, &mut log, advance), DagOutcome::PinComplete);
     assert_eq!(basic(&mut catalog, &mut log, delete(1)), Outcome::HeldByPin);
     assert_eq!(basic(&mut catalog, &mut log, delete(2)), Outcome::Deleted);
 }
@@ -131,11 +131,11 @@ fn a_direct_gradual_pin_holds_its_root_alone() {
 #[test]
 fn a_pin_holds_what_is_there_says_what_lacks_and_goes_on_when_that_arrives() {
     let (mut catalog, mut log) = step_by_step();
-    let children: Vec<Vertex> = (2..=20).map(leaf).collect();
+    let children: Vec<DagNodeId> = (2..=20).map(leaf).collect();
     catalog.apply_one(&log.commands([put(1), put(2), put(20), link(node(1), children)])).unwrap();
     let pin = pin_id(2, 0);
     graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, ""));
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 17 }));
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 17 }));
     assert_eq!(basic(&mut catalog, &mut log, delete(20)), Outcome::HeldByPin);
     let (mut lacking, mut after) = (Vec::new(), None);
     loop {
@@ -146,17 +146,17 @@ fn a_pin_holds_what_is_there_says_what_lacks_and_goes_on_when_that_arrives() {
             break;
         }
     }
-    let mut expected: Vec<Missing> = (3..20).map(|block| Missing { vertex: leaf(block), lack: Lack::Block }).collect();
+    let mut expected: Vec<MissingDagNode> = (3..20).map(|block| MissingDagNode { vertex: leaf(block), lack: MissingPart::Block }).collect();
     expected.sort();
     assert_eq!(lacking, expected);
 
     catalog.apply_one(&log.commands((3..20).filter(|block| *block != 11).map(put))).unwrap();
     let still = catalog.reader().lacking(&pin, None, 100).unwrap().value.items;
-    assert_eq!(still, [Missing { vertex: leaf(11), lack: Lack::Block }]);
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 1 }));
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 1 }), "each time");
+    assert_eq!(still, [MissingDagNode { vertex: leaf(11), lack: MissingPart::Block }]);
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 1 }));
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 1 }), "each time");
     catalog.apply_one(&log.commands([put(11)])).unwrap();
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
 }
 
 #[test]
@@ -168,14 +168,14 @@ fn a_pin_waits_for_links_too() {
         let missing = catalog.reader().lacking(&pin, None, 9).unwrap().value.items;
         missing.into_iter().map(|missing| missing.lack).collect::<Vec<_>>()
     };
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 1 }));
-    assert_eq!(lack(&catalog), [Lack::Block]);
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 1 }));
+    assert_eq!(lack(&catalog), [MissingPart::Block]);
     catalog.apply_one(&log.commands([put(1)])).unwrap();
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 1 }));
-    assert_eq!(lack(&catalog), [Lack::Links]);
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 1 }));
+    assert_eq!(lack(&catalog), [MissingPart::Links]);
     assert_eq!(basic(&mut catalog, &mut log, delete(1)), Outcome::Deleted, "a wanted block isn't held");
     catalog.apply_one(&log.commands([put(1), link(node(1), [])])).unwrap();
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
 }
 
 #[test]
@@ -183,9 +183,9 @@ fn the_missing_parts_are_listed_without_decoding_links() {
     let (table, mut log, pin) = (MemoryTable::new(), Log::new(), pin_id(1, 0));
     let mut catalog = open(&table);
     graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, ""));
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 1 }));
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 1 }));
     catalog.apply_one(&log.commands([put(1), link(vertex(1, Codec::DAG_CBOR), [])])).unwrap();
-    assert_eq!(catalog.reader().lacking_next(&pin).unwrap().value, [Missing { vertex: node(1), lack: Lack::Links }]);
+    assert_eq!(catalog.reader().lacking_next(&pin).unwrap().value, [MissingDagNode { vertex: node(1), lack: MissingPart::Links }]);
     catalog.apply_one(&log.commands([link(node(1), [leaf(2)])])).unwrap();
     // Any attempt to decode this record fails.
     let key = catalog.reader().export().unwrap().keys.links(&node(1));
@@ -204,18 +204,18 @@ fn the_missing_parts_for_the_next_step_are_those_behind_the_last_one() {
     graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, ""));
     let next = |catalog: &Catalog<MemoryTable>| catalog.reader().lacking_next(&pin).unwrap().value;
     assert_eq!(next(&catalog), [], "the root is ahead");
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinStuck { lacking: 3 }));
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinStuck { lacking: 3 }));
     for wanted in [2, 1] {
         let missing = next(&catalog);
-        assert_eq!((missing.len(), missing[0].lack), (wanted + 1, Lack::Links));
+        assert_eq!((missing.len(), missing[0].lack), (wanted + 1, MissingPart::Links));
         assert_eq!(basic(&mut catalog, &mut log, link(missing[0].vertex, [])), Outcome::Linked);
-        let advanced = graph(&mut catalog, &mut log, GraphCommand::AdvancePin { pin });
-        assert_eq!(advanced, GraphOutcome::PinGoesOn { wanted: wanted as u64 });
+        let advanced = graph(&mut catalog, &mut log, DagCommand::AdvancePin { pin });
+        assert_eq!(advanced, DagOutcome::PinGoesOn { wanted: wanted as u64 });
     }
     let last = next(&catalog)[0].vertex;
     assert_eq!(basic(&mut catalog, &mut log, link(last, [])), Outcome::Linked);
     assert_eq!(next(&catalog), []);
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
     assert_eq!(next(&catalog), []);
 }
 
@@ -230,12 +230,12 @@ fn a_reader_learns_which_pins_changed_since_an_earlier_look() {
     graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, "other"));
     let opened = reader.changed_pins(Some(first.seen));
     assert_eq!(opened.pins, Some([one, other].into()));
-    graph(&mut catalog, &mut log, GraphCommand::AdvancePin { pin: other });
+    graph(&mut catalog, &mut log, DagCommand::AdvancePin { pin: other });
     assert_eq!(reader.changed_pins(Some(opened.seen)).pins, Some([other].into()));
     assert_eq!(reader.changed_pins(Some(first.seen)).pins, Some([one, other].into()));
     assert_eq!(reader.changed_pins(None).pins, Some([].into()));
     for _ in 0..CHANGES_MAX {
-        graph(&mut catalog, &mut log, GraphCommand::AdvancePin { pin: one });
+        graph(&mut catalog, &mut log, DagCommand::AdvancePin { pin: one });
     }
     assert_eq!(reader.changed_pins(Some(opened.seen)).pins, None, "too many to remember");
 }
@@ -245,15 +245,15 @@ fn a_pin_that_was_never_filled_is_released_too() {
     let (mut catalog, mut log) = step_by_step();
     catalog.apply_one(&log.commands([put(1), put(2), link(node(1), (2..9).map(leaf))])).unwrap();
     for steps in 0..12 {
-        let GraphOutcome::PinOpened { pin } = graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, ""))
+        let DagOutcome::PinOpened { pin } = graph(&mut catalog, &mut log, open_pin(node(1), PinMode::Recursive, ""))
         else {
             panic!("its name is free again")
         };
         for _ in 0..steps {
-            graph(&mut catalog, &mut log, GraphCommand::AdvancePin { pin });
+            graph(&mut catalog, &mut log, DagCommand::AdvancePin { pin });
         }
-        graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin });
-        assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinReleased));
+        graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
+        assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinReleased));
         assert_eq!(super::history::pin_records(&catalog).len(), 1);
     }
     assert_eq!(basic(&mut catalog, &mut log, delete(1)), Outcome::Deleted);
@@ -283,7 +283,7 @@ fn gradual_and_immediate_pins_hold_a_block_together_and_are_listed_together() {
     let opened = [(node(1), "a"), (node(1), "b"), (leaf(2), "")];
     carry_out(&mut catalog, log.commands(opened.map(|(root, name)| open_pin(root, PinMode::Recursive, name))));
     for pin in [first, second, third] {
-        assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
+        assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
     }
     assert_eq!(catalog.reader().bond(&name(2)).unwrap().value.unwrap().holders, 4);
     let holders = |after, limit| {
@@ -324,16 +324,16 @@ fn gradual_and_immediate_pins_hold_a_block_together_and_are_listed_together() {
 fn a_pin_is_opened_once_however_often_it_is_asked_for() {
     let (mut catalog, mut log) = step_by_step();
     let (pin, command) = (pin_id(1, 0), open_pin(node(1), PinMode::Recursive, "a"));
-    assert_eq!(graph(&mut catalog, &mut log, command.clone()), GraphOutcome::PinOpened { pin });
-    assert_eq!(graph(&mut catalog, &mut log, command.clone()), GraphOutcome::PinExists { pin });
+    assert_eq!(graph(&mut catalog, &mut log, command.clone()), DagOutcome::PinOpened { pin });
+    assert_eq!(graph(&mut catalog, &mut log, command.clone()), DagOutcome::PinExists { pin });
     let name = Label::new("a").unwrap();
     assert_eq!(catalog.reader().find_pin(&node(1), PinMode::Recursive, &name).unwrap().value, Some(pin));
     let others = [open_pin(node(1), PinMode::Direct, "a"), open_pin(node(1), PinMode::Recursive, "")];
     for other in others {
-        assert!(matches!(graph(&mut catalog, &mut log, other), GraphOutcome::PinOpened { .. }));
+        assert!(matches!(graph(&mut catalog, &mut log, other), DagOutcome::PinOpened { .. }));
     }
-    graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin });
-    assert_eq!(graph(&mut catalog, &mut log, command), GraphOutcome::PinOpened { pin: pin_id(6, 0) });
+    graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
+    assert_eq!(graph(&mut catalog, &mut log, command), DagOutcome::PinOpened { pin: pin_id(6, 0) });
 }
 
 #[test]
@@ -342,17 +342,17 @@ fn a_session_carries_a_command_for_gradual_pins_out_once() {
     catalog.apply_one(&log.commands([Command::OpenSession])).unwrap();
     let in_turn = |sequence, opened| {
         let session = SessionId { opened: LogIndex(opened), number: 0 };
-        let turn = Turn { session, sequence: Sequence(sequence), first_unanswered: Sequence(0) };
+        let turn = RequestId { session, sequence: Sequence(sequence), first_unanswered: Sequence(0) };
         let command = AnyCommand::Graph(open_pin(node(1), PinMode::Recursive, "a"));
         Request { turn: Some(turn), command }
     };
     let pin = pin_id(2, 0);
-    assert_eq!(graph(&mut catalog, &mut log, in_turn(1, 1)), GraphOutcome::PinOpened { pin });
+    assert_eq!(graph(&mut catalog, &mut log, in_turn(1, 1)), DagOutcome::PinOpened { pin });
     let position = catalog.state().position;
-    graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin });
+    graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
     settle(&mut catalog, &mut log, pin);
-    assert_eq!(graph(&mut catalog, &mut log, in_turn(1, 1)), GraphOutcome::Repeated { position });
-    let expired = GraphOutcome::Refused { outcome: Outcome::SessionExpired };
+    assert_eq!(graph(&mut catalog, &mut log, in_turn(1, 1)), DagOutcome::Repeated { position });
+    let expired = DagOutcome::Refused { outcome: Outcome::SessionExpired };
     assert_eq!(graph(&mut catalog, &mut log, in_turn(2, 99)), expired);
     assert_eq!(catalog.reader().pins(None, 9).unwrap().value.items, []);
 }
@@ -362,7 +362,7 @@ fn an_entry_may_mix_basic_commands_with_those_for_gradual_pins() {
     let (mut catalog, mut log) = step_by_step();
     let entry = log.commands([Request::from(put(1)), open_pin(leaf(1), PinMode::Direct, "").into(), put(1).into()]);
     let position = entry.head.position;
-    let basic = |outcome| AnyOutcome::Basic(Settled { outcome, position });
-    let opened = AnyOutcome::Graph(GraphOutcome::PinOpened { pin: pin_id(1, 1) });
+    let basic = |outcome| AnyOutcome::Basic(RecordedOutcome { outcome, position });
+    let opened = AnyOutcome::Graph(DagOutcome::PinOpened { pin: pin_id(1, 1) });
     assert_eq!(carry_out(&mut catalog, entry), [basic(Outcome::Created), opened, basic(Outcome::AlreadyPresent)]);
 }

@@ -8,8 +8,8 @@ use super::history::{GENESIS, GROUP, Log, put};
 use super::sharing::add_pin;
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
-use crate::commands::graph_command::GraphCommand;
-use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::commands::graph_command::DagCommand;
+use crate::outcomes::graph_outcome::DagOutcome;
 use crate::pins::pin::{PinMode, StepLimits};
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{FlushError, KeyRange, Pair, ReadError, Table, View, WriteBatch, WriteError};
@@ -106,19 +106,19 @@ fn a_step_costs_the_same_in_a_small_and_in_a_large_graph() {
         graph(&mut catalog, &mut log, open_pin(node(0), PinMode::Recursive, ""));
         let pin = pin_id(log.position.index.0, 0);
         // The first step meets all links of the root.
-        graph(&mut catalog, &mut log, GraphCommand::AdvancePin { pin });
+        graph(&mut catalog, &mut log, DagCommand::AdvancePin { pin });
         let mut most = 0;
-        for end in [GraphOutcome::PinComplete, GraphOutcome::PinReleased] {
+        for end in [DagOutcome::PinComplete, DagOutcome::PinReleased] {
             loop {
                 let before = rows.load(Ordering::Relaxed);
-                let outcome = graph(&mut catalog, &mut log, GraphCommand::AdvancePin { pin });
+                let outcome = graph(&mut catalog, &mut log, DagCommand::AdvancePin { pin });
                 most = most.max(rows.load(Ordering::Relaxed) - before);
                 if outcome == end {
                     break;
                 }
             }
-            graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin });
-            graph(&mut catalog, &mut log, GraphCommand::AdvancePin { pin });
+            graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
+            graph(&mut catalog, &mut log, DagCommand::AdvancePin { pin });
         }
         most
     };
@@ -143,12 +143,12 @@ fn a_pin_and_its_release_look_up_each_record_of_a_block_once() {
             take();
             graph(&mut catalog, &mut log, command.clone());
             let pin = pin_id(log.position.index.0, 0);
-            for (end, budget) in [GraphOutcome::PinComplete, GraphOutcome::PinReleased].into_iter().zip(budgets) {
+            for (end, budget) in [DagOutcome::PinComplete, DagOutcome::PinReleased].into_iter().zip(budgets) {
                 assert_eq!(settle(&mut catalog, &mut log, pin), Some(end));
                 let [lookups, scans] = take();
                 assert!(lookups <= budget * blocks + blocks / 4, "{end:?}: {lookups} lookups for {blocks} blocks");
                 assert!(scans <= blocks / 20, "{end:?}: {scans} scans for {blocks} blocks");
-                graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin });
+                graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
             }
         }
     }
@@ -163,13 +163,13 @@ fn a_large_pin_is_filled_and_released() {
     graph(&mut catalog, &mut log, open_pin(node(0), PinMode::Recursive, ""));
     let pin = pin_id(log.position.index.0, 0);
     let first = log.position.index.0;
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
     assert!(log.position.index.0 - first < branches * 3 / 10, "{} steps", log.position.index.0 - first);
     let record = catalog.reader().gradual_pin(&pin).unwrap().value.unwrap();
     assert_eq!((record.vertices, record.blocks), (200 * branches + 1, 200 * branches + 1));
     catalog.flusher().flush().unwrap();
-    graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin });
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinReleased));
+    graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinReleased));
     assert_eq!(super::history::pin_records(&catalog).len(), 1);
 }
 
@@ -183,7 +183,7 @@ fn the_pins_of_a_block_and_a_page_cost_the_same_with_ten_times_the_pins() {
         for root in 1..=pins {
             graph(&mut catalog, &mut log, open_pin(node(root), PinMode::Recursive, ""));
             let pin = pin_id(log.position.index.0, 0);
-            assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
+            assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
         }
         let reader = catalog.reader();
         rows.store(0, Ordering::Relaxed);

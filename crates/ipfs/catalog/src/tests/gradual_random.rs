@@ -11,9 +11,9 @@ use super::history::{Log, delete, image, name, open, pin_records, put, vertex};
 use super::snapshot::take_over;
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
-use crate::commands::graph_command::{AnyCommand, GraphCommand, Request};
-use crate::graph::vertex::Vertex;
-use crate::outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
+use crate::commands::graph_command::{AnyCommand, DagCommand, Request};
+use crate::graph::vertex::DagNodeId;
+use crate::outcomes::graph_outcome::{AnyOutcome, DagOutcome};
 use crate::outcomes::outcome::Outcome;
 use crate::pins::gradual_pin::PinPhase;
 use crate::pins::pin::{PinMode, StepLimits};
@@ -27,14 +27,14 @@ const CODECS: [Codec; 3] = [Codec::DAG_PB, Codec::RAW, Codec::DAG_CBOR];
 #[derive(Default)]
 struct Model {
     blocks: BTreeSet<u64>,
-    links: BTreeMap<Vertex, Vec<Vertex>>,
-    immediate: BTreeSet<(Vertex, PinMode)>,
-    pins: BTreeMap<PinId, (Vertex, PinMode)>,
+    links: BTreeMap<DagNodeId, Vec<DagNodeId>>,
+    immediate: BTreeSet<(DagNodeId, PinMode)>,
+    pins: BTreeMap<PinId, (DagNodeId, PinMode)>,
 }
 
 impl Model {
     /// The vertices below a root whose blocks and links are present, and the other vertices that these lead to.
-    fn reach(&self, root: Vertex, mode: PinMode) -> (BTreeSet<Vertex>, BTreeSet<Vertex>) {
+    fn reach(&self, root: DagNodeId, mode: PinMode) -> (BTreeSet<DagNodeId>, BTreeSet<DagNodeId>) {
         let (mut found, mut lacking, mut ahead) = (BTreeSet::new(), BTreeSet::new(), vec![root]);
         while let Some(vertex) = ahead.pop() {
             let is_visible = self.blocks.iter().any(|block| name(*block) == vertex.multihash);
@@ -53,7 +53,7 @@ impl Model {
     }
 
     fn holds_immediately(&self, block: u64) -> u64 {
-        let covers = |(root, mode): &&(Vertex, PinMode)| {
+        let covers = |(root, mode): &&(DagNodeId, PinMode)| {
             self.reach(*root, *mode).0.iter().any(|vertex| vertex.multihash == name(block))
         };
         self.immediate.iter().filter(covers).count() as u64
@@ -63,10 +63,10 @@ impl Model {
         match (command, outcome) {
             (AnyCommand::Basic(command), AnyOutcome::Basic(settled)) => self.note_basic(command, settled.outcome),
             (AnyCommand::Graph(command), AnyOutcome::Graph(outcome)) => match (command, outcome) {
-                (GraphCommand::OpenPin { root, mode, .. }, GraphOutcome::PinOpened { pin }) => {
+                (DagCommand::OpenPin { root, mode, .. }, DagOutcome::PinOpened { pin }) => {
                     self.pins.insert(pin, (*root, *mode));
                 }
-                (GraphCommand::AdvancePin { pin }, GraphOutcome::PinReleased) => drop(self.pins.remove(pin)),
+                (DagCommand::AdvancePin { pin }, DagOutcome::PinReleased) => drop(self.pins.remove(pin)),
                 _ => {}
             },
             other => panic!("{other:?}"),
@@ -92,7 +92,7 @@ impl Model {
 }
 
 /// What a pin holds, as the readers tell.
-fn held(catalog: &Catalog<MemoryTable>, pin: PinId) -> BTreeSet<Vertex> {
+fn held(catalog: &Catalog<MemoryTable>, pin: PinId) -> BTreeSet<DagNodeId> {
     let holders = |block| {
         let holders = catalog.reader().holders(&name(block), None, 100).unwrap().value.items;
         holders.into_iter().filter(move |(id, _)| *id == pin).map(move |(_, codec)| vertex(block, codec))
@@ -112,14 +112,14 @@ fn command([kind, first, second]: [u8; 3], pins: &[PinId]) -> Request {
         (7, _) => Command::Pin { root: some(first), mode }.into(),
         (8, _) => Command::Unpin { root: some(first), mode }.into(),
         (9, _) | (_, None) => open_pin(some(first), mode, ["", "a"][usize::from(second % 2)]).into(),
-        (10, Some(pin)) if second < 100 => GraphCommand::ReleasePin { pin }.into(),
-        (_, Some(pin)) => GraphCommand::AdvancePin { pin }.into(),
+        (10, Some(pin)) if second < 100 => DagCommand::ReleasePin { pin }.into(),
+        (_, Some(pin)) => DagCommand::AdvancePin { pin }.into(),
     }
 }
 
 /// Every block's holders are the pins that hold it, and a pin's record counts what the pin holds.
 fn check(catalog: &Catalog<MemoryTable>, model: &Model) {
-    let held: BTreeMap<PinId, BTreeSet<Vertex>> = model.pins.keys().map(|pin| (*pin, held(catalog, *pin))).collect();
+    let held: BTreeMap<PinId, BTreeSet<DagNodeId>> = model.pins.keys().map(|pin| (*pin, held(catalog, *pin))).collect();
     for block in 0..BLOCKS {
         let gradual = held.values().filter(|held| held.iter().any(|vertex| vertex.multihash == name(block))).count();
         let bond = catalog.reader().bond(&name(block)).unwrap().value.unwrap_or_default();
@@ -147,9 +147,9 @@ fn check_end(catalog: &mut Catalog<MemoryTable>, log: &mut Log, model: &Model) {
         let first = super::gradual::settle(catalog, log, *pin).unwrap();
         let (found, lacking) = model.reach(*root, *mode);
         let expected = match first {
-            GraphOutcome::PinReleased => continue,
-            _ if lacking.is_empty() => GraphOutcome::PinComplete,
-            _ => GraphOutcome::PinStuck { lacking: lacking.len() as u64 },
+            DagOutcome::PinReleased => continue,
+            _ if lacking.is_empty() => DagOutcome::PinComplete,
+            _ => DagOutcome::PinStuck { lacking: lacking.len() as u64 },
         };
         assert_eq!(super::gradual::settle(catalog, log, *pin), Some(expected));
         assert_eq!(held(catalog, *pin), found);
@@ -195,9 +195,9 @@ proptest! {
         assert_eq!(image(&at_once), image(&catalog));
         check_end(&mut catalog, &mut log, &model);
         for pin in model.pins.keys() {
-            carry_out(&mut catalog, log.commands([GraphCommand::ReleasePin { pin: *pin }]));
+            carry_out(&mut catalog, log.commands([DagCommand::ReleasePin { pin: *pin }]));
             let end = super::gradual::settle(&mut catalog, &mut log, *pin);
-            assert!(matches!(end, Some(GraphOutcome::PinReleased | GraphOutcome::PinAbsent)), "{end:?}");
+            assert!(matches!(end, Some(DagOutcome::PinReleased | DagOutcome::PinAbsent)), "{end:?}");
         }
         assert!(pin_records(&catalog).len() <= 1);
         model.pins.clear();

@@ -4,11 +4,11 @@ use super::gradual::{graph, leaf, link, node, open_pin, pin_id, settle};
 use super::history::{Log, image, open, pin_records, put};
 use super::snapshot::{exported, import, take_over};
 use crate::catalog::Catalog;
-use crate::commands::graph_command::GraphCommand;
+use crate::commands::graph_command::DagCommand;
 use crate::copies::pin_records::PinRecord;
 use crate::copies::snapshot::SnapshotImportError;
-use crate::graph::bond::CarriedBond;
-use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::graph::bond::SnapshotBlockRefs;
+use crate::outcomes::graph_outcome::DagOutcome;
 use crate::pins::pin::PinMode;
 use blockraft_table::memory::MemoryTable;
 
@@ -78,7 +78,7 @@ fn an_older_release_refuses_a_snapshot_and_a_table_with_gradual_pins() {
     assert_eq!(bonds.len(), 2);
     for bond in bonds {
         assert_eq!(bond[0], 2);
-        assert_eq!(CarriedBond::decode(&bond).unwrap().encode()[1..], bond[1..]);
+        assert_eq!(SnapshotBlockRefs::decode(&bond).unwrap().encode()[1..], bond[1..]);
     }
 }
 
@@ -92,11 +92,11 @@ fn a_pin_goes_on_where_a_snapshot_was_taken() {
     let mut target = open(&table);
     let entries = [
         log.commands([put(3)]),
-        log.commands([GraphCommand::AdvancePin { pin: pin_id(2, 0) }]),
-        log.commands([GraphCommand::ReleasePin { pin: pin_id(2, 0) }]),
+        log.commands([DagCommand::AdvancePin { pin: pin_id(2, 0) }]),
+        log.commands([DagCommand::ReleasePin { pin: pin_id(2, 0) }]),
     ];
     let applied = target.apply(&entries, |_| None).unwrap();
     assert_eq!(applied, source.apply(&entries, |_| None).unwrap());
-    assert_eq!(applied[1].outcomes, [crate::AnyOutcome::Graph(GraphOutcome::PinComplete)]);
+    assert_eq!(applied[1].outcomes, [crate::AnyOutcome::Graph(DagOutcome::PinComplete)]);
     assert_eq!(image(&target), image(&source));
 }

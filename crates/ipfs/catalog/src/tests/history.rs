@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_types::{
     BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, ImportId, LogIndex, Position, Sequence, SessionId,
-    Term, Turn,
+    Term, RequestId,
 };
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -17,14 +17,14 @@ use crate::commands::batch::{self, BatchLimits};
 use crate::commands::command::Command;
 use crate::commands::graph_command::Request;
 use crate::copies::pin_records::PinRecord;
-use crate::graph::bond::CarriedBond;
-use crate::graph::links::Links;
-use crate::graph::vertex::Vertex;
-use crate::outcomes::applied::{Applied, ApplyError};
+use crate::graph::bond::SnapshotBlockRefs;
+use crate::graph::links::DagLinks;
+use crate::graph::vertex::DagNodeId;
+use crate::outcomes::applied::{AppliedEntry, ApplyError};
 use crate::outcomes::graph_outcome::AnyOutcome;
-use crate::outcomes::outcome::{Outcome, Settled};
+use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::pins::pin::PinMode;
-use crate::storage::row::{CatalogState, Row};
+use crate::storage::row::{CatalogState, BlockRecord};
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::Table;
 
@@ -68,7 +68,7 @@ impl Log {
 }
 
 impl<T: Table> Catalog<T> {
-    pub(super) fn apply_one(&mut self, entry: &Entry) -> Result<Applied, ApplyError> {
+    pub(super) fn apply_one(&mut self, entry: &Entry) -> Result<AppliedEntry, ApplyError> {
         Ok(self.apply(core::slice::from_ref(entry), |_| None)?.remove(0))
     }
 }
@@ -91,14 +91,14 @@ pub(super) fn delete(block: u64) -> Command {
     Command::Delete { multihash: name(block) }
 }
 
-pub(super) fn vertex(block: u64, codec: Codec) -> Vertex {
-    Vertex { multihash: name(block), codec }
+pub(super) fn vertex(block: u64, codec: Codec) -> DagNodeId {
+    DagNodeId { multihash: name(block), codec }
 }
 
 /// A command of the session that was opened by the first command of the entry at `opened`.
 pub(super) fn in_turn(opened: u64, sequence: u64, first_unanswered: u64, command: Command) -> Request {
     let session = SessionId { opened: LogIndex(opened), number: 0 };
-    let turn = Turn { session, sequence: Sequence(sequence), first_unanswered: Sequence(first_unanswered) };
+    let turn = RequestId { session, sequence: Sequence(sequence), first_unanswered: Sequence(first_unanswered) };
     Request { turn: Some(turn), command: command.into() }
 }
 
@@ -141,7 +141,7 @@ pub(super) fn history<C: Into<u16> + Copy>(choices: &[Vec<C>]) -> Vec<Entry> {
                 _ => put(block),
             };
             let of_session = 96 < choice && choice < 225 && !sessions.is_empty();
-            let turn = of_session.then(|| Turn {
+            let turn = of_session.then(|| RequestId {
                 session: sessions[usize::from(choice) % sessions.len()],
                 sequence: Sequence(u64::from(choice / 8)),
                 first_unanswered: Sequence(u64::from(choice.saturating_sub(100) / 8)),
@@ -168,7 +168,7 @@ fn graph_command(imports: &[ImportId], kind: u8, choice: u8, now: LogIndex) -> C
         (0..5, _) => {
             let links =
                 (0..further % 3).map(|link| vertex((block + 1 + link * further) % 6, codec((block + link) % 5)));
-            Command::Link { parent: root, links: Links::new(links).unwrap() }
+            Command::Link { parent: root, links: DagLinks::new(links).unwrap() }
         }
         (5..9, _) => Command::Pin { root, mode },
         (9, _) => Command::Unpin { root, mode },
@@ -187,7 +187,7 @@ pub(super) fn open(table: &MemoryTable) -> Catalog<MemoryTable> {
 
 /// The full content of a replica: two replicas with equal images are equal.
 pub(super) fn image<T: Table>(catalog: &Catalog<T>) -> Image {
-    let (mut rows, mut after) = (BTreeMap::<Multihash, Row>::new(), None);
+    let (mut rows, mut after) = (BTreeMap::<Multihash, BlockRecord>::new(), None);
     loop {
         let page = catalog.reader().list(after, 5).unwrap().value;
         rows.extend(page.rows);
@@ -204,8 +204,8 @@ pub(super) fn image<T: Table>(catalog: &Catalog<T>) -> Image {
 #[derive(Debug, PartialEq)]
 pub(super) struct Image {
     pub(super) state: CatalogState,
-    pub(super) rows: BTreeMap<Multihash, Row>,
-    pub(super) bonds: BTreeMap<Multihash, CarriedBond>,
+    pub(super) rows: BTreeMap<Multihash, BlockRecord>,
+    pub(super) bonds: BTreeMap<Multihash, SnapshotBlockRefs>,
     pub(super) clients: Clients,
     pub(super) pins: Vec<PinRecord>,
 }
@@ -225,25 +225,25 @@ pub(super) fn pin_records<T: Table>(catalog: &Catalog<T>) -> Vec<PinRecord> {
     }
 }
 
-fn carried<T: Table>(catalog: &Catalog<T>, name: &Multihash) -> Option<CarriedBond> {
+fn carried<T: Table>(catalog: &Catalog<T>, name: &Multihash) -> Option<SnapshotBlockRefs> {
     let reader = catalog.reader();
     let bond = reader.bond(name).unwrap().value?;
-    let links = |&codec| reader.links(&Vertex { multihash: *name, codec }).unwrap().value.unwrap();
+    let links = |&codec| reader.links(&DagNodeId { multihash: *name, codec }).unwrap().value.unwrap();
     let links = bond.linked.iter().map(links).collect();
-    Some(CarriedBond { bond, links })
+    Some(SnapshotBlockRefs { bond, links })
 }
 
-pub(super) fn apply_all(catalog: &mut Catalog<MemoryTable>, entries: &[Entry]) -> Vec<Applied> {
+pub(super) fn apply_all(catalog: &mut Catalog<MemoryTable>, entries: &[Entry]) -> Vec<AppliedEntry> {
     entries.iter().map(|entry| catalog.apply_one(entry).unwrap()).collect()
 }
 
 /// The outcomes of an entry's commands.
-pub(super) fn outcomes(applied: &Applied) -> Vec<Outcome> {
+pub(super) fn outcomes(applied: &AppliedEntry) -> Vec<Outcome> {
     settled(applied).iter().map(|settled| settled.outcome).collect()
 }
 
 /// The outcomes of an entry that has only basic commands.
-pub(super) fn settled(applied: &Applied) -> Vec<Settled> {
+pub(super) fn settled(applied: &AppliedEntry) -> Vec<RecordedOutcome> {
     let basic = |outcome: &AnyOutcome| match *outcome {
         AnyOutcome::Basic(settled) => settled,
         AnyOutcome::Graph(outcome) => panic!("{outcome:?}"),

@@ -9,13 +9,13 @@ use super::history::{Log, delete, image, open, put};
 use super::snapshot::install_from;
 use crate::audit::AUDIT_ALARM;
 use crate::catalog::Catalog;
-use crate::cold::{ColdChange, HistoryChange, Merge, MergeStep, Point, Stamp};
-use crate::commands::graph_command::GraphCommand;
+use crate::cold::{ColdChange, HistoryChange, DumpMerger, MergeStep, RestorePoint, CommandPosition};
+use crate::commands::graph_command::DagCommand;
 use crate::copies::dump::{DumpImporter, DumpPage};
-use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::outcomes::graph_outcome::DagOutcome;
 use crate::pins::label::Label;
 use crate::pins::pin::PinMode;
-use crate::{ReferenceChange, Target};
+use crate::{ReferenceChange, ReferenceTarget};
 
 struct Bench {
     table: MemoryTable,
@@ -37,16 +37,16 @@ impl Bench {
         bench
     }
 
-    fn change(&mut self, change: ColdChange) -> Option<Stamp> {
+    fn change(&mut self, change: ColdChange) -> Option<CommandPosition> {
         let outcome = graph(&mut self.catalog, &mut self.log, cold(change));
-        if let GraphOutcome::ColdDone { stamp } = outcome { Some(stamp) } else { None }
+        if let DagOutcome::ColdDone { stamp } = outcome { Some(stamp) } else { None }
     }
 
-    fn history(&mut self, change: HistoryChange) -> Option<Stamp> {
+    fn history(&mut self, change: HistoryChange) -> Option<CommandPosition> {
         self.change(ColdChange::History(change))
     }
 
-    fn checkpoint(&mut self, time: u64) -> Stamp {
+    fn checkpoint(&mut self, time: u64) -> CommandPosition {
         let begun = self.change(ColdChange::BeginCheckpoint(time)).unwrap();
         self.change(ColdChange::CompleteCheckpoint(begun, begun)).unwrap();
         self.change(ColdChange::PublishCheckpoint(begun)).unwrap();
@@ -67,7 +67,7 @@ impl Bench {
         let stored = |page: Result<DumpPage, _>| DumpPage::decode(&Result::unwrap(page).encode()).unwrap();
         layers.push(self.catalog.reader().export().unwrap().increment(since).map(stored).collect());
         let mut sources: Vec<_> = layers.iter().map(|layer| layer.iter().cloned()).collect();
-        let (mut merge, mut pages) = (Merge::new(layers.len()), Vec::new());
+        let (mut merge, mut pages) = (DumpMerger::new(layers.len()), Vec::new());
         loop {
             match merge.step().unwrap() {
                 MergeStep::Needs(layer) => merge.feed(sources[layer].next()).unwrap(),
@@ -93,7 +93,7 @@ fn merged_layers_equal_the_dump_also_across_a_restart() {
     bench.catalog = open(&bench.table);
     bench.add_layer(&mut layers);
     assert_eq!(bench.dump().last().unwrap().pins().unwrap().len(), 1);
-    graph(&mut bench.catalog, &mut bench.log, GraphCommand::ReleasePin { pin });
+    graph(&mut bench.catalog, &mut bench.log, DagCommand::ReleasePin { pin });
     settle(&mut bench.catalog, &mut bench.log, pin);
     bench.catalog.apply_one(&bench.log.commands([put(7), delete(1), delete(2_000)])).unwrap();
     bench.add_layer(&mut layers);
@@ -150,24 +150,24 @@ fn bases_and_the_oldest_point_never_go_back_and_the_newest_point_stays() {
     bench.history(Share(checkpoint, 10)).unwrap();
     assert_eq!(bench.history(Begin(20, 9)), None);
     let point = bench.history(Begin(20, 10)).unwrap();
-    let expire = Expire(Point::new(point, 20, 10));
+    let expire = Expire(RestorePoint::new(point, 20, 10));
     for refused in [Share(checkpoint, 10), Publish(checkpoint), expire] {
         assert_eq!(bench.history(refused), None, "{refused:?}");
     }
     bench.history(Publish(point)).unwrap();
     bench.history(expire).unwrap();
-    assert_eq!(bench.history(Expire(Point::new(checkpoint, 10, 10))), None);
+    assert_eq!(bench.history(Expire(RestorePoint::new(checkpoint, 10, 10))), None);
 }
 
 #[test]
 fn no_increment_reaches_across_the_start_or_the_end_of_an_alarm() {
-    let (mut bench, set) = (Bench::new(0), Target::of_record(&()).ok());
+    let (mut bench, set) = (Bench::new(0), ReferenceTarget::of_record(&()).ok());
     for name in [AUDIT_ALARM, "other"] {
         for (expected, target) in [(None, set.clone()), (set.clone(), None)] {
             let (since, change) =
                 (bench.index(), ReferenceChange { name: Label::new(name).unwrap(), expected, target });
-            let outcome = graph(&mut bench.catalog, &mut bench.log, GraphCommand::MoveReference(change));
-            assert_eq!(outcome, GraphOutcome::ReferenceMoved);
+            let outcome = graph(&mut bench.catalog, &mut bench.log, DagCommand::MoveReference(change));
+            assert_eq!(outcome, DagOutcome::ReferenceMoved);
             assert_eq!(open(&bench.table).reader().knows_changes(since).unwrap(), name != AUDIT_ALARM);
         }
     }

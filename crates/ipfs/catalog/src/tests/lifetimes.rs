@@ -5,19 +5,19 @@ use blockraft_types::{EntryKind, LogIndex, Membership, NodeId, Position, Term};
 
 use super::gradual::{basic, graph, leaf, pin_id, settle};
 use super::history::{Log, delete, open, put};
-use crate::GraphOutcome::{Done, PinAbsent, PinKept, PinReleasing};
+use crate::DagOutcome::{Done, PinAbsent, PinKept, PinReleasing};
 use crate::LifetimeCommand::{Expire, ForgetClocks, Keep, ReportClock, Serve, StopServing};
 use crate::RequestCommand::{AddPin, ChangeReference, Lifetime, RaiseVersion, RemovePins, SetExpiry};
 use crate::storage::record::encode;
 use crate::{
-    Author, Catalog, Clocks, ClusterVersion, GraphCommand, GraphOutcome, Label, NewPin, Notes, Outcome, PinId, PinMode,
-    PinModes, PinNames, PinPhase, PinRoot, PinSelection, ReferenceChange, RequestCommand, Retention, Target,
+    CommandAuthor, Catalog, ClockReports, ClusterVersion, DagCommand, DagOutcome, Label, NewPin, Notes, Outcome, PinId, PinMode,
+    PinModes, PinNames, PinPhase, PinRoot, PinSelection, ReferenceChange, RequestCommand, ReferenceRetention, ReferenceTarget,
 };
 
 /// A catalog with the leaves 1 to 4.
-struct Scene(Catalog<MemoryTable>, Log);
+struct Fixture(Catalog<MemoryTable>, Log);
 
-impl Scene {
+impl Fixture {
     fn new() -> Self {
         let mut scene = Self(open(&MemoryTable::new()), Log::new());
         scene.0.apply_one(&scene.1.commands((1..=4).map(put))).unwrap();
@@ -25,17 +25,17 @@ impl Scene {
         scene
     }
 
-    fn ask(&mut self, command: RequestCommand) -> GraphOutcome {
-        graph(&mut self.0, &mut self.1, GraphCommand::Request(command))
+    fn ask(&mut self, command: RequestCommand) -> DagOutcome {
+        graph(&mut self.0, &mut self.1, DagCommand::Request(command))
     }
 
-    fn until(&mut self, expires: Option<u64>, command: RequestCommand) -> GraphOutcome {
-        self.ask(command.by(Author { expires, ..Author::new(None, 1) }))
+    fn until(&mut self, expires: Option<u64>, command: RequestCommand) -> DagOutcome {
+        self.ask(command.by(CommandAuthor { expires, ..CommandAuthor::new(None, 1) }))
     }
 
     fn pin(&mut self, request: NewPin, expires: Option<u64>) -> PinId {
         let outcome = self.until(expires, AddPin(request));
-        let (GraphOutcome::PinOpened { pin } | GraphOutcome::AlreadyPinned { pin }) = outcome else {
+        let (DagOutcome::PinOpened { pin } | DagOutcome::AlreadyPinned { pin }) = outcome else {
             panic!("{outcome:?}")
         };
         settle(&mut self.0, &mut self.1, pin);
@@ -47,7 +47,7 @@ impl Scene {
     }
 
     /// The voters are 1 to 3.
-    fn expire(&mut self, pin: PinId, outgoing: &[NodeId]) -> GraphOutcome {
+    fn expire(&mut self, pin: PinId, outgoing: &[NodeId]) -> DagOutcome {
         let round = self.0.reader().clocks().unwrap().unwrap().round();
         self.ask(Lifetime(Expire { pin, round, voters: [[1, 2, 3].map(NodeId).into(), outgoing.into()] }))
     }
@@ -58,8 +58,8 @@ impl Scene {
 
     fn point(&mut self, block: Option<u64>) {
         let expected = self.0.reader().reference(&www()).unwrap().value.map(|reference| reference.target);
-        let change = ReferenceChange { name: www(), expected, target: block.map(|block| Target(root(block).cid())) };
-        assert_eq!(self.ask(ChangeReference(change)), GraphOutcome::ReferenceMoved);
+        let change = ReferenceChange { name: www(), expected, target: block.map(|block| ReferenceTarget(root(block).cid())) };
+        assert_eq!(self.ask(ChangeReference(change)), DagOutcome::ReferenceMoved);
     }
 
     /// The leaves with a pin under the name of the versions.
@@ -89,7 +89,7 @@ fn all(block: u64) -> PinSelection {
 
 #[test]
 fn a_pin_expires_only_by_the_clocks_of_a_majority_of_both_halves() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     let (pin, lasting) = (scene.pin(plain(1), Some(100)), scene.pin(plain(2), None));
     for (node, time) in [(1, u64::MAX), (9, u64::MAX), (2, 99), (1, 50), (2, 100)] {
         scene.report(node, time);
@@ -103,7 +103,7 @@ fn a_pin_expires_only_by_the_clocks_of_a_majority_of_both_halves() {
 
 #[test]
 fn a_report_ends_with_its_round_its_term_and_its_members() {
-    let ends: [fn(&mut Scene); 3] = [
+    let ends: [fn(&mut Fixture); 3] = [
         |scene| assert_eq!(scene.ask(Lifetime(ForgetClocks)), Done),
         |scene| scene.1.position.term = Term(2),
         |scene| {
@@ -113,7 +113,7 @@ fn a_report_ends_with_its_round_its_term_and_its_members() {
         },
     ];
     for end in ends {
-        let mut scene = Scene::new();
+        let mut scene = Fixture::new();
         let pin = scene.pin(plain(1), Some(100));
         scene.report(1, 100);
         let round = scene.1.position;
@@ -128,7 +128,7 @@ fn a_report_ends_with_its_round_its_term_and_its_members() {
 
 #[test]
 fn only_an_explicit_command_shortens_a_life() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     for (asked, kept) in [(Some(5), Some(5)), (Some(9), Some(9)), (Some(7), Some(9)), (None, None), (Some(7), None)] {
         let pin = scene.pin(plain(1), asked);
         assert_eq!(scene.expiries(), Vec::from_iter(kept.zip(Some(pin))));
@@ -140,19 +140,19 @@ fn only_an_explicit_command_shortens_a_life() {
 #[test]
 fn no_request_relies_on_a_pin_that_expires_sooner() {
     for (expires, relies) in [(Some(100), false), (None, true)] {
-        let (mut scene, exclusive) = (Scene::new(), |mode| NewPin { mode, is_exclusive: true, ..plain(1) });
+        let (mut scene, exclusive) = (Fixture::new(), |mode| NewPin { mode, is_exclusive: true, ..plain(1) });
         let direct = scene.pin(exclusive(PinMode::Direct), None);
         scene.pin(exclusive(PinMode::Recursive), expires);
         assert_eq!(scene.0.reader().gradual_pin(&direct).unwrap().value.is_none(), relies);
-        assert_eq!(scene.ask(AddPin(exclusive(PinMode::Direct))) == GraphOutcome::PinnedRecursively, relies);
+        assert_eq!(scene.ask(AddPin(exclusive(PinMode::Direct))) == DagOutcome::PinnedRecursively, relies);
         let removal = RemovePins(PinSelection { successor: Some(root(1)), ..all(2) });
-        assert_eq!(scene.ask(removal) != GraphOutcome::PinIncomplete, relies);
+        assert_eq!(scene.ask(removal) != DagOutcome::PinIncomplete, relies);
     }
 }
 
 #[test]
 fn a_reference_keeps_its_last_complete_versions() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     scene.point(Some(1));
     assert_eq!(scene.kept(), [0_u64; 0]);
     scene.ask(Lifetime(Keep { name: www(), versions: 2 }));
@@ -170,14 +170,14 @@ fn a_reference_keeps_its_last_complete_versions() {
 
 #[test]
 fn nothing_takes_the_version_of_a_site() {
-    let (mut scene, node) = (Scene::new(), NodeId(1));
+    let (mut scene, node) = (Fixture::new(), NodeId(1));
     scene.ask(Lifetime(Serve { name: www(), node }));
     let staged = NewPin { name: www().version_pin().unwrap(), ..plain(1) };
     let (pin, other) = (scene.pin(staged.clone(), Some(100)), scene.pin(plain(2), None));
     scene.point(Some(1));
     assert_eq!([scene.ask(RemovePins(all(1))), scene.until(Some(1), SetExpiry(staged))], [PinKept; 2]);
     assert_eq!(scene.expiries(), []);
-    graph(&mut scene.0, &mut scene.1, GraphCommand::ReleasePin { pin });
+    graph(&mut scene.0, &mut scene.1, DagCommand::ReleasePin { pin });
     scene.ask(RequestCommand::ReplacePin { old: pin, new: other });
     scene.ask(Lifetime(Keep { name: www(), versions: 0 }));
     scene.ask(Lifetime(StopServing { name: www(), node }));
@@ -201,6 +201,6 @@ fn commands_and_records_keep_their_bytes() {
     ];
     let golden = b"\x01\0\x03\x09\x01\x02\x04\x05\x06\x07\x01\x03\0\x03\x03www\x02\x04\x03www\x03\x05\x03www\x03";
     assert_eq!(encode(&commands), golden);
-    assert_eq!(encode(&Clocks { round, times: [(node, 9)].into() }), [1, 6, 7, 1, 3, 9]);
-    assert_eq!(encode(&Retention { versions: 2, servers: [node].into(), pins: vec![pin] }), [1, 2, 1, 3, 1, 4, 5]);
+    assert_eq!(encode(&ClockReports { round, times: [(node, 9)].into() }), [1, 6, 7, 1, 3, 9]);
+    assert_eq!(encode(&ReferenceRetention { versions: 2, servers: [node].into(), pins: vec![pin] }), [1, 2, 1, 3, 1, 4, 5]);
 }

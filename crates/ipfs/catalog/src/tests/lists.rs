@@ -14,8 +14,8 @@ use super::gradual_costs::Counted;
 use super::history::{GENESIS, GROUP, Log, open, put};
 use super::snapshot::{sound_digest, take_over};
 use crate::{
-    AnyCommand, Author, Catalog, ClusterVersion, Command, GraphCommand, Label, ListedPin, NewPin, Notes, Owner,
-    OwnerChange, OwnerUpdate, PinMode, PinPlace, PinQuery, PinRoot, Request, RequestCommand,
+    AnyCommand, CommandAuthor, Catalog, ClusterVersion, Command, DagCommand, Label, ListedPin, NewPin, Notes, Owner,
+    OwnerChange, OwnerUpdate, PinMode, PinListPosition, PinQuery, PinRoot, Request, RequestCommand,
 };
 
 fn entry(log: &mut Log, commands: impl IntoIterator<Item = AnyCommand>) -> Entry {
@@ -42,7 +42,7 @@ fn request(block: u64, name: &str) -> NewPin {
 }
 
 fn pin(name: &str, by: u64, time: u64) -> AnyCommand {
-    RequestCommand::PinLeaf(request(0, name)).by(Author::new(owner(by), time)).into()
+    RequestCommand::PinLeaf(request(0, name)).by(CommandAuthor::new(owner(by), time)).into()
 }
 
 fn moment(pin: &ListedPin) -> u64 {
@@ -51,13 +51,13 @@ fn moment(pin: &ListedPin) -> u64 {
 
 /// Compares the index with a scan, and returns the number of pins.
 fn agreed(catalog: &Catalog<MemoryTable>, owner: Option<&Owner>, query: &PinQuery, limit: usize) -> usize {
-    let [mut indexed, mut scanned] = [None, Some(PinPlace::UNSORTED)].map(|mut after| {
+    let [mut indexed, mut scanned] = [None, Some(PinListPosition::UNSORTED)].map(|mut after| {
         let mut pins = Vec::new();
         loop {
             let page = catalog.reader().search_pins(owner, query, after, limit).unwrap().value;
             pins.extend(page.items);
             let Some(next) = page.next else { return pins };
-            after = Some(PinPlace::parse(&next.to_string()).unwrap());
+            after = Some(PinListPosition::parse(&next.to_string()).unwrap());
         }
     });
     if let Some(count) = catalog.reader().count_pins(owner, query).unwrap().value {
@@ -85,9 +85,9 @@ proptest! {
             let (root, mode) = (leaf(by % 2), if third < 128 { PinMode::Direct } else { PinMode::Recursive });
             let command = match kind % 10 {
                 0 | 1 => pin(name, by, time(third)),
-                2..5 => RequestCommand::AddPin(request(by / 100, name)).by(Author::new(owner(by), time(third))).into(),
-                5 | 6 => GraphCommand::AdvancePin { pin: some }.into(),
-                7 => GraphCommand::ReleasePin { pin: some }.into(),
+                2..5 => RequestCommand::AddPin(request(by / 100, name)).by(CommandAuthor::new(owner(by), time(third))).into(),
+                5 | 6 => DagCommand::AdvancePin { pin: some }.into(),
+                7 => DagCommand::ReleasePin { pin: some }.into(),
                 8 => Command::Pin { root, mode }.into(),
                 _ => Command::Unpin { root, mode }.into(),
             };
@@ -128,7 +128,7 @@ fn older_pins_are_indexed_in_steps_amid_changes_and_listed_meanwhile() {
         assert_eq!(catalog.reader().count_pins(None, &all).unwrap().value, None);
         steps.push(step.clone());
         let round = steps.len() as u64;
-        let release = |opened| GraphCommand::ReleasePin { pin: pin_id(opened, 0) }.into();
+        let release = |opened| DagCommand::ReleasePin { pin: pin_id(opened, 0) }.into();
         let late = steps[0].clone().into();
         apply(
             &mut catalog,
@@ -186,7 +186,7 @@ fn no_scan_crosses_the_keys_of_removed_pins() {
     apply(&mut catalog, &mut log, (0..100).map(|number| pin(&number.to_string(), 0, NOW + 1_000 * number)));
     let (keys, last) = (catalog.reader().export().unwrap().keys, log.position.index.0);
     let newest = table.view().scan(KeyRange { first: &keys.ledger(b'0'), end: &keys.ledger(b'1') }, 90).unwrap();
-    apply(&mut catalog, &mut log, (0..90).map(|back| GraphCommand::ReleasePin { pin: pin_id(last - back, 0) }.into()));
+    apply(&mut catalog, &mut log, (0..90).map(|back| DagCommand::ReleasePin { pin: pin_id(last - back, 0) }.into()));
     // Unreadable records stand in for the tombstones.
     let changes = newest.into_iter().map(|(key, _)| Change::Set { key, value: Vec::new() }).collect();
     table.write(WriteBatch { changes }).unwrap();
@@ -215,7 +215,7 @@ fn the_recount_finds_each_lost_or_wrong_record_and_the_last_pin_leaves_none() {
         assert!(!is_reported(Change::Set { key, value }));
     }
     let pin = pin_id(log.position.index.0, 0);
-    graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin });
+    graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
     assert_eq!(index(), []);
 }
 

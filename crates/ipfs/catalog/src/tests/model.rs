@@ -12,20 +12,20 @@ use crate::callers::sessions::SessionLimits;
 use crate::commands::batch;
 use crate::commands::command::Command;
 use crate::commands::graph_command::{AnyCommand, Request};
-use crate::outcomes::outcome::{Outcome, Settled};
+use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::pins::pin::PinLimits;
-use crate::storage::row::Row;
+use crate::storage::row::BlockRecord;
 use crate::tests::model_dag::ModelDag;
 
 /// The result of applying entries.
 #[derive(Default)]
 pub(super) struct Model {
-    pub(super) rows: BTreeMap<Multihash, Row>,
+    pub(super) rows: BTreeMap<Multihash, BlockRecord>,
     pub(super) dag: ModelDag,
     /// In the order of their last use: the front expires next.
     sessions: Vec<Session>,
     /// The outcomes of each entry.
-    pub(super) outcomes: Vec<Vec<Settled>>,
+    pub(super) outcomes: Vec<Vec<RecordedOutcome>>,
 }
 
 /// The limits of a catalog.
@@ -45,11 +45,11 @@ struct Session {
     id: SessionId,
     last_used: LogIndex,
     needed: Sequence,
-    done: Vec<(Sequence, Settled)>,
+    done: Vec<(Sequence, RecordedOutcome)>,
 }
 
 /// The rows after `entries` with the limits of the format.
-pub(super) fn model(entries: &[Entry]) -> BTreeMap<Multihash, Row> {
+pub(super) fn model(entries: &[Entry]) -> BTreeMap<Multihash, BlockRecord> {
     Model::of(entries, Limits::FORMAT).rows
 }
 
@@ -78,9 +78,9 @@ impl Model {
         self.sessions.iter().map(known).collect()
     }
 
-    fn one(&mut self, position: Position, number: u32, request: Request, limits: Limits) -> Settled {
+    fn one(&mut self, position: Position, number: u32, request: Request, limits: Limits) -> RecordedOutcome {
         let Request { turn, command: AnyCommand::Basic(command) } = request else { panic!("{request:?} has no model") };
-        let refused = |outcome| Settled { outcome, position };
+        let refused = |outcome| RecordedOutcome { outcome, position };
         let Some(turn) = turn else {
             let outcome = self.carry_out(position, number, command, limits);
             self.expire(limits.sessions);
@@ -116,7 +116,7 @@ impl Model {
                 if self.rows.contains_key(&multihash) {
                     return Outcome::AlreadyPresent;
                 }
-                self.rows.insert(multihash, Row { length, created: position });
+                self.rows.insert(multihash, BlockRecord { length, created: position });
                 Outcome::Created
             }
             Command::Delete { multihash } => self.remove(multihash, Outcome::Deleted),

@@ -6,22 +6,22 @@ use blockraft_blocks::{Codec, Multihash};
 use blockraft_types::{ImportId, LogIndex};
 
 use crate::callers::imports::ImportLimits;
-use crate::graph::bond::{Bond, CODECS_MAX, CarriedBond};
-use crate::graph::links::Links;
-use crate::graph::vertex::Vertex;
+use crate::graph::bond::{BlockRefs, CODECS_MAX, SnapshotBlockRefs};
+use crate::graph::links::DagLinks;
+use crate::graph::vertex::DagNodeId;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::{PinLimits, PinMode};
-use crate::storage::row::Row;
+use crate::storage::row::BlockRecord;
 
 /// The state without rows and sessions.
 #[derive(Default)]
 pub(super) struct ModelDag {
     pub(super) imports: BTreeMap<ImportId, LogIndex>,
-    links: BTreeMap<Vertex, Links>,
-    pins: BTreeSet<(Vertex, PinMode)>,
+    links: BTreeMap<DagNodeId, DagLinks>,
+    pins: BTreeSet<(DagNodeId, PinMode)>,
 }
 
-type Rows = BTreeMap<Multihash, Row>;
+type Rows = BTreeMap<Multihash, BlockRecord>;
 
 impl ModelDag {
     pub(super) fn open(&mut self, id: ImportId, limits: ImportLimits) -> Outcome {
@@ -51,7 +51,7 @@ impl ModelDag {
         self.end(id)
     }
 
-    pub(super) fn link(&mut self, rows: &Rows, parent: Vertex, links: Links) -> Outcome {
+    pub(super) fn link(&mut self, rows: &Rows, parent: DagNodeId, links: DagLinks) -> Outcome {
         if !rows.contains_key(&parent.multihash) {
             return Outcome::Absent;
         }
@@ -65,7 +65,7 @@ impl ModelDag {
         Outcome::Linked
     }
 
-    pub(super) fn pin(&mut self, rows: &Rows, root: Vertex, mode: PinMode, limits: PinLimits) -> Outcome {
+    pub(super) fn pin(&mut self, rows: &Rows, root: DagNodeId, mode: PinMode, limits: PinLimits) -> Outcome {
         if self.pins.contains(&(root, mode)) {
             return Outcome::AlreadyPinned;
         }
@@ -77,7 +77,7 @@ impl ModelDag {
         if mode == PinMode::Recursive && (limits.vertices_max < met.len() || limits.links_max < links) {
             return Outcome::TooLarge;
         }
-        let is_whole = |vertex: &Vertex| {
+        let is_whole = |vertex: &DagNodeId| {
             let is_leaf = vertex.codec == Codec::RAW || mode == PinMode::Direct;
             rows.contains_key(&vertex.multihash) && (is_leaf || self.links.contains_key(vertex))
         };
@@ -88,7 +88,7 @@ impl ModelDag {
         Outcome::Pinned
     }
 
-    pub(super) fn unpin(&mut self, root: Vertex, mode: PinMode) -> Outcome {
+    pub(super) fn unpin(&mut self, root: DagNodeId, mode: PinMode) -> Outcome {
         if self.pins.remove(&(root, mode)) { Outcome::Unpinned } else { Outcome::NotPinned }
     }
 
@@ -101,9 +101,9 @@ impl ModelDag {
         self.links.retain(|vertex, _| vertex.multihash != name);
     }
 
-    pub(super) fn bonds(&self) -> BTreeMap<Multihash, CarriedBond> {
-        let empty = || CarriedBond { bond: Bond::default(), links: Vec::new() };
-        let mut bonds: BTreeMap<Multihash, CarriedBond> = BTreeMap::new();
+    pub(super) fn bonds(&self) -> BTreeMap<Multihash, SnapshotBlockRefs> {
+        let empty = || SnapshotBlockRefs { bond: BlockRefs::default(), links: Vec::new() };
+        let mut bonds: BTreeMap<Multihash, SnapshotBlockRefs> = BTreeMap::new();
         for (vertex, links) in &self.links {
             let carried = bonds.entry(vertex.multihash).or_insert_with(empty);
             carried.bond.linked.insert(vertex.codec);
@@ -120,7 +120,7 @@ impl ModelDag {
     }
 
     /// All vertices that a pin of `root` covers, by the recorded links.
-    fn met(&self, root: Vertex, mode: PinMode) -> BTreeSet<Vertex> {
+    fn met(&self, root: DagNodeId, mode: PinMode) -> BTreeSet<DagNodeId> {
         let mut met = BTreeSet::from([root]);
         loop {
             let before = met.len();
@@ -133,11 +133,11 @@ impl ModelDag {
         }
     }
 
-    fn links_of(&self, vertex: &Vertex) -> &[Vertex] {
-        self.links.get(vertex).map(Links::as_slice).unwrap_or_default()
+    fn links_of(&self, vertex: &DagNodeId) -> &[DagNodeId] {
+        self.links.get(vertex).map(DagLinks::as_slice).unwrap_or_default()
     }
 
-    fn has_room_for(&self, vertex: Vertex) -> bool {
+    fn has_room_for(&self, vertex: DagNodeId) -> bool {
         let known = self.links.keys().chain(self.pins.iter().map(|(root, _)| root));
         let of_block = known.filter(|known| known.multihash == vertex.multihash);
         let codecs: BTreeSet<Codec> = of_block.map(|known| known.codec).chain([vertex.codec]).collect();

@@ -12,23 +12,23 @@ use super::golden::unhex;
 use super::gradual::{leaf, link, node, open_pin, pin_id};
 use super::history::{GENESIS, Log, open, put};
 use crate::callers::clients::Clients;
-use crate::cold::{Merge, MergeStep, without_place};
+use crate::cold::{DumpMerger, MergeStep, without_place};
 use crate::commands::batch::{self, BATCH_BYTES_MAX, BatchLimits, INLINE_BYTES_MAX};
-use crate::copies::dump::{Content, DumpImporter, DumpPage};
+use crate::copies::dump::{PageContent, DumpImporter, DumpPage};
 use crate::copies::pin_records::{self, PinRecord};
-use crate::graph::bond::{Bond, CarriedBond};
-use crate::graph::links::Links;
-use crate::lists::query::{PinPlace, PinQuery};
-use crate::outcomes::graph_outcome::{AnyOutcome, GraphOutcome};
-use crate::outcomes::outcome::{Outcome, Settled};
+use crate::graph::bond::{BlockRefs, SnapshotBlockRefs};
+use crate::graph::links::DagLinks;
+use crate::lists::query::{PinListPosition, PinQuery};
+use crate::outcomes::graph_outcome::{AnyOutcome, DagOutcome};
+use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin::PinMode;
 use crate::pins::totals::TotalsRecord;
-use crate::references::reference::Target;
-use crate::references::settings_records::{Head, Stored};
-use crate::storage::keys::Kind;
+use crate::references::reference::ReferenceTarget;
+use crate::references::settings_records::{KeyRecord, StoredChunk};
+use crate::storage::keys::RecordKind;
 use crate::storage::record;
-use crate::storage::row::Row;
+use crate::storage::row::BlockRecord;
 use crate::storage::state_record::StateRecord;
 
 #[test]
@@ -56,10 +56,10 @@ fn mutated_batches_that_decode_can_be_applied() {
 fn mutated_outcome_lists_round_trip() {
     let here = Position { term: Term(3), index: LogIndex(7) };
     let outcomes = [
-        AnyOutcome::Basic(Settled { outcome: Outcome::Deleted, position: here }),
-        AnyOutcome::Basic(Settled { outcome: Outcome::Created, position: Position::ZERO }),
-        AnyOutcome::Graph(GraphOutcome::PinOpened { pin: pin_id(7, 0) }),
-        AnyOutcome::Graph(GraphOutcome::PinStuck { lacking: 300 }),
+        AnyOutcome::Basic(RecordedOutcome { outcome: Outcome::Deleted, position: here }),
+        AnyOutcome::Basic(RecordedOutcome { outcome: Outcome::Created, position: Position::ZERO }),
+        AnyOutcome::Graph(DagOutcome::PinOpened { pin: pin_id(7, 0) }),
+        AnyOutcome::Graph(DagOutcome::PinStuck { lacking: 300 }),
     ];
     let samples = [1, 2, 4].map(|count| AnyOutcome::encode_list(&outcomes[..count], here));
     round_trips(&samples, |bytes| AnyOutcome::decode_list(bytes, here), |list| AnyOutcome::encode_list(list, here));
@@ -71,23 +71,23 @@ fn mutated_sessions_and_bonds_of_snapshots_round_trip() {
     let clients = [bonds.pop().unwrap(), unhex(include_str!("golden/sessions.v1.hex"))];
     round_trips(&clients, Clients::decode, Clients::encode);
     bonds.push([unhex(include_str!("golden/bucket.v6.hex").lines().nth(1).unwrap()), bonds[0].clone()].concat());
-    round_trips(&bonds, |bytes| CarriedBond::decode(without_place(bytes)?), CarriedBond::encode);
+    round_trips(&bonds, |bytes| SnapshotBlockRefs::decode(without_place(bytes)?), SnapshotBlockRefs::encode);
 }
 
 #[test]
 fn mutated_table_records_round_trip() {
-    let values = |kind: Kind| -> Vec<_> {
+    let values = |kind: RecordKind| -> Vec<_> {
         records().into_iter().filter(|record| record.name[0] == kind.name()).map(|record| record.value).collect()
     };
-    round_trips(&values(Kind::Rows), Row::decode, Row::encode);
-    round_trips(&values(Kind::Bonds), Bond::decode, Bond::encode);
-    round_trips(&values(Kind::Links), Links::decode, Links::encode);
+    round_trips(&values(RecordKind::Rows), BlockRecord::decode, BlockRecord::encode);
+    round_trips(&values(RecordKind::Bonds), BlockRefs::decode, BlockRefs::encode);
+    round_trips(&values(RecordKind::Links), DagLinks::decode, DagLinks::encode);
     // The encoders omit fields that mean nothing in some states, such as the number of referrers if nothing is shared.
     let pin = |bytes: &[u8]| GradualPin::decode(bytes).map(|pin| GradualPin::decode(&pin.encode()).unwrap());
-    round_trips(&values(Kind::Pins), pin, GradualPin::encode);
+    round_trips(&values(RecordKind::Pins), pin, GradualPin::encode);
     let totals =
         |bytes: &[u8]| TotalsRecord::decode(bytes).map(|record| TotalsRecord::decode(&record.encode()).unwrap());
-    round_trips(&values(Kind::Totals), totals, TotalsRecord::encode);
+    round_trips(&values(RecordKind::Totals), totals, TotalsRecord::encode);
     let states: Vec<_> = records().into_iter().filter(|record| record.name == "s").map(|record| record.value).collect();
     round_trips(&states, StateRecord::decode, StateRecord::encode);
 }
@@ -95,7 +95,7 @@ fn mutated_table_records_round_trip() {
 #[test]
 fn mutated_snapshot_records_that_are_imported_can_be_listed() {
     let samples = records().into_iter().filter(|record| pin_records::place(&record.name).is_ok());
-    let samples: Vec<_> = samples.map(|record| DumpPage(Content::Records(vec![record])).encode()).collect();
+    let samples: Vec<_> = samples.map(|record| DumpPage(PageContent::Records(vec![record])).encode()).collect();
     let catalog = open(&MemoryTable::new());
     check_parser(&samples, |bytes| {
         let Ok(page) = DumpPage::decode(&Bytes::copy_from_slice(bytes)) else { return false };
@@ -127,16 +127,16 @@ fn mutated_dump_pages_round_trip_and_are_restored_only_with_their_totals() {
 fn mutated_increments_merge_into_a_dump_without_changes() {
     let dump = dump();
     let row = &dump[1].rows()[0];
-    let row_name = Bytes::from([&[Kind::Rows.name()], row.multihash.as_bytes()].concat());
+    let row_name = Bytes::from([&[RecordKind::Rows.name()], row.multihash.as_bytes()].concat());
     let changes = vec![(row_name, Some(record::encode(&(row.row, &*row.bond)).into())), ("fsite".into(), None)];
-    check_parser(&[DumpPage(Content::Changes(changes)).encode()], |bytes| {
+    check_parser(&[DumpPage(PageContent::Changes(changes)).encode()], |bytes| {
         let Ok(increment) = DumpPage::decode(&Bytes::copy_from_slice(bytes)) else { return false };
         let mut layers = [dump[..2].to_vec(), vec![increment]].map(Vec::into_iter);
-        let mut merge = Merge::new(layers.len());
+        let mut merge = DumpMerger::new(layers.len());
         loop {
             match merge.step() {
                 Ok(MergeStep::Needs(layer)) if merge.feed(layers[layer].next()).is_ok() => {}
-                Ok(MergeStep::Page(page)) => assert!(!matches!(page.0, Content::Changes(_))),
+                Ok(MergeStep::Page(page)) => assert!(!matches!(page.0, PageContent::Changes(_))),
                 Ok(MergeStep::End) => return true,
                 Ok(MergeStep::Needs(_)) | Err(_) => return false,
             }
@@ -149,10 +149,10 @@ fn mutated_pin_cursors_round_trip_and_continue_a_search() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     catalog.apply_one(&log.commands(["a", "b", "c"].map(|name| open_pin(node(1), PinMode::Recursive, name)))).unwrap();
     let search = |after| catalog.reader().search_pins(None, &PinQuery::default(), after, 1).unwrap().value;
-    let samples = [None, Some(PinPlace::UNSORTED)].map(|start| search(start).next.unwrap().to_string());
+    let samples = [None, Some(PinListPosition::UNSORTED)].map(|start| search(start).next.unwrap().to_string());
     check_parser(&samples, |bytes| {
-        let Some(cursor) = PinPlace::parse(&String::from_utf8_lossy(bytes)) else { return false };
-        assert_eq!(PinPlace::parse(&cursor.to_string()).as_ref(), Some(&cursor));
+        let Some(cursor) = PinListPosition::parse(&String::from_utf8_lossy(bytes)) else { return false };
+        assert_eq!(PinListPosition::parse(&cursor.to_string()).as_ref(), Some(&cursor));
         assert!(search(Some(cursor)).items.len() <= 1);
         true
     });
@@ -160,9 +160,9 @@ fn mutated_pin_cursors_round_trip_and_continue_a_search() {
 
 #[test]
 fn mutated_inline_records_round_trip() {
-    let head = Head { claimed: 300, value: Some(vec![Stored { generation: 7, bytes: 9 }]) };
-    let decode = |bytes: &[u8]| Target::try_from(bytes.to_vec()).ok().and_then(|target| target.record().ok()).ok_or(());
-    let encode = |head: &Head| Target::of_record(head).unwrap().0.to_bytes();
+    let head = KeyRecord { claimed: 300, value: Some(vec![StoredChunk { generation: 7, bytes: 9 }]) };
+    let decode = |bytes: &[u8]| ReferenceTarget::try_from(bytes.to_vec()).ok().and_then(|target| target.record().ok()).ok_or(());
+    let encode = |head: &KeyRecord| ReferenceTarget::of_record(head).unwrap().0.to_bytes();
     round_trips(&[encode(&head)], decode, encode);
 }
 

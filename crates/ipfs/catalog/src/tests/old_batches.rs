@@ -9,7 +9,7 @@ use super::history::{Log, delete, in_turn, open, put, put_inline};
 use super::sharing::add_pin;
 use crate::commands::batch::{self, BatchLimits};
 use crate::commands::command::Command;
-use crate::commands::graph_command::{AnyCommand, GraphCommand, Request};
+use crate::commands::graph_command::{AnyCommand, DagCommand, Request};
 use crate::pins::pin::PinMode;
 
 /// Encodes a batch in one of the versions 1 to 6.
@@ -46,8 +46,8 @@ fn oldest_version(request: &Request) -> u8 {
         AnyCommand::Basic(Command::Put { .. } | Command::Delete { .. } | Command::Noop) if request.turn.is_none() => 1,
         AnyCommand::Basic(Command::Put { .. } | Command::Delete { .. } | Command::Noop | Command::OpenSession) => 2,
         AnyCommand::Basic(_) => 3,
-        AnyCommand::Graph(GraphCommand::Request(_)) => 5,
-        AnyCommand::Graph(GraphCommand::Cold(_)) => 6,
+        AnyCommand::Graph(DagCommand::Request(_)) => 5,
+        AnyCommand::Graph(DagCommand::Cold(_)) => 6,
         AnyCommand::Graph(_) => 4,
     }
 }
@@ -58,7 +58,7 @@ fn the_version_of_a_batch_changes_nothing_but_the_chain_digest() {
         vec![put(1).into(), put_inline(b"one").into(), put(2).into(), put(3).into()],
         vec![Command::OpenSession.into(), in_turn(2, 1, 1, delete(3))],
         vec![link(node(1), [leaf(2)]).into()],
-        vec![open_pin(node(1), PinMode::Recursive, "a").into(), GraphCommand::AdvancePin { pin: pin_id(4, 0) }.into()],
+        vec![open_pin(node(1), PinMode::Recursive, "a").into(), DagCommand::AdvancePin { pin: pin_id(4, 0) }.into()],
         vec![add_pin(node(1), "b").into(), delete(2).into()],
     ];
     let replay = |mut log: Log| {

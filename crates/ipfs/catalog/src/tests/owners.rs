@@ -1,36 +1,36 @@
 //! The rules for owners: isolation, rights, quotas and charges.
 
 use blockraft_table::{Change, MemoryTable, Table, WriteBatch};
-use blockraft_types::{LogIndex, Sequence, SessionId, Turn};
+use blockraft_types::{LogIndex, Sequence, SessionId, RequestId};
 
 use super::golden::hex;
 use super::gradual::{basic, graph, leaf, link, node, pin_id, settle};
 use super::history::{Log, delete, name, open, pin_records, put};
 use super::old_batches::with_version;
 use super::snapshot::sound_digest;
-use crate::GraphOutcome::{
+use crate::DagOutcome::{
     Done, NotAllowed, OverQuota, OwnerAbsent, PinAbsent, PinComplete, PinIncomplete, PinReleasing,
 };
 use crate::RequestCommand::{
     AbandonPin, AddPin, ChangeReference, FinishReplacement, PinLeaf, Publish, RaiseVersion, Refund, ReleasePin,
     RemoveOwnPins, RemovePins, ReplacePin,
 };
-use crate::owners::charges::{CHARGED_BLOCKS, Charges, PAYERS_MAX};
+use crate::owners::charges::{CHARGED_BLOCKS, BlockCharges, PAYERS_MAX};
 use crate::storage::record::encode;
 use crate::{
-    Author, Catalog, ClusterVersion, Command, GRANTS_MAX, GradualPin, GraphCommand, GraphOutcome, ImportHolder, Label,
+    CommandAuthor, Catalog, ClusterVersion, Command, GRANTS_MAX, GradualPin, DagCommand, DagOutcome, ImportHolder, Label,
     Names, NewPin, Notes, ORDER_NOTE, Owner, OwnerChange, OwnerRecord, OwnerUpdate, PinId, PinMode, PinModes, PinNames,
-    PinPhase, PinRoot, PinSelection, ReferenceChange, Request, RequestCommand, Target, Uploads, Vertex,
+    PinPhase, PinRoot, PinSelection, ReferenceChange, Request, RequestCommand, ReferenceTarget, Uploads, DagNodeId,
 };
 
 /// The owners `a` and `b`, and the root 1 with its leaves 2 and 3, which have 306 bytes in all.
-pub(super) struct Scene {
+pub(super) struct Fixture {
     table: MemoryTable,
     pub(super) catalog: Catalog<MemoryTable>,
     pub(super) log: Log,
 }
 
-impl Scene {
+impl Fixture {
     pub(super) fn new() -> Self {
         let (table, mut log) = (MemoryTable::new(), Log::new());
         let mut catalog = open(&table);
@@ -44,12 +44,12 @@ impl Scene {
     }
 
     /// Applies a command twice in one turn. The repetition must tell the first outcome, and a recount must pass.
-    pub(super) fn ask(&mut self, command: RequestCommand) -> GraphOutcome {
+    pub(super) fn ask(&mut self, command: RequestCommand) -> DagOutcome {
         let (session, sequence) = (SessionId { opened: LogIndex(1), number: 0 }, Sequence(self.log.position.index.0));
-        let turn = Some(Turn { session, sequence, first_unanswered: sequence });
+        let turn = Some(RequestId { session, sequence, first_unanswered: sequence });
         let request = Request { turn, command: command.into() };
         let first = match graph(&mut self.catalog, &mut self.log, request.clone()) {
-            GraphOutcome::PinOpened { pin } => GraphOutcome::PinExists { pin },
+            DagOutcome::PinOpened { pin } => DagOutcome::PinExists { pin },
             other => other,
         };
         assert_eq!(graph(&mut self.catalog, &mut self.log, request), first);
@@ -57,13 +57,13 @@ impl Scene {
         first
     }
 
-    pub(super) fn by(&mut self, who: &str, command: RequestCommand) -> GraphOutcome {
+    pub(super) fn by(&mut self, who: &str, command: RequestCommand) -> DagOutcome {
         self.ask(command.by(author(who)))
     }
 
     /// Adds a pin, and takes all possible steps.
     fn add(&mut self, who: &str, request: NewPin) -> PinId {
-        let (GraphOutcome::PinExists { pin } | GraphOutcome::AlreadyPinned { pin }) = self.by(who, AddPin(request))
+        let (DagOutcome::PinExists { pin } | DagOutcome::AlreadyPinned { pin }) = self.by(who, AddPin(request))
         else {
             panic!("refused");
         };
@@ -71,13 +71,13 @@ impl Scene {
         pin
     }
 
-    pub(super) fn settle(&mut self, pin: PinId) -> GraphOutcome {
+    pub(super) fn settle(&mut self, pin: PinId) -> DagOutcome {
         settle(&mut self.catalog, &mut self.log, pin).unwrap()
     }
 
     pub(super) fn put_announced(&mut self, block: u64) {
         let sequence = Sequence(self.log.position.index.0);
-        let turn = Some(Turn { session: SESSION, sequence, first_unanswered: sequence });
+        let turn = Some(RequestId { session: SESSION, sequence, first_unanswered: sequence });
         self.catalog.apply_one(&self.log.commands([Request { turn, command: put(block).into() }])).unwrap();
     }
 
@@ -120,8 +120,8 @@ fn owner(who: &str) -> Owner {
 }
 
 /// The empty name stands for no owner.
-fn author(who: &str) -> Author {
-    Author::new(Owner::new(who).ok(), 9)
+fn author(who: &str) -> CommandAuthor {
+    CommandAuthor::new(Owner::new(who).ok(), 9)
 }
 
 fn label(text: &str) -> Label {
@@ -141,7 +141,7 @@ pub(super) fn charge(who: &str, blocks: &[u64]) -> RequestCommand {
     RequestCommand::Owner(owner(who), OwnerChange::Charge(Uploads::try_from(blocks).unwrap()))
 }
 
-/// As [`charge`], for the puts of [`Scene::put_announced`].
+/// As [`charge`], for the puts of [`Fixture::put_announced`].
 pub(super) fn upload(who: &str, upload: u64, blocks: &[u64]) -> RequestCommand {
     let blocks = Vec::from_iter(blocks.iter().map(|&block| (name(block), 100 + block as u32))).try_into().unwrap();
     RequestCommand::Owner(owner(who), OwnerChange::Upload { upload, session: SESSION, blocks })
@@ -154,16 +154,16 @@ pub(super) fn discard(who: &str, upload: u64) -> RequestCommand {
 
 const SESSION: SessionId = SessionId { opened: LogIndex(1), number: 0 };
 
-pub(super) fn request(root: Vertex, name: &str) -> NewPin {
+pub(super) fn request(root: DagNodeId, name: &str) -> NewPin {
     NewPin::new(PinRoot::any(root), PinMode::Recursive, label(name), Notes::default())
 }
 
-pub(super) fn successor(root: Vertex, old: PinId) -> NewPin {
+pub(super) fn successor(root: DagNodeId, old: PinId) -> NewPin {
     let notes = Notes::new([(label(ORDER_NOTE), label(&format!("0 cid {old}")))].into()).unwrap();
     NewPin { notes, waits: true, ..request(root, "next") }
 }
 
-pub(super) fn all_of(root: Vertex) -> PinSelection {
+pub(super) fn all_of(root: DagNodeId) -> PinSelection {
     PinSelection::new(PinRoot::any(root), PinModes::Both, PinNames::All)
 }
 
@@ -177,7 +177,7 @@ fn each_owner_has_its_own_pin_of_a_root_and_only_a_removal_of_all_names_takes_fo
         ("", RemoveOwnPins(all_of(node(1))), [false, true, true]),
         ("", RemovePins(all_of(node(1))), [false; 3]),
     ] {
-        let mut scene = Scene::new();
+        let mut scene = Fixture::new();
         scene.ask(quota("ab", None));
         let pins = ["", "a", "ab"].map(|who| scene.add(who, request(node(1), "x")));
         assert_eq!(scene.add("a", request(node(1), "x")), pins[1]);
@@ -200,7 +200,7 @@ fn a_foreign_id_is_absent() {
     ];
     for command in commands {
         for (who, outcome) in [("a", PinReleasing), ("b", PinAbsent), ("", PinAbsent)] {
-            let mut scene = Scene::new();
+            let mut scene = Fixture::new();
             let old = scene.add(who, request(leaf(9), "x"));
             let new = scene.add("a", successor(node(1), old));
             assert_eq!((scene.ask(command(old, new)), scene.stays(old)), (outcome, who != "a"));
@@ -210,7 +210,7 @@ fn a_foreign_id_is_absent() {
 
 #[test]
 fn no_request_relies_on_a_foreign_pin_or_replaces_it() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     let exclusive = |mode| NewPin { mode, is_exclusive: true, ..request(node(1), "") };
     scene.basic(Command::Pin { root: node(1), mode: PinMode::Recursive });
     scene.basic(Command::Pin { root: node(1), mode: PinMode::Direct });
@@ -219,20 +219,20 @@ fn no_request_relies_on_a_foreign_pin_or_replaces_it() {
     assert_eq!(direct.map(|pin| scene.stays(pin)), [true, false]);
     let update = RemovePins(PinSelection { successor: Some(PinRoot::any(node(1))), ..all_of(leaf(2)) });
     assert_eq!(scene.by("a", update.clone()), PinIncomplete);
-    assert_eq!(scene.by("b", update), GraphOutcome::PinsRemoved { widest: None });
+    assert_eq!(scene.by("b", update), DagOutcome::PinsRemoved { widest: None });
     scene.by("b", RemovePins(all_of(node(1))));
     assert_eq!(scene.catalog.reader().bond(&name(1)).unwrap().value.unwrap().pins.len(), 2);
 }
 
 #[test]
 fn a_request_never_shortens_the_life_of_a_pin() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     let direct = scene.add("a", NewPin { mode: PinMode::Direct, ..request(node(1), "") });
     let id = pin_id(scene.log.position.index.0 + 1, 0);
     let steps = [(Some(50), Some(50)), (Some(40), Some(50)), (Some(60), Some(60)), (None, None), (Some(70), None)];
     for (time, (expires, kept)) in (1..).zip(steps) {
         let command = AddPin(NewPin { is_exclusive: time == 1, ..request(node(1), "") });
-        scene.ask(command.by(Author { time, expires, ..author("a") }));
+        scene.ask(command.by(CommandAuthor { time, expires, ..author("a") }));
         scene.settle(id);
         assert_eq!((scene.pin(id).created, scene.pin(id).expires, scene.stays(direct)), (Some(1), kept, true));
     }
@@ -240,14 +240,14 @@ fn a_request_never_shortens_the_life_of_a_pin() {
 
 #[test]
 fn an_owner_moves_a_granted_reference_to_its_own_pin() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     let grant = |grant| set("a", OwnerUpdate { grant, ..OwnerUpdate::default() });
-    let target = Some(Target(PinRoot::any(node(1)).cid()));
+    let target = Some(ReferenceTarget(PinRoot::any(node(1)).cid()));
     let change = ReferenceChange { name: label("site"), expected: None, target: target.clone() };
-    let GraphOutcome::ImportOpened { import } = scene.ask(RequestCommand::OpenImport(ImportHolder::Node)) else {
+    let DagOutcome::ImportOpened { import } = scene.ask(RequestCommand::OpenImport(ImportHolder::Node)) else {
         panic!("no import");
     };
-    let moves = |scene: &mut Scene| {
+    let moves = |scene: &mut Fixture| {
         [ChangeReference(change.clone()), Publish { import, change: change.clone() }].map(|each| scene.by("a", each))
     };
     scene.add("b", request(node(1), ""));
@@ -257,7 +257,7 @@ fn an_owner_moves_a_granted_reference_to_its_own_pin() {
     assert_eq!(scene.ask(grant((0..GRANTS_MAX).map(|number| label(&number.to_string())).collect())), NotAllowed);
     assert_eq!(moves(&mut scene), [PinIncomplete; 2]);
     scene.add("a", request(node(1), ""));
-    assert_eq!(moves(&mut scene), [GraphOutcome::ReferenceMoved, GraphOutcome::ReferenceDiffers]);
+    assert_eq!(moves(&mut scene), [DagOutcome::ReferenceMoved, DagOutcome::ReferenceDiffers]);
     scene.ask(set("a", OwnerUpdate { revoke: vec![label("site")], ..OwnerUpdate::default() }));
     assert_eq!(
         scene.by("a", ChangeReference(ReferenceChange { expected: target, target: None, ..change })),
@@ -267,7 +267,7 @@ fn an_owner_moves_a_granted_reference_to_its_own_pin() {
 
 #[test]
 fn sharing_needs_the_right_which_stays_while_it_is_used() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     let share = |may_share| set("a", OwnerUpdate { may_share: Some(may_share), ..OwnerUpdate::default() });
     for name in ["public/x", crate::FOLDERS_PIN] {
         assert_eq!([AddPin, PinLeaf].map(|add| scene.by("a", add(request(leaf(2), name)))), [NotAllowed; 2]);
@@ -282,7 +282,7 @@ fn sharing_needs_the_right_which_stays_while_it_is_used() {
 #[test]
 fn owners_are_listed_and_go_only_without_usage() {
     assert!(["", "a b", "a\0", "ä", &"a".repeat(65)].iter().all(|name| Owner::new(*name).is_err()));
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     let pin = scene.add("a", request(leaf(2), ""));
     scene.ask(charge("b", &[3]));
     let first = scene.catalog.reader().owners(None, 1).unwrap().value;
@@ -290,18 +290,18 @@ fn owners_are_listed_and_go_only_without_usage() {
     assert_eq!([first.items, rest.items].concat(), ["a", "b"].map(|who| (owner(who), scene.record(who))));
     assert_eq!(rest.next, None);
     let remove =
-        |scene: &mut Scene| ["a", "b"].map(|who| scene.ask(RequestCommand::Owner(owner(who), OwnerChange::Remove)));
+        |scene: &mut Fixture| ["a", "b"].map(|who| scene.ask(RequestCommand::Owner(owner(who), OwnerChange::Remove)));
     assert_eq!(remove(&mut scene), [NotAllowed; 2]);
     scene.ask(ReleasePin(pin));
     scene.basic(delete(3));
     assert_eq!([remove(&mut scene), remove(&mut scene)], [[Done; 2], [OwnerAbsent; 2]]);
-    assert_eq!(scene.settle(pin), GraphOutcome::PinReleased);
+    assert_eq!(scene.settle(pin), DagOutcome::PinReleased);
     assert_eq!([scene.by("a", AddPin(request(leaf(2), ""))), scene.ask(charge("a", &[2]))], [OwnerAbsent; 2]);
 }
 
 #[test]
 fn a_pin_stops_at_the_quota_and_goes_on_when_there_is_room() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     scene.add("b", request(node(1), "a subgraph to skip"));
     scene.ask(quota("a", Some(407)));
     let small = scene.add("a", request(leaf(2), ""));
@@ -318,7 +318,7 @@ fn a_pin_stops_at_the_quota_and_goes_on_when_there_is_room() {
 
 #[test]
 fn a_pin_from_before_the_quota_stops_once_the_quota_is_exceeded() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     scene.basic(delete(3));
     let pin = scene.add("a", request(node(1), ""));
     scene.basic(put(3));
@@ -330,17 +330,17 @@ fn a_pin_from_before_the_quota_stops_once_the_quota_is_exceeded() {
 
 #[test]
 fn a_quota_bounds_the_pins_without_bytes() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     scene.ask(quota("a", Some(2_048)));
     let order = |block| AddPin(request(leaf(block), "")).by(author("a"));
-    scene.catalog.apply_one(&scene.log.commands((10..1_020).map(order).map(GraphCommand::Request))).unwrap();
+    scene.catalog.apply_one(&scene.log.commands((10..1_020).map(order).map(DagCommand::Request))).unwrap();
     assert_eq!((scene.record("a").usage.pins, scene.ask(order(9))), (1_002, OverQuota));
-    assert!(matches!(scene.ask(order(10)), GraphOutcome::PinExists { .. }));
+    assert!(matches!(scene.ask(order(10)), DagOutcome::PinExists { .. }));
 }
 
 #[test]
 fn an_upload_counts_once_until_it_is_pinned_or_removed() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     scene.ask(quota("a", Some(306)));
     assert_eq!((scene.ask(charge("a", &[1, 2, 4])), scene.usage("a")), (OverQuota, (0, 0)));
     for (who, blocks) in [("a", [1, 2, 2]), ("a", [1, 2, 3]), ("b", [3, 4, 5])] {
@@ -363,9 +363,9 @@ fn an_upload_counts_once_until_it_is_pinned_or_removed() {
 
 #[test]
 fn refunds_and_collections_spare_the_charges_of_coming_puts() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     let names = Names::new([2, 3, 4, 5].map(name).into()).unwrap();
-    let collect = |before| GraphCommand::CollectOlder { names: names.clone(), before };
+    let collect = |before| DagCommand::CollectOlder { names: names.clone(), before };
     graph(&mut scene.catalog, &mut scene.log, collect(LogIndex(0)));
     scene.ask(charge("a", &[2, 3, 4, 5]));
     let through = scene.log.position.index;
@@ -378,7 +378,7 @@ fn refunds_and_collections_spare_the_charges_of_coming_puts() {
 
 #[test]
 fn pins_of_one_root_count_once_also_if_they_predate_the_rule() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     scene.ask(quota("a", Some(713)));
     let old = ["x", "y"].map(|name| scene.add("a", request(node(1), name)));
     scene.add("a", NewPin { mode: PinMode::Direct, ..request(node(1), "direct") });
@@ -395,7 +395,7 @@ fn pins_of_one_root_count_once_also_if_they_predate_the_rule() {
 
 #[test]
 fn a_failed_pin_request_costs_no_quota_and_needs_room_for_all_its_blocks_to_resume() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     scene.ask(quota("a", Some(306)));
     scene.basic(delete(3));
     let pin = scene.add("a", NewPin { waits: true, ..request(node(1), "") });
@@ -411,7 +411,7 @@ fn a_failed_pin_request_costs_no_quota_and_needs_room_for_all_its_blocks_to_resu
 
 #[test]
 fn a_discarded_upload_is_garbage_except_for_the_blocks_that_others_have_stored() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     scene.ask(quota("a", Some(1_000)));
     assert_eq!(scene.ask(upload("a", 1, &[4])), NotAllowed);
     scene.ask(RaiseVersion(ClusterVersion::Hosting));
@@ -436,13 +436,13 @@ fn a_discarded_upload_is_garbage_except_for_the_blocks_that_others_have_stored()
 
 #[test]
 fn an_upload_is_abandoned_once_its_import_has_ended_without_the_expected_pin() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     scene.ask(RaiseVersion(ClusterVersion::Hosting));
-    let GraphOutcome::ImportOpened { import } = scene.ask(RequestCommand::OpenImport(ImportHolder::Node)) else {
+    let DagOutcome::ImportOpened { import } = scene.ask(RequestCommand::OpenImport(ImportHolder::Node)) else {
         panic!("no import");
     };
     assert_eq!([scene.ask(upload("a", 1, &[2])), scene.ask(upload("a", 2, &[3]))], [Done; 2]);
-    let abandoned = |scene: &Scene| scene.catalog.reader().abandoned_uploads(None, scene.log.position.index).unwrap();
+    let abandoned = |scene: &Fixture| scene.catalog.reader().abandoned_uploads(None, scene.log.position.index).unwrap();
     assert_eq!(abandoned(&scene), []);
     scene.basic(Command::EndImport { import });
     let names = Names::new(vec![name(2)]).unwrap();
@@ -451,17 +451,17 @@ fn an_upload_is_abandoned_once_its_import_has_ended_without_the_expected_pin() {
 
 #[test]
 fn an_upload_is_abandoned_with_its_own_import_except_for_acknowledged_blocks() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     scene.ask(RaiseVersion(ClusterVersion::Hosting));
     let [_older, import] = [(); 2].map(|()| match scene.ask(RequestCommand::OpenImport(ImportHolder::Node)) {
-        GraphOutcome::ImportOpened { import } => import,
+        DagOutcome::ImportOpened { import } => import,
         outcome => panic!("{outcome:?}"),
     });
     let number = OwnerChange::upload_of(import);
     assert_eq!([scene.ask(upload("a", number, &[2, 3])), scene.ask(charge("a", &[3]))], [Done; 2]);
-    let left = |scene: &Scene| scene.catalog.reader().charges_of_upload(&owner("a"), number, &[name(2), name(3)]);
+    let left = |scene: &Fixture| scene.catalog.reader().charges_of_upload(&owner("a"), number, &[name(2), name(3)]);
     assert_eq!(left(&scene).unwrap().value, [(name(2), 102)]);
-    let abandoned = |scene: &Scene| scene.catalog.reader().abandoned_uploads(None, scene.log.position.index).unwrap();
+    let abandoned = |scene: &Fixture| scene.catalog.reader().abandoned_uploads(None, scene.log.position.index).unwrap();
     assert_eq!(abandoned(&scene), []);
     scene.basic(Command::EndImport { import });
     let names = Names::new(vec![name(2)]).unwrap();
@@ -472,14 +472,14 @@ fn an_upload_is_abandoned_with_its_own_import_except_for_acknowledged_blocks() {
 
 #[test]
 fn commands_and_records_of_uploads_are_written_as_ever() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     scene.ask(RaiseVersion(ClusterVersion::Hosting));
     scene.ask(quota("a", Some(1_000)));
     for command in [upload("a", 7, &[4]), PinLeaf(request(leaf(2), "x")), PinLeaf(request(leaf(2), "y"))] {
         scene.by("a", command);
     }
     scene.put_announced(4);
-    let record = |scene: &Scene, tag| {
+    let record = |scene: &Fixture, tag| {
         let found = pin_records(&scene.catalog).into_iter().find(|record| record.name.starts_with(&[b'x', tag]));
         hex(&found.unwrap().value)
     };
@@ -498,19 +498,19 @@ fn commands_and_records_of_uploads_are_written_as_ever() {
 #[test]
 fn a_recount_finds_wrong_usage() {
     for fault in ["the usage of a", "the usage of b", "but is no owner", "the blocks with charges", "as an upload"] {
-        let mut scene = Scene::new();
+        let mut scene = Fixture::new();
         scene.add("a", request(node(1), ""));
         scene.ask(charge("b", &[4]));
         let (reader, sound) = (scene.catalog.reader(), sound_digest(&scene.catalog));
         let keys = reader.export().unwrap().keys;
         let key = OwnerRecord::key(keys, &owner("a"));
-        let unpaid = encode(&Charges { announced: LogIndex(1), payers: [].into(), uploads: [].into() });
+        let unpaid = encode(&BlockCharges { announced: LogIndex(1), payers: [].into(), uploads: [].into() });
         let change = match fault {
             "the usage of a" => Change::Set { key, value: encode(&OwnerRecord::default()) },
-            "the usage of b" => Change::Set { key: Charges::key(keys, &name(4)), value: unpaid },
+            "the usage of b" => Change::Set { key: BlockCharges::key(keys, &name(4)), value: unpaid },
             "but is no owner" => Change::Remove { key },
             "the blocks with charges" => Change::Remove { key: keys.ledger(CHARGED_BLOCKS) },
-            _ => Change::Set { key: Charges::key(keys, &name(1)), value: unpaid },
+            _ => Change::Set { key: BlockCharges::key(keys, &name(1)), value: unpaid },
         };
         scene.table.write(WriteBatch { changes: vec![change] }).unwrap();
         let export = reader.export().unwrap();
@@ -521,7 +521,7 @@ fn a_recount_finds_wrong_usage() {
 
 #[test]
 fn commands_and_records_of_owners_are_read_and_written_as_ever() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     let (grant, revoke, old, new) = (vec![label("g")], vec![label("r")], pin_id(1, 2), pin_id(3, 4));
     let change = ReferenceChange { name: label("g"), expected: None, target: None };
     let commands = [
@@ -540,9 +540,9 @@ fn commands_and_records_of_owners_are_read_and_written_as_ever() {
         ChangeReference(change.clone()),
         Publish { import: ImportHolder::Client.import(LogIndex(1), 0, None), change },
     ];
-    let commands = commands.map(|command| command.by(Author { expires: Some(10), ..author("a") }));
+    let commands = commands.map(|command| command.by(CommandAuthor { expires: Some(10), ..author("a") }));
     let plain = [ReleasePin(old), RemoveOwnPins(all_of(leaf(2)))];
-    let entry = scene.log.commands(commands.into_iter().chain(plain).map(GraphCommand::Request));
+    let entry = scene.log.commands(commands.into_iter().chain(plain).map(DagCommand::Request));
     scene.catalog.apply_one(&entry).unwrap();
     assert_eq!(scene.settle(pin_id(entry.head.position.index.0, 4)), OverQuota);
     let mut lines = vec![hex(&with_version(7, &entry.body)), hex(&encode(&[Done, OwnerAbsent, OverQuota, NotAllowed]))];

@@ -8,7 +8,7 @@ use proptest::prelude::{ProptestConfig, any, prop, proptest};
 
 use super::gradual::{graph, leaf, link, node, pin_id};
 use super::history::{delete, name, open, put};
-use super::owners::{Scene, all_of, charge, discard, quota, request, successor, upload};
+use super::owners::{Fixture, all_of, charge, discard, quota, request, successor, upload};
 use super::snapshot::{sound_digest, take_over};
 use crate::RequestCommand::{
     AbandonPin, AddPin, ConvertPin, FinishReplacement, PinLeaf, RaiseVersion, Refund, ReleasePin, RemovePins,
@@ -16,7 +16,7 @@ use crate::RequestCommand::{
 };
 use crate::dump::{DumpImporter, DumpPage};
 use crate::{
-    ClusterVersion, GradualPin, GraphCommand, GraphOutcome, ListedPin, Names, NewPin, Notes, Owner, PinId, PinMode,
+    ClusterVersion, GradualPin, DagCommand, DagOutcome, ListedPin, Names, NewPin, Notes, Owner, PinId, PinMode,
     PinPhase, StepLimits,
 };
 
@@ -25,7 +25,7 @@ proptest! {
 
     #[test]
     fn owners_stay_apart_and_within_their_quotas(choices in prop::collection::vec(any::<[u8; 4]>(), 20..80)) {
-        let mut scene = Scene::new();
+        let mut scene = Fixture::new();
         scene.ask(quota("a", Some(QUOTA)));
         scene.ask(quota("ab", Some(QUOTA)));
         for choice in choices {
@@ -38,7 +38,7 @@ proptest! {
     }
 }
 
-fn act(scene: &mut Scene, [kind, who, x, y]: [u8; 4]) {
+fn act(scene: &mut Fixture, [kind, who, x, y]: [u8; 4]) {
     scene.catalog.limit_steps(StepLimits { vertices_max: 2, links_max: 2 });
     let (mut who, mut before) = (["a", "ab", "b"][usize::from(who) % 3], pins(scene));
     let id = |choice| before.keys().cycle().nth(usize::from(choice)).copied().unwrap_or(pin_id(1, 1));
@@ -66,7 +66,7 @@ fn act(scene: &mut Scene, [kind, who, x, y]: [u8; 4]) {
         }
         20 => RaiseVersion(ClusterVersion::Hosting),
         21..24 => {
-            if scene.ask(upload(who, u64::from(y % 2), &[block])) == GraphOutcome::Done && y % 5 != 0 {
+            if scene.ask(upload(who, u64::from(y % 2), &[block])) == DagOutcome::Done && y % 5 != 0 {
                 scene.put_announced(block);
             }
             return;
@@ -75,8 +75,8 @@ fn act(scene: &mut Scene, [kind, who, x, y]: [u8; 4]) {
         // The keeper's commands have no author, and must stay with the owner of the pin.
         _ => {
             who = owner.as_ref().map_or(who, Owner::as_str);
-            let step = graph(&mut scene.catalog, &mut scene.log, GraphCommand::AdvancePin { pin });
-            if step == GraphOutcome::OverQuota {
+            let step = graph(&mut scene.catalog, &mut scene.log, DagCommand::AdvancePin { pin });
+            if step == DagOutcome::OverQuota {
                 assert!(scene.catalog.reader().lacks_room(&pins(scene)[&pin]).unwrap());
             }
             scene.ask(FinishReplacement { old, new: pin });
@@ -91,7 +91,7 @@ fn act(scene: &mut Scene, [kind, who, x, y]: [u8; 4]) {
     assert_eq!(before, after);
 }
 
-fn check_usage(scene: &Scene, who: &str) {
+fn check_usage(scene: &Fixture, who: &str) {
     let knows_hosting = ClusterVersion::Hosting <= scene.catalog.reader().cluster_version().unwrap().value;
     let size = |pin: &GradualPin| match pin.phase {
         PinPhase::Releasing => 0,
@@ -110,8 +110,8 @@ fn check_usage(scene: &Scene, who: &str) {
     assert!(usage.bytes() <= QUOTA);
 }
 
-fn restore(mut scene: Scene) {
-    let content = |scene: &Scene| (pins(scene), scene.catalog.reader().owners(None, 9).unwrap().value);
+fn restore(mut scene: Fixture) {
+    let content = |scene: &Fixture| (pins(scene), scene.catalog.reader().owners(None, 9).unwrap().value);
     let (before, reader) = (content(&scene), scene.catalog.reader());
     scene.catalog = open(&MemoryTable::new());
     let mut importer = DumpImporter::new(scene.catalog.importer());
@@ -126,7 +126,7 @@ fn restore(mut scene: Scene) {
     assert_eq!(content(&scene), before);
 }
 
-fn pins(scene: &Scene) -> BTreeMap<PinId, GradualPin> {
+fn pins(scene: &Fixture) -> BTreeMap<PinId, GradualPin> {
     let gradual = |listed| if let ListedPin::Gradual { id, pin } = listed { Some((id, *pin)) } else { None };
     scene.catalog.reader().pins(None, 1_000).unwrap().value.items.into_iter().filter_map(gradual).collect()
 }

@@ -7,30 +7,30 @@ use super::gradual::{basic, graph, leaf, open_pin, pin_id, settle};
 use super::history::{Log, image, name, open, pin_records, put};
 use super::snapshot::take_over;
 use crate::commands::command::Command;
-use crate::commands::graph_command::GraphCommand;
-use crate::outcomes::graph_outcome::GraphOutcome;
+use crate::commands::graph_command::DagCommand;
+use crate::outcomes::graph_outcome::DagOutcome;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::label::{LABEL_BYTES_MAX, Label};
 use crate::pins::pin::PinMode;
-use crate::references::reference::{HISTORY_MAX, ReferenceChange, Target};
+use crate::references::reference::{HISTORY_MAX, ReferenceChange, ReferenceTarget};
 use blockraft_table::memory::MemoryTable;
 
-fn target(block: u64) -> Target {
-    Target(Cid::v1(Codec::RAW, name(block)))
+fn target(block: u64) -> ReferenceTarget {
+    ReferenceTarget(Cid::v1(Codec::RAW, name(block)))
 }
 
 fn change(name: &str, expected: Option<u64>, to: Option<u64>) -> ReferenceChange {
     ReferenceChange { name: Label::new(name).unwrap(), expected: expected.map(target), target: to.map(target) }
 }
 
-const fn move_it(change: ReferenceChange) -> GraphCommand {
-    GraphCommand::MoveReference(change)
+const fn move_it(change: ReferenceChange) -> DagCommand {
+    DagCommand::MoveReference(change)
 }
 
 #[test]
 fn a_reference_moves_only_from_where_it_is_expected() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
-    let (moved, differs) = (GraphOutcome::ReferenceMoved, GraphOutcome::ReferenceDiffers);
+    let (moved, differs) = (DagOutcome::ReferenceMoved, DagOutcome::ReferenceDiffers);
     let steps = [
         (Some(1), Some(2), differs),
         (None, None, moved),
@@ -102,28 +102,28 @@ fn all_of_it_is_published_or_nothing() {
     graph(&mut catalog, &mut log, open_pin(leaf(1), PinMode::Recursive, ""));
     let publish = |expected, import, pin| {
         let reference = Some(change("a", expected, Some(2)));
-        GraphCommand::Publish { import: Some(import), pin: Some(pin), reference }
+        DagCommand::Publish { import: Some(import), pin: Some(pin), reference }
     };
     let keep = Command::KeepImport { import };
     let gone = ImportId { opened: LogIndex(9), number: 0 };
-    assert_eq!(graph(&mut catalog, &mut log, publish(None, import, pin)), GraphOutcome::PinIncomplete);
+    assert_eq!(graph(&mut catalog, &mut log, publish(None, import, pin)), DagOutcome::PinIncomplete);
     catalog.apply_one(&log.commands([put(1)])).unwrap();
-    assert_eq!(settle(&mut catalog, &mut log, pin), Some(GraphOutcome::PinComplete));
+    assert_eq!(settle(&mut catalog, &mut log, pin), Some(DagOutcome::PinComplete));
     let refused = [
-        (publish(None, import, pin_id(9, 0)), GraphOutcome::PinAbsent),
-        (publish(None, gone, pin), GraphOutcome::ImportExpired),
-        (publish(Some(1), import, pin), GraphOutcome::ReferenceDiffers),
+        (publish(None, import, pin_id(9, 0)), DagOutcome::PinAbsent),
+        (publish(None, gone, pin), DagOutcome::ImportExpired),
+        (publish(Some(1), import, pin), DagOutcome::ReferenceDiffers),
     ];
     for (command, outcome) in refused {
         assert_eq!(graph(&mut catalog, &mut log, command), outcome);
         assert_eq!(basic(&mut catalog, &mut log, keep.clone()), Outcome::ImportKept);
         assert_eq!(catalog.reader().reference(&Label::new("a").unwrap()).unwrap().value, None);
     }
-    assert_eq!(graph(&mut catalog, &mut log, publish(None, import, pin)), GraphOutcome::Published);
+    assert_eq!(graph(&mut catalog, &mut log, publish(None, import, pin)), DagOutcome::Published);
     assert_eq!(basic(&mut catalog, &mut log, keep), Outcome::ImportExpired);
     let reference = catalog.reader().reference(&Label::new("a").unwrap()).unwrap().value.unwrap();
     assert_eq!(reference.target, target(2));
-    graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin });
-    let publish = GraphCommand::Publish { import: None, pin: Some(pin), reference: None };
-    assert_eq!(graph(&mut catalog, &mut log, publish), GraphOutcome::PinIncomplete);
+    graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin });
+    let publish = DagCommand::Publish { import: None, pin: Some(pin), reference: None };
+    assert_eq!(graph(&mut catalog, &mut log, publish), DagOutcome::PinIncomplete);
 }

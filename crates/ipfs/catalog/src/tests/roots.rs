@@ -3,7 +3,7 @@
 use super::gradual::{basic, graph, leaf, open_pin, pin_id};
 use super::history::{Log, open, put};
 use crate::commands::command::Command;
-use crate::commands::graph_command::GraphCommand;
+use crate::commands::graph_command::DagCommand;
 use crate::pins::pin::PinMode;
 use blockraft_table::memory::MemoryTable;
 
@@ -15,7 +15,7 @@ fn both_kinds_of_pins_are_listed_once_whatever_the_length_of_a_page() {
     for block in [1, 2, 3, 7] {
         graph(&mut catalog, &mut log, open_pin(leaf(block), PinMode::Recursive, ""));
         let pin = pin_id(catalog.state().position.index.0, 0);
-        graph(&mut catalog, &mut log, GraphCommand::AdvancePin { pin });
+        graph(&mut catalog, &mut log, DagCommand::AdvancePin { pin });
     }
     for name in ["a", "b", "c", "d"] {
         graph(&mut catalog, &mut log, open_pin(leaf(1), PinMode::Recursive, name));
@@ -41,7 +41,7 @@ fn both_kinds_of_pins_are_listed_once_whatever_the_length_of_a_page() {
         assert_eq!(found, expected, "pages of {limit}");
     }
     // The first entry put the blocks.
-    graph(&mut catalog, &mut log, GraphCommand::ReleasePin { pin: pin_id(2, 0) });
+    graph(&mut catalog, &mut log, DagCommand::ReleasePin { pin: pin_id(2, 0) });
     let left = catalog.reader().pinned_roots(None, 100).unwrap().value.pins;
     assert!(!left.contains(&(leaf(1), PinMode::Recursive)), "a pin that is being released isn't listed");
 }

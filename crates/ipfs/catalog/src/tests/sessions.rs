@@ -12,8 +12,8 @@ use crate::callers::sessions::{OUTCOMES_MAX, SESSIONS_MAX, SessionLimits};
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
 use crate::commands::graph_command::Request;
-use crate::outcomes::applied::Applied;
-use crate::outcomes::outcome::{Outcome, Settled};
+use crate::outcomes::applied::AppliedEntry;
+use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use blockraft_table::memory::MemoryTable;
 
 fn at(index: u64) -> Position {
@@ -24,11 +24,11 @@ fn at(index: u64) -> Position {
 fn with_session(table: &MemoryTable) -> (Catalog<MemoryTable>, Log) {
     let (mut catalog, mut log) = (open(table), Log::new());
     let applied = catalog.apply_one(&log.commands([Command::OpenSession])).unwrap();
-    assert_eq!(settled(&applied), [Settled { outcome: Outcome::SessionOpened, position: at(1) }]);
+    assert_eq!(settled(&applied), [RecordedOutcome { outcome: Outcome::SessionOpened, position: at(1) }]);
     (catalog, log)
 }
 
-fn apply(catalog: &mut Catalog<MemoryTable>, log: &mut Log, request: Request) -> Applied {
+fn apply(catalog: &mut Catalog<MemoryTable>, log: &mut Log, request: Request) -> AppliedEntry {
     catalog.apply_one(&log.commands([request])).unwrap()
 }
 
@@ -47,7 +47,7 @@ fn a_late_attempt_does_not_bring_back_what_was_deleted_since() {
     // The client knows the outcome by the time that another attempt arrives.
     apply(&mut catalog, &mut log, in_turn(1, 2, 2, delete(8)));
     let overtaken = apply(&mut catalog, &mut log, put());
-    assert_eq!(settled(&overtaken), [Settled { outcome: Outcome::Overtaken, position: at(6) }]);
+    assert_eq!(settled(&overtaken), [RecordedOutcome { outcome: Outcome::Overtaken, position: at(6) }]);
     assert_eq!(catalog.reader().visible(&name(7)).unwrap().value, None);
 }
 
@@ -111,7 +111,7 @@ fn a_session_keeps_so_many_outcomes_and_refuses_more() {
     let full = apply(&mut catalog, &mut log, in_turn(1, UNANSWERED_MAX + 1, 1, put(1)));
     assert_eq!((outcomes(&full), full.effects.len()), (vec![Outcome::SessionFull], 0));
     let known = apply(&mut catalog, &mut log, in_turn(1, UNANSWERED_MAX, 1, delete(1)));
-    assert_eq!(settled(&known), [Settled { outcome: Outcome::Absent, position: at(2) }]);
+    assert_eq!(settled(&known), [RecordedOutcome { outcome: Outcome::Absent, position: at(2) }]);
     let room = apply(&mut catalog, &mut log, in_turn(1, UNANSWERED_MAX + 1, 2, put(1)));
     assert_eq!(outcomes(&room), [Outcome::Created], "it wasn't carried out before");
 }
@@ -166,7 +166,7 @@ fn a_turn_that_contradicts_itself_is_carried_out_once() {
     let (mut catalog, mut log) = with_session(&MemoryTable::new());
     for _ in 0..2 {
         let applied = apply(&mut catalog, &mut log, in_turn(1, 3, u64::MAX, put(1)));
-        assert_eq!(settled(&applied), [Settled { outcome: Outcome::Created, position: at(2) }]);
+        assert_eq!(settled(&applied), [RecordedOutcome { outcome: Outcome::Created, position: at(2) }]);
     }
     let last = apply(&mut catalog, &mut log, in_turn(1, u64::MAX, u64::MAX, put(2)));
     assert_eq!(outcomes(&last), [Outcome::Created]);

@@ -11,22 +11,22 @@ use super::gradual_costs::{Counted, two_floors};
 use super::history::{GENESIS, GROUP, Log, delete, image, name, open, put};
 use crate::RequestCommand::{AddPin, ConvertPin, SetPinSize};
 use crate::{
-    Catalog, GradualPin, GraphCommand, GraphOutcome, Label, NewPin, Notes, Outcome, PinId, PinMode, PinRoot, PinSize,
-    PublicBlocks, StepLimits, Vertex,
+    Catalog, GradualPin, DagCommand, DagOutcome, Label, NewPin, Notes, Outcome, PinId, PinMode, PinRoot, PinSize,
+    PublicBlocks, StepLimits, DagNodeId,
 };
 
-pub(super) fn add_pin(root: Vertex, name: &str) -> GraphCommand {
+pub(super) fn add_pin(root: DagNodeId, name: &str) -> DagCommand {
     let name = Label::new(name).unwrap();
-    GraphCommand::Request(AddPin(NewPin::new(PinRoot::any(root), PinMode::Recursive, name, Notes::default())))
+    DagCommand::Request(AddPin(NewPin::new(PinRoot::any(root), PinMode::Recursive, name, Notes::default())))
 }
 
-struct Scene {
+struct Fixture {
     catalog: Catalog<Counted>,
     log: Log,
     rows: Arc<AtomicUsize>,
 }
 
-impl Scene {
+impl Fixture {
     /// The root 0 above the nodes 1 to 10, each with so many leaves.
     fn with_tree(leaves: u64) -> Self {
         let table = Counted::default();
@@ -36,12 +36,12 @@ impl Scene {
         Self { catalog, log, rows }
     }
 
-    fn ask(&mut self, command: GraphCommand) -> GraphOutcome {
+    fn ask(&mut self, command: DagCommand) -> DagOutcome {
         graph(&mut self.catalog, &mut self.log, command)
     }
 
     /// Stores a root above the nodes 1 to 10 and a leaf of its own.
-    fn version(&mut self, number: u64) -> Vertex {
+    fn version(&mut self, number: u64) -> DagNodeId {
         let root = VERSIONS + 2 * number;
         let links = link(node(root), (1..=10).map(node).chain([leaf(root + 1)]));
         self.catalog.apply_one(&self.log.commands([put(root), put(root + 1), links])).unwrap();
@@ -49,18 +49,18 @@ impl Scene {
     }
 
     /// Completes and measures a pin, as a node does.
-    fn pin(&mut self, command: GraphCommand) -> PinId {
-        let GraphOutcome::PinOpened { pin } = self.ask(command) else { panic!("refused") };
-        assert_eq!(settle(&mut self.catalog, &mut self.log, pin), Some(GraphOutcome::PinComplete));
+    fn pin(&mut self, command: DagCommand) -> PinId {
+        let DagOutcome::PinOpened { pin } = self.ask(command) else { panic!("refused") };
+        assert_eq!(settle(&mut self.catalog, &mut self.log, pin), Some(DagOutcome::PinComplete));
         if let Some(size) = self.catalog.reader().measure_pin(&pin, || true).unwrap() {
-            self.ask(GraphCommand::Request(SetPinSize { pin, size }));
+            self.ask(DagCommand::Request(SetPinSize { pin, size }));
         }
         pin
     }
 
     fn release(&mut self, pin: PinId) {
-        self.ask(GraphCommand::ReleasePin { pin });
-        assert_eq!(settle(&mut self.catalog, &mut self.log, pin), Some(GraphOutcome::PinReleased));
+        self.ask(DagCommand::ReleasePin { pin });
+        assert_eq!(settle(&mut self.catalog, &mut self.log, pin), Some(DagOutcome::PinReleased));
     }
 
     fn record(&self, pin: PinId) -> GradualPin {
@@ -74,8 +74,8 @@ impl Scene {
 }
 
 /// The costs of the second version's pin, and of the first version's release.
-fn update_costs(leaves: u64, first_pin: impl Fn(&mut Scene, Vertex) -> PinId) -> (usize, usize) {
-    let mut scene = Scene::with_tree(leaves);
+fn update_costs(leaves: u64, first_pin: impl Fn(&mut Fixture, DagNodeId) -> PinId) -> (usize, usize) {
+    let mut scene = Fixture::with_tree(leaves);
     let (first, second) = (scene.version(0), scene.version(1));
     let old = first_pin(&mut scene, first);
     let before = scene.record(old);
@@ -91,13 +91,13 @@ fn update_costs(leaves: u64, first_pin: impl Fn(&mut Scene, Vertex) -> PinId) ->
     (pinning, releasing)
 }
 
-fn private_pin(scene: &mut Scene, root: Vertex) -> PinId {
+fn private_pin(scene: &mut Fixture, root: DagNodeId) -> PinId {
     scene.pin(open_pin(root, PinMode::Recursive, ""))
 }
 
 #[test]
 fn a_new_version_and_the_release_of_the_old_one_cost_the_same_in_any_tree() {
-    let shared_pin = |scene: &mut Scene, root| scene.pin(add_pin(root, ""));
+    let shared_pin = |scene: &mut Fixture, root| scene.pin(add_pin(root, ""));
     assert_eq!(update_costs(5, shared_pin), update_costs(500, shared_pin));
     // The control: private holds share nothing.
     assert!(10 * update_costs(5, private_pin).0 < update_costs(500, private_pin).0);
@@ -105,9 +105,9 @@ fn a_new_version_and_the_release_of_the_old_one_cost_the_same_in_any_tree() {
 
 #[test]
 fn a_converted_pin_shares_its_graph() {
-    let converted_pin = |scene: &mut Scene, root| {
+    let converted_pin = |scene: &mut Fixture, root| {
         let pin = private_pin(scene, root);
-        while scene.ask(GraphCommand::Request(ConvertPin(pin))) != GraphOutcome::PinComplete {}
+        while scene.ask(DagCommand::Request(ConvertPin(pin))) != DagOutcome::PinComplete {}
         pin
     };
     assert_eq!(update_costs(5, converted_pin), update_costs(500, converted_pin));
@@ -116,7 +116,7 @@ fn a_converted_pin_shares_its_graph() {
 #[test]
 fn a_subgraph_is_measured_without_a_walk_of_the_pin_above() {
     let cost = |leaves| {
-        let mut scene = Scene::with_tree(leaves);
+        let mut scene = Fixture::with_tree(leaves);
         let (small, root) = (node(VERSIONS), node(VERSIONS + 1));
         let commands = [put(VERSIONS), put(VERSIONS + 1), link(small, [leaf(0)]), link(root, [small, node(0)])];
         scene.catalog.apply_one(&scene.log.commands(commands)).unwrap();
@@ -132,11 +132,11 @@ fn a_subgraph_is_measured_without_a_walk_of_the_pin_above() {
 #[test]
 fn a_page_of_the_pins_above_a_popular_block_costs_the_same_with_more_pins() {
     let cost = |versions| {
-        let mut scene = Scene::with_tree(1);
+        let mut scene = Fixture::with_tree(1);
         let pin = |number| {
             let root = scene.version(number);
-            let GraphOutcome::PinOpened { pin } = scene.ask(add_pin(root, "")) else { panic!("refused") };
-            assert_eq!(scene.ask(GraphCommand::AdvancePin { pin }), GraphOutcome::PinComplete);
+            let DagOutcome::PinOpened { pin } = scene.ask(add_pin(root, "")) else { panic!("refused") };
+            assert_eq!(scene.ask(DagCommand::AdvancePin { pin }), DagOutcome::PinComplete);
             scene.catalog.flusher().flush().unwrap();
             pin
         };
@@ -152,7 +152,7 @@ fn a_page_of_the_pins_above_a_popular_block_costs_the_same_with_more_pins() {
 #[test]
 fn reading_a_marked_version_costs_the_same_with_more_unmarked_ones() {
     let cost = |versions| {
-        let (mut scene, marked) = (Scene::with_tree(1), PublicBlocks::marked());
+        let (mut scene, marked) = (Fixture::with_tree(1), PublicBlocks::marked());
         let mut pins = Vec::new();
         for number in 0..versions {
             let root = scene.version(number);
@@ -166,7 +166,7 @@ fn reading_a_marked_version_costs_the_same_with_more_unmarked_ones() {
         let graph = || [VERSIONS + 2].into_iter().chain(1..=10).chain(12..=21);
         assert!(graph().all(|block| has(&marked, block) == Some(true)));
         let cost = scene.cost();
-        scene.ask(GraphCommand::ReleasePin { pin: pins[1] });
+        scene.ask(DagCommand::ReleasePin { pin: pins[1] });
         assert!(graph().all(|block| has(&marked, block) == Some(false)));
         cost
     };
@@ -175,7 +175,7 @@ fn reading_a_marked_version_costs_the_same_with_more_unmarked_ones() {
 
 #[test]
 fn a_long_chain_is_walked_once() {
-    let (mut scene, marked, end) = (Scene::with_tree(1), PublicBlocks::marked(), VERSIONS + 100);
+    let (mut scene, marked, end) = (Fixture::with_tree(1), PublicBlocks::marked(), VERSIONS + 100);
     let chain = (VERSIONS..=end).flat_map(|at| [put(at), link(node(at), (at < end).then(|| node(at + 1)))]);
     scene.catalog.apply_one(&scene.log.commands(chain)).unwrap();
     let reader = scene.catalog.reader();
@@ -189,16 +189,16 @@ fn a_long_chain_is_walked_once() {
 
 #[test]
 fn each_step_is_bounded() {
-    let mut scene = Scene::with_tree(30);
+    let mut scene = Fixture::with_tree(30);
     scene.catalog.limit_steps(StepLimits { vertices_max: 4, links_max: 10 });
-    let GraphOutcome::PinOpened { pin } = scene.ask(add_pin(node(0), "")) else { panic!("refused") };
-    for end in [GraphOutcome::PinComplete, GraphOutcome::PinReleased] {
+    let DagOutcome::PinOpened { pin } = scene.ask(add_pin(node(0), "")) else { panic!("refused") };
+    for end in [DagOutcome::PinComplete, DagOutcome::PinReleased] {
         scene.cost();
-        while scene.ask(GraphCommand::AdvancePin { pin }) != end {
+        while scene.ask(DagCommand::AdvancePin { pin }) != end {
             // For each vertex 13 rows and for each link 5.
             assert!(scene.cost() <= 20 + 4 * 13 + 30 * 5);
         }
-        scene.ask(GraphCommand::ReleasePin { pin });
+        scene.ask(DagCommand::ReleasePin { pin });
     }
 }
 
@@ -209,9 +209,9 @@ fn shared_holds_are_written_as_ever() {
     let links = [link(node(1), [node(2), leaf(4)]), link(node(2), [leaf(3)])];
     catalog.apply_one(&log.commands([1, 2, 3].map(put).into_iter().chain(links))).unwrap();
     let commands = ["a", "b", "c"].map(|name| add_pin(node(2), name)).into_iter().chain([add_pin(node(1), "")]);
-    let steps = (0..4).map(|number| GraphCommand::AdvancePin { pin: pin_id(2, number) });
+    let steps = (0..4).map(|number| DagCommand::AdvancePin { pin: pin_id(2, number) });
     let chores = [SetPinSize { pin: pin_id(2, 1), size: PinSize::new(2, 2, 205) }, ConvertPin(pin_id(2, 0))];
-    let entry = log.commands(commands.chain(steps).chain(chores.map(GraphCommand::Request)));
+    let entry = log.commands(commands.chain(steps).chain(chores.map(DagCommand::Request)));
     catalog.apply_one(&entry).unwrap();
     let golden: Vec<&str> = include_str!("golden/sharing.hex").lines().collect();
     assert_eq!(hex(&entry.body), golden[0]);

@@ -12,13 +12,13 @@ use super::history::{Log, delete, image, name, open, pin_records, put, vertex};
 use super::sharing::add_pin;
 use super::snapshot::{sound_digest, take_over};
 use crate::RequestCommand::{ConvertPin, SetPinSize};
-use crate::pins::gradual_pin::Holding;
-use crate::sharing::ancestry::Ancestry;
-use crate::sharing::measure::{Difference, Progress};
+use crate::pins::gradual_pin::HoldMode;
+use crate::sharing::ancestry::CoveringPinQuery;
+use crate::sharing::measure::{DagDifference, MeasureProgress};
 use crate::sharing::view::SharesView;
 use crate::{
-    Catalog, Command, GradualPin, GraphCommand, GraphOutcome, ListedPin, PinId, PinMode, PinPhase, PinSize,
-    PublicBlocks, Request, StepLimits, Vertex,
+    Catalog, Command, GradualPin, DagCommand, DagOutcome, ListedPin, PinId, PinMode, PinPhase, PinSize,
+    PublicBlocks, Request, StepLimits, DagNodeId,
 };
 
 const BLOCKS: u64 = 10;
@@ -50,18 +50,18 @@ fn requests([kind, first, second]: [u8; 3], shape: &[u32], catalog: &Catalog<Mem
         (2, _) => return vec![delete(block).into()],
         (3, _) => open_pin(root, if second < 30 { PinMode::Direct } else { PinMode::Recursive }, name),
         (4..7, _) | (_, None) => add_pin(root, name),
-        (7..10, Some(pin)) => GraphCommand::ReleasePin { pin },
-        (10..14, Some(pin)) => GraphCommand::Request(ConvertPin(pin)),
+        (7..10, Some(pin)) => DagCommand::ReleasePin { pin },
+        (10..14, Some(pin)) => DagCommand::Request(ConvertPin(pin)),
         (_, Some(pin)) => match catalog.reader().measure_pin(&pin, || true).unwrap() {
-            Some(size) => GraphCommand::Request(SetPinSize { pin, size }),
-            None => GraphCommand::AdvancePin { pin },
+            Some(size) => DagCommand::Request(SetPinSize { pin, size }),
+            None => DagCommand::AdvancePin { pin },
         },
     };
     vec![command.into()]
 }
 
 /// The present vertices that a pin should hold, and the absent ones.
-fn reach(catalog: &Catalog<MemoryTable>, pin: &GradualPin) -> (BTreeSet<Vertex>, BTreeSet<Vertex>) {
+fn reach(catalog: &Catalog<MemoryTable>, pin: &GradualPin) -> (BTreeSet<DagNodeId>, BTreeSet<DagNodeId>) {
     let (mut found, mut absent, mut ahead) = (BTreeSet::new(), BTreeSet::new(), vec![pin.root]);
     while let Some(vertex) = ahead.pop() {
         if catalog.reader().visible(&vertex.multihash).unwrap().value.is_none() {
@@ -73,14 +73,14 @@ fn reach(catalog: &Catalog<MemoryTable>, pin: &GradualPin) -> (BTreeSet<Vertex>,
     (found, absent)
 }
 
-fn size_of(vertices: &BTreeSet<Vertex>) -> PinSize {
+fn size_of(vertices: &BTreeSet<DagNodeId>) -> PinSize {
     let blocks = (0..BLOCKS).filter(|block| vertices.iter().any(|vertex| vertex.multihash == name(*block)));
     PinSize::new(vertices.len() as u64, blocks.clone().count() as u64, blocks.map(|block| 100 + block).sum())
 }
 
 /// What each pin holds, read in small pages.
-fn holds(catalog: &Catalog<MemoryTable>) -> BTreeMap<PinId, BTreeSet<Vertex>> {
-    let (mut holds, reader) = (BTreeMap::<PinId, BTreeSet<Vertex>>::new(), catalog.reader());
+fn holds(catalog: &Catalog<MemoryTable>) -> BTreeMap<PinId, BTreeSet<DagNodeId>> {
+    let (mut holds, reader) = (BTreeMap::<PinId, BTreeSet<DagNodeId>>::new(), catalog.reader());
     for block in 0..BLOCKS {
         assert_eq!(reader.cover(&name(block), None, 1_000).unwrap().value.untraced, 0);
         let mut after = None;
@@ -110,16 +110,16 @@ fn check(catalog: &Catalog<MemoryTable>) {
             assert_eq!((&held, absent.len(), pin.wanted()), (&found, 0, 0));
             assert_eq!(reader.measure_pin(id, || true).unwrap().unwrap_or(pin.size()), size_of(&found));
         }
-        let is_base = |base: &&GradualPin| (base.phase, base.holding) == (PinPhase::Complete, Holding::Shared);
+        let is_base = |base: &&GradualPin| (base.phase, base.holding) == (PinPhase::Complete, HoldMode::Shared);
         for base in pins.values().filter(|base| pin.needs_measuring() && is_base(base)) {
-            let counted = Difference::new(pin.root, base).go_on(&shares, usize::MAX).unwrap();
-            assert_eq!(counted, Progress::Done(size_of(&found)));
+            let counted = DagDifference::new(pin.root, base).go_on(&shares, usize::MAX).unwrap();
+            assert_eq!(counted, MeasureProgress::Done(size_of(&found)));
         }
     }
     assert_eq!(holds, BTreeMap::new());
     sound_digest(catalog);
     for vertex in (0..BLOCKS).flat_map(|block| shares.held(name(block), &shares.bond(&name(block)).unwrap()).unwrap()) {
-        let ancestry = Ancestry { vertex, first: pin_id(9, 0), limit: 3 };
+        let ancestry = CoveringPinQuery { vertex, first: pin_id(9, 0), limit: 3 };
         assert_eq!(ancestry.walk_up(&shares, usize::MAX).unwrap(), ancestry.walk_down(&shares, usize::MAX).unwrap());
     }
 }
@@ -140,10 +140,10 @@ fn check_public(catalog: &Catalog<MemoryTable>, public: &[(PublicBlocks, &str)],
 fn check_at_rest(catalog: &mut Catalog<MemoryTable>, log: &mut Log) {
     let mut covered = BTreeSet::new();
     for (id, pin) in pins(catalog) {
-        if settle(catalog, log, id).unwrap() != GraphOutcome::PinReleased {
+        if settle(catalog, log, id).unwrap() != DagOutcome::PinReleased {
             let (found, absent) = reach(catalog, &pin);
             let lacking = absent.len() as u64;
-            let expected = if lacking == 0 { GraphOutcome::PinComplete } else { GraphOutcome::PinStuck { lacking } };
+            let expected = if lacking == 0 { DagOutcome::PinComplete } else { DagOutcome::PinStuck { lacking } };
             assert_eq!(settle(catalog, log, id), Some(expected));
             covered.extend(found.iter().map(|vertex| vertex.multihash));
         }
@@ -189,7 +189,7 @@ proptest! {
         assert_eq!((image(&at_once), pin_records(&at_once)), (image(&catalog), pin_records(&catalog)));
         check_at_rest(&mut catalog, &mut log);
         for pin in pins(&catalog).into_keys() {
-            carry_out(&mut catalog, log.commands([GraphCommand::ReleasePin { pin }]));
+            carry_out(&mut catalog, log.commands([DagCommand::ReleasePin { pin }]));
             check_at_rest(&mut catalog, &mut log);
         }
         assert!(pin_records(&catalog).len() <= 1);

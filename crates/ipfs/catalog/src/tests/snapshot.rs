@@ -10,10 +10,10 @@ use crate::callers::clients::Clients;
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
 use crate::copies::snapshot::{
-    ExportRow, InstallError, Manifest, PAGE_BOND_BYTES_MAX, SnapshotImportError, SnapshotImporter,
+    ExportRow, InstallError, SnapshotManifest, PAGE_BOND_BYTES_MAX, SnapshotImportError, SnapshotImporter,
 };
-use crate::graph::bond::CarriedBond;
-use crate::graph::links::{LINKS_MAX, Links};
+use crate::graph::bond::SnapshotBlockRefs;
+use crate::graph::links::{LINKS_MAX, DagLinks};
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::PinMode;
 use crate::storage::moment::RowError;
@@ -22,7 +22,7 @@ use blockraft_table::memory::{Fault, MemoryTable};
 pub(super) type Rows = Vec<ExportRow>;
 
 /// The manifest and all rows of a catalog, in chunks of two rows.
-pub(super) fn exported(catalog: &Catalog<MemoryTable>) -> (Manifest, Vec<Rows>) {
+pub(super) fn exported(catalog: &Catalog<MemoryTable>) -> (SnapshotManifest, Vec<Rows>) {
     let reader = catalog.reader();
     let export = reader.export().unwrap();
     let (mut chunks, mut after) = (Vec::new(), None);
@@ -42,7 +42,7 @@ pub(super) fn import(importer: &mut SnapshotImporter<MemoryTable>, chunks: &[Row
     }
 }
 
-fn installed(catalog: &mut Catalog<MemoryTable>, manifest: &Manifest, chunks: &[Rows]) {
+fn installed(catalog: &mut Catalog<MemoryTable>, manifest: &SnapshotManifest, chunks: &[Rows]) {
     let mut importer = catalog.importer();
     import(&mut importer, chunks);
     importer.seal(manifest).unwrap();
@@ -131,7 +131,7 @@ fn an_export_shows_one_moment_while_entries_are_applied() {
 fn a_crash_at_any_step_leaves_either_state_whole() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
     let leaf = |block| vertex(block, Codec::RAW);
-    let link = |block| Command::Link { parent: vertex(block, Codec::DAG_PB), links: Links::new([leaf(3)]).unwrap() };
+    let link = |block| Command::Link { parent: vertex(block, Codec::DAG_PB), links: DagLinks::new([leaf(3)]).unwrap() };
     let pin = |root| Command::Pin { root, mode: PinMode::Recursive };
     let first = log.commands([put(1), put(2), put(3), link(1), link(2), pin(vertex(1, Codec::DAG_PB))]);
     source.apply_one(&first).unwrap();
@@ -344,7 +344,7 @@ fn sessions_of_an_import_that_broke_off_are_in_no_later_one() {
 fn what_is_pinned_and_imported_is_held_by_whoever_took_a_snapshot() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
     let root = vertex(1, Codec::DAG_PB);
-    let link = Command::Link { parent: root, links: Links::new([vertex(2, Codec::RAW)]).unwrap() };
+    let link = Command::Link { parent: root, links: DagLinks::new([vertex(2, Codec::RAW)]).unwrap() };
     let pin = |mode| Command::Pin { root, mode };
     let both = [pin(PinMode::Recursive), pin(PinMode::Direct)];
     source
@@ -388,7 +388,7 @@ fn bonds_of_an_import_that_broke_off_are_in_no_later_one() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
     let root = vertex(1, Codec::DAG_PB);
     let pin = Command::Pin { root, mode: PinMode::Recursive };
-    let link = Command::Link { parent: root, links: Links::default() };
+    let link = Command::Link { parent: root, links: DagLinks::default() };
     source.apply_one(&log.commands([put(1), link, pin, Command::OpenImport])).unwrap();
     let mut target = open(&MemoryTable::new());
     let (_, chunks) = exported(&source);
@@ -408,7 +408,7 @@ fn a_page_ends_early_where_bonds_are_large_and_a_large_one_goes_alone() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
     let many = |block: u64, codec| Command::Link {
         parent: vertex(block, codec),
-        links: Links::new((0..LINKS_MAX as u64).map(|link| vertex(link, codec))).unwrap(),
+        links: DagLinks::new((0..LINKS_MAX as u64).map(|link| vertex(link, codec))).unwrap(),
     };
     source.apply_one(&log.commands((0..30).map(put))).unwrap();
     for codec in [Codec::DAG_PB, Codec::DAG_CBOR] {
@@ -439,13 +439,13 @@ fn a_page_ends_early_where_bonds_are_large_and_a_large_one_goes_alone() {
 fn bytes_that_are_no_bond_and_no_tables_of_clients_are_refused() {
     let (mut source, mut log) = (open(&MemoryTable::new()), Log::new());
     let root = vertex(1, Codec::DAG_PB);
-    let link = Command::Link { parent: root, links: Links::new([vertex(2, Codec::RAW)]).unwrap() };
+    let link = Command::Link { parent: root, links: DagLinks::new([vertex(2, Codec::RAW)]).unwrap() };
     source.apply_one(&log.commands([put(1), link, Command::OpenImport, Command::OpenSession])).unwrap();
     let (_, mut chunks) = exported(&source);
     let clients = source.reader().export().unwrap().clients().unwrap().encode();
     let bond = chunks[0][0].bond.clone();
     for cut in 0..bond.len() {
-        CarriedBond::decode(&bond[..cut]).unwrap_err();
+        SnapshotBlockRefs::decode(&bond[..cut]).unwrap_err();
     }
     for cut in 0..clients.len() {
         Clients::decode(&clients[..cut]).unwrap_err();

@@ -3,12 +3,12 @@
 use super::gradual::{node, pin_id};
 use super::history::Log;
 use super::old_batches::with_version;
-use super::owners::{Scene, quota, request};
-use crate::GraphOutcome::{Done, NotAllowed, OtherNotes, OverQuota, OwnerAbsent, PinAbsent, PinExists};
+use super::owners::{Fixture, quota, request};
+use crate::DagOutcome::{Done, NotAllowed, OtherNotes, OverQuota, OwnerAbsent, PinAbsent, PinExists};
 use crate::RequestCommand::{AddPin, RaiseVersion, UpdatePin};
 use crate::batch::decode;
 use crate::{
-    Author, ClusterVersion, GradualPin, Label, NewPin, Notes, ORDER_NOTE, Owner, PinId, PinMode, PinRoot, PinUpdate,
+    CommandAuthor, ClusterVersion, GradualPin, Label, NewPin, Notes, ORDER_NOTE, Owner, PinId, PinMode, PinRoot, PinUpdate,
     Request, RequestCommand,
 };
 
@@ -16,14 +16,14 @@ fn notes(keys: &[&str]) -> Notes {
     Notes::new(keys.iter().map(|key| (Label::new(*key).unwrap(), Label::new("7").unwrap())).collect()).unwrap()
 }
 
-fn add(scene: &mut Scene, who: &str, name: &str) -> PinId {
+fn add(scene: &mut Fixture, who: &str, name: &str) -> PinId {
     let request = NewPin { notes: notes(&[ORDER_NOTE, "old"]), ..request(node(1), name) };
     let PinExists { pin } = scene.by(who, AddPin(request)) else { panic!("refused") };
     scene.settle(pin);
     pin
 }
 
-fn pin(scene: &Scene, id: PinId) -> GradualPin {
+fn pin(scene: &Fixture, id: PinId) -> GradualPin {
     scene.catalog.reader().gradual_pin(&id).unwrap().value.unwrap()
 }
 
@@ -37,7 +37,7 @@ fn transfer(from: &str, name: &str, to: &str) -> RequestCommand {
 
 #[test]
 fn an_owner_renews_only_its_own_pin_and_needs_no_quota() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     let id = add(&mut scene, "a", "x");
     scene.ask(quota("a", Some(1)));
     let update = PinUpdate { expires: Some(Some(50)), meta: Some(notes(&["new"])), ..select("a", "x") };
@@ -53,11 +53,11 @@ fn an_owner_renews_only_its_own_pin_and_needs_no_quota() {
 
 #[test]
 fn a_transfer_moves_the_usage_or_changes_nothing() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     scene.ask(RaiseVersion(ClusterVersion::Hosting));
     let [id, ..] = [("a", "x"), ("", "x"), ("", "public/x")].map(|(who, name)| add(&mut scene, who, name));
     scene.ask(quota("b", Some(305)));
-    let state = |scene: &Scene| (pin(scene, id), scene.record("a"), scene.record("b"));
+    let state = |scene: &Fixture| (pin(scene, id), scene.record("a"), scene.record("b"));
     let before = state(&scene);
     assert_eq!(["b", "c", ""].map(|to| scene.ask(transfer("a", "x", to))), [OverQuota, OwnerAbsent, OtherNotes]);
     assert_eq!(scene.ask(transfer("", "public/x", "a")), NotAllowed);
@@ -83,7 +83,7 @@ fn updates_have_golden_bytes() {
     let root = postcard::to_vec(&PinRoot::any(node(1))).unwrap();
     let fields = [&[1, 1, b'a'][..], &root, &[1, 1, b'x', 1, 3, 4, 1, 1, 5, 1, 1, 1, b'k', 1, b'7', 1, 0]].concat();
     assert_eq!(encoded(update.clone()), [&[8, 1, 0, 13, 7, 23][..], &fields].concat());
-    assert_eq!(encoded(update.by(Author::new(None, 9))), [&[8, 1, 0, 13, 7, 15, 0, 9, 0, 12][..], &fields].concat());
+    assert_eq!(encoded(update.by(CommandAuthor::new(None, 9))), [&[8, 1, 0, 13, 7, 15, 0, 9, 0, 12][..], &fields].concat());
 
     // The note of a pin request doesn't count towards the limit of notes.
     let full =

@@ -12,7 +12,7 @@ use crate::ClusterVersion::{Hosting, Initial, Requests, Upkeep};
 use crate::RequestCommand::{AddPin, CommitFolders, Enable, FinishReplacement, RaiseVersion};
 use crate::pins::totals::TotalsRecord;
 use crate::record::DecodeRecordError;
-use crate::{AnyCommand, AnyOutcome, FoldersCommit, Label, NewPin, Notes, Outcome, PinMode, PinRoot, Request, Target};
+use crate::{AnyCommand, AnyOutcome, MfsCommit, Label, NewPin, Notes, Outcome, PinMode, PinRoot, Request, ReferenceTarget};
 
 fn alone(command: impl Into<AnyCommand>) -> Request {
     Request { turn: None, command: command.into() }
@@ -54,7 +54,7 @@ fn the_version_only_rises_and_travels_in_the_record_of_the_totals() {
 fn commands_and_records_of_version_7_are_read_and_written_as_ever() {
     let (mut catalog, mut log) = (open(&MemoryTable::new()), Log::new());
     let named = NewPin::new(PinRoot::any(leaf(2)), PinMode::Recursive, Label::new("a").unwrap(), Notes::default());
-    let commit = FoldersCommit::new(None, Target(Cid::v1(Codec::DAG_PB, name(1))), vec![(node(1), vec![leaf(2)])]);
+    let commit = MfsCommit::new(None, ReferenceTarget(Cid::v1(Codec::DAG_PB, name(1))), vec![(node(1), vec![leaf(2)])]);
     let finish = FinishReplacement { old: pin_id(2, 1), new: pin_id(300, 7) };
     let commands = [RaiseVersion(Upkeep), AddPin(named.clone()), AddPin(named), CommitFolders(commit.into()), finish];
     catalog.apply_one(&log.commands([put(1), put(2)])).unwrap();

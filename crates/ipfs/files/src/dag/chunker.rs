@@ -5,5 +5,5 @@ mod cutter;
 mod rabin;
 
 pub use cutter::Chunker;
-pub(crate) use cutter::Cutter;
-pub use rabin::Rabin;
+pub(crate) use cutter::ChunkSplitter;
+pub use rabin::RabinParameters;

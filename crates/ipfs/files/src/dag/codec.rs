@@ -98,8 +98,8 @@ pub fn decode(codec: Codec, bytes: &[u8]) -> Result<Value, DecodeBlockError> {
             let stored = decode(Codec::DAG_CBOR, bytes)?;
             return dag_jose::shown(&stored).map_err(|field| DecodeBlockError::DagJose { field });
         }
-        Codec::CBOR => value::build(dag_cbor::Reader::plain(bytes)),
-        Codec::JSON => value::build(dag_json::Reader::plain(bytes)),
+        Codec::CBOR => value::build(dag_cbor::CborReader::plain(bytes)),
+        Codec::JSON => value::build(dag_json::JsonReader::plain(bytes)),
         codec => return Err(DecodeBlockError::UnknownCodec { codec }),
     };
     value.map_err(|source| DecodeBlockError::Value { codec, source })

@@ -20,7 +20,7 @@ use blockraft_blocks::cid::ParseCidError;
 use ipld_core::ipld::Ipld;
 use thiserror::Error;
 
-use crate::dag::foreign::Target;
+use crate::dag::foreign::ParsedCid;
 use crate::dag::value::{DEPTH_MAX, Map, Value};
 
 /// A value that doesn't fit into the other type.
@@ -79,7 +79,7 @@ impl TryFrom<Ipld> for Value {
 }
 
 /// Converts children before their parent, with the open lists and maps on the heap.
-fn convert<T: Tree>(root: &T) -> Result<T::Other, ConvertValueError> {
+fn convert<T: ConvertibleValue>(root: &T) -> Result<T::Other, ConvertValueError> {
     let mut parents = Vec::new();
     let (mut current, mut waiting, mut converted) = (root, root.children().unwrap_or_default().into_iter(), Vec::new());
     loop {
@@ -101,7 +101,7 @@ fn convert<T: Tree>(root: &T) -> Result<T::Other, ConvertValueError> {
 }
 
 /// One of the two types.
-trait Tree {
+trait ConvertibleValue {
     type Other;
 
     /// The values directly inside a list or map; `None` for any other kind.
@@ -111,7 +111,7 @@ trait Tree {
     fn to_other(&self, children: Vec<Self::Other>) -> Result<Self::Other, ConvertValueError>;
 }
 
-impl Tree for Value {
+impl ConvertibleValue for Value {
     type Other = Ipld;
 
     fn children(&self) -> Option<Vec<&Self>> {
@@ -147,7 +147,7 @@ impl Tree for Value {
     }
 }
 
-impl Tree for Ipld {
+impl ConvertibleValue for Ipld {
     type Other = Value;
 
     fn children(&self) -> Option<Vec<&Self>> {
@@ -171,9 +171,9 @@ impl Tree for Ipld {
                 let entries = map.keys().cloned().zip(children).collect();
                 Value::Map(Map::new(entries).expect("a BTreeMap has no key twice"))
             }
-            Self::Link(link) => match Target::from_bytes(&link.to_bytes()) {
-                Ok(Target::Known(cid)) => cid.into(),
-                Ok(Target::Foreign { cid, .. }) => Value::ForeignLink(cid),
+            Self::Link(link) => match ParsedCid::from_bytes(&link.to_bytes()) {
+                Ok(ParsedCid::Known(cid)) => cid.into(),
+                Ok(ParsedCid::Foreign { cid, .. }) => Value::ForeignLink(cid),
                 Err(source) => return Err(ConvertValueError::LinkRefused { link: link.to_string(), source }),
             },
         })

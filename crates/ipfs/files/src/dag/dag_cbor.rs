@@ -6,9 +6,9 @@
 
 use std::borrow::Cow;
 
-use crate::dag::foreign::Target;
+use crate::dag::foreign::ParsedCid;
 use crate::dag::text::InvalidText;
-use crate::dag::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, Event, Events, Map, Value};
+use crate::dag::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, ValueEvent, EventReader, Map, Value};
 
 /// Reads a dag-cbor block.
 ///
@@ -16,7 +16,7 @@ use crate::dag::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, Eve
 ///
 /// [`DecodeValueError`] with the offset. Memory is bounded by [`value::ITEMS_MAX`] and the length of the block.
 pub fn decode(bytes: &[u8]) -> Result<Value, DecodeValueError> {
-    value::build(Reader::new(bytes))
+    value::build(CborReader::new(bytes))
 }
 
 /// Writes a value in the canonical form: equal values give equal bytes, and thus equal CIDs.
@@ -109,57 +109,57 @@ fn push_head(bytes: &mut Vec<u8>, major: u8, number: u64) {
 
 /// Reads a block piece by piece.
 #[derive(Debug)]
-pub(crate) struct Reader<'a> {
+pub(crate) struct CborReader<'a> {
     bytes: &'a [u8],
     at: usize,
-    open: Vec<Open>,
-    progress: Progress,
-    links: Links,
+    open: Vec<OpenCborContainer>,
+    progress: ReaderPosition,
+    links: LinkSupport,
     invalid_text: InvalidText,
 }
 
 /// Whether there are links.
 #[derive(Debug, PartialEq, Eq)]
-enum Links {
+enum LinkSupport {
     Tagged,
     None,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum Progress {
+enum ReaderPosition {
     Before,
     Inside,
 }
 
 /// How many pieces a list or map still has.
 #[derive(Debug)]
-enum Open {
+enum OpenCborContainer {
     List { values: u64 },
-    Map { entries: u64, next: Half },
+    Map { entries: u64, next: MapEntryPart },
 }
 
 /// The two halves of a map's entry.
 #[derive(Clone, Copy, Debug)]
-enum Half {
+enum MapEntryPart {
     Name,
     Value,
 }
 
 /// The first byte of an item, and its number.
-struct Head {
+struct ItemHeader {
     major: u8,
     minor: u8,
     number: u64,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> CborReader<'a> {
     pub(crate) const fn new(bytes: &'a [u8]) -> Self {
         Self {
             bytes,
             at: 0,
             open: Vec::new(),
-            progress: Progress::Before,
-            links: Links::Tagged,
+            progress: ReaderPosition::Before,
+            links: LinkSupport::Tagged,
             invalid_text: InvalidText::Refused,
         }
     }
@@ -171,7 +171,7 @@ impl<'a> Reader<'a> {
 
     /// A reader of plain CBOR, in which no tag means a link.
     pub(crate) fn plain(bytes: &'a [u8]) -> Self {
-        Self { links: Links::None, ..Self::new(bytes) }
+        Self { links: LinkSupport::None, ..Self::new(bytes) }
     }
 
     fn take(&mut self, count: u64) -> Result<&'a [u8], DecodeValueError> {
@@ -182,7 +182,7 @@ impl<'a> Reader<'a> {
         Ok(taken)
     }
 
-    fn head(&mut self) -> Result<Head, DecodeValueError> {
+    fn head(&mut self) -> Result<ItemHeader, DecodeValueError> {
         let at = self.at;
         let first = self.take(1)?.first().copied().unwrap_or_default();
         let (major, minor) = (first >> 5, first & 31);
@@ -192,7 +192,7 @@ impl<'a> Reader<'a> {
             31 => return Err(DecodeValueError::Forbidden { at, found: "a CBOR item of indefinite length" }),
             _ => return Err(DecodeValueError::Unexpected { at, expected: "a CBOR item" }),
         };
-        Ok(Head { major, minor, number })
+        Ok(ItemHeader { major, minor, number })
     }
 
     fn text(&mut self, length: u64) -> Result<Cow<'a, str>, DecodeValueError> {
@@ -201,37 +201,37 @@ impl<'a> Reader<'a> {
         self.invalid_text.read(bytes).ok_or(DecodeValueError::Text { at })
     }
 
-    fn name(&mut self) -> Result<Event<'a>, DecodeValueError> {
+    fn name(&mut self) -> Result<ValueEvent<'a>, DecodeValueError> {
         let at = self.at;
         match self.head()? {
-            Head { major: 3, number, .. } => Ok(Event::Name(self.text(number)?)),
+            ItemHeader { major: 3, number, .. } => Ok(ValueEvent::Name(self.text(number)?)),
             _ => Err(DecodeValueError::Forbidden { at, found: "a map's name that isn't text" }),
         }
     }
 
-    fn value(&mut self) -> Result<Event<'a>, DecodeValueError> {
+    fn value(&mut self) -> Result<ValueEvent<'a>, DecodeValueError> {
         let at = self.at;
-        let Head { major, minor, number } = self.head()?;
+        let ItemHeader { major, minor, number } = self.head()?;
         Ok(match major {
-            0 => Event::Integer(i128::from(number)),
-            1 => Event::Integer(-1 - i128::from(number)),
-            2 => Event::Bytes(Cow::Borrowed(self.take(number)?)),
-            3 => Event::Text(self.text(number)?),
+            0 => ValueEvent::Integer(i128::from(number)),
+            1 => ValueEvent::Integer(-1 - i128::from(number)),
+            2 => ValueEvent::Bytes(Cow::Borrowed(self.take(number)?)),
+            3 => ValueEvent::Text(self.text(number)?),
             4 => {
-                self.begin(at, Open::List { values: number })?;
-                Event::ListBegins
+                self.begin(at, OpenCborContainer::List { values: number })?;
+                ValueEvent::ListBegins
             }
             5 => {
-                self.begin(at, Open::Map { entries: number, next: Half::Name })?;
-                Event::MapBegins
+                self.begin(at, OpenCborContainer::Map { entries: number, next: MapEntryPart::Name })?;
+                ValueEvent::MapBegins
             }
-            6 if number == LINK_TAG && self.links == Links::Tagged => Event::Link(self.link()?),
+            6 if number == LINK_TAG && self.links == LinkSupport::Tagged => ValueEvent::Link(self.link()?),
             6 => return Err(DecodeValueError::Forbidden { at, found: "a CBOR tag other than that of links" }),
             _ => simple(at, minor, number)?,
         })
     }
 
-    fn begin(&mut self, at: usize, open: Open) -> Result<(), DecodeValueError> {
+    fn begin(&mut self, at: usize, open: OpenCborContainer) -> Result<(), DecodeValueError> {
         if self.open.len() == DEPTH_MAX {
             return Err(DecodeValueError::TooDeep { at });
         }
@@ -239,41 +239,41 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn link(&mut self) -> Result<Target, DecodeValueError> {
+    fn link(&mut self) -> Result<ParsedCid, DecodeValueError> {
         let at = self.at;
         let unexpected = DecodeValueError::Unexpected { at, expected: "a link's bytes, with a zero in front" };
-        let Head { major: 2, number, .. } = self.head()? else { return Err(unexpected) };
+        let ItemHeader { major: 2, number, .. } = self.head()? else { return Err(unexpected) };
         let (LINK_PREFIX, cid) = self.take(number)?.split_first().map_or((1, &[][..]), |(first, cid)| (*first, cid))
         else {
             return Err(unexpected);
         };
-        Target::from_bytes(cid).map_err(|source| DecodeValueError::Link { at, source })
+        ParsedCid::from_bytes(cid).map_err(|source| DecodeValueError::Link { at, source })
     }
 }
 
-impl<'a> Events<'a> for Reader<'a> {
-    fn next_event(&mut self) -> Result<Option<Event<'a>>, DecodeValueError> {
+impl<'a> EventReader<'a> for CborReader<'a> {
+    fn next_event(&mut self) -> Result<Option<ValueEvent<'a>>, DecodeValueError> {
         match self.open.last_mut() {
-            None if self.progress == Progress::Before => {
-                self.progress = Progress::Inside;
+            None if self.progress == ReaderPosition::Before => {
+                self.progress = ReaderPosition::Inside;
                 self.value().map(Some)
             }
             None if self.at < self.bytes.len() => Err(DecodeValueError::Trailing { at: self.at }),
             None => Ok(None),
-            Some(Open::List { values: 0 } | Open::Map { entries: 0, .. }) => {
+            Some(OpenCborContainer::List { values: 0 } | OpenCborContainer::Map { entries: 0, .. }) => {
                 self.open.pop();
-                Ok(Some(Event::Ends))
+                Ok(Some(ValueEvent::Ends))
             }
-            Some(Open::List { values }) => {
+            Some(OpenCborContainer::List { values }) => {
                 *values -= 1;
                 self.value().map(Some)
             }
-            Some(Open::Map { next: next @ Half::Name, .. }) => {
-                *next = Half::Value;
+            Some(OpenCborContainer::Map { next: next @ MapEntryPart::Name, .. }) => {
+                *next = MapEntryPart::Value;
                 self.name().map(Some)
             }
-            Some(Open::Map { entries, next }) => {
-                *next = Half::Name;
+            Some(OpenCborContainer::Map { entries, next }) => {
+                *next = MapEntryPart::Name;
                 *entries -= 1;
                 self.value().map(Some)
             }
@@ -286,18 +286,18 @@ impl<'a> Events<'a> for Reader<'a> {
 }
 
 /// Items of major type 7: truth, null and floats.
-fn simple(at: usize, minor: u8, number: u64) -> Result<Event<'static>, DecodeValueError> {
+fn simple(at: usize, minor: u8, number: u64) -> Result<ValueEvent<'static>, DecodeValueError> {
     let float = match minor {
-        20 => return Ok(Event::Bool(false)),
-        21 => return Ok(Event::Bool(true)),
-        22 => return Ok(Event::Null),
+        20 => return Ok(ValueEvent::Bool(false)),
+        21 => return Ok(ValueEvent::Bool(true)),
+        22 => return Ok(ValueEvent::Null),
         25 => half(number as u16),
         26 => f64::from(f32::from_bits(number as u32)),
         27 => f64::from_bits(number),
         _ => return Err(DecodeValueError::Forbidden { at, found: "undefined, or another simple CBOR value" }),
     };
     if float.is_finite() {
-        Ok(Event::Float(float))
+        Ok(ValueEvent::Float(float))
     } else {
         Err(DecodeValueError::Forbidden { at, found: "NaN or infinity" })
     }

@@ -7,37 +7,37 @@ use blockraft_blocks::Codec;
 use multibase::Base;
 
 use crate::dag::dag_cbor;
-use crate::dag::foreign::Target;
-use crate::dag::value::{DecodeValueError, Event, Events, Map, Value};
+use crate::dag::foreign::ParsedCid;
+use crate::dag::value::{DecodeValueError, ValueEvent, EventReader, Map, Value};
 
 /// The pieces of a block, with a link in place of a payload that is a CID.
 pub(crate) struct LinkReader<'a> {
-    inner: dag_cbor::Reader<'a>,
+    inner: dag_cbor::CborReader<'a>,
     depth: usize,
     is_at_payload: bool,
 }
 
 impl<'a> LinkReader<'a> {
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
-        Self { inner: dag_cbor::Reader::of_links(bytes), depth: 0, is_at_payload: false }
+        Self { inner: dag_cbor::CborReader::of_links(bytes), depth: 0, is_at_payload: false }
     }
 }
 
-impl<'a> Events<'a> for LinkReader<'a> {
-    fn next_event(&mut self) -> Result<Option<Event<'a>>, DecodeValueError> {
+impl<'a> EventReader<'a> for LinkReader<'a> {
+    fn next_event(&mut self) -> Result<Option<ValueEvent<'a>>, DecodeValueError> {
         let (event, is_payload) = (self.inner.next_event()?, std::mem::take(&mut self.is_at_payload));
         let mut link = None;
         match &event {
-            Some(Event::ListBegins | Event::MapBegins) => self.depth += 1,
-            Some(Event::Ends) => self.depth -= 1,
-            Some(Event::Name(name)) => self.is_at_payload = self.depth == 1 && name == PAYLOAD,
-            Some(Event::Bytes(bytes)) if is_payload => link = Target::from_bytes(bytes).ok(),
-            Some(Event::Text(text)) if is_payload => {
-                link = Base::Base64Url.decode(text).ok().and_then(|bytes| Target::from_bytes(&bytes).ok());
+            Some(ValueEvent::ListBegins | ValueEvent::MapBegins) => self.depth += 1,
+            Some(ValueEvent::Ends) => self.depth -= 1,
+            Some(ValueEvent::Name(name)) => self.is_at_payload = self.depth == 1 && name == PAYLOAD,
+            Some(ValueEvent::Bytes(bytes)) if is_payload => link = ParsedCid::from_bytes(bytes).ok(),
+            Some(ValueEvent::Text(text)) if is_payload => {
+                link = Base::Base64Url.decode(text).ok().and_then(|bytes| ParsedCid::from_bytes(&bytes).ok());
             }
             _ => {}
         }
-        Ok(link.map(Event::Link).or(event))
+        Ok(link.map(ValueEvent::Link).or(event))
     }
 
     fn at(&self) -> usize {
@@ -79,7 +79,7 @@ pub(crate) fn stored(shown: &Value) -> Result<Value, String> {
 }
 
 /// The object, its schema, and the name of its list.
-fn kind_of(value: &Value) -> Result<(&Map, Schema, &'static str), String> {
+fn kind_of(value: &Value) -> Result<(&Map, JoseSchema, &'static str), String> {
     match value {
         Value::Map(object) if object.get(PAYLOAD).is_some() => Ok((object, JWS, SIGNATURES)),
         Value::Map(object) if object.get(CIPHERTEXT).is_some() => Ok((object, JWE, RECIPIENTS)),
@@ -90,26 +90,26 @@ fn kind_of(value: &Value) -> Result<(&Map, Schema, &'static str), String> {
 /// Checks the fields, and writes the binary ones by `binary`.
 fn convert(
     entries: &[(String, Value)],
-    schema: Schema,
+    schema: JoseSchema,
     binary: fn(Vec<u8>) -> Value,
 ) -> Result<Vec<(String, Value)>, String> {
     let lacks = |wanted: &str| entries.iter().all(|(name, _)| name != wanted);
-    if let Some((name, _)) = schema.iter().find(|(name, field)| matches!(field, Field::RequiredBytes) && lacks(name)) {
+    if let Some((name, _)) = schema.iter().find(|(name, field)| matches!(field, JoseFieldType::RequiredBytes) && lacks(name)) {
         return Err((*name).to_owned());
     }
     let entry = |(name, value): &(String, Value)| {
         let field = schema.iter().find(|(known, _)| known == name).map(|(_, field)| field);
         let value = match (field, value) {
-            (Some(Field::Bytes | Field::RequiredBytes), _) => binary(bytes_of(value).ok_or(name)?),
-            (Some(Field::Any), _) => value.clone(),
-            (Some(Field::List(inner)), Value::List(items)) => {
+            (Some(JoseFieldType::Bytes | JoseFieldType::RequiredBytes), _) => binary(bytes_of(value).ok_or(name)?),
+            (Some(JoseFieldType::Any), _) => value.clone(),
+            (Some(JoseFieldType::List(inner)), Value::List(items)) => {
                 let item = |item: &Value| match item {
                     Value::Map(item) => Map::new(convert(item.entries(), inner, binary)?).map(Value::Map),
                     _ => Err(name.clone()),
                 };
                 Value::List(items.iter().map(item).collect::<Result<_, _>>()?)
             }
-            (Some(Field::List(_)) | None, _) => return Err(name.clone()),
+            (Some(JoseFieldType::List(_)) | None, _) => return Err(name.clone()),
         };
         Ok((name.clone(), value))
     };
@@ -117,9 +117,9 @@ fn convert(
 }
 
 fn link_of(object: &Map) -> Option<Value> {
-    Some(match Target::from_bytes(&bytes_of(object.get(PAYLOAD)?)?).ok()? {
-        Target::Known(cid) => cid.into(),
-        Target::Foreign { cid, .. } => Value::ForeignLink(cid),
+    Some(match ParsedCid::from_bytes(&bytes_of(object.get(PAYLOAD)?)?).ok()? {
+        ParsedCid::Known(cid) => cid.into(),
+        ParsedCid::Foreign { cid, .. } => Value::ForeignLink(cid),
     })
 }
 
@@ -130,28 +130,28 @@ fn bytes_of(value: &Value) -> Option<Vec<u8>> {
     }
 }
 
-type Schema = &'static [(&'static str, Field)];
+type JoseSchema = &'static [(&'static str, JoseFieldType)];
 
-enum Field {
+enum JoseFieldType {
     RequiredBytes,
     Bytes,
     Any,
-    List(Schema),
+    List(JoseSchema),
 }
 
 /// The number of the codec.
 pub const CODEC: Codec = Codec(0x85);
 
-const JWS: Schema = &[(PAYLOAD, Field::RequiredBytes), (LINK, Field::Any), (SIGNATURES, Field::List(SIGNATURE))];
-const SIGNATURE: Schema = &[("signature", Field::RequiredBytes), ("protected", Field::Bytes), ("header", Field::Any)];
-const JWE: Schema = &[
-    (CIPHERTEXT, Field::RequiredBytes),
-    ("aad", Field::Bytes),
-    ("iv", Field::Bytes),
-    ("protected", Field::Bytes),
-    ("tag", Field::Bytes),
-    ("unprotected", Field::Any),
-    (RECIPIENTS, Field::List(&[("encrypted_key", Field::Bytes), ("header", Field::Any)])),
+const JWS: JoseSchema = &[(PAYLOAD, JoseFieldType::RequiredBytes), (LINK, JoseFieldType::Any), (SIGNATURES, JoseFieldType::List(SIGNATURE))];
+const SIGNATURE: JoseSchema = &[("signature", JoseFieldType::RequiredBytes), ("protected", JoseFieldType::Bytes), ("header", JoseFieldType::Any)];
+const JWE: JoseSchema = &[
+    (CIPHERTEXT, JoseFieldType::RequiredBytes),
+    ("aad", JoseFieldType::Bytes),
+    ("iv", JoseFieldType::Bytes),
+    ("protected", JoseFieldType::Bytes),
+    ("tag", JoseFieldType::Bytes),
+    ("unprotected", JoseFieldType::Any),
+    (RECIPIENTS, JoseFieldType::List(&[("encrypted_key", JoseFieldType::Bytes), ("header", JoseFieldType::Any)])),
 ];
 
 const PAYLOAD: &str = "payload";

@@ -9,9 +9,9 @@ use std::fmt::Write as _;
 
 use multibase::Base;
 
-use crate::dag::foreign::Target;
+use crate::dag::foreign::ParsedCid;
 use crate::dag::text::InvalidText;
-use crate::dag::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, Event, Events, Map, Value};
+use crate::dag::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, ValueEvent, EventReader, Map, Value};
 
 /// Reads a dag-json block.
 ///
@@ -19,7 +19,7 @@ use crate::dag::value::{self, DEPTH_MAX, DecodeValueError, EncodeValueError, Eve
 ///
 /// [`DecodeValueError`] with the offset. Memory is bounded by [`value::ITEMS_MAX`] and the length of the block.
 pub fn decode(bytes: &[u8]) -> Result<Value, DecodeValueError> {
-    value::build(Reader::new(bytes))
+    value::build(JsonReader::new(bytes))
 }
 
 /// Writes a value in the canonical form: equal values give equal bytes, and thus equal CIDs.
@@ -30,19 +30,19 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeValueError> {
 pub fn encode(value: &Value) -> Result<Vec<u8>, EncodeValueError> {
     let mut text = String::new();
     // The pieces to write, the next piece last.
-    let mut open = vec![Piece::Value(value)];
+    let mut open = vec![OutputPiece::Value(value)];
     while let Some(piece) = open.pop() {
         let value = match piece {
-            Piece::Text(known) => {
+            OutputPiece::Text(known) => {
                 text.push_str(known);
                 continue;
             }
-            Piece::Name(name) => {
+            OutputPiece::Name(name) => {
                 push_text(&mut text, name);
                 text.push(':');
                 continue;
             }
-            Piece::Value(value) => value,
+            OutputPiece::Value(value) => value,
         };
         match value {
             Value::Null => text.push_str("null"),
@@ -62,19 +62,19 @@ pub fn encode(value: &Value) -> Result<Vec<u8>, EncodeValueError> {
             Value::ForeignLink(cid) => write!(text, r#"{{"/":"{cid}"}}"#).expect("a string takes any text"),
             Value::List(list) => {
                 text.push('[');
-                open.push(Piece::Text("]"));
+                open.push(OutputPiece::Text("]"));
                 for (place, value) in list.iter().enumerate().rev() {
-                    open.push(Piece::Value(value));
-                    open.extend((place != 0).then_some(Piece::Text(",")));
+                    open.push(OutputPiece::Value(value));
+                    open.extend((place != 0).then_some(OutputPiece::Text(",")));
                 }
             }
             Value::Map(map) if is_reserved(map) => return Err(EncodeValueError::Reserved),
             Value::Map(map) => {
                 text.push('{');
-                open.push(Piece::Text("}"));
+                open.push(OutputPiece::Text("}"));
                 for (place, (name, value)) in map.entries().iter().enumerate().rev() {
-                    open.extend([Piece::Value(value), Piece::Name(name)]);
-                    open.extend((place != 0).then_some(Piece::Text(",")));
+                    open.extend([OutputPiece::Value(value), OutputPiece::Name(name)]);
+                    open.extend((place != 0).then_some(OutputPiece::Text(",")));
                 }
             }
         }
@@ -82,7 +82,7 @@ pub fn encode(value: &Value) -> Result<Vec<u8>, EncodeValueError> {
     Ok(text.into_bytes())
 }
 
-enum Piece<'v> {
+enum OutputPiece<'v> {
     Text(&'static str),
     Name(&'v str),
     Value(&'v Value),
@@ -147,25 +147,25 @@ fn push_float(text: &mut String, number: f64) {
 
 /// Reads a block piece by piece.
 #[derive(Debug)]
-pub(crate) struct Reader<'a> {
+pub(crate) struct JsonReader<'a> {
     bytes: &'a [u8],
     at: usize,
-    open: Vec<Open>,
-    next: Next,
-    maps: Maps,
+    open: Vec<OpenJsonContainer>,
+    next: ExpectedToken,
+    maps: MapInterpretation,
     invalid_text: InvalidText,
 }
 
 /// Whether maps may mean links and bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Maps {
+enum MapInterpretation {
     WithLinks,
     Plain,
 }
 
 /// The next token in the innermost list or map.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Next {
+enum ExpectedToken {
     Value,
     /// Directly behind the bracket that begins a list or map.
     FirstOrEnd,
@@ -174,19 +174,19 @@ enum Next {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Open {
+enum OpenJsonContainer {
     List,
     Map,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> JsonReader<'a> {
     pub(crate) const fn new(bytes: &'a [u8]) -> Self {
         Self {
             bytes,
             at: 0,
             open: Vec::new(),
-            next: Next::Value,
-            maps: Maps::WithLinks,
+            next: ExpectedToken::Value,
+            maps: MapInterpretation::WithLinks,
             invalid_text: InvalidText::Refused,
         }
     }
@@ -198,7 +198,7 @@ impl<'a> Reader<'a> {
 
     /// A reader of plain JSON, in which no map means a link or bytes.
     pub(crate) fn plain(bytes: &'a [u8]) -> Self {
-        Self { maps: Maps::Plain, ..Self::new(bytes) }
+        Self { maps: MapInterpretation::Plain, ..Self::new(bytes) }
     }
 
     fn rest(&self) -> &'a [u8] {
@@ -229,18 +229,18 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn value(&mut self) -> Result<Event<'a>, DecodeValueError> {
-        self.next = Next::CommaOrEnd;
+    fn value(&mut self) -> Result<ValueEvent<'a>, DecodeValueError> {
+        self.next = ExpectedToken::CommaOrEnd;
         match self.peek() {
-            Some(b'"') => self.text().map(Event::Text),
+            Some(b'"') => self.text().map(ValueEvent::Text),
             Some(b'-' | b'0'..=b'9') => self.number(),
-            Some(b'[') => self.begin(Open::List, Event::ListBegins),
+            Some(b'[') => self.begin(OpenJsonContainer::List, ValueEvent::ListBegins),
             Some(b'{') => match self.reserved()? {
                 Some(event) => Ok(event),
-                None => self.begin(Open::Map, Event::MapBegins),
+                None => self.begin(OpenJsonContainer::Map, ValueEvent::MapBegins),
             },
             _ => {
-                let words = [("null", Event::Null), ("true", Event::Bool(true)), ("false", Event::Bool(false))];
+                let words = [("null", ValueEvent::Null), ("true", ValueEvent::Bool(true)), ("false", ValueEvent::Bool(false))];
                 let word = words.into_iter().find(|(word, _)| self.rest().starts_with(word.as_bytes()));
                 let (word, event) = word.ok_or_else(|| self.unexpected("a JSON value"))?;
                 self.at += word.len();
@@ -249,18 +249,18 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn begin(&mut self, open: Open, event: Event<'a>) -> Result<Event<'a>, DecodeValueError> {
+    fn begin(&mut self, open: OpenJsonContainer, event: ValueEvent<'a>) -> Result<ValueEvent<'a>, DecodeValueError> {
         if self.open.len() == DEPTH_MAX {
             return Err(DecodeValueError::TooDeep { at: self.at });
         }
         self.at += 1;
         self.open.push(open);
-        self.next = Next::FirstOrEnd;
+        self.next = ExpectedToken::FirstOrEnd;
         Ok(event)
     }
 
     /// The link or the bytes that begin here, or nothing before an ordinary map.
-    fn reserved(&mut self) -> Result<Option<Event<'a>>, DecodeValueError> {
+    fn reserved(&mut self) -> Result<Option<ValueEvent<'a>>, DecodeValueError> {
         let (start, mut has_escapes) = (self.at, false);
         match self.link_or_bytes(&mut has_escapes) {
             Ok(None) => {}
@@ -272,14 +272,14 @@ impl<'a> Reader<'a> {
         Ok(None)
     }
 
-    fn link_or_bytes(&mut self, has_escapes: &mut bool) -> Result<Option<Event<'a>>, DecodeValueError> {
-        if self.maps == Maps::WithLinks && self.accepts(b'{') && self.accepts_name(SLASH, has_escapes) {
+    fn link_or_bytes(&mut self, has_escapes: &mut bool) -> Result<Option<ValueEvent<'a>>, DecodeValueError> {
+        if self.maps == MapInterpretation::WithLinks && self.accepts(b'{') && self.accepts_name(SLASH, has_escapes) {
             let at = self.at;
             if self.peek() == Some(b'"') {
                 let cid = self.text()?;
                 self.expect(b'}', "the end of a link")?;
-                let cid = Target::from_text(&cid).map_err(|source| DecodeValueError::Link { at, source })?;
-                return Ok(Some(Event::Link(cid)));
+                let cid = ParsedCid::from_text(&cid).map_err(|source| DecodeValueError::Link { at, source })?;
+                return Ok(Some(ValueEvent::Link(cid)));
             }
             if self.accepts(b'{') && self.accepts_name(BYTES, has_escapes) && self.peek() == Some(b'"') {
                 let at = self.at;
@@ -289,7 +289,7 @@ impl<'a> Reader<'a> {
                 // Padding isn't canonical, and kubo reads it.
                 let bytes = Base::Base64.decode(base64.trim_end_matches('='));
                 let bytes = bytes.map_err(|_| DecodeValueError::Unexpected { at, expected: "bytes in base64" })?;
-                return Ok(Some(Event::Bytes(Cow::Owned(bytes))));
+                return Ok(Some(ValueEvent::Bytes(Cow::Owned(bytes))));
             }
         }
         Ok(None)
@@ -308,7 +308,7 @@ impl<'a> Reader<'a> {
         self.accepts(b':')
     }
 
-    fn number(&mut self) -> Result<Event<'a>, DecodeValueError> {
+    fn number(&mut self) -> Result<ValueEvent<'a>, DecodeValueError> {
         let at = self.at;
         let is_part = |byte: &u8| matches!(byte, b'0'..=b'9' | b'-' | b'+' | b'.' | b'e' | b'E');
         let length = self.rest().iter().take_while(|byte| is_part(byte)).count();
@@ -319,10 +319,10 @@ impl<'a> Reader<'a> {
         }
         if digits.contains(['.', 'e', 'E']) {
             let float = digits.parse().ok().filter(|float: &f64| float.is_finite());
-            return float.map(Event::Float).ok_or(DecodeValueError::Forbidden { at, found: "a float beyond 64 bits" });
+            return float.map(ValueEvent::Float).ok_or(DecodeValueError::Forbidden { at, found: "a float beyond 64 bits" });
         }
         let integer = digits.parse().ok().filter(|integer| INTEGERS.contains(integer));
-        integer.map(Event::Integer).ok_or(DecodeValueError::Forbidden { at, found: "a whole number beyond 64 bits" })
+        integer.map(ValueEvent::Integer).ok_or(DecodeValueError::Forbidden { at, found: "a whole number beyond 64 bits" })
     }
 
     /// Text with its quotes.
@@ -391,34 +391,34 @@ impl<'a> Reader<'a> {
     }
 }
 
-impl<'a> Events<'a> for Reader<'a> {
-    fn next_event(&mut self) -> Result<Option<Event<'a>>, DecodeValueError> {
+impl<'a> EventReader<'a> for JsonReader<'a> {
+    fn next_event(&mut self) -> Result<Option<ValueEvent<'a>>, DecodeValueError> {
         let Some(open) = self.open.last().copied() else {
             return match (self.next, self.peek()) {
-                (Next::Value, _) => self.value().map(Some),
+                (ExpectedToken::Value, _) => self.value().map(Some),
                 (_, None) => Ok(None),
                 (_, Some(_)) => Err(DecodeValueError::Trailing { at: self.at }),
             };
         };
-        if self.next != Next::Value {
+        if self.next != ExpectedToken::Value {
             let end = match open {
-                Open::List => b']',
-                Open::Map => b'}',
+                OpenJsonContainer::List => b']',
+                OpenJsonContainer::Map => b'}',
             };
             if self.accepts(end) {
                 self.open.pop();
-                self.next = Next::CommaOrEnd;
-                return Ok(Some(Event::Ends));
+                self.next = ExpectedToken::CommaOrEnd;
+                return Ok(Some(ValueEvent::Ends));
             }
-            if self.next == Next::CommaOrEnd {
+            if self.next == ExpectedToken::CommaOrEnd {
                 self.expect(b',', "a comma, or the end of the list or map")?;
             }
-            if open == Open::Map {
+            if open == OpenJsonContainer::Map {
                 self.peek();
                 let name = self.text()?;
                 self.expect(b':', "a colon behind the name")?;
-                self.next = Next::Value;
-                return Ok(Some(Event::Name(name)));
+                self.next = ExpectedToken::Value;
+                return Ok(Some(ValueEvent::Name(name)));
             }
         }
         self.value().map(Some)

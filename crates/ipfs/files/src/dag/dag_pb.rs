@@ -5,7 +5,7 @@ use blockraft_blocks::cid::ParseCidError;
 use bytes::Bytes;
 use thiserror::Error;
 
-use crate::dag::protobuf::{Field, Fields, Value, WireError, push_bytes_field, push_bytes_header, push_varint_field};
+use crate::dag::protobuf::{ProtobufField, FieldReader, FieldValue, WireError, push_bytes_field, push_bytes_header, push_varint_field};
 
 /// A dag-pb node: links, and data for the format above (UnixFS).
 ///
@@ -178,16 +178,16 @@ pub(crate) fn visit_links<'a>(
     bytes: &'a [u8],
     mut visit: impl FnMut(LinkRef<'a>),
 ) -> Result<Option<&'a [u8]>, DecodePbError> {
-    let mut fields = Fields::new(bytes, 0);
+    let mut fields = FieldReader::new(bytes, 0);
     let (mut data, mut has_links, mut links_ended) = (None, false, false);
-    while let Some(Field { number, value, offset }) = fields.next()? {
+    while let Some(ProtobufField { number, value, offset }) = fields.next()? {
         match (number, value) {
-            (LINKS, Value::Bytes { bytes: link, offset: inner }) if !links_ended => {
+            (LINKS, FieldValue::Bytes { bytes: link, offset: inner }) if !links_ended => {
                 has_links = true;
                 visit(decode_link(link, inner)?);
             }
-            (DATA, Value::Bytes { bytes, .. }) if data.is_none() => (data, links_ended) = (Some(bytes), has_links),
-            (LINKS | DATA, Value::Bytes { .. }) => return Err(DecodePbError::Order { offset }),
+            (DATA, FieldValue::Bytes { bytes, .. }) if data.is_none() => (data, links_ended) = (Some(bytes), has_links),
+            (LINKS | DATA, FieldValue::Bytes { .. }) => return Err(DecodePbError::Order { offset }),
             _ => return Err(DecodePbError::UnknownField { offset }),
         }
     }
@@ -196,9 +196,9 @@ pub(crate) fn visit_links<'a>(
 
 /// The data of a node, without checking the rest.
 pub(crate) fn peek_data(node: &Bytes) -> Option<Bytes> {
-    let mut fields = Fields::new(node, 0);
+    let mut fields = FieldReader::new(node, 0);
     loop {
-        if let Field { number: DATA, value: Value::Bytes { bytes, .. }, .. } = fields.next().ok()?? {
+        if let ProtobufField { number: DATA, value: FieldValue::Bytes { bytes, .. }, .. } = fields.next().ok()?? {
             return Some(node.slice_ref(bytes));
         }
     }
@@ -207,16 +207,16 @@ pub(crate) fn peek_data(node: &Bytes) -> Option<Bytes> {
 #[inline]
 fn decode_link(link: &[u8], link_offset: usize) -> Result<LinkRef<'_>, DecodePbError> {
     let (mut cid, mut name, mut size) = (None, None, None);
-    let mut fields = Fields::new(link, link_offset);
+    let mut fields = FieldReader::new(link, link_offset);
     let mut last = 0;
-    while let Some(Field { number, value, offset }) = fields.next()? {
+    while let Some(ProtobufField { number, value, offset }) = fields.next()? {
         match (number, value) {
             (LINK_HASH | LINK_NAME | LINK_SIZE, _) if number <= last => return Err(DecodePbError::Order { offset }),
-            (LINK_HASH, Value::Bytes { bytes, offset }) => {
+            (LINK_HASH, FieldValue::Bytes { bytes, offset }) => {
                 cid = Some((Cid::from_bytes(bytes).map_err(|source| DecodePbError::Cid { offset, source })?, bytes));
             }
-            (LINK_NAME, Value::Bytes { bytes, .. }) => name = Some(bytes),
-            (LINK_SIZE, Value::Varint(bytes)) => size = Some(bytes),
+            (LINK_NAME, FieldValue::Bytes { bytes, .. }) => name = Some(bytes),
+            (LINK_SIZE, FieldValue::Varint(bytes)) => size = Some(bytes),
             _ => return Err(DecodePbError::UnknownField { offset }),
         }
         last = number;

@@ -31,12 +31,12 @@ impl fmt::Display for ForeignCid {
 
 /// The target of a link.
 #[derive(Debug)]
-pub(crate) enum Target {
+pub(crate) enum ParsedCid {
     Known(Cid),
     Foreign { cid: ForeignCid, refusal: ParseCidError },
 }
 
-impl Target {
+impl ParsedCid {
     pub(crate) fn from_bytes(bytes: &[u8]) -> Result<Self, ParseCidError> {
         let refusal = match Cid::from_bytes(bytes) {
             Ok(cid) => return Ok(Self::Known(cid)),

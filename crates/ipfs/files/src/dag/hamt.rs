@@ -9,15 +9,15 @@ use crate::dag::dag_pb::{PbLink, PbNode};
 use crate::dag::entry::Entry;
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::NamedBlock;
-use crate::dag::recipe::{FANOUT_MAX, FANOUT_MIN, Recipe};
+use crate::dag::recipe::{FANOUT_MAX, FANOUT_MIN, UnixFsOptions};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
 /// The trie over a directory's entries.
 ///
 /// The first bits of a name's hash pick a bucket in the root, the next bits a bucket below, until the name is alone.
 #[derive(Debug)]
-pub(crate) struct Trie<'a> {
-    recipe: &'a Recipe,
+pub(crate) struct HamtBuilder<'a> {
+    recipe: &'a UnixFsOptions,
     /// Bits of the hash per level.
     bits: u32,
     blocks: &'a mut Vec<NamedBlock>,
@@ -36,10 +36,10 @@ pub(crate) struct TrieRoot {
     pub(crate) total_size: u64,
 }
 
-impl<'a> Trie<'a> {
+impl<'a> HamtBuilder<'a> {
     /// Adds the blocks of the trie to `blocks`, the root last.
     pub(crate) fn build(
-        recipe: &'a Recipe,
+        recipe: &'a UnixFsOptions,
         metadata: Metadata,
         entries: impl Iterator<Item = Entry>,
         blocks: &'a mut Vec<NamedBlock>,
@@ -48,12 +48,12 @@ impl<'a> Trie<'a> {
         // A stable sort would need memory for half of the entries again.
         entries.sort_unstable_by(|(a, one), (b, other)| (a, &one.name).cmp(&(b, &other.name)));
         let bits = (recipe.shard_fanout as u64).clamp(FANOUT_MIN, FANOUT_MAX).next_power_of_two().trailing_zeros();
-        Self { recipe, bits, blocks }.shard(&entries, Place::ROOT, metadata)
+        Self { recipe, bits, blocks }.shard(&entries, ShardPosition::ROOT, metadata)
     }
 
     /// Sets or removes `name` at the end of `way`, and adds the new shards of the way to `blocks`, the root last.
     pub(crate) fn change(
-        recipe: &'a Recipe,
+        recipe: &'a UnixFsOptions,
         metadata: Metadata,
         way: Vec<Shard>,
         name: &Bytes,
@@ -74,7 +74,7 @@ impl<'a> Trie<'a> {
                 }
                 (new, other) => new.or(other).map(|entry| (index, entry)),
             });
-            if place == Place::ROOT {
+            if place == ShardPosition::ROOT {
                 return Ok(trie.encode(slots, metadata));
             }
             // A lone entry moves up.
@@ -89,8 +89,8 @@ impl<'a> Trie<'a> {
     }
 
     /// Makes the shard of entries at `place`. The recursion ends with the bits of the hash.
-    fn shard(&mut self, entries: &[(u64, Entry)], place: Place, metadata: Metadata) -> Result<TrieRoot, EqualHashes> {
-        let (bits, mut slots) = (self.bits, Slots::new());
+    fn shard(&mut self, entries: &[(u64, Entry)], place: ShardPosition, metadata: Metadata) -> Result<TrieRoot, EqualHashes> {
+        let (bits, mut slots) = (self.bits, ShardSlots::new());
         let index = |hash: u64| place.index(hash, bits);
         for bucket in entries.chunk_by(|(a, _), (b, _)| index(*a) == index(*b)) {
             let Some((hash, first)) = bucket.first() else { continue };
@@ -104,7 +104,7 @@ impl<'a> Trie<'a> {
         Ok(self.encode(slots, metadata))
     }
 
-    fn encode(&mut self, slots: Slots, metadata: Metadata) -> TrieRoot {
+    fn encode(&mut self, slots: ShardSlots, metadata: Metadata) -> TrieRoot {
         let bits = self.bits;
         let digits = bits.div_ceil(4) as usize;
         let mut field = [0_u8; FANOUT_MAX as usize / 8];
@@ -140,16 +140,16 @@ impl TrieRoot {
 }
 
 /// The links of a shard by bucket. A link without a name leads to a shard below.
-type Slots = BTreeMap<usize, Entry>;
+type ShardSlots = BTreeMap<usize, Entry>;
 
 /// The way from the root of a trie to a shard: the first bits of all hashes below.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Place {
+pub(crate) struct ShardPosition {
     bits: u32,
     path: u64,
 }
 
-impl Place {
+impl ShardPosition {
     pub(crate) const ROOT: Self = Self { bits: 0, path: 0 };
 
     /// The bucket of a hash in a shard at `self`, or `None` behind the last bit.
@@ -175,25 +175,25 @@ impl Place {
 /// A shard from outside. Every entry is in the right bucket, so all names are different.
 #[derive(Clone, Debug)]
 pub(crate) struct Shard {
-    pub(crate) slots: Slots,
-    place: Place,
+    pub(crate) slots: ShardSlots,
+    place: ShardPosition,
     pub(crate) bits: u32,
 }
 
 /// The content of a bucket.
 #[derive(Clone, Debug)]
-pub(crate) enum Bucket {
+pub(crate) enum HamtBucket {
     Entry(Entry),
-    Shard(Cid, Place),
+    Shard(Cid, ShardPosition),
 }
 
 impl Shard {
     /// Reads a shard, or `None` if the node breaks a rule of the trie.
-    pub(crate) fn open(links: Vec<PbLink>, message: &UnixFs, place: Place) -> Option<Self> {
+    pub(crate) fn open(links: Vec<PbLink>, message: &UnixFs, place: ShardPosition) -> Option<Self> {
         let fanout = message.fanout?;
         let is_usual = fanout.is_power_of_two() && (FANOUT_MIN..=FANOUT_MAX).contains(&fanout);
         // A shard below the root exists for two names or more. Empty shards could have endless paths between them.
-        let is_needless = place != Place::ROOT && links.is_empty();
+        let is_needless = place != ShardPosition::ROOT && links.is_empty();
         if message.hash_type != Some(MURMUR3) || !is_usual || is_needless {
             return None;
         }
@@ -202,7 +202,7 @@ impl Shard {
             return None;
         }
         let digits = format!("{:X}", fanout - 1).len();
-        let mut slots = Slots::new();
+        let mut slots = ShardSlots::new();
         for PbLink { name, cid, size } in links {
             let mut label = name?;
             if label.len() < digits {
@@ -222,14 +222,14 @@ impl Shard {
     }
 
     /// The bucket of `name`, unless empty.
-    pub(crate) fn find(&self, name: &[u8]) -> Option<Bucket> {
+    pub(crate) fn find(&self, name: &[u8]) -> Option<HamtBucket> {
         let index = self.place.index(hash(name), self.bits)?;
-        Some(Bucket::of(self.slots.get(&index)?.clone(), self.place.below(index, self.bits)))
+        Some(HamtBucket::of(self.slots.get(&index)?.clone(), self.place.below(index, self.bits)))
     }
 
     /// All buckets, in order.
-    pub(crate) fn into_buckets(self) -> impl DoubleEndedIterator<Item = Bucket> {
-        self.slots.into_iter().map(move |(index, slot)| Bucket::of(slot, self.place.below(index, self.bits)))
+    pub(crate) fn into_buckets(self) -> impl DoubleEndedIterator<Item = HamtBucket> {
+        self.slots.into_iter().map(move |(index, slot)| HamtBucket::of(slot, self.place.below(index, self.bits)))
     }
 
     /// The entries, and the shards below as entries without a name.
@@ -238,8 +238,8 @@ impl Shard {
     }
 }
 
-impl Bucket {
-    fn of(slot: Entry, place: Place) -> Self {
+impl HamtBucket {
+    fn of(slot: Entry, place: ShardPosition) -> Self {
         if slot.name.is_empty() { Self::Shard(slot.cid, place) } else { Self::Entry(slot) }
     }
 }

@@ -7,8 +7,8 @@ use blockraft_blocks::{Cid, CidTarget, Codec};
 use thiserror::Error;
 
 use crate::dag::dag_pb::{DecodePbError, PbNode};
-use crate::dag::foreign::{ForeignCid, Target};
-use crate::dag::value::{DecodeValueError, Event, Events};
+use crate::dag::foreign::{ForeignCid, ParsedCid};
+use crate::dag::value::{DecodeValueError, ValueEvent, EventReader};
 use crate::dag::{dag_cbor, dag_jose, dag_json};
 
 /// How much one block may link to. Repeated links count once.
@@ -84,7 +84,7 @@ pub enum LinksError {
 ///
 /// [`LinksError`] for an unknown codec, bytes that aren't of the codec, and links over the limits.
 pub fn links(codec: Codec, bytes: &[u8], limits: LinksLimits) -> Result<Vec<Cid>, LinksError> {
-    let mut found = Found { links: Vec::new(), seen: BTreeSet::new(), bytes: 0, limits };
+    let mut found = LinkCollector { links: Vec::new(), seen: BTreeSet::new(), bytes: 0, limits };
     match codec {
         Codec::RAW | Codec::CBOR | Codec::JSON => {}
         Codec::DAG_PB => {
@@ -92,8 +92,8 @@ pub fn links(codec: Codec, bytes: &[u8], limits: LinksLimits) -> Result<Vec<Cid>
                 found.push(link.cid)?;
             }
         }
-        Codec::DAG_CBOR => found.push_all(dag_cbor::Reader::of_links(bytes), LinksError::DagCbor)?,
-        Codec::DAG_JSON => found.push_all(dag_json::Reader::of_links(bytes), LinksError::DagJson)?,
+        Codec::DAG_CBOR => found.push_all(dag_cbor::CborReader::of_links(bytes), LinksError::DagCbor)?,
+        Codec::DAG_JSON => found.push_all(dag_json::JsonReader::of_links(bytes), LinksError::DagJson)?,
         dag_jose::CODEC => found.push_all(dag_jose::LinkReader::new(bytes), LinksError::DagJose)?,
         codec => return Err(LinksError::UnknownCodec { codec }),
     }
@@ -118,23 +118,23 @@ pub fn stored(mut cids: Vec<Cid>, limits: LinksLimits) -> Result<Vec<Cid>, Links
     Ok(found)
 }
 
-struct Found {
+struct LinkCollector {
     links: Vec<Cid>,
     seen: BTreeSet<(Codec, CidTarget)>,
     bytes: usize,
     limits: LinksLimits,
 }
 
-impl Found {
+impl LinkCollector {
     fn push_all<'a>(
         &mut self,
-        mut events: impl Events<'a>,
+        mut events: impl EventReader<'a>,
         invalid: fn(DecodeValueError) -> LinksError,
     ) -> Result<(), LinksError> {
         while let Some(event) = events.next_event().map_err(invalid)? {
             match event {
-                Event::Link(Target::Known(cid)) => self.push(cid)?,
-                Event::Link(Target::Foreign { cid, refusal }) => {
+                ValueEvent::Link(ParsedCid::Known(cid)) => self.push(cid)?,
+                ValueEvent::Link(ParsedCid::Foreign { cid, refusal }) => {
                     return Err(LinksError::Foreign { cid, source: refusal });
                 }
                 _ => {}

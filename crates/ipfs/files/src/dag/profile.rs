@@ -5,7 +5,7 @@ use blockraft_blocks::{Block, Cid};
 
 /// The choices behind the CIDs of files and directories. Equal content has equal CIDs only under equal choices.
 ///
-/// The hash function is sha2-256, and a sharded directory has 256 buckets per block. A [`Recipe`](crate::dag::recipe::Recipe)
+/// The hash function is sha2-256, and a sharded directory has 256 buckets per block. A [`UnixFsOptions`](crate::dag::recipe::UnixFsOptions)
 /// has further choices.
 ///
 /// ```
@@ -23,7 +23,7 @@ pub struct Profile {
     /// Most links in a node of a file; less than 2 counts as 2.
     pub links_per_node: usize,
     /// Form of the leaves.
-    pub leaves: Leaves,
+    pub leaves: LeafFormat,
     /// Measure of a directory, for the decision to shard.
     pub directory_measure: DirectoryMeasure,
     /// Largest directory in a single block, in bytes by `directory_measure`.
@@ -32,7 +32,7 @@ pub struct Profile {
 
 /// The form of a file's leaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Leaves {
+pub enum LeafFormat {
     /// Blocks with the file's bytes alone.
     Raw,
     /// dag-pb nodes around the file's bytes.
@@ -74,7 +74,7 @@ impl Profile {
         cid_version: CidVersion::V1,
         chunk_bytes: 256 << 10,
         links_per_node: 174,
-        leaves: Leaves::Raw,
+        leaves: LeafFormat::Raw,
         directory_measure: DirectoryMeasure::NamesAndCids,
         directory_bytes_max: 256 << 10,
     };
@@ -88,7 +88,7 @@ impl Profile {
     };
 
     /// `unixfs-v0-2015` of IPIP-499, the default of `ipfs add` for CIDs with `Qm…`.
-    pub const UNIXFS_V0_2015: Self = Self { cid_version: CidVersion::V0, leaves: Leaves::DagPb, ..Self::KUBO_CID_V1 };
+    pub const UNIXFS_V0_2015: Self = Self { cid_version: CidVersion::V0, leaves: LeafFormat::DagPb, ..Self::KUBO_CID_V1 };
 }
 
 impl Default for Profile {

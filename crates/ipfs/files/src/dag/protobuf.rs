@@ -4,7 +4,7 @@ use thiserror::Error;
 
 /// Reads the fields of a message in the order of the bytes.
 #[derive(Clone, Debug)]
-pub(crate) struct Fields<'a> {
+pub(crate) struct FieldReader<'a> {
     rest: &'a [u8],
     /// Offset of `rest` in the outermost message.
     offset: usize,
@@ -12,16 +12,16 @@ pub(crate) struct Fields<'a> {
 
 /// A field of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Field<'a> {
+pub(crate) struct ProtobufField<'a> {
     pub(crate) number: u64,
-    pub(crate) value: Value<'a>,
+    pub(crate) value: FieldValue<'a>,
     /// Offset of the field's first byte.
     pub(crate) offset: usize,
 }
 
 /// The value of a field, by wire type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Value<'a> {
+pub(crate) enum FieldValue<'a> {
     Varint(u64),
     Fixed64([u8; 8]),
     Bytes {
@@ -43,7 +43,7 @@ pub(crate) enum WireError {
     WireType { offset: usize, wire_type: u8 },
 }
 
-impl<'a> Fields<'a> {
+impl<'a> FieldReader<'a> {
     /// The fields of `bytes`, with offsets from `offset` on.
     pub(crate) const fn new(bytes: &'a [u8], offset: usize) -> Self {
         Self { rest: bytes, offset }
@@ -51,25 +51,25 @@ impl<'a> Fields<'a> {
 
     /// The next field, or `None` at the end of the message.
     #[inline]
-    pub(crate) fn next(&mut self) -> Result<Option<Field<'a>>, WireError> {
+    pub(crate) fn next(&mut self) -> Result<Option<ProtobufField<'a>>, WireError> {
         if self.rest.is_empty() {
             return Ok(None);
         }
         let offset = self.offset;
         let key = self.varint()?;
         let value = match key & 7 {
-            0 => Value::Varint(self.varint()?),
-            1 => Value::Fixed64(self.array()?),
+            0 => FieldValue::Varint(self.varint()?),
+            1 => FieldValue::Fixed64(self.array()?),
             2 => {
                 let length = self.varint()?;
                 let length = usize::try_from(length).map_err(|_| WireError::CutOff { offset })?;
                 let offset = self.offset;
-                Value::Bytes { bytes: self.take(length)?, offset }
+                FieldValue::Bytes { bytes: self.take(length)?, offset }
             }
-            5 => Value::Fixed32(self.array()?),
+            5 => FieldValue::Fixed32(self.array()?),
             other => return Err(WireError::WireType { offset, wire_type: other as u8 }),
         };
-        Ok(Some(Field { number: key >> 3, value, offset }))
+        Ok(Some(ProtobufField { number: key >> 3, value, offset }))
     }
 
     /// Whether no byte is left.

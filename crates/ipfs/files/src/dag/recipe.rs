@@ -5,7 +5,7 @@ use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use bytes::Bytes;
 use thiserror::Error;
 
-use crate::dag::chunker::{Chunker, Rabin};
+use crate::dag::chunker::{Chunker, RabinParameters};
 use crate::dag::profile::{NamedBlock, Profile};
 use crate::dag::protobuf::push_varint;
 
@@ -15,22 +15,22 @@ use crate::dag::protobuf::push_varint;
 ///
 /// ```
 /// use blockraft_files::dag::profile::Profile;
-/// use blockraft_files::dag::recipe::{Layout, Recipe};
+/// use blockraft_files::dag::recipe::{DagLayout, UnixFsOptions};
 ///
-/// let mut recipe = Recipe::from(Profile::default());
-/// recipe.layout = Layout::Trickle;
+/// let mut recipe = UnixFsOptions::from(Profile::default());
+/// recipe.layout = DagLayout::Trickle;
 /// recipe.set_chunker("buzhash", 2 << 20)?;
-/// # Ok::<(), blockraft_files::dag::recipe::RecipeError>(())
+/// # Ok::<(), blockraft_files::dag::recipe::UnixFsOptionsError>(())
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
-pub struct Recipe {
+pub struct UnixFsOptions {
     /// The common choices.
     pub profile: Profile,
     /// The hash function. Any other than sha2-256 gives CIDv1, whatever the profile says.
     pub hash: HashCode,
     /// The shape of a file's tree.
-    pub layout: Layout,
+    pub layout: DagLayout,
     /// Where a file is cut into leaves.
     pub chunker: Chunker,
     /// Blocks of at most this length, and of at most 128 bytes, become identity CIDs. The builders don't return them.
@@ -44,7 +44,7 @@ pub struct Recipe {
 /// The shape of a file's tree.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
-pub enum Layout {
+pub enum DagLayout {
     /// All leaves are equally deep.
     #[default]
     Balanced,
@@ -55,7 +55,7 @@ pub enum Layout {
 /// A choice outside of the possible values.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum RecipeError {
+pub enum UnixFsOptionsError {
     /// The text names no chunker.
     #[error("chunker {text:?} is not supported: use size-BYTES, buzhash, rabin, rabin-AVG or rabin-MIN-AVG-MAX")]
     Chunker {
@@ -87,14 +87,14 @@ pub enum RecipeError {
     Fanout,
 }
 
-impl Recipe {
+impl UnixFsOptions {
     /// The profile, with sha2-256, balanced trees, fixed chunks, no inlining, and shards of 256 buckets.
     #[must_use]
     pub const fn new(profile: Profile) -> Self {
         Self {
             profile,
             hash: HashCode::Sha2_256,
-            layout: Layout::Balanced,
+            layout: DagLayout::Balanced,
             chunker: Chunker::Fixed,
             inline_bytes_max: None,
             directory_links_max: None,
@@ -106,14 +106,14 @@ impl Recipe {
     ///
     /// # Errors
     ///
-    /// [`RecipeError`] for an unknown text, or if a leaf could be longer than `block_bytes_max`.
-    pub fn set_chunker(&mut self, text: &str, block_bytes_max: usize) -> Result<(), RecipeError> {
+    /// [`UnixFsOptionsError`] for an unknown text, or if a leaf could be longer than `block_bytes_max`.
+    pub fn set_chunker(&mut self, text: &str, block_bytes_max: usize) -> Result<(), UnixFsOptionsError> {
         let number = |word: &str, label: &str| {
             let digits = word.strip_prefix(label).unwrap_or(word);
-            digits.parse::<usize>().map_err(|_| RecipeError::Chunker { text: text.to_owned() })
+            digits.parse::<usize>().map_err(|_| UnixFsOptionsError::Chunker { text: text.to_owned() })
         };
         let rabin = |min, average, max| {
-            Rabin::new(min, average, max).map(Chunker::Rabin).ok_or(RecipeError::RabinBytes { text: text.to_owned() })
+            RabinParameters::new(min, average, max).map(Chunker::Rabin).ok_or(UnixFsOptionsError::RabinBytes { text: text.to_owned() })
         };
         let around = |average: usize| rabin(average / 3, average, average.saturating_add(average / 2));
         let mut changed = *self;
@@ -129,11 +129,11 @@ impl Recipe {
             ["rabin", min, average, max] => {
                 rabin(number(min, "min:")?, number(average, "avg:")?, number(max, "max:")?)?
             }
-            _ => return Err(RecipeError::Chunker { text: text.to_owned() }),
+            _ => return Err(UnixFsOptionsError::Chunker { text: text.to_owned() }),
         };
         let bytes_max = block_bytes_max.saturating_sub(LEAF_OVERHEAD_MAX);
         if !(1..=bytes_max).contains(changed.chunker.lengths(changed.profile.chunk_bytes).end()) {
-            return Err(RecipeError::ChunkBytes { text: text.to_owned(), bytes_max });
+            return Err(UnixFsOptionsError::ChunkBytes { text: text.to_owned(), bytes_max });
         }
         *self = changed;
         Ok(())
@@ -143,10 +143,10 @@ impl Recipe {
     ///
     /// # Errors
     ///
-    /// [`RecipeError::FileLinks`] outside of 2 to 10,000.
-    pub fn set_file_links(&mut self, links: u64) -> Result<(), RecipeError> {
+    /// [`UnixFsOptionsError::FileLinks`] outside of 2 to 10,000.
+    pub fn set_file_links(&mut self, links: u64) -> Result<(), UnixFsOptionsError> {
         let links = usize::try_from(links).ok().filter(|links| (2..=FILE_LINKS_MAX).contains(links));
-        self.profile.links_per_node = links.ok_or(RecipeError::FileLinks)?;
+        self.profile.links_per_node = links.ok_or(UnixFsOptionsError::FileLinks)?;
         Ok(())
     }
 
@@ -154,10 +154,10 @@ impl Recipe {
     ///
     /// # Errors
     ///
-    /// [`RecipeError::InlineBytes`] above 128.
-    pub fn set_inline(&mut self, bytes_max: Option<u64>) -> Result<(), RecipeError> {
+    /// [`UnixFsOptionsError::InlineBytes`] above 128.
+    pub fn set_inline(&mut self, bytes_max: Option<u64>) -> Result<(), UnixFsOptionsError> {
         let bytes_max = usize::try_from(bytes_max.unwrap_or(32)).ok().filter(|bytes| *bytes <= INLINE_BYTES_MAX);
-        self.inline_bytes_max = Some(bytes_max.ok_or(RecipeError::InlineBytes)?);
+        self.inline_bytes_max = Some(bytes_max.ok_or(UnixFsOptionsError::InlineBytes)?);
         Ok(())
     }
 
@@ -170,12 +170,12 @@ impl Recipe {
     ///
     /// # Errors
     ///
-    /// [`RecipeError::Fanout`] unless a power of two from 8 to 1,024.
-    pub fn set_shard_fanout(&mut self, fanout: u64) -> Result<(), RecipeError> {
+    /// [`UnixFsOptionsError::Fanout`] unless a power of two from 8 to 1,024.
+    pub fn set_shard_fanout(&mut self, fanout: u64) -> Result<(), UnixFsOptionsError> {
         match fanout {
             0 => {}
             FANOUT_MIN..=FANOUT_MAX if fanout.is_power_of_two() => self.shard_fanout = fanout as usize,
-            _ => return Err(RecipeError::Fanout),
+            _ => return Err(UnixFsOptionsError::Fanout),
         }
         Ok(())
     }
@@ -205,13 +205,13 @@ impl Recipe {
     }
 }
 
-impl From<Profile> for Recipe {
+impl From<Profile> for UnixFsOptions {
     fn from(profile: Profile) -> Self {
         Self::new(profile)
     }
 }
 
-impl Default for Recipe {
+impl Default for UnixFsOptions {
     /// The default profile.
     fn default() -> Self {
         Self::new(Profile::default())

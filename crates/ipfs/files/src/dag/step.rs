@@ -14,12 +14,12 @@ pub enum Step<T> {
 
 /// A CID, and the bytes once known.
 #[derive(Clone, Debug)]
-pub(crate) struct Wanted {
+pub(crate) struct WantedBlock {
     cid: Cid,
     bytes: Option<Bytes>,
 }
 
-impl Wanted {
+impl WantedBlock {
     /// Asks for `cid`. Bytes inside of an identity CID are known at once.
     pub(crate) fn new(cid: Cid) -> Self {
         let bytes = match cid.target() {

@@ -5,7 +5,7 @@ use thiserror::Error;
 
 use crate::dag::dag_pb::begin_leaf;
 use crate::dag::protobuf::{
-    Field, Fields, Value, WireError, push_bytes_field, push_bytes_header, push_varint, push_varint_field,
+    ProtobufField, FieldReader, FieldValue, WireError, push_bytes_field, push_bytes_header, push_varint, push_varint_field,
 };
 
 /// The message of UnixFS: kind, bytes and sizes of a file, or the parameters of a sharded directory.
@@ -117,24 +117,24 @@ impl UnixFs {
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeUnixFsError> {
         let mut message = Self::new(UnixFsKind::Raw);
         let mut kind = None;
-        let mut fields = Fields::new(bytes, 0);
-        while let Some(Field { number, value, offset }) = fields.next()? {
+        let mut fields = FieldReader::new(bytes, 0);
+        while let Some(ProtobufField { number, value, offset }) = fields.next()? {
             match (number, value) {
-                (KIND, Value::Varint(number)) => kind = Some(number),
-                (DATA, Value::Bytes { bytes: data, .. }) => message.data = Some(bytes.slice_ref(data)),
-                (FILE_SIZE, Value::Varint(size)) => message.file_size = Some(size),
-                (BLOCK_SIZES, Value::Varint(size)) => message.block_sizes.push(size),
-                (BLOCK_SIZES, Value::Bytes { bytes: packed, offset }) => {
-                    let mut packed = Fields::new(packed, offset);
+                (KIND, FieldValue::Varint(number)) => kind = Some(number),
+                (DATA, FieldValue::Bytes { bytes: data, .. }) => message.data = Some(bytes.slice_ref(data)),
+                (FILE_SIZE, FieldValue::Varint(size)) => message.file_size = Some(size),
+                (BLOCK_SIZES, FieldValue::Varint(size)) => message.block_sizes.push(size),
+                (BLOCK_SIZES, FieldValue::Bytes { bytes: packed, offset }) => {
+                    let mut packed = FieldReader::new(packed, offset);
                     while !packed.is_at_end() {
                         message.block_sizes.push(packed.varint()?);
                     }
                 }
-                (HASH_TYPE, Value::Varint(hash)) => message.hash_type = Some(hash),
-                (FANOUT, Value::Varint(fanout)) => message.fanout = Some(fanout),
+                (HASH_TYPE, FieldValue::Varint(hash)) => message.hash_type = Some(hash),
+                (FANOUT, FieldValue::Varint(fanout)) => message.fanout = Some(fanout),
                 // Protobuf cuts a longer number to the field's 32 bits.
-                (MODE, Value::Varint(mode)) => message.mode = Some(mode as u32),
-                (MODIFIED, Value::Bytes { bytes, offset }) => message.modified = decode_time(bytes, offset)?,
+                (MODE, FieldValue::Varint(mode)) => message.mode = Some(mode as u32),
+                (MODIFIED, FieldValue::Bytes { bytes, offset }) => message.modified = decode_time(bytes, offset)?,
                 (KIND..=MODIFIED, _) => return Err(DecodeUnixFsError::FieldType { offset, number }),
                 _ => {}
             }
@@ -198,11 +198,11 @@ impl UnixFs {
 /// Reads a time. A time without seconds, or with invalid nanoseconds, counts as absent, as in kubo.
 fn decode_time(bytes: &[u8], offset: usize) -> Result<Option<UnixFsTime>, DecodeUnixFsError> {
     let (mut seconds, mut nanoseconds) = (None, None);
-    let mut fields = Fields::new(bytes, offset);
-    while let Some(Field { number, value, offset }) = fields.next()? {
+    let mut fields = FieldReader::new(bytes, offset);
+    while let Some(ProtobufField { number, value, offset }) = fields.next()? {
         match (number, value) {
-            (SECONDS, Value::Varint(number)) => seconds = Some(number.cast_signed()),
-            (NANOSECONDS, Value::Fixed32(number)) => nanoseconds = Some(u32::from_le_bytes(number)),
+            (SECONDS, FieldValue::Varint(number)) => seconds = Some(number.cast_signed()),
+            (NANOSECONDS, FieldValue::Fixed32(number)) => nanoseconds = Some(u32::from_le_bytes(number)),
             (SECONDS | NANOSECONDS, _) => return Err(DecodeUnixFsError::FieldType { offset, number }),
             _ => {}
         }

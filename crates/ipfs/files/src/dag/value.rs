@@ -6,7 +6,7 @@ use blockraft_blocks::Cid;
 use blockraft_blocks::cid::ParseCidError;
 use thiserror::Error;
 
-use crate::dag::foreign::{ForeignCid, Target};
+use crate::dag::foreign::{ForeignCid, ParsedCid};
 
 /// A value of the IPLD data model.
 ///
@@ -54,7 +54,7 @@ pub struct Map {
 
 /// Where a path through one value ended.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Resolved<'v, 's> {
+pub struct ResolvedValue<'v, 's> {
     /// The last value: a link if steps remain.
     pub value: &'v Value,
     /// Steps that belong to the linked block.
@@ -178,7 +178,7 @@ impl Value {
     /// # Errors
     ///
     /// [`NoSuchStep`] if a name or index is missing.
-    pub fn resolve<'v, 's>(&'v self, steps: &'s [&'s str]) -> Result<Resolved<'v, 's>, NoSuchStep> {
+    pub fn resolve<'v, 's>(&'v self, steps: &'s [&'s str]) -> Result<ResolvedValue<'v, 's>, NoSuchStep> {
         let (mut value, mut rest) = (self, steps);
         while let Some((step, behind)) = rest.split_first() {
             if matches!(value, Self::Link(_) | Self::ForeignLink(_)) {
@@ -188,7 +188,7 @@ impl Value {
             value = value.step(step).ok_or_else(missing)?;
             rest = behind;
         }
-        Ok(Resolved { value, rest })
+        Ok(ResolvedValue { value, rest })
     }
 
     /// The text, if the value is one.
@@ -253,14 +253,14 @@ fn index(step: &str) -> Option<usize> {
 
 /// A piece of a value, as a codec's reader meets pieces in the block.
 #[derive(Debug)]
-pub(crate) enum Event<'a> {
+pub(crate) enum ValueEvent<'a> {
     Null,
     Bool(bool),
     Integer(i128),
     Float(f64),
     Text(Cow<'a, str>),
     Bytes(Cow<'a, [u8]>),
-    Link(Target),
+    Link(ParsedCid),
     ListBegins,
     MapBegins,
     /// Followed by the value of the name.
@@ -270,17 +270,17 @@ pub(crate) enum Event<'a> {
 }
 
 /// A codec's reader. Neither the stack nor the memory grows with the depth of the input beyond [`DEPTH_MAX`].
-pub(crate) trait Events<'a> {
+pub(crate) trait EventReader<'a> {
     /// The next piece, or nothing at the end of the value and of the block.
-    fn next_event(&mut self) -> Result<Option<Event<'a>>, DecodeValueError>;
+    fn next_event(&mut self) -> Result<Option<ValueEvent<'a>>, DecodeValueError>;
 
     /// The offset of the next unread byte.
     fn at(&self) -> usize;
 }
 
 /// Builds the value that `events` describe.
-pub(crate) fn build<'a>(mut events: impl Events<'a>) -> Result<Value, DecodeValueError> {
-    let mut open: Vec<Open> = Vec::new();
+pub(crate) fn build<'a>(mut events: impl EventReader<'a>) -> Result<Value, DecodeValueError> {
+    let mut open: Vec<PartialContainer> = Vec::new();
     let mut items = 0;
     let mut root = None;
     while let Some(event) = events.next_event()? {
@@ -289,41 +289,41 @@ pub(crate) fn build<'a>(mut events: impl Events<'a>) -> Result<Value, DecodeValu
             return Err(DecodeValueError::TooMany { at: events.at() });
         }
         let value = match event {
-            Event::Null => Value::Null,
-            Event::Bool(truth) => Value::Bool(truth),
-            Event::Integer(number) => Value::Integer(number),
-            Event::Float(number) => Value::Float(number),
-            Event::Text(text) => Value::Text(text.into_owned()),
-            Event::Bytes(bytes) => Value::Bytes(bytes.into_owned()),
-            Event::Link(Target::Known(cid)) => cid.into(),
-            Event::Link(Target::Foreign { cid, .. }) => Value::ForeignLink(cid),
-            Event::ListBegins => {
-                open.push(Open::List(Vec::new()));
+            ValueEvent::Null => Value::Null,
+            ValueEvent::Bool(truth) => Value::Bool(truth),
+            ValueEvent::Integer(number) => Value::Integer(number),
+            ValueEvent::Float(number) => Value::Float(number),
+            ValueEvent::Text(text) => Value::Text(text.into_owned()),
+            ValueEvent::Bytes(bytes) => Value::Bytes(bytes.into_owned()),
+            ValueEvent::Link(ParsedCid::Known(cid)) => cid.into(),
+            ValueEvent::Link(ParsedCid::Foreign { cid, .. }) => Value::ForeignLink(cid),
+            ValueEvent::ListBegins => {
+                open.push(PartialContainer::List(Vec::new()));
                 continue;
             }
-            Event::MapBegins => {
-                open.push(Open::Map { entries: Vec::new(), name: String::new() });
+            ValueEvent::MapBegins => {
+                open.push(PartialContainer::Map { entries: Vec::new(), name: String::new() });
                 continue;
             }
-            Event::Name(next) => {
-                if let Some(Open::Map { name, .. }) = open.last_mut() {
+            ValueEvent::Name(next) => {
+                if let Some(PartialContainer::Map { name, .. }) = open.last_mut() {
                     *name = next.into_owned();
                 }
                 continue;
             }
-            Event::Ends => match open.pop().expect("readers end what began, and nothing else") {
-                Open::List(mut list) => {
+            ValueEvent::Ends => match open.pop().expect("readers end what began, and nothing else") {
+                PartialContainer::List(mut list) => {
                     list.shrink_to_fit();
                     Value::List(list)
                 }
-                Open::Map { entries, .. } => {
+                PartialContainer::Map { entries, .. } => {
                     Value::Map(Map::new(entries).map_err(|name| DecodeValueError::RepeatedName { name })?)
                 }
             },
         };
         match open.last_mut() {
-            Some(Open::List(list)) => list.push(value),
-            Some(Open::Map { entries, name }) => entries.push((std::mem::take(name), value)),
+            Some(PartialContainer::List(list)) => list.push(value),
+            Some(PartialContainer::Map { entries, name }) => entries.push((std::mem::take(name), value)),
             None => root = Some(value),
         }
     }
@@ -331,7 +331,7 @@ pub(crate) fn build<'a>(mut events: impl Events<'a>) -> Result<Value, DecodeValu
 }
 
 /// A list or map whose end is yet to come.
-enum Open {
+enum PartialContainer {
     List(Vec<Value>),
     Map { entries: Vec<(String, Value)>, name: String },
 }

@@ -17,14 +17,14 @@ use crate::dag::links::{LinksError, LinksLimits, links};
 /// use std::collections::HashMap;
 ///
 /// use blockraft_blocks::{Block, Codec, HashCode};
-/// use blockraft_files::dag::walk::{Visit, Walk, WalkOptions};
+/// use blockraft_files::dag::walk::{WalkVisit, DagWalk, WalkOptions};
 ///
 /// let leaf = Block::hash(HashCode::Sha2_256, "leaf");
 /// let node = format!(r#"{{"leaf":{{"/":"{}"}}}}"#, leaf.cid(Codec::RAW));
 /// let node = Block::hash(HashCode::Sha2_256, node);
 /// let store = HashMap::from([(*leaf.multihash(), leaf.clone()), (*node.multihash(), node.clone())]);
 ///
-/// let mut walk = Walk::new([node.cid(Codec::DAG_JSON)], WalkOptions::default());
+/// let mut walk = DagWalk::new([node.cid(Codec::DAG_JSON)], WalkOptions::default());
 /// let mut visited = Vec::new();
 /// while !walk.is_done() {
 ///     for multihash in walk.wanted() {
@@ -35,8 +35,8 @@ use crate::dag::links::{LinksError, LinksLimits, links};
 ///     }
 ///     while let Some(visit) = walk.next_visit()? {
 ///         match visit {
-///             Visit::Block { block, .. } => visited.push(block),
-///             Visit::Missing { cid, .. } => panic!("no block {cid}"),
+///             WalkVisit::Block { block, .. } => visited.push(block),
+///             WalkVisit::Missing { cid, .. } => panic!("no block {cid}"),
 ///         }
 ///     }
 /// }
@@ -44,14 +44,14 @@ use crate::dag::links::{LinksError, LinksLimits, links};
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Debug)]
-pub struct Walk {
+pub struct DagWalk {
     options: WalkOptions,
     /// Depth-first order, the next one last.
-    pending: Vec<Pending>,
+    pending: Vec<PendingVisit>,
     /// As CIDv1, unless `is_by_cid`.
     seen: BTreeSet<Cid>,
     is_by_cid: bool,
-    asked: BTreeMap<Multihash, Answer>,
+    asked: BTreeMap<Multihash, RequestState>,
     /// How many of `asked` have no answer yet.
     in_flight: usize,
     /// The memory of blocks before their turn.
@@ -62,17 +62,17 @@ pub struct Walk {
     failed: Option<WalkError>,
 }
 
-/// Scope and bounds of a [`Walk`].
+/// Scope and bounds of a [`DagWalk`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WalkOptions {
     /// Where the walk ends.
-    pub scope: Scope,
+    pub scope: DagScope,
     /// The treatment of a second link to a block.
-    pub repeats: Repeats,
+    pub repeats: DuplicatePolicy,
     /// The treatment of blocks without known links.
     pub unknown_codecs: UnknownCodecs,
     /// Budgets. Beyond any budget the walk fails.
-    pub budgets: Budgets,
+    pub budgets: WalkLimits,
     /// Limits on the links of each block.
     pub links: LinksLimits,
     /// The most blocks that the walk wants at a time.
@@ -83,9 +83,9 @@ pub struct WalkOptions {
     pub remembered_max: usize,
 }
 
-/// Where a [`Walk`] ends: `dag-scope` of a trustless gateway. (`entity` depends on UnixFS.)
+/// Where a [`DagWalk`] ends: `dag-scope` of a trustless gateway. (`entity` depends on UnixFS.)
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Scope {
+pub enum DagScope {
     /// At the roots.
     Block,
     /// Where links end.
@@ -95,7 +95,7 @@ pub enum Scope {
 
 /// The treatment of a second link to a block: `dups` of a trustless gateway.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Repeats {
+pub enum DuplicatePolicy {
     /// A single visit per multihash and codec.
     #[default]
     Skipped,
@@ -113,9 +113,9 @@ pub enum UnknownCodecs {
     Leaves,
 }
 
-/// Optional budgets of a [`Walk`].
+/// Optional budgets of a [`DagWalk`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Budgets {
+pub struct WalkLimits {
     /// The most links between a root and a block.
     pub depth: Option<u32>,
     /// The most visited blocks.
@@ -126,9 +126,9 @@ pub struct Budgets {
     pub links: Option<u64>,
 }
 
-/// A stop of a [`Walk`].
+/// A stop of a [`DagWalk`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Visit {
+pub enum WalkVisit {
     /// A block.
     Block {
         /// The name in the link, or the root.
@@ -137,7 +137,7 @@ pub enum Visit {
         block: Block,
         /// The number of links from the root.
         depth: u32,
-        /// The links of the block, in order and with repeats. Empty in [`Scope::Block`].
+        /// The links of the block, in order and with repeats. Empty in [`DagScope::Block`].
         links: Vec<Cid>,
     },
     /// A block that the caller lacks. The walk goes on without.
@@ -180,25 +180,25 @@ pub enum WalkError {
 }
 
 #[derive(Debug)]
-struct Pending {
+struct PendingVisit {
     cid: Cid,
     depth: u32,
 }
 
 #[derive(Debug)]
-enum Answer {
+enum RequestState {
     Awaited,
     Here(Block),
     Lacking,
 }
 
-impl Walk {
+impl DagWalk {
     /// A walk from `roots`, in order.
     #[must_use]
     pub fn new(roots: impl IntoIterator<Item = Cid, IntoIter: DoubleEndedIterator>, options: WalkOptions) -> Self {
         Self {
             options,
-            pending: roots.into_iter().rev().map(|cid| Pending { cid, depth: 0 }).collect(),
+            pending: roots.into_iter().rev().map(|cid| PendingVisit { cid, depth: 0 }).collect(),
             seen: BTreeSet::new(),
             is_by_cid: false,
             asked: BTreeMap::new(),
@@ -227,7 +227,7 @@ impl Walk {
     pub(crate) fn wanted_up_to(&mut self, blocks: usize) -> Vec<Multihash> {
         let mut wanted = Vec::new();
         let mut is_next = true;
-        for Pending { cid, .. } in self.pending.iter().rev().take(LOOK_AHEAD * self.options.parallel) {
+        for PendingVisit { cid, .. } in self.pending.iter().rev().take(LOOK_AHEAD * self.options.parallel) {
             let Some(multihash) = cid.multihash().filter(|_| !self.is_seen(cid)) else { continue };
             let is_full = self.options.parallel <= self.in_flight || self.options.ahead_bytes <= self.held_bytes;
             // The next block in order is wanted in any case: no other block moves the walk.
@@ -236,7 +236,7 @@ impl Walk {
             }
             is_next = false;
             if !self.asked.contains_key(multihash) {
-                self.asked.insert(*multihash, Answer::Awaited);
+                self.asked.insert(*multihash, RequestState::Awaited);
                 self.in_flight += 1;
                 wanted.push(*multihash);
             }
@@ -246,18 +246,18 @@ impl Walk {
 
     /// Takes a wanted block. Other blocks are dropped.
     pub fn supply(&mut self, block: Block) {
-        if let Some(answer @ Answer::Awaited) = self.asked.get_mut(block.multihash()) {
+        if let Some(answer @ RequestState::Awaited) = self.asked.get_mut(block.multihash()) {
             self.in_flight -= 1;
             self.held_bytes += held_bytes(&block);
-            *answer = Answer::Here(block);
+            *answer = RequestState::Here(block);
         }
     }
 
     /// Says that a wanted block can't be had.
     pub fn lack(&mut self, multihash: Multihash) {
-        if let Some(answer @ Answer::Awaited) = self.asked.get_mut(&multihash) {
+        if let Some(answer @ RequestState::Awaited) = self.asked.get_mut(&multihash) {
             self.in_flight -= 1;
-            *answer = Answer::Lacking;
+            *answer = RequestState::Lacking;
         }
     }
 
@@ -293,13 +293,13 @@ impl Walk {
     /// Removes all pending links but the next `keep`, and returns them with their depths, the last in order first.
     pub(crate) fn take_last(&mut self, keep: usize) -> impl Iterator<Item = (Cid, u32)> + use<> {
         let kept = self.pending.drain(self.pending.len().saturating_sub(keep)..).collect();
-        let taken: Vec<Pending> = std::mem::replace(&mut self.pending, kept);
-        taken.into_iter().map(|Pending { cid, depth }| (cid, depth))
+        let taken: Vec<PendingVisit> = std::mem::replace(&mut self.pending, kept);
+        taken.into_iter().map(|PendingVisit { cid, depth }| (cid, depth))
     }
 
     /// Adds links with their depths behind all pending links, in order.
     pub(crate) fn append(&mut self, links: Vec<(Cid, u32)>) {
-        self.pending.splice(..0, links.into_iter().rev().map(|(cid, depth)| Pending { cid, depth }));
+        self.pending.splice(..0, links.into_iter().rev().map(|(cid, depth)| PendingVisit { cid, depth }));
     }
 
     /// The block of the next stop, if it has been supplied.
@@ -308,15 +308,15 @@ impl Walk {
         let mut cids = self.pending.iter().rev().map(|pending| &pending.cid);
         let cid = cids.find(|cid| cid.multihash().is_some() && !self.is_seen(cid))?;
         match self.asked.get(cid.multihash()?)? {
-            Answer::Here(block) => Some((cid, block)),
-            Answer::Awaited | Answer::Lacking => None,
+            RequestState::Here(block) => Some((cid, block)),
+            RequestState::Awaited | RequestState::Lacking => None,
         }
     }
 
     /// The approximate memory of the supplied blocks and the remembered links.
     #[must_use]
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.held_bytes + (self.seen.len() + self.pending.len()) * size_of::<Pending>()
+        self.held_bytes + (self.seen.len() + self.pending.len()) * size_of::<PendingVisit>()
     }
 
     /// The next stop, or `None` while the walk waits for a block or is done.
@@ -324,7 +324,7 @@ impl Walk {
     /// # Errors
     ///
     /// [`WalkError`]. Every later call gives the same error.
-    pub fn next_visit(&mut self) -> Result<Option<Visit>, WalkError> {
+    pub fn next_visit(&mut self) -> Result<Option<WalkVisit>, WalkError> {
         if let Some(error) = &self.failed {
             return Err(error.clone());
         }
@@ -341,9 +341,9 @@ impl Walk {
         self.pending.is_empty() && self.failed.is_none()
     }
 
-    fn advance(&mut self) -> Result<Option<Visit>, WalkError> {
+    fn advance(&mut self) -> Result<Option<WalkVisit>, WalkError> {
         loop {
-            let Some(Pending { cid, depth }) = self.pending.pop() else { return Ok(None) };
+            let Some(PendingVisit { cid, depth }) = self.pending.pop() else { return Ok(None) };
             if self.is_seen(&cid) {
                 continue;
             }
@@ -356,20 +356,20 @@ impl Walk {
                 CidTarget::Stored(multihash) => *multihash,
             };
             match self.asked.remove(&multihash) {
-                Some(Answer::Here(block)) => {
+                Some(RequestState::Here(block)) => {
                     self.held_bytes -= held_bytes(&block);
                     self.remember(&cid)?;
                     self.count(&cid, &block)?;
                     let links = self.follow(&cid, block.bytes(), depth)?;
-                    return Ok(Some(Visit::Block { cid, block, depth, links }));
+                    return Ok(Some(WalkVisit::Block { cid, block, depth, links }));
                 }
-                Some(Answer::Lacking) => {
+                Some(RequestState::Lacking) => {
                     self.remember(&cid)?;
-                    return Ok(Some(Visit::Missing { cid, depth }));
+                    return Ok(Some(WalkVisit::Missing { cid, depth }));
                 }
                 awaited => {
                     self.asked.extend(awaited.map(|awaited| (multihash, awaited)));
-                    self.pending.push(Pending { cid, depth });
+                    self.pending.push(PendingVisit { cid, depth });
                     return Ok(None);
                 }
             }
@@ -377,7 +377,7 @@ impl Walk {
     }
 
     fn is_seen(&self, cid: &Cid) -> bool {
-        self.options.repeats == Repeats::Skipped && self.key(cid).is_some_and(|key| self.seen.contains(&key))
+        self.options.repeats == DuplicatePolicy::Skipped && self.key(cid).is_some_and(|key| self.seen.contains(&key))
     }
 
     /// `None` for an identity CID.
@@ -386,7 +386,7 @@ impl Walk {
     }
 
     fn remember(&mut self, cid: &Cid) -> Result<(), WalkError> {
-        if self.options.repeats == Repeats::Skipped {
+        if self.options.repeats == DuplicatePolicy::Skipped {
             self.skip(cid);
         }
         self.check_memory()
@@ -407,7 +407,7 @@ impl Walk {
 
     /// Puts the links of a block in front of all pending links.
     fn follow(&mut self, cid: &Cid, bytes: &[u8], depth: u32) -> Result<Vec<Cid>, WalkError> {
-        if self.options.scope == Scope::Block {
+        if self.options.scope == DagScope::Block {
             return Ok(Vec::new());
         }
         let found = match (links(cid.codec(), bytes, self.options.links), self.options.unknown_codecs) {
@@ -419,7 +419,7 @@ impl Walk {
         self.links += found.len() as u64;
         check(cid, "links", self.options.budgets.links, self.links)?;
         let depth = depth.saturating_add(1);
-        self.pending.extend(found.iter().rev().map(|cid| Pending { cid: cid.clone(), depth }));
+        self.pending.extend(found.iter().rev().map(|cid| PendingVisit { cid: cid.clone(), depth }));
         self.check_memory()?;
         Ok(found)
     }
@@ -442,10 +442,10 @@ impl Default for WalkOptions {
     /// remembered links.
     fn default() -> Self {
         Self {
-            scope: Scope::default(),
-            repeats: Repeats::default(),
+            scope: DagScope::default(),
+            repeats: DuplicatePolicy::default(),
             unknown_codecs: UnknownCodecs::default(),
-            budgets: Budgets::default(),
+            budgets: WalkLimits::default(),
             links: LinksLimits::WIDE,
             parallel: 32,
             ahead_bytes: 32 << 20,

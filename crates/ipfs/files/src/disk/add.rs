@@ -11,10 +11,10 @@ use tokio::fs::File;
 use crate::access::{AccessError, BlockAccess};
 use crate::add::{AddedFile, add_file_naming};
 use crate::disk::cache::FileCache;
-use crate::disk::scan::{Found, Kind, ReadPathError, Scan};
+use crate::disk::scan::{ScannedEntry, ScannedKind, ReadPathError, DirectoryScan};
 use crate::offload::offload;
 use crate::tree::{AddedEntry, TreeBuilder, TreeError, TreeOptions};
-use crate::writing::{BlockSink, Progress, write};
+use crate::writing::{BlockSink, WriteProgress, write};
 
 /// A path that wasn't added, or only in part.
 #[derive(Debug, Error)]
@@ -43,7 +43,7 @@ pub async fn add_path<A: BlockAccess + ?Sized>(
     access: &A,
     path: &Path,
     options: TreeOptions,
-    watch: &(dyn Fn(Progress) + Send + Sync),
+    watch: &(dyn Fn(WriteProgress) + Send + Sync),
 ) -> Result<AddedEntry, AddPathError> {
     let produce = |sink: BlockSink| async move {
         let mut tree = TreeBuilder::new(&sink, options);
@@ -81,7 +81,7 @@ async fn insert(
     mut cache: Option<&mut FileCache>,
 ) -> Result<Bytes, AddPathError> {
     let (sink, options) = (tree.sink, tree.options());
-    let (mut scan, mut name) = (Scan::new(path, options), None);
+    let (mut scan, mut name) = (DirectoryScan::new(path, options), None);
     loop {
         let batch: Vec<_>;
         (batch, scan) = offload(move || (scan.by_ref().take(SCANNED_AT_ONCE).collect(), scan)).await;
@@ -93,9 +93,9 @@ async fn insert(
             let (in_tree, own) = (found.in_tree.clone(), found.own);
             name.get_or_insert_with(|| in_tree.clone());
             match found.kind {
-                Kind::Folder => tree.insert_folder_with(in_tree, own).await?,
-                Kind::Link { target } => tree.insert_link(in_tree, target, own).await?,
-                Kind::File { .. } => {
+                ScannedKind::Folder => tree.insert_folder_with(in_tree, own).await?,
+                ScannedKind::Link { target } => tree.insert_link(in_tree, target, own).await?,
+                ScannedKind::File { .. } => {
                     let file = add_found(sink, &found, options, cache.as_deref_mut()).await;
                     let file = file.map_err(|source| ReadPathError { path: found.on_disk, source })?;
                     tree.insert_file(in_tree, file).await?;
@@ -107,7 +107,7 @@ async fn insert(
 
 async fn add_found(
     sink: &BlockSink,
-    found: &Found,
+    found: &ScannedEntry,
     options: TreeOptions,
     cache: Option<&mut FileCache>,
 ) -> io::Result<AddedFile> {

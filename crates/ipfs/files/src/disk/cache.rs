@@ -18,8 +18,8 @@ use bytes::Bytes;
 
 use crate::access::{AccessError, BlockAccess};
 use crate::add::AddedFile;
-use crate::disk::scan::{Found, Kind};
-use crate::disk::unfinished::Unfinished;
+use crate::disk::scan::{ScannedEntry, ScannedKind};
+use crate::disk::unfinished::UnfinishedPath;
 use crate::offload::offload;
 use crate::tree::TreeOptions;
 
@@ -31,7 +31,7 @@ use crate::tree::TreeOptions;
 pub struct FileCache {
     path: PathBuf,
     /// The records of earlier runs.
-    known: HashMap<Bytes, Record>,
+    known: HashMap<Bytes, CacheRecord>,
     /// The records of the files that this run has read.
     added: Vec<u8>,
     /// Nanoseconds since 1970.
@@ -40,7 +40,7 @@ pub struct FileCache {
 }
 
 #[derive(Debug)]
-struct Record {
+struct CacheRecord {
     /// All fields but the key.
     fields: Bytes,
     /// How many earlier runs added records without meeting this file. `None` once this run has met it.
@@ -110,7 +110,7 @@ impl FileCache {
                 }
                 records.extend_from_slice(&record.fields);
             }
-            let copy = Unfinished::beside(&self.path);
+            let copy = UnfinishedPath::beside(&self.path);
             let sum = digest(&records);
             records.splice(..0, HEADER.iter().copied());
             records.extend_from_slice(sum.as_bytes());
@@ -123,8 +123,8 @@ impl FileCache {
     }
 
     /// `None` for a pipe, and for a file so new that another change might get the same times.
-    pub(super) fn key(&mut self, found: &Found, options: TreeOptions) -> Option<Multihash> {
-        let (Kind::File { bytes: Some(bytes) }, status) = (&found.kind, &found.status) else { return None };
+    pub(super) fn key(&mut self, found: &ScannedEntry, options: TreeOptions) -> Option<Multihash> {
+        let (ScannedKind::File { bytes: Some(bytes) }, status) = (&found.kind, &found.status) else { return None };
         let changed = i128::from(status.ctime()) * 1_000_000_000 + i128::from(status.ctime_nsec());
         let is_coarse = status.ctime_nsec() % 10_000_000 == 0;
         let is_settled = changed + if is_coarse { COARSE_TICK } else { FINE_TICK } < self.opened;
@@ -165,7 +165,7 @@ impl FileCache {
     }
 }
 
-fn read(path: &Path) -> io::Result<HashMap<Bytes, Record>> {
+fn read(path: &Path) -> io::Result<HashMap<Bytes, CacheRecord>> {
     let foreign = || io::Error::new(io::ErrorKind::InvalidData, "the file is no cache of added files");
     let mut file = File::options().read(true).append(true).create(true).open(path)?;
     if !file.metadata()?.is_file() {
@@ -185,7 +185,7 @@ fn read(path: &Path) -> io::Result<HashMap<Bytes, Record>> {
         key.truncate(DIGEST_BYTES);
         let from = rest.clone();
         fields(&mut rest).for_each(drop);
-        Some((key, Record { fields: from.slice(..from.len() - rest.len()), missed }))
+        Some((key, CacheRecord { fields: from.slice(..from.len() - rest.len()), missed }))
     };
     Ok(from_fn(record).collect())
 }

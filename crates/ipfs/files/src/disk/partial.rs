@@ -19,21 +19,21 @@ use crate::offload::{SHORT_BYTES_MAX, offload_if};
 
 /// How a file on the disk relates to the file of a graph.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Likeness {
+pub(super) enum FileComparison {
     Whole,
     Beginning,
     Other,
 }
 
 /// A plain file that was found at the target.
-pub(super) struct Partial {
+pub(super) struct PartialFile {
     pub(super) file: Arc<File>,
     pub(super) length: u64,
 }
 
-impl Partial {
+impl PartialFile {
     /// The outer error is the disk's.
-    pub(super) async fn compare(&self, access: &dyn BlockAccess, root: &Cid) -> io::Result<Result<Likeness, CatError>> {
+    pub(super) async fn compare(&self, access: &dyn BlockAccess, root: &Cid) -> io::Result<Result<FileComparison, CatError>> {
         let (mut offset, is_over) = self.hashed_bytes(access, root).await?;
         // One more byte shows whether the graph goes on.
         let mut pieces = cat(access, root.clone(), offset..self.length.saturating_add(1)).boxed();
@@ -44,14 +44,14 @@ impl Partial {
             };
             let (length, left) = (piece.len() as u64, self.length - offset);
             if !self.check(offset, length.min(left), move |bytes| piece.starts_with(&bytes)).await? {
-                return Ok(Ok(Likeness::Other));
+                return Ok(Ok(FileComparison::Other));
             }
             if left < length {
-                return Ok(Ok(Likeness::Beginning));
+                return Ok(Ok(FileComparison::Beginning));
             }
             offset += length;
         }
-        Ok(Ok(if offset == self.length { Likeness::Whole } else { Likeness::Other }))
+        Ok(Ok(if offset == self.length { FileComparison::Whole } else { FileComparison::Other }))
     }
 
     /// The length of the beginning that has the hashes of the leaves, and whether the graph ends there. Stops at any block

@@ -26,9 +26,9 @@ use crate::cat::{CatError, cat};
 use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
 use crate::dag::metadata::Metadata;
 use crate::disk::free_name::rename_if_free;
-use crate::disk::partial::{Likeness, Partial};
-use crate::disk::stamp::{FolderStamps, early_mode, is_stamped, stamp, stamp_time, unlock_folder};
-use crate::disk::unfinished::Unfinished;
+use crate::disk::partial::{FileComparison, PartialFile};
+use crate::disk::stamp::{DirectoryStamps, early_mode, is_stamped, stamp, stamp_time, unlock_folder};
+use crate::disk::unfinished::UnfinishedPath;
 use crate::list::{ListError, list};
 use crate::offload::{SHORT_BYTES_MAX, offload, offload_if};
 use crate::resolve::{Content, open_with_metadata};
@@ -45,7 +45,7 @@ pub enum Existing {
 /// The files on the disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Restored {
+pub struct RestoreSummary {
     /// Files and links.
     pub files: u64,
     /// Bytes of all files.
@@ -103,13 +103,13 @@ pub enum RestoreError {
 ///
 /// This type decides what a download may replace. Dropping it removes an unfinished copy.
 #[derive(Debug)]
-pub struct Download<'a> {
-    copy: Unfinished,
+pub struct DownloadTarget<'a> {
+    copy: UnfinishedPath,
     target: &'a Path,
     existing: Existing,
 }
 
-impl<'a> Download<'a> {
+impl<'a> DownloadTarget<'a> {
     /// Checks that `target` is free or may be replaced. Creates nothing.
     ///
     /// # Errors
@@ -120,7 +120,7 @@ impl<'a> Download<'a> {
             Ok(found) if found.is_dir() => Err(RestoreError::FolderExists),
             Ok(_) if existing == Existing::Kept => Err(RestoreError::FileExists),
             // If the metadata can't be read, writing reports the cause.
-            Ok(_) | Err(_) => Ok(Self { copy: Unfinished::beside(target), target, existing }),
+            Ok(_) | Err(_) => Ok(Self { copy: UnfinishedPath::beside(target), target, existing }),
         }
     }
 
@@ -163,10 +163,10 @@ pub async fn restore<A: BlockAccess + ?Sized>(
     target: &Path,
     existing: Existing,
     watch: &(dyn Fn(u64) + Send + Sync),
-) -> Result<Restored, RestoreError> {
-    let copy = Download::begin(target, existing)?;
+) -> Result<RestoreSummary, RestoreError> {
+    let copy = DownloadTarget::begin(target, existing)?;
     let (mut restored, stamps) =
-        Restoring { access: &access, watch, resuming: None }.all(root, copy.path(), &mut Err).await?;
+        RestoreContext { access: &access, watch, resuming: None }.all(root, copy.path(), &mut Err).await?;
     restored.has_skipped_metadata |= !stamps.apply();
     copy.finish().inspect_err(|_| stamps.unlock())?;
     Ok(restored)
@@ -187,7 +187,7 @@ pub async fn resume<A: BlockAccess + ?Sized>(
     target: &Path,
     existing: Existing,
     watch: &(dyn Fn(u64) + Send + Sync),
-) -> Result<Restored, RestoreError> {
+) -> Result<RestoreSummary, RestoreError> {
     resume_with(access, root, target, existing, watch, &mut Err).await
 }
 
@@ -205,34 +205,34 @@ pub async fn resume_with<A: BlockAccess + ?Sized>(
     existing: Existing,
     watch: &(dyn Fn(u64) + Send + Sync),
     skip: &mut (dyn FnMut(RestoreError) -> Result<(), RestoreError> + Send),
-) -> Result<Restored, RestoreError> {
-    let restoring = Restoring { access: &access, watch, resuming: Some(existing) };
+) -> Result<RestoreSummary, RestoreError> {
+    let restoring = RestoreContext { access: &access, watch, resuming: Some(existing) };
     let (mut restored, stamps) = restoring.all(root, target, skip).await?;
     restored.has_skipped_metadata |= !stamps.apply();
     Ok(restored)
 }
 
-struct Restoring<'a> {
+struct RestoreContext<'a> {
     resuming: Option<Existing>,
     access: &'a dyn BlockAccess,
     watch: &'a (dyn Fn(u64) + Send + Sync),
 }
 
 /// An entry on the disk.
-enum Made {
+enum RestoredEntry {
     File { bytes: u64, found: u64 },
     Link,
     Folder(PathBuf, Cid, Metadata),
 }
 
-impl Restoring<'_> {
+impl RestoreContext<'_> {
     async fn all(
         &self,
         root: Cid,
         path: &Path,
         skip: &mut (dyn FnMut(RestoreError) -> Result<(), RestoreError> + Send),
-    ) -> Result<(Restored, FolderStamps), RestoreError> {
-        let (mut restored, mut stamps) = (Restored::default(), FolderStamps::default());
+    ) -> Result<(RestoreSummary, DirectoryStamps), RestoreError> {
+        let (mut restored, mut stamps) = (RestoreSummary::default(), DirectoryStamps::default());
         let mut entries = 0_u64;
         let mut folders = Vec::new();
         restored.count(self.make(root, path.to_owned()).await?, &mut folders);
@@ -265,7 +265,7 @@ impl Restoring<'_> {
         folder: &Path,
         entry: Result<Entry, ListError>,
         is_repeated: bool,
-    ) -> Result<(Made, bool), RestoreError> {
+    ) -> Result<(RestoredEntry, bool), RestoreError> {
         // A store in memory never waits.
         yield_now().await;
         let entry = entry.map_err(|error| unreadable(folder, error))?;
@@ -280,7 +280,7 @@ impl Restoring<'_> {
     }
 
     /// Makes one file, link or empty folder, and tells whether a mode or a time was skipped.
-    async fn make(&self, cid: Cid, path: PathBuf) -> Result<(Made, bool), RestoreError> {
+    async fn make(&self, cid: Cid, path: PathBuf) -> Result<(RestoredEntry, bool), RestoreError> {
         let (content, metadata) = match cid.codec() {
             // The bytes follow anyway.
             Codec::RAW => (Content::File { bytes: 0 }, Metadata::NONE),
@@ -291,9 +291,9 @@ impl Restoring<'_> {
             _ => self.create(content, metadata, cid, &path, Existing::Kept).await?,
         };
         let is_stamped = match made {
-            Made::File { .. } => stamp(&path, metadata),
-            Made::Link => stamp_time(&path, metadata),
-            Made::Folder(..) => true,
+            RestoredEntry::File { .. } => stamp(&path, metadata),
+            RestoredEntry::Link => stamp_time(&path, metadata),
+            RestoredEntry::Folder(..) => true,
         };
         Ok((made, !is_stamped))
     }
@@ -306,18 +306,18 @@ impl Restoring<'_> {
         cid: Cid,
         path: &Path,
         existing: Existing,
-    ) -> Result<Made, RestoreError> {
+    ) -> Result<RestoredEntry, RestoreError> {
         let failed = |source| RestoreError::Write { path: path.to_owned(), source };
         let clear = || if existing == Existing::Replaced { fs::remove_file(path).map_err(failed) } else { Ok(()) };
         match content {
             Content::Directory => {
                 DirBuilder::new().mode(early_mode(metadata, 0o777)).create(path).map_err(failed)?;
-                Ok(Made::Folder(path.to_owned(), cid, metadata))
+                Ok(RestoredEntry::Folder(path.to_owned(), cid, metadata))
             }
             Content::Symlink { target } => {
                 clear()?;
                 std::os::unix::fs::symlink(OsStr::from_bytes(&target), path).map_err(failed)?;
-                Ok(Made::Link)
+                Ok(RestoredEntry::Link)
             }
             Content::File { .. } => {
                 // An unreadable file must neither remove the old one nor appear as an empty one.
@@ -341,19 +341,19 @@ impl Restoring<'_> {
         path: &Path,
         found: &fs::Metadata,
         mut existing: Existing,
-    ) -> Result<Made, RestoreError> {
+    ) -> Result<RestoredEntry, RestoreError> {
         let failed = |source| RestoreError::Write { path: path.to_owned(), source };
         let is_shared = 1 < found.nlink();
         let may_stamp = !is_shared || is_stamped(found, metadata);
         match &content {
             Content::Directory if found.is_dir() => {
                 unlock_folder(path, found, metadata);
-                return Ok(Made::Folder(path.into(), cid, metadata));
+                return Ok(RestoredEntry::Folder(path.into(), cid, metadata));
             }
             Content::Symlink { target } if found.is_symlink() => {
                 if fs::read_link(path).map_err(failed)?.as_os_str().as_bytes() == target {
                     if may_stamp {
-                        return Ok(Made::Link);
+                        return Ok(RestoredEntry::Link);
                     }
                     existing = Existing::Replaced;
                 }
@@ -361,16 +361,16 @@ impl Restoring<'_> {
             Content::File { .. } if found.is_file() => {
                 let (mut options, length) = (File::options(), found.len());
                 options.custom_flags((OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed());
-                let partial = Partial { file: options.read(true).open(path).map_err(failed)?.into(), length };
+                let partial = PartialFile { file: options.read(true).open(path).map_err(failed)?.into(), length };
                 let likeness = partial.compare(self.access, &cid).await.map_err(failed)?;
                 match likeness.map_err(|error| unreadable(path, error))? {
-                    Likeness::Whole => {
+                    FileComparison::Whole => {
                         if !may_stamp {
                             replace_by_copy(partial, path, found).await.map_err(failed)?;
                         }
-                        return Ok(Made::File { bytes: length, found: length });
+                        return Ok(RestoredEntry::File { bytes: length, found: length });
                     }
-                    Likeness::Beginning => {
+                    FileComparison::Beginning => {
                         let mut file = if is_shared || found.permissions().readonly() {
                             replace_by_copy(partial, path, found).await.map_err(failed)?
                         } else {
@@ -380,7 +380,7 @@ impl Restoring<'_> {
                         let pieces = cat(self.access, cid, length..u64::MAX).boxed();
                         return self.fill(file, pieces, path, length).await;
                     }
-                    Likeness::Other => {}
+                    FileComparison::Other => {}
                 }
             }
             _ => return Err(RestoreError::OtherKind { path: path.to_owned() }),
@@ -398,7 +398,7 @@ impl Restoring<'_> {
         mut pieces: BoxStream<'_, Result<Bytes, CatError>>,
         path: &Path,
         found: u64,
-    ) -> Result<Made, RestoreError> {
+    ) -> Result<RestoredEntry, RestoreError> {
         let failed = |source| RestoreError::Write { path: path.to_owned(), source };
         let mut bytes = found;
         while let Some(piece) = pieces.next().await {
@@ -409,28 +409,28 @@ impl Restoring<'_> {
             bytes += length as u64;
             (self.watch)(length as u64);
         }
-        Ok(Made::File { bytes, found })
+        Ok(RestoredEntry::File { bytes, found })
     }
 }
 
-impl Restored {
-    fn count(&mut self, (made, has_skipped): (Made, bool), folders: &mut Vec<(PathBuf, Cid, Metadata)>) {
+impl RestoreSummary {
+    fn count(&mut self, (made, has_skipped): (RestoredEntry, bool), folders: &mut Vec<(PathBuf, Cid, Metadata)>) {
         self.has_skipped_metadata |= has_skipped;
         match made {
-            Made::File { bytes, found } => {
+            RestoredEntry::File { bytes, found } => {
                 self.found_bytes += found;
                 self.files += 1;
                 self.bytes += bytes;
             }
-            Made::Link => self.files += 1,
-            Made::Folder(path, cid, metadata) => folders.push((path, cid, metadata)),
+            RestoredEntry::Link => self.files += 1,
+            RestoredEntry::Folder(path, cid, metadata) => folders.push((path, cid, metadata)),
         }
     }
 }
 
 /// Replaces a file by a copy without other hard links, and returns the copy open for writing.
-async fn replace_by_copy(old: Partial, path: &Path, found: &fs::Metadata) -> io::Result<File> {
-    let copy = Unfinished::beside(path);
+async fn replace_by_copy(old: PartialFile, path: &Path, found: &fs::Metadata) -> io::Result<File> {
+    let copy = UnfinishedPath::beside(path);
     let mut file = File::options().write(true).create_new(true).mode(0o600).open(copy.path())?;
     let file = offload(move || io::copy(&mut (&*old.file).take(old.length), &mut file).map(|_| file)).await?;
     let _has_no_modes = file.set_permissions(Permissions::from_mode(found.mode() & 0o777));

@@ -31,42 +31,42 @@ pub struct ReadPathError {
 ///
 /// [`ReadPathError`] for the first entry that can't be listed or added.
 pub async fn measure(path: &Path, options: TreeOptions) -> Result<Option<u64>, ReadPathError> {
-    let scan = Scan::new(path, options);
-    let bytes = |found: Found| match found.kind {
-        Kind::File { bytes } => bytes,
-        Kind::Folder | Kind::Link { .. } => Some(0),
+    let scan = DirectoryScan::new(path, options);
+    let bytes = |found: ScannedEntry| match found.kind {
+        ScannedKind::File { bytes } => bytes,
+        ScannedKind::Folder | ScannedKind::Link { .. } => Some(0),
     };
     offload(move || scan.map(|found| found.map(bytes)).sum()).await
 }
 
 /// A blocking depth-first walk by name. A folder comes before its entries.
-pub(super) struct Scan {
+pub(super) struct DirectoryScan {
     /// Paths on the disk, each with the path of its folder in the tree. The start has no folder.
     pending: Vec<(PathBuf, Option<Bytes>)>,
     options: TreeOptions,
 }
 
-pub(super) struct Found {
+pub(super) struct ScannedEntry {
     pub(super) on_disk: PathBuf,
     pub(super) in_tree: Bytes,
-    pub(super) kind: Kind,
+    pub(super) kind: ScannedKind,
     /// The mode and the time on the disk.
     pub(super) own: Metadata,
     pub(super) status: fs::Metadata,
 }
 
-pub(super) enum Kind {
+pub(super) enum ScannedKind {
     File { bytes: Option<u64> },
     Folder,
     Link { target: Bytes },
 }
 
-impl Scan {
+impl DirectoryScan {
     pub(super) fn new(path: &Path, options: TreeOptions) -> Self {
         Self { pending: vec![(path.to_owned(), None)], options }
     }
 
-    fn visit(&mut self, path: &Path, folder: Option<&[u8]>) -> io::Result<Found> {
+    fn visit(&mut self, path: &Path, folder: Option<&[u8]>) -> io::Result<ScannedEntry> {
         let (metadata, name) = (fs::symlink_metadata(path)?, name(path)?);
         let in_tree = Bytes::from(match folder {
             Some(folder) => [folder, b"/", &name].concat(),
@@ -78,30 +78,30 @@ impl Scan {
             names.retain(|name| self.options.hidden || !name.as_bytes().starts_with(b"."));
             names.sort_unstable();
             self.pending.extend(names.iter().rev().map(|name| (path.join(name), Some(in_tree.clone()))));
-            Kind::Folder
+            ScannedKind::Folder
         } else if metadata.is_file() {
-            Kind::File { bytes: Some(metadata.len()) }
+            ScannedKind::File { bytes: Some(metadata.len()) }
         } else if folder.is_none() && (metadata.file_type().is_fifo() || is_descriptor(path)) {
-            Kind::File { bytes: None }
+            ScannedKind::File { bytes: None }
         } else if metadata.is_symlink() {
-            Kind::Link { target: fs::read_link(path)?.into_os_string().into_vec().into() }
+            ScannedKind::Link { target: fs::read_link(path)?.into_os_string().into_vec().into() }
         } else {
             return Err(io::Error::new(io::ErrorKind::Unsupported, "neither a file, a folder nor a link"));
         };
         let modified = UnixFsTime { seconds: metadata.mtime(), nanoseconds: metadata.mtime_nsec() as u32 };
         let own = match kind {
             // The mode and the time of a pipe say nothing about the data.
-            Kind::File { bytes: None } => Metadata::NONE,
-            Kind::File { .. } | Kind::Folder | Kind::Link { .. } => {
+            ScannedKind::File { bytes: None } => Metadata::NONE,
+            ScannedKind::File { .. } | ScannedKind::Folder | ScannedKind::Link { .. } => {
                 Metadata::new(Some(metadata.mode() & 0o7777), Some(modified))
             }
         };
-        Ok(Found { on_disk: path.to_owned(), in_tree, kind, own, status: metadata })
+        Ok(ScannedEntry { on_disk: path.to_owned(), in_tree, kind, own, status: metadata })
     }
 }
 
-impl Iterator for Scan {
-    type Item = Result<Found, ReadPathError>;
+impl Iterator for DirectoryScan {
+    type Item = Result<ScannedEntry, ReadPathError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let (path, folder) = self.pending.pop()?;

@@ -13,11 +13,11 @@ use crate::dag::unixfs::UnixFsTime;
 ///
 /// They are stamped last: a new entry changes a folder's time, and a mode may forbid new entries.
 #[derive(Debug, Default)]
-pub(super) struct FolderStamps {
+pub(super) struct DirectoryStamps {
     folders: Vec<(PathBuf, Metadata)>,
 }
 
-impl FolderStamps {
+impl DirectoryStamps {
     pub(super) fn push(&mut self, path: &Path, metadata: Metadata) {
         if !metadata.is_empty() {
             self.folders.push((path.to_owned(), metadata));

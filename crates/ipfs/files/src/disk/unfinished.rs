@@ -6,11 +6,11 @@ use std::{fs, process};
 
 /// The place for an unfinished file or folder. Dropping the value removes what hasn't been renamed by then.
 #[derive(Debug)]
-pub struct Unfinished {
+pub struct UnfinishedPath {
     path: PathBuf,
 }
 
-impl Unfinished {
+impl UnfinishedPath {
     /// Chooses a name in the folder of `target`, and creates nothing.
     #[must_use]
     pub fn beside(target: &Path) -> Self {
@@ -24,7 +24,7 @@ impl Unfinished {
     }
 }
 
-impl Drop for Unfinished {
+impl Drop for UnfinishedPath {
     fn drop(&mut self) {
         let _renamed_or_left = fs::remove_file(&self.path).or_else(|_| fs::remove_dir_all(&self.path));
     }

@@ -1,9 +1,9 @@
 //! Changes of the mutable folders, as values: a change that lost a race is applied again to the newer root.
 
 use crate::dag::unixfs::UnixFsTime;
-use crate::mutable::naming::Naming;
-use crate::mutable::path::FolderPath;
-use crate::mutable::stat::Stat;
+use crate::mutable::naming::CidFormat;
+use crate::mutable::path::MfsPath;
+use crate::mutable::stat::MfsStat;
 
 /// One command of `ipfs files`. A change that fails has no effect.
 #[derive(Clone, Debug)]
@@ -12,18 +12,18 @@ pub enum Change {
     /// Makes a folder.
     MakeFolder {
         /// The new folder.
-        path: FolderPath,
+        path: MfsPath,
         /// Whether missing folders above are made, and an existing folder is no error.
         parents: bool,
         /// The naming in place of the inherited one.
-        naming: Option<Naming>,
+        naming: Option<CidFormat>,
     },
     /// Gives content a further path.
     Copy {
         /// The content.
-        from: Source,
+        from: CopySource,
         /// The new entry. With a slash at the end, the folder for an entry with the last name of a source path.
-        to: FolderPath,
+        to: MfsPath,
         /// Whether missing folders above are made.
         parents: bool,
         /// Whether a file at the destination is replaced.
@@ -32,37 +32,37 @@ pub enum Change {
     /// Moves an entry: into a folder if `to` is one, and otherwise to that path, where a file is replaced.
     Move {
         /// The entry.
-        from: FolderPath,
+        from: MfsPath,
         /// The destination.
-        to: FolderPath,
+        to: MfsPath,
     },
     /// Removes an entry.
     Remove {
         /// The entry.
-        path: FolderPath,
+        path: MfsPath,
         /// Whether the entry may be a folder.
         recursive: bool,
         /// Like `recursive`, and an absent entry is no error.
         force: bool,
     },
-    /// Takes the result of [`Draft::write`](crate::mutable::Draft::write).
+    /// Takes the result of [`MfsDraft::write`](crate::mutable::MfsDraft::write).
     Write(WrittenFile),
     /// Gives a folder's own block another kind of CID.
-    SetNaming(FolderPath, Naming),
+    SetNaming(MfsPath, CidFormat),
     /// Stores POSIX permissions; 0 removes them.
-    SetMode(FolderPath, u32),
+    SetMode(MfsPath, u32),
     /// Stores the time of the last change.
-    SetTime(FolderPath, UnixFsTime),
+    SetTime(MfsPath, UnixFsTime),
 }
 
 /// The content of a copy.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum Source {
+pub enum CopySource {
     /// An entry, as it is at the moment of the copy.
-    Path(FolderPath),
+    Path(MfsPath),
     /// Stored content.
-    Content(Stat),
+    Content(MfsStat),
 }
 
 /// How bytes are written to a file.
@@ -80,7 +80,7 @@ pub struct WriteOptions {
     /// Whether new leaves are raw blocks; by default, in files with a CIDv1.
     pub raw_leaves: Option<bool>,
     /// The naming of a new file and of new folders, in place of the inherited one.
-    pub naming: Option<Naming>,
+    pub naming: Option<CidFormat>,
     /// The present time, for a file that has a stored time.
     pub now: Option<UnixFsTime>,
 }
@@ -88,11 +88,11 @@ pub struct WriteOptions {
 /// A stored new version of a file, which no folder has yet.
 #[derive(Clone, Debug)]
 pub struct WrittenFile {
-    pub(super) path: FolderPath,
+    pub(super) path: MfsPath,
     pub(super) options: WriteOptions,
     /// The version that the write began with.
-    pub(super) before: Box<Stat>,
-    pub(super) after: Box<Stat>,
+    pub(super) before: Box<MfsStat>,
+    pub(super) after: Box<MfsStat>,
     /// The number of written bytes. If the file changes meanwhile, the bytes are read from `after` and written again.
     pub(super) bytes: u64,
 }
@@ -100,11 +100,11 @@ pub struct WrittenFile {
 impl Change {
     /// The content that the change brings into the folders.
     #[must_use]
-    pub fn content(&self) -> Option<&Stat> {
+    pub fn content(&self) -> Option<&MfsStat> {
         match self {
-            Self::Copy { from: Source::Content(content), .. } => Some(content),
+            Self::Copy { from: CopySource::Content(content), .. } => Some(content),
             Self::Write(written) => Some(&written.after),
-            Self::Copy { from: Source::Path(_), .. }
+            Self::Copy { from: CopySource::Path(_), .. }
             | Self::MakeFolder { .. }
             | Self::Move { .. }
             | Self::Remove { .. }

@@ -12,19 +12,19 @@ use crate::cat::cat;
 use crate::dag::entry::Entry;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::list::{ListError, list};
-use crate::mutable::change::{Change, Source, WriteOptions, WrittenFile};
-use crate::mutable::error::FolderError;
+use crate::mutable::change::{Change, CopySource, WriteOptions, WrittenFile};
+use crate::mutable::error::MfsError;
 use crate::mutable::file_writer::{read_pieces, write_file};
-use crate::mutable::naming::Naming;
-use crate::mutable::path::FolderPath;
-use crate::mutable::stat::{Stat, encode, leaf, read_node};
-use crate::mutable::tree::{Tree, empty_folder};
+use crate::mutable::naming::CidFormat;
+use crate::mutable::path::MfsPath;
+use crate::mutable::stat::{MfsStat, encode, leaf, read_node};
+use crate::mutable::tree::{MfsTree, empty_folder};
 use crate::tree::EntryKind;
 use crate::writing::put;
 
 /// A version of the mutable folders that takes changes. The changed folders stay in memory until [`store`](Self::store).
-pub struct Draft<'a> {
-    tree: Tree<'a>,
+pub struct MfsDraft<'a> {
+    tree: MfsTree<'a>,
     only_adds: bool,
 }
 
@@ -42,21 +42,21 @@ pub struct StoredDraft {
 ///
 /// # Errors
 ///
-/// [`FolderError::UnfitRoot`], or a fault of the root's block.
-pub async fn checked_root(access: &dyn BlockAccess, root: Option<Cid>) -> Result<Cid, FolderError> {
-    let draft = Draft::new(access, root);
-    let found = draft.stat(&FolderPath::ROOT).await?;
+/// [`MfsError::UnfitRoot`], or a fault of the root's block.
+pub async fn checked_root(access: &dyn BlockAccess, root: Option<Cid>) -> Result<Cid, MfsError> {
+    let draft = MfsDraft::new(access, root);
+    let found = draft.stat(&MfsPath::ROOT).await?;
     if found.kind != EntryKind::Folder || found.cid.multihash().is_none() {
-        return Err(FolderError::UnfitRoot);
+        return Err(MfsError::UnfitRoot);
     }
     Ok(draft.store().await?.root)
 }
 
-impl<'a> Draft<'a> {
+impl<'a> MfsDraft<'a> {
     /// Begins with the folder `root`, or with an empty folder.
     #[must_use]
     pub fn new(access: &'a dyn BlockAccess, root: Option<Cid>) -> Self {
-        Self { tree: Tree::new(access, root), only_adds: false }
+        Self { tree: MfsTree::new(access, root), only_adds: false }
     }
 
     /// Refuses changes that replace, alter or remove an entry.
@@ -70,13 +70,13 @@ impl<'a> Draft<'a> {
     ///
     /// # Errors
     ///
-    /// [`FolderError::Absent`], or a fault of the blocks on the way.
-    pub async fn stat(&self, path: &FolderPath) -> Result<Stat, FolderError> {
-        self.tree.find(path).await?.ok_or(FolderError::Absent)
+    /// [`MfsError::Absent`], or a fault of the blocks on the way.
+    pub async fn stat(&self, path: &MfsPath) -> Result<MfsStat, MfsError> {
+        self.tree.find(path).await?.ok_or(MfsError::Absent)
     }
 
     /// The entries of a folder from [`stat`](Self::stat), as [`list`](crate::list()) gives them.
-    pub fn list(&self, folder: Cid) -> impl Stream<Item = Result<Entry, FolderError>> + Send + Unpin + '_ {
+    pub fn list(&self, folder: Cid) -> impl Stream<Item = Result<Entry, MfsError>> + Send + Unpin + '_ {
         list(&self.tree.blocks as &dyn BlockAccess, folder).boxed().map_err(|error| match error {
             ListError::Fetch(error) => error.into(),
             ListError::Directory(error) => error.into(),
@@ -87,13 +87,13 @@ impl<'a> Draft<'a> {
     ///
     /// # Errors
     ///
-    /// [`FolderError`]; some of the blocks may be stored.
+    /// [`MfsError`]; some of the blocks may be stored.
     pub async fn write(
         &mut self,
-        path: FolderPath,
+        path: MfsPath,
         options: WriteOptions,
         input: impl AsyncRead + Unpin + Send,
-    ) -> Result<WrittenFile, FolderError> {
+    ) -> Result<WrittenFile, MfsError> {
         let before = self.file_before(&path, options).await?;
         let (after, bytes) =
             write_file(&self.tree.blocks, &before.cid, options, |sink| read_pieces(input, &sink)).await?;
@@ -107,10 +107,10 @@ impl<'a> Draft<'a> {
     /// As [`write`](Self::write). The draft is unchanged then.
     pub async fn write_in_place(
         &mut self,
-        path: &FolderPath,
+        path: &MfsPath,
         options: WriteOptions,
         bytes: Bytes,
-    ) -> Result<(), FolderError> {
+    ) -> Result<(), MfsError> {
         let root = self.tree.root.clone();
         let written = async {
             let before = self.file_to_write(path, options).await?;
@@ -128,12 +128,12 @@ impl<'a> Draft<'a> {
         self.tree.blocks.new_bytes()
     }
 
-    /// Repeats a write on this draft's version of the file, after [`FolderError::Overtaken`].
+    /// Repeats a write on this draft's version of the file, after [`MfsError::Overtaken`].
     ///
     /// # Errors
     ///
     /// As [`write`](Self::write).
-    pub async fn rewrite(&mut self, written: &WrittenFile) -> Result<WrittenFile, FolderError> {
+    pub async fn rewrite(&mut self, written: &WrittenFile) -> Result<WrittenFile, MfsError> {
         let WrittenFile { path, options, after, bytes, .. } = written;
         let before = self.file_before(path, *options).await?;
         let access: &dyn BlockAccess = &self.tree.blocks;
@@ -147,8 +147,8 @@ impl<'a> Draft<'a> {
     ///
     /// # Errors
     ///
-    /// [`FolderError`].
-    pub async fn apply(&mut self, change: &Change) -> Result<(), FolderError> {
+    /// [`MfsError`].
+    pub async fn apply(&mut self, change: &Change) -> Result<(), MfsError> {
         let root = self.tree.root.clone();
         let applied = match change {
             Change::MakeFolder { path, parents, naming } => self.make_folder(path, *parents, *naming).await,
@@ -175,9 +175,9 @@ impl<'a> Draft<'a> {
     ///
     /// # Errors
     ///
-    /// [`FolderError::Access`]; some of the blocks may be stored.
-    pub async fn store(self) -> Result<StoredDraft, FolderError> {
-        let Tree { blocks: access, root } = self.tree;
+    /// [`MfsError::Access`]; some of the blocks may be stored.
+    pub async fn store(self) -> Result<StoredDraft, MfsError> {
+        let MfsTree { blocks: access, root } = self.tree;
         let (cids, blocks): (_, Vec<_>) =
             access.take_below(&root).into_iter().map(|named| (named.cid, named.block)).unzip();
         if !blocks.is_empty() {
@@ -188,12 +188,12 @@ impl<'a> Draft<'a> {
 
     async fn make_folder(
         &mut self,
-        path: &FolderPath,
+        path: &MfsPath,
         parents: bool,
-        naming: Option<Naming>,
-    ) -> Result<(), FolderError> {
+        naming: Option<CidFormat>,
+    ) -> Result<(), MfsError> {
         match self.tree.find(path).await? {
-            Some(found) if found.kind != EntryKind::Folder || !parents => return Err(FolderError::Exists),
+            Some(found) if found.kind != EntryKind::Folder || !parents => return Err(MfsError::Exists),
             Some(_) => {
                 return match naming.filter(|_| !path.names.is_empty() && !self.only_adds) {
                     Some(naming) => self.set_naming(path, naming).await,
@@ -202,38 +202,38 @@ impl<'a> Draft<'a> {
             }
             None => {}
         }
-        let (mut above, mut inherited) = (FolderPath::ROOT, Naming::of(&self.tree.root));
+        let (mut above, mut inherited) = (MfsPath::ROOT, CidFormat::of(&self.tree.root));
         for name in &path.names {
             above = above.join(name.clone());
             match self.tree.find(&above).await? {
-                Some(found) => inherited = Naming::of(&found.cid),
+                Some(found) => inherited = CidFormat::of(&found.cid),
                 None if parents || above.names == path.names => {
                     self.tree.set_node(&above, &empty_folder(), naming.unwrap_or(inherited)).await?;
                 }
-                None => return Err(FolderError::Absent),
+                None => return Err(MfsError::Absent),
             }
         }
         Ok(())
     }
 
-    async fn copy(&mut self, from: &Source, to: &FolderPath, parents: bool, force: bool) -> Result<(), FolderError> {
+    async fn copy(&mut self, from: &CopySource, to: &MfsPath, parents: bool, force: bool) -> Result<(), MfsError> {
         let (content, name) = match from {
-            Source::Path(path) => (self.stat(path).await?, path.names.last().cloned()),
-            Source::Content(content) => (content.clone(), Some(content.cid.to_string().into())),
+            CopySource::Path(path) => (self.stat(path).await?, path.names.last().cloned()),
+            CopySource::Content(content) => (content.clone(), Some(content.cid.to_string().into())),
         };
-        let to = if to.has_slash { to.join(name.ok_or(FolderError::Root)?) } else { to.clone() };
+        let to = if to.has_slash { to.join(name.ok_or(MfsError::Root)?) } else { to.clone() };
         self.folder_above(&to, parents).await?;
         match self.tree.find(&to).await? {
-            Some(_) if !force => return Err(FolderError::Taken),
-            Some(found) if found.kind == EntryKind::Folder => return Err(FolderError::NoFile(to)),
+            Some(_) if !force => return Err(MfsError::Taken),
+            Some(found) if found.kind == EntryKind::Folder => return Err(MfsError::NoFile(to)),
             Some(_) => self.check_altering(&to)?,
             None => {}
         }
         self.tree.set(&to, Some(&content)).await
     }
 
-    async fn rename(&mut self, from: &FolderPath, to: &FolderPath) -> Result<(), FolderError> {
-        let name = from.names.last().ok_or(FolderError::Root)?;
+    async fn rename(&mut self, from: &MfsPath, to: &MfsPath) -> Result<(), MfsError> {
+        let name = from.names.last().ok_or(MfsError::Root)?;
         let mut to = if to.has_slash { to.join(name.clone()) } else { to.clone() };
         self.folder_above(&to, false).await?;
         let content = self.stat(from).await?;
@@ -241,51 +241,51 @@ impl<'a> Draft<'a> {
         if self.tree.find(&to).await?.is_some_and(|found| found.kind == EntryKind::Folder) {
             to = to.join(name.clone());
             if self.tree.has(&to).await? {
-                return Err(FolderError::Taken);
+                return Err(MfsError::Taken);
             }
         }
         if to.names == from.names {
             return Ok(());
         }
         if to.names.starts_with(&from.names) {
-            return Err(FolderError::IntoItself(from.clone()));
+            return Err(MfsError::IntoItself(from.clone()));
         }
         self.tree.set(&to, Some(&content)).await?;
         self.tree.set(from, None).await
     }
 
-    async fn remove(&mut self, path: &FolderPath, recursive: bool, force: bool) -> Result<(), FolderError> {
+    async fn remove(&mut self, path: &MfsPath, recursive: bool, force: bool) -> Result<(), MfsError> {
         if path.names.is_empty() {
-            return Err(FolderError::RootRemoval);
+            return Err(MfsError::RootRemoval);
         }
         // With `force`, an entry goes even if its block is no UnixFS.
         if force && !self.tree.has(path).await? {
             return Ok(());
         }
         if !force && self.stat(path).await?.kind == EntryKind::Folder && !recursive {
-            return Err(FolderError::IsFolder);
+            return Err(MfsError::IsFolder);
         }
         self.check_altering(path)?;
         self.tree.set(path, None).await
     }
 
-    async fn place(&mut self, written: &WrittenFile) -> Result<(), FolderError> {
+    async fn place(&mut self, written: &WrittenFile) -> Result<(), MfsError> {
         let WrittenFile { path, options, before, after, bytes } = written;
         let now = self.file_to_write(path, *options).await?;
         // Of an emptied file, only the mode and the use of times last.
-        let lasting = |file: &Stat| (file.metadata.mode, file.metadata.modified.is_some());
+        let lasting = |file: &MfsStat| (file.metadata.mode, file.metadata.modified.is_some());
         if now.cid == before.cid || (options.truncate && lasting(&now) == lasting(before)) {
             return self.tree.set(path, Some(after)).await;
         }
         if QUICK_BYTES_MAX < *bytes {
-            return Err(FolderError::Overtaken);
+            return Err(MfsError::Overtaken);
         }
         let again = self.rewrite(written).await?;
         self.tree.set(path, Some(&again.after)).await
     }
 
     /// Like `file_to_write`, without new folders in the draft.
-    async fn file_before(&mut self, path: &FolderPath, options: WriteOptions) -> Result<Box<Stat>, FolderError> {
+    async fn file_before(&mut self, path: &MfsPath, options: WriteOptions) -> Result<Box<MfsStat>, MfsError> {
         let root = self.tree.root.clone();
         let before = self.file_to_write(path, options).await;
         self.tree.root = root;
@@ -293,8 +293,8 @@ impl<'a> Draft<'a> {
     }
 
     /// The file at `path`, or the empty file to begin with.
-    async fn file_to_write(&mut self, path: &FolderPath, options: WriteOptions) -> Result<Stat, FolderError> {
-        let no_file = || FolderError::NoFile(path.clone());
+    async fn file_to_write(&mut self, path: &MfsPath, options: WriteOptions) -> Result<MfsStat, MfsError> {
+        let no_file = || MfsError::NoFile(path.clone());
         let (above, _) = path.split().ok_or_else(no_file)?;
         if options.parents {
             self.make_folder(&above, true, options.naming).await?;
@@ -304,10 +304,10 @@ impl<'a> Draft<'a> {
         match self.tree.find(path).await? {
             Some(found) if found.kind == EntryKind::File => self.check_altering(path).map(|()| found),
             Some(_) => Err(no_file()),
-            None if !options.create => Err(FolderError::Absent),
+            None if !options.create => Err(MfsError::Absent),
             None if path.has_slash => Err(no_file()),
             None => {
-                let naming = options.naming.unwrap_or_else(|| Naming::of(&folder));
+                let naming = options.naming.unwrap_or_else(|| CidFormat::of(&folder));
                 let (empty, block) = encode(&leaf(UnixFsKind::File, Bytes::new()), Codec::DAG_PB, naming);
                 self.tree.blocks.add([block]);
                 Ok(empty)
@@ -316,18 +316,18 @@ impl<'a> Draft<'a> {
     }
 
     /// Checks that a folder can hold an entry at `path`.
-    async fn folder_above(&mut self, path: &FolderPath, parents: bool) -> Result<(), FolderError> {
-        let (above, _) = path.split().ok_or(FolderError::Root)?;
+    async fn folder_above(&mut self, path: &MfsPath, parents: bool) -> Result<(), MfsError> {
+        let (above, _) = path.split().ok_or(MfsError::Root)?;
         if parents {
             self.make_folder(&above, true, None).await?;
         }
-        if self.stat(&above).await?.kind == EntryKind::Folder { Ok(()) } else { Err(FolderError::NoFolder(above)) }
+        if self.stat(&above).await?.kind == EntryKind::Folder { Ok(()) } else { Err(MfsError::NoFolder(above)) }
     }
 
-    async fn set_naming(&mut self, path: &FolderPath, naming: Naming) -> Result<(), FolderError> {
+    async fn set_naming(&mut self, path: &MfsPath, naming: CidFormat) -> Result<(), MfsError> {
         let found = self.stat(path).await?;
         if found.kind != EntryKind::Folder {
-            return Err(FolderError::NoFolder(path.clone()));
+            return Err(MfsError::NoFolder(path.clone()));
         }
         self.check_altering(path)?;
         let (node, _) = read_node(&self.tree.blocks, &found.cid).await?;
@@ -335,20 +335,20 @@ impl<'a> Draft<'a> {
     }
 
     /// As in Kubo, the changed block gets a CIDv0.
-    async fn set_metadata(&mut self, path: &FolderPath, set: impl FnOnce(&mut UnixFs)) -> Result<(), FolderError> {
+    async fn set_metadata(&mut self, path: &MfsPath, set: impl FnOnce(&mut UnixFs)) -> Result<(), MfsError> {
         let found = self.stat(path).await?;
         self.check_altering(path)?;
         let (mut node, _) = read_node(&self.tree.blocks, &found.cid).await?;
         set(&mut node.message);
-        self.tree.set_node(path, &node, Naming::V0).await
+        self.tree.set_node(path, &node, CidFormat::V0).await
     }
 
-    fn check_altering(&self, path: &FolderPath) -> Result<(), FolderError> {
-        if self.only_adds { Err(FolderError::Protected(path.clone())) } else { Ok(()) }
+    fn check_altering(&self, path: &MfsPath) -> Result<(), MfsError> {
+        if self.only_adds { Err(MfsError::Protected(path.clone())) } else { Ok(()) }
     }
 }
 
-impl fmt::Debug for Draft<'_> {
+impl fmt::Debug for MfsDraft<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Draft").field("root", &self.tree.root).finish_non_exhaustive()
     }

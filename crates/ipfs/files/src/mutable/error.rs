@@ -9,12 +9,12 @@ use crate::dag::directory::{EditDirectoryError, ReadDirectoryError};
 use crate::dag::file::ReadFileError;
 use crate::dag::node::ReadNodeError;
 use crate::fetch::FetchError;
-use crate::mutable::path::FolderPath;
+use crate::mutable::path::MfsPath;
 
 /// A failed read or change of the mutable folders. Clients of Kubo look for the words of the first two variants.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum FolderError {
+pub enum MfsError {
     /// The path leads nowhere.
     #[error("file does not exist")]
     Absent,
@@ -26,10 +26,10 @@ pub enum FolderError {
     Exists,
     /// A folder is needed.
     #[error("{0} is not a directory")]
-    NoFolder(FolderPath),
+    NoFolder(MfsPath),
     /// A file is needed.
     #[error("{0} was not a file")]
-    NoFile(FolderPath),
+    NoFile(MfsPath),
     /// A folder was to be removed like a file.
     #[error("path is a directory, use -r to remove directories")]
     IsFolder,
@@ -44,11 +44,11 @@ pub enum FolderError {
     RootRemoval,
     /// A folder was to be moved below itself.
     #[error("{0} can't be moved into itself")]
-    IntoItself(FolderPath),
-    /// The change would alter an entry, and the draft [only adds](crate::mutable::Draft::adding_only).
+    IntoItself(MfsPath),
+    /// The change would alter an entry, and the draft [only adds](crate::mutable::MfsDraft::adding_only).
     #[error("{0} exists, and may not be changed")]
-    Protected(FolderPath),
-    /// The file changed during a long write, which needs a [rewrite](crate::mutable::Draft::rewrite).
+    Protected(MfsPath),
+    /// The file changed during a long write, which needs a [rewrite](crate::mutable::MfsDraft::rewrite).
     #[error("others keep changing the file during the write; try again")]
     Overtaken,
     /// A write begins too far behind the end of its file.

@@ -20,9 +20,9 @@ use crate::dag::file::{DEPTH_MAX, ReadFileError};
 use crate::dag::node::UnixFsNode;
 use crate::dag::unixfs::UnixFsKind;
 use crate::mutable::change::WriteOptions;
-use crate::mutable::error::FolderError;
-use crate::mutable::naming::Naming;
-use crate::mutable::stat::{Stat, encode, leaf, read_node};
+use crate::mutable::error::MfsError;
+use crate::mutable::naming::CidFormat;
+use crate::mutable::stat::{MfsStat, encode, leaf, read_node};
 use crate::offload::{SHORT_BYTES_MAX, offload_if};
 use crate::upload_reader::UploadReader;
 use crate::writing::{BlockSink, write};
@@ -33,14 +33,14 @@ pub(super) async fn write_file<'a>(
     file: &Cid,
     options: WriteOptions,
     pieces: impl FnOnce(BlockSink) -> BoxStream<'a, io::Result<Bytes>> + Send,
-) -> Result<(Stat, u64), FolderError> {
-    let naming = Naming::of(file);
-    let raw_leaves = options.raw_leaves.unwrap_or(naming != Naming::V0);
+) -> Result<(MfsStat, u64), MfsError> {
+    let naming = CidFormat::of(file);
+    let raw_leaves = options.raw_leaves.unwrap_or(naming != CidFormat::V0);
     let produce = |sink: BlockSink| async move {
         let pieces = pieces(sink.clone()).fuse().boxed();
-        let input = Input { pieces, at_hand: Bytes::new(), taken: 0, zeros: 0, zeros_per_leaf: 0 };
+        let input = WriteInput { pieces, at_hand: Bytes::new(), taken: 0, zeros: 0, zeros_per_leaf: 0 };
         let (raw_zeros, overwritten) = (raw_leaves, BTreeMap::new());
-        let mut writer = Writer { access, sink, input, naming, raw_leaves, raw_zeros, zero_leaf: None, overwritten };
+        let mut writer = MfsFileWriter { access, sink, input, naming, raw_leaves, raw_zeros, zero_leaf: None, overwritten };
         let root = writer.run(file, options).await?;
         Ok((root, writer.input.taken))
     };
@@ -61,30 +61,30 @@ pub(super) fn read_pieces<'a>(
     pieces.boxed()
 }
 
-struct Writer<'a> {
+struct MfsFileWriter<'a> {
     access: &'a dyn BlockAccess,
     sink: BlockSink,
-    input: Input<'a>,
+    input: WriteInput<'a>,
     /// The naming of new blocks.
-    naming: Naming,
+    naming: CidFormat,
     raw_leaves: bool,
     /// Whether the leaves of a gap are raw blocks.
     raw_zeros: bool,
     /// The last leaf of a gap.
-    zero_leaf: Option<Stat>,
+    zero_leaf: Option<MfsStat>,
     /// The last overwritten node at each depth. An append reopens these, possibly before the sink has stored them.
     overwritten: BTreeMap<usize, (Cid, UnixFsNode)>,
 }
 
 /// A node of the file while it is changed.
-struct Open {
+struct EditedNode {
     node: UnixFsNode,
     codec: Codec,
-    naming: Naming,
+    naming: CidFormat,
 }
 
 /// The bytes to write, behind the zeros of a gap.
-struct Input<'a> {
+struct WriteInput<'a> {
     pieces: BoxStream<'a, io::Result<Bytes>>,
     at_hand: Bytes,
     taken: u64,
@@ -92,8 +92,8 @@ struct Input<'a> {
     zeros_per_leaf: u64,
 }
 
-impl Writer<'_> {
-    async fn run(&mut self, file: &Cid, options: WriteOptions) -> Result<Stat, FolderError> {
+impl MfsFileWriter<'_> {
+    async fn run(&mut self, file: &Cid, options: WriteOptions) -> Result<MfsStat, MfsError> {
         let mut root = self.open(file, None, 0).await?;
         let is_emptied = options.truncate && 0 < root.size();
         if is_emptied {
@@ -101,7 +101,7 @@ impl Writer<'_> {
         }
         self.input.zeros = options.offset.saturating_sub(root.size());
         if HOLE_BYTES_MAX < self.input.zeros {
-            return Err(FolderError::Hole { bytes_max: HOLE_BYTES_MAX });
+            return Err(MfsError::Hole { bytes_max: HOLE_BYTES_MAX });
         }
         self.input.zeros_per_leaf = if self.input.zeros <= SMALL_HOLE_BYTES_MAX { 4096 } else { LEAF_BYTES as u64 };
         if is_emptied || self.input.has_more().await? {
@@ -124,20 +124,20 @@ impl Writer<'_> {
             // A single raw leaf is the file.
             [only] if is_bare && self.raw_leaves && only.cid.codec() == Codec::RAW => {
                 let (node, bytes) = (leaf(UnixFsKind::File, Bytes::new()), usize::try_from(root.size()).unwrap_or(0));
-                Ok(Stat { size: root.size(), ..Stat::of(only.cid.clone(), &node, bytes) })
+                Ok(MfsStat { size: root.size(), ..MfsStat::of(only.cid.clone(), &node, bytes) })
             }
             _ => Ok(self.close(root).await),
         }
     }
 
     /// Drops all bytes. Kubo keeps the first leaf without its bytes, and earlier empty leaves, which all count for the CID.
-    fn empty<'s>(&'s mut self, open: &'s mut Open, depth: usize) -> BoxFuture<'s, Result<(), FolderError>> {
+    fn empty<'s>(&'s mut self, open: &'s mut EditedNode, depth: usize) -> BoxFuture<'s, Result<(), MfsError>> {
         async move {
             let message = &mut open.node.message;
             message.file_size = Some(0);
             if open.node.links.is_empty() {
                 message.data = Some(Bytes::new());
-                open.naming = if open.codec == Codec::RAW { open.naming } else { Naming::V0 };
+                open.naming = if open.codec == Codec::RAW { open.naming } else { CidFormat::V0 };
                 return Ok(());
             }
             message.data = message.data.take().map(|_| Bytes::new());
@@ -162,10 +162,10 @@ impl Writer<'_> {
     /// Replaces the bytes from `offset` on, until the input or the node ends.
     fn overwrite<'s>(
         &'s mut self,
-        open: &'s mut Open,
+        open: &'s mut EditedNode,
         offset: u64,
         depth: usize,
-    ) -> BoxFuture<'s, Result<(), FolderError>> {
+    ) -> BoxFuture<'s, Result<(), MfsError>> {
         async move {
             let mut start = open.own_bytes();
             if let Some(data) = open.node.message.data.as_mut().filter(|_| offset < start) {
@@ -195,10 +195,10 @@ impl Writer<'_> {
     /// Fills a node of the trickle layout: first leaves, then groups of subtrees, each group one level higher than the last.
     fn append<'s>(
         &'s mut self,
-        open: &'s mut Open,
+        open: &'s mut EditedNode,
         height: usize,
         depth: usize,
-    ) -> BoxFuture<'s, Result<(), FolderError>> {
+    ) -> BoxFuture<'s, Result<(), MfsError>> {
         async move {
             if let Some(height) = open.node.links.len().checked_sub(1).and_then(height_at)
                 && let Some((link, size)) = open.node.links.last().zip(open.node.message.block_sizes.last())
@@ -230,7 +230,7 @@ impl Writer<'_> {
         .boxed()
     }
 
-    async fn next_leaf(&mut self) -> Result<Stat, FolderError> {
+    async fn next_leaf(&mut self) -> Result<MfsStat, MfsError> {
         let zeros = self.input.zeros.min(self.input.zeros_per_leaf);
         self.input.zeros -= zeros;
         if let Some(same) = self.zero_leaf.clone().filter(|leaf| leaf.size == zeros) {
@@ -240,19 +240,19 @@ impl Writer<'_> {
         let bytes = if zeros == 0 { self.input.take(LEAF_BYTES).await? } else { vec![0; zeros as usize].into() };
         let is_raw = if zeros == 0 { self.raw_leaves } else { self.raw_zeros };
         let codec = if is_raw { Codec::RAW } else { Codec::DAG_PB };
-        let made = self.close(Open { node: leaf(UnixFsKind::Raw, bytes), codec, naming: self.naming }).await;
+        let made = self.close(EditedNode { node: leaf(UnixFsKind::Raw, bytes), codec, naming: self.naming }).await;
         if 0 < zeros {
             self.zero_leaf = Some(made.clone());
         }
         Ok(made)
     }
 
-    fn branch(&self) -> Open {
-        Open { node: leaf(UnixFsKind::File, Bytes::new()), codec: Codec::DAG_PB, naming: self.naming }
+    fn branch(&self) -> EditedNode {
+        EditedNode { node: leaf(UnixFsKind::File, Bytes::new()), codec: Codec::DAG_PB, naming: self.naming }
     }
 
     /// Reads a node, whose sizes have to add up to what its parent `said`.
-    async fn open(&mut self, cid: &Cid, said: Option<u64>, depth: usize) -> Result<Open, FolderError> {
+    async fn open(&mut self, cid: &Cid, said: Option<u64>, depth: usize) -> Result<EditedNode, MfsError> {
         if DEPTH_MAX < depth {
             return Err(ReadFileError::TooLarge { cid: cid.clone() }.into());
         }
@@ -260,7 +260,7 @@ impl Writer<'_> {
             Some((new, node)) if new == cid => node.clone(),
             _ => read_node(self.access, cid).await?.0,
         };
-        let open = Open { node, codec: cid.codec(), naming: Naming::of(cid) };
+        let open = EditedNode { node, codec: cid.codec(), naming: CidFormat::of(cid) };
         let UnixFsNode { links, message } = &open.node;
         if !matches!(message.kind, UnixFsKind::File | UnixFsKind::Raw) {
             return Err(ReadFileError::Kind { cid: cid.clone(), kind: message.kind }.into());
@@ -282,7 +282,7 @@ impl Writer<'_> {
     }
 
     /// Stores a node.
-    async fn close(&mut self, open: Open) -> Stat {
+    async fn close(&mut self, open: EditedNode) -> MfsStat {
         let is_long = (SHORT_BYTES_MAX as u64) < open.own_bytes();
         let (stat, named) = offload_if(is_long, move || encode(&open.node, open.codec, open.naming)).await;
         self.sink.put(named.block).await;
@@ -290,7 +290,7 @@ impl Writer<'_> {
     }
 }
 
-impl Open {
+impl EditedNode {
     fn size(&self) -> u64 {
         self.node.message.file_size.unwrap_or(0)
     }
@@ -300,7 +300,7 @@ impl Open {
         self.node.message.data.as_ref().map_or(0, Bytes::len) as u64
     }
 
-    fn push(&mut self, child: Stat) {
+    fn push(&mut self, child: MfsStat) {
         self.node.message.file_size = Some(self.size() + child.size);
         self.node.message.block_sizes.push(child.size);
         self.node.links.push(PbLink { name: Some(Bytes::new()), cid: child.cid, size: Some(child.total_size) });
@@ -312,17 +312,17 @@ impl Open {
     }
 }
 
-impl Input<'_> {
-    async fn has_more(&mut self) -> Result<bool, FolderError> {
+impl WriteInput<'_> {
+    async fn has_more(&mut self) -> Result<bool, MfsError> {
         while self.zeros == 0 && self.at_hand.is_empty() {
-            let Some(piece) = self.pieces.try_next().await.map_err(FolderError::Input)? else { return Ok(false) };
+            let Some(piece) = self.pieces.try_next().await.map_err(MfsError::Input)? else { return Ok(false) };
             self.at_hand = piece;
         }
         Ok(true)
     }
 
     /// The next `most` bytes behind the gap; fewer only at the end.
-    async fn take(&mut self, most: usize) -> Result<Bytes, FolderError> {
+    async fn take(&mut self, most: usize) -> Result<Bytes, MfsError> {
         let mut bytes = BytesMut::new();
         while self.zeros == 0 && bytes.len() < most && self.has_more().await? {
             bytes.extend_from_slice(&self.at_hand.split_to(self.at_hand.len().min(most - bytes.len())));

@@ -5,19 +5,19 @@ use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
 use bytes::Bytes;
 
 use crate::dag::profile::{NamedBlock, Profile};
-use crate::dag::recipe::Recipe;
+use crate::dag::recipe::UnixFsOptions;
 
 /// How new blocks get their CIDs. New entries inherit the naming of their folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Naming {
+pub enum CidFormat {
     /// CIDv0 with SHA2-256. Raw blocks have a CIDv1 all the same.
     V0,
     /// CIDv1 with a hash function.
     V1(HashCode),
 }
 
-impl Naming {
+impl CidFormat {
     /// The naming that gave `cid`. A changed block may outgrow an identity CID, and gets SHA2-256.
     pub(super) fn of(cid: &Cid) -> Self {
         match cid.version() {
@@ -33,11 +33,11 @@ impl Naming {
     }
 
     /// Kubo's defaults with this naming.
-    pub(super) fn recipe(self) -> Recipe {
+    pub(super) fn recipe(self) -> UnixFsOptions {
         match self {
             Self::V0 => Profile::UNIXFS_V0_2015.into(),
             Self::V1(hash) => {
-                let mut recipe = Recipe::from(Profile::KUBO_CID_V1);
+                let mut recipe = UnixFsOptions::from(Profile::KUBO_CID_V1);
                 recipe.hash = hash;
                 recipe
             }

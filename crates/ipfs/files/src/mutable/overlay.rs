@@ -12,14 +12,14 @@ use crate::dag::profile::NamedBlock;
 use crate::memory_budget::MemoryBudget;
 
 /// Reads see the new blocks. Puts go to the store at once.
-pub(super) struct Overlay<'a> {
+pub(super) struct BlockOverlay<'a> {
     stored: &'a dyn BlockAccess,
     new: Mutex<HashMap<Multihash, Block>>,
     /// The first stored blocks that were read, with their bytes: a change walks its path several times.
     read: Mutex<(HashMap<Multihash, Block>, usize)>,
 }
 
-impl<'a> Overlay<'a> {
+impl<'a> BlockOverlay<'a> {
     pub(super) fn on(stored: &'a dyn BlockAccess) -> Self {
         Self { stored, new: Mutex::default(), read: Mutex::default() }
     }
@@ -60,7 +60,7 @@ impl<'a> Overlay<'a> {
 }
 
 #[async_trait]
-impl BlockAccess for Overlay<'_> {
+impl BlockAccess for BlockOverlay<'_> {
     fn memory_budget(&self) -> MemoryBudget {
         self.stored.memory_budget()
     }

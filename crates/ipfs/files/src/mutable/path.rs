@@ -8,7 +8,7 @@ use thiserror::Error;
 
 /// An absolute path without empty names, `.` and `..`. Names are bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FolderPath {
+pub struct MfsPath {
     pub(super) names: Vec<Bytes>,
     /// Whether the text ended with a slash, which makes a destination the folder to put an entry into.
     pub(super) has_slash: bool,
@@ -17,7 +17,7 @@ pub struct FolderPath {
 /// Text that is no path in the mutable folders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum ParseFolderPathError {
+pub enum ParseMfsPathError {
     /// The text is empty.
     #[error("paths must not be empty")]
     Empty,
@@ -32,7 +32,7 @@ pub enum ParseFolderPathError {
     TooLong,
 }
 
-impl FolderPath {
+impl MfsPath {
     /// The path `/`.
     pub const ROOT: Self = Self { names: Vec::new(), has_slash: true };
 
@@ -40,13 +40,13 @@ impl FolderPath {
     ///
     /// # Errors
     ///
-    /// [`ParseFolderPathError`].
-    pub fn parse(text: &[u8]) -> Result<Self, ParseFolderPathError> {
+    /// [`ParseMfsPathError`].
+    pub fn parse(text: &[u8]) -> Result<Self, ParseMfsPathError> {
         match text {
-            [] => return Err(ParseFolderPathError::Empty),
-            [first, ..] if *first != b'/' => return Err(ParseFolderPathError::Relative),
-            _ if text.contains(&0) => return Err(ParseFolderPathError::Nul),
-            _ if BYTES_MAX < text.len() => return Err(ParseFolderPathError::TooLong),
+            [] => return Err(ParseMfsPathError::Empty),
+            [first, ..] if *first != b'/' => return Err(ParseMfsPathError::Relative),
+            _ if text.contains(&0) => return Err(ParseMfsPathError::Nul),
+            _ if BYTES_MAX < text.len() => return Err(ParseMfsPathError::TooLong),
             _ => {}
         }
         let mut names = Vec::new();
@@ -58,7 +58,7 @@ impl FolderPath {
             }
         }
         if NAMES_MAX < names.len() {
-            return Err(ParseFolderPathError::TooLong);
+            return Err(ParseMfsPathError::TooLong);
         }
         Ok(Self { has_slash: names.is_empty() || text.ends_with(b"/"), names })
     }
@@ -88,15 +88,15 @@ impl FolderPath {
     }
 }
 
-impl FromStr for FolderPath {
-    type Err = ParseFolderPathError;
+impl FromStr for MfsPath {
+    type Err = ParseMfsPathError;
 
-    fn from_str(text: &str) -> Result<Self, ParseFolderPathError> {
+    fn from_str(text: &str) -> Result<Self, ParseMfsPathError> {
         Self::parse(text.as_bytes())
     }
 }
 
-impl fmt::Display for FolderPath {
+impl fmt::Display for MfsPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "/{}", String::from_utf8_lossy(&self.names.join(&b'/')))
     }

@@ -10,14 +10,14 @@ use crate::dag::node::UnixFsNode;
 use crate::dag::profile::NamedBlock;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::fetch::fetch;
-use crate::mutable::error::FolderError;
-use crate::mutable::naming::Naming;
+use crate::mutable::error::MfsError;
+use crate::mutable::naming::CidFormat;
 use crate::tree::EntryKind;
 
 /// A file, folder or link.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Stat {
+pub struct MfsStat {
     /// The root.
     pub cid: Cid,
     /// The kind.
@@ -32,13 +32,13 @@ pub struct Stat {
     pub metadata: Metadata,
 }
 
-impl Stat {
+impl MfsStat {
     /// Reads the block of `cid`.
     ///
     /// # Errors
     ///
-    /// [`FolderError`] if the block is absent, or neither raw nor UnixFS.
-    pub async fn read<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) -> Result<Self, FolderError> {
+    /// [`MfsError`] if the block is absent, or neither raw nor UnixFS.
+    pub async fn read<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) -> Result<Self, MfsError> {
         let (node, bytes) = read_node(access, cid).await?;
         Ok(Self::of(cid.clone(), &node, bytes))
     }
@@ -61,7 +61,7 @@ impl Stat {
 pub(super) async fn read_node<A: BlockAccess + ?Sized>(
     access: &A,
     cid: &Cid,
-) -> Result<(UnixFsNode, usize), FolderError> {
+) -> Result<(UnixFsNode, usize), MfsError> {
     let bytes = match cid.target() {
         CidTarget::Inline(bytes) => bytes.clone(),
         CidTarget::Stored(_) => {
@@ -80,11 +80,11 @@ pub(super) fn leaf(kind: UnixFsKind, bytes: Bytes) -> UnixFsNode {
 }
 
 /// The block of a node under `codec`. A raw block holds the node's bytes alone.
-pub(super) fn encode(node: &UnixFsNode, codec: Codec, naming: Naming) -> (Stat, NamedBlock) {
+pub(super) fn encode(node: &UnixFsNode, codec: Codec, naming: CidFormat) -> (MfsStat, NamedBlock) {
     let bytes = match codec {
         Codec::RAW => node.message.data.clone().unwrap_or_default(),
         _ => PbNode { links: node.links.clone(), data: Some(node.message.encode().into()) }.encode().into(),
     };
     let named = naming.name(codec, bytes);
-    (Stat::of(named.cid.clone(), node, named.block.bytes().len()), named)
+    (MfsStat::of(named.cid.clone(), node, named.block.bytes().len()), named)
 }

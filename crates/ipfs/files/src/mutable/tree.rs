@@ -4,29 +4,29 @@ use blockraft_blocks::{Cid, Codec};
 use bytes::Bytes;
 
 use crate::access::BlockAccess;
-use crate::dag::directory::{DirectoryEdit, Lookup, ReadDirectoryError};
+use crate::dag::directory::{DirectoryEdit, DirectoryLookup, ReadDirectoryError};
 use crate::dag::entry::Entry;
 use crate::dag::node::UnixFsNode;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::fetch::drive;
-use crate::mutable::error::FolderError;
-use crate::mutable::naming::Naming;
-use crate::mutable::overlay::Overlay;
-use crate::mutable::path::FolderPath;
-use crate::mutable::stat::{Stat, encode};
+use crate::mutable::error::MfsError;
+use crate::mutable::naming::CidFormat;
+use crate::mutable::overlay::BlockOverlay;
+use crate::mutable::path::MfsPath;
+use crate::mutable::stat::{MfsStat, encode};
 
 /// One version of the mutable folders.
-pub(super) struct Tree<'a> {
-    pub(super) blocks: Overlay<'a>,
+pub(super) struct MfsTree<'a> {
+    pub(super) blocks: BlockOverlay<'a>,
     pub(super) root: Cid,
 }
 
-impl<'a> Tree<'a> {
+impl<'a> MfsTree<'a> {
     /// Without a root, the tree is Kubo's empty folder.
     pub(super) fn new(access: &'a dyn BlockAccess, root: Option<Cid>) -> Self {
-        let blocks = Overlay::on(access);
+        let blocks = BlockOverlay::on(access);
         let root = root.unwrap_or_else(|| {
-            let (empty, block) = encode(&empty_folder(), Codec::DAG_PB, Naming::V0);
+            let (empty, block) = encode(&empty_folder(), Codec::DAG_PB, CidFormat::V0);
             blocks.add([block]);
             empty.cid
         });
@@ -34,18 +34,18 @@ impl<'a> Tree<'a> {
     }
 
     /// The entry at `path`; `None` if a name on the way is absent.
-    pub(super) async fn find(&self, path: &FolderPath) -> Result<Option<Stat>, FolderError> {
+    pub(super) async fn find(&self, path: &MfsPath) -> Result<Option<MfsStat>, MfsError> {
         match self.trail(&path.names).await {
-            Ok((_, end)) => Stat::read(&self.blocks, &end).await.map(Some),
-            Err(FolderError::Absent) => Ok(None),
+            Ok((_, end)) => MfsStat::read(&self.blocks, &end).await.map(Some),
+            Err(MfsError::Absent) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
     /// Whether `path` has an entry, whose block isn't read.
-    pub(super) async fn has(&self, path: &FolderPath) -> Result<bool, FolderError> {
+    pub(super) async fn has(&self, path: &MfsPath) -> Result<bool, MfsError> {
         match self.trail(&path.names).await {
-            Err(FolderError::Absent) => Ok(false),
+            Err(MfsError::Absent) => Ok(false),
             trail => trail.map(|_| true),
         }
     }
@@ -53,49 +53,49 @@ impl<'a> Tree<'a> {
     /// Makes a block of `node`, and sets the entry at `path` to that block.
     pub(super) async fn set_node(
         &mut self,
-        path: &FolderPath,
+        path: &MfsPath,
         node: &UnixFsNode,
-        naming: Naming,
-    ) -> Result<(), FolderError> {
+        naming: CidFormat,
+    ) -> Result<(), MfsError> {
         let (stat, block) = encode(node, Codec::DAG_PB, naming);
         self.blocks.add([block]);
         self.set(path, Some(&stat)).await
     }
 
     /// Adds, replaces or removes the entry at `path`, whose folder has to exist.
-    pub(super) async fn set(&mut self, path: &FolderPath, content: Option<&Stat>) -> Result<(), FolderError> {
+    pub(super) async fn set(&mut self, path: &MfsPath, content: Option<&MfsStat>) -> Result<(), MfsError> {
         let mut below = content.map(|content| (content.cid.clone(), content.total_size));
         if let Some((above, _)) = path.split() {
             let (mut folders, last) = self.trail(&above.names).await?;
             folders.push(last);
             for (folder, name) in folders.into_iter().zip(&path.names).rev() {
-                let (recipe, name) = (Naming::of(&folder).recipe(), name.clone());
+                let (recipe, name) = (CidFormat::of(&folder).recipe(), name.clone());
                 let mut edit = match below {
                     Some((cid, total_size)) => DirectoryEdit::set(folder, recipe, Entry { name, cid, total_size }),
                     None => DirectoryEdit::remove(folder, recipe, name),
                 };
-                let built: Result<_, FolderError> =
+                let built: Result<_, MfsError> =
                     drive(&self.blocks, &mut edit, DirectoryEdit::step, DirectoryEdit::give).await;
                 let built = built?;
                 self.blocks.add(built.blocks);
                 below = Some((built.cid, built.total_size));
             }
         }
-        self.root = below.ok_or(FolderError::Root)?.0;
+        self.root = below.ok_or(MfsError::Root)?.0;
         Ok(())
     }
 
     /// The folders on the way from the root, and the end of the way.
-    pub(super) async fn trail(&self, names: &[Bytes]) -> Result<(Vec<Cid>, Cid), FolderError> {
+    pub(super) async fn trail(&self, names: &[Bytes]) -> Result<(Vec<Cid>, Cid), MfsError> {
         let (mut folders, mut end) = (Vec::new(), self.root.clone());
         for name in names {
-            let mut lookup = Lookup::new(end.clone(), name.clone());
-            let entry = match drive(&self.blocks, &mut lookup, Lookup::step, Lookup::give).await {
-                Err(FolderError::Directory(ReadDirectoryError::Node(_) | ReadDirectoryError::Kind { .. })) => {
+            let mut lookup = DirectoryLookup::new(end.clone(), name.clone());
+            let entry = match drive(&self.blocks, &mut lookup, DirectoryLookup::step, DirectoryLookup::give).await {
+                Err(MfsError::Directory(ReadDirectoryError::Node(_) | ReadDirectoryError::Kind { .. })) => {
                     let names = names.iter().take(folders.len()).cloned().collect();
-                    return Err(FolderError::NoFolder(FolderPath { names, has_slash: false }));
+                    return Err(MfsError::NoFolder(MfsPath { names, has_slash: false }));
                 }
-                found => found?.ok_or(FolderError::Absent)?,
+                found => found?.ok_or(MfsError::Absent)?,
             };
             folders.push(std::mem::replace(&mut end, entry.cid));
         }

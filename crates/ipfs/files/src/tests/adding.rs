@@ -11,7 +11,7 @@ use crate::add::{AddError, add, add_file};
 use crate::cat::cat;
 use crate::dag::profile::Profile;
 use crate::tests::store::{Counted, SMALL, run};
-use crate::writing::{BlockSink, Progress, write};
+use crate::writing::{BlockSink, WriteProgress, write};
 
 proptest! {
     #[test]
@@ -38,7 +38,7 @@ fn a_long_file_is_put_in_requests_of_a_mebibyte_and_progress_is_told() {
         let store = Counted::new();
         let bytes: Vec<u8> = (0..20_u32 << 20).map(|n| (n >> 8) as u8 ^ (n >> 16) as u8).collect();
         let heard = Mutex::new(Vec::new());
-        let watch = |progress: Progress| heard.lock().unwrap().push(progress);
+        let watch = |progress: WriteProgress| heard.lock().unwrap().push(progress);
         let file = add(&store, &bytes[..], Profile::default(), &watch).await.unwrap();
         let heard = heard.into_inner().unwrap();
         assert!(heard.is_sorted_by_key(|progress| progress.bytes));

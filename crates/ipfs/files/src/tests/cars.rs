@@ -9,10 +9,10 @@ use crate::access::BlockAccess;
 use crate::dag::car::{CarEncoder, CarOptions};
 use crate::dag::links::{LinksLimits, links};
 use crate::export::{BlockRecord, ExportError, export, export_large};
-use crate::import::{ImportError, Imported, import};
+use crate::import::{ImportError, ImportSummary, import};
 use crate::missing::{MissingError, MissingLimits, missing};
 use crate::tests::store::{Counted, SMALL, run};
-use crate::writing::{Progress, Written};
+use crate::writing::{WriteProgress, Written};
 
 proptest! {
     #[test]
@@ -140,12 +140,12 @@ fn a_root_that_a_file_repeats_is_counted_as_often() {
     run(async {
         let blocks = ["root", "leaf", "root"].map(|text| Block::hash(HashCode::Sha2_256, text));
         let roots = vec![blocks[0].cid(Codec::RAW), blocks[0].cid(Codec::CBOR)];
-        let heard = Mutex::new(Progress::default());
+        let heard = Mutex::new(WriteProgress::default());
         let watch = |progress| *heard.lock().unwrap() = progress;
         let store = Counted::new();
         let imported = import(&store, &car_of(&roots, &blocks)[..], CarOptions::default(), &watch).await.unwrap();
-        assert_eq!(imported, Imported { roots, written: Written { created: 2, present: 1, bytes: 12 } });
-        assert_eq!(heard.into_inner().unwrap(), Progress { blocks: 3, bytes: 12 });
+        assert_eq!(imported, ImportSummary { roots, written: Written { created: 2, present: 1, bytes: 12 } });
+        assert_eq!(heard.into_inner().unwrap(), WriteProgress { blocks: 3, bytes: 12 });
         assert_eq!(store.puts.load(Ordering::Relaxed), 2);
     });
 }

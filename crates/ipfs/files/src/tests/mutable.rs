@@ -5,12 +5,12 @@ use proptest::prelude::*;
 
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::Profile;
-use crate::dag::recipe::{Layout, Recipe};
-use crate::mutable::{Change, Draft, FolderError, FolderPath, Naming, Source, Stat, WriteOptions};
+use crate::dag::recipe::{DagLayout, UnixFsOptions};
+use crate::mutable::{Change, MfsDraft, MfsError, MfsPath, CidFormat, CopySource, MfsStat, WriteOptions};
 use crate::tests::store::{Counted, SMALL, run};
 use crate::{HashOnly, add_file_with, cat};
 
-fn path(text: &str) -> FolderPath {
+fn path(text: &str) -> MfsPath {
     text.parse().unwrap()
 }
 
@@ -18,13 +18,13 @@ fn at(offset: u64) -> WriteOptions {
     WriteOptions { offset, create: true, ..WriteOptions::default() }
 }
 
-async fn write(draft: &mut Draft<'_>, options: WriteOptions, bytes: &[u8]) -> Stat {
+async fn write(draft: &mut MfsDraft<'_>, options: WriteOptions, bytes: &[u8]) -> MfsStat {
     let written = draft.write(path("/f"), options, bytes).await.unwrap();
     draft.apply(&Change::Write(written)).await.unwrap();
     draft.stat(&path("/f")).await.unwrap()
 }
 
-async fn content(store: &Counted, file: &Stat) -> Vec<u8> {
+async fn content(store: &Counted, file: &MfsStat) -> Vec<u8> {
     cat(store, file.cid.clone(), 0..u64::MAX).try_collect::<Vec<_>>().await.unwrap().concat()
 }
 
@@ -39,8 +39,8 @@ proptest! {
     ) {
         run(async {
             let store = Counted::new();
-            let from = Source::Content(Stat::read(&store, &store.add(&model, profile).await.cid).await.unwrap());
-            let mut draft = Draft::new(&store, None);
+            let from = CopySource::Content(MfsStat::read(&store, &store.add(&model, profile).await.cid).await.unwrap());
+            let mut draft = MfsDraft::new(&store, None);
             draft.apply(&Change::Copy { from, to: path("/f"), parents: false, force: false }).await.unwrap();
             for (offset, bytes, die) in writes {
                 let file = write(&mut draft, WriteOptions { truncate: die == 0, ..at(offset as u64) }, &bytes).await;
@@ -59,7 +59,7 @@ fn a_write_across_the_end_of_a_file_with_subtrees_reads_no_block_before_it_is_st
         // The last leaf is one, two and three levels below the root.
         for leaves in [174, 175, 1_100] {
             let store = Counted::new();
-            let (mut draft, end) = (Draft::new(&store, None), leaves * 4096);
+            let (mut draft, end) = (MfsDraft::new(&store, None), leaves * 4096);
             for step in 1..=4 {
                 write(&mut draft, at(leaves * step / 4 * 4096), b"").await;
             }
@@ -73,14 +73,14 @@ fn a_write_across_the_end_of_a_file_with_subtrees_reads_no_block_before_it_is_st
 fn appended_leaves_form_the_trickle_layout_of_add() {
     run(async {
         let store = Counted::new();
-        let (mut draft, mut size) = (Draft::new(&store, None), 0);
+        let (mut draft, mut size) = (MfsDraft::new(&store, None), 0);
         // A gap has leaves of 4 KiB, so 1,100 leaves reach the second level of subtrees.
         for leaves in [100, 74, 1, 500, 300, 125] {
             size += leaves * 4096;
             write(&mut draft, at(size), b"").await;
         }
-        let mut recipe = Recipe::from(Profile { chunk_bytes: 4096, ..Profile::UNIXFS_V0_2015 });
-        recipe.layout = Layout::Trickle;
+        let mut recipe = UnixFsOptions::from(Profile { chunk_bytes: 4096, ..Profile::UNIXFS_V0_2015 });
+        recipe.layout = DagLayout::Trickle;
         let zeros = vec![0; size as usize];
         let add = async |sink| add_file_with(&sink, zeros.as_slice(), recipe, Metadata::NONE).await;
         let added = crate::write(&HashOnly, &|_| {}, add).await.unwrap().0.unwrap();
@@ -92,7 +92,7 @@ fn appended_leaves_form_the_trickle_layout_of_add() {
 fn a_write_into_a_long_file_stores_only_its_leaf_and_the_nodes_above() {
     run(async {
         let store = Counted::new();
-        let mut draft = Draft::new(&store, None);
+        let mut draft = MfsDraft::new(&store, None);
         write(&mut draft, at(1 << 30), b"end").await;
         let before = store.count().await;
         let file = write(&mut draft, at(1 << 29), b"middle").await;
@@ -100,7 +100,7 @@ fn a_write_into_a_long_file_stores_only_its_leaf_and_the_nodes_above() {
         let read: Vec<_> = cat(&store, file.cid, (1 << 29) - 1..(1 << 29) + 7).try_collect().await.unwrap();
         assert_eq!(read.concat(), b"\0middle\0");
         let too_far = draft.write(path("/f"), at(u64::MAX), &b"x"[..]).await;
-        assert!(matches!(too_far, Err(FolderError::Hole { .. })), "{too_far:?}");
+        assert!(matches!(too_far, Err(MfsError::Hole { .. })), "{too_far:?}");
     });
 }
 
@@ -108,7 +108,7 @@ fn a_write_into_a_long_file_stores_only_its_leaf_and_the_nodes_above() {
 fn a_write_that_another_overtook_is_done_again_on_the_newer_file() {
     run(async {
         let store = Counted::new();
-        let mut draft = Draft::new(&store, None);
+        let mut draft = MfsDraft::new(&store, None);
         write(&mut draft, at(0), b"........").await;
         let slow = draft.write(path("/f"), at(1), &b"slow"[..]).await.unwrap();
         write(&mut draft, at(4), b"fast!").await;
@@ -121,12 +121,12 @@ fn a_write_that_another_overtook_is_done_again_on_the_newer_file() {
 fn an_overtaken_long_write_is_left_to_the_caller_unless_the_write_empties_the_file() {
     run(async {
         let (store, long) = (Counted::new(), vec![7; 2 << 20]);
-        let mut draft = Draft::new(&store, None);
+        let mut draft = MfsDraft::new(&store, None);
         let partial = draft.write(path("/f"), at(4), long.as_slice()).await.unwrap();
         let whole = draft.write(path("/f"), WriteOptions { truncate: true, ..at(0) }, long.as_slice()).await.unwrap();
         write(&mut draft, at(0), b"fast!").await;
         let refused = draft.apply(&Change::Write(partial.clone())).await;
-        assert!(matches!(refused, Err(FolderError::Overtaken)), "{refused:?}");
+        assert!(matches!(refused, Err(MfsError::Overtaken)), "{refused:?}");
         let again = draft.rewrite(&partial).await.unwrap();
         draft.apply(&Change::Write(again)).await.unwrap();
         assert!(content(&store, &draft.stat(&path("/f")).await.unwrap()).await == [b"fast", &long[..]].concat());
@@ -139,7 +139,7 @@ fn an_overtaken_long_write_is_left_to_the_caller_unless_the_write_empties_the_fi
 fn a_file_that_is_rewritten_often_keeps_a_small_root() {
     run(async {
         let store = Counted::new();
-        let mut draft = Draft::new(&store, None);
+        let mut draft = MfsDraft::new(&store, None);
         for round in 0..200 {
             let file = write(&mut draft, WriteOptions { truncate: true, ..at(0) }, &[round]).await;
             assert!(file.links <= 66 && content(&store, &file).await == [round]);
@@ -151,19 +151,19 @@ fn a_file_that_is_rewritten_often_keeps_a_small_root() {
 fn a_failed_change_leaves_nothing_and_a_mode_keeps_the_bytes() {
     run(async {
         let store = Counted::new();
-        let mut draft = Draft::new(&store, None);
-        write(&mut draft, WriteOptions { naming: Some(Naming::V0), ..at(0) }, b"kept").await;
+        let mut draft = MfsDraft::new(&store, None);
+        write(&mut draft, WriteOptions { naming: Some(CidFormat::V0), ..at(0) }, b"kept").await;
         draft.apply(&Change::MakeFolder { path: path("/a/b"), parents: true, naming: None }).await.unwrap();
-        let before = draft.stat(&FolderPath::ROOT).await.unwrap();
+        let before = draft.stat(&MfsPath::ROOT).await.unwrap();
         let into_itself = draft.apply(&Change::Move { from: path("/a"), to: path("/a/b") }).await;
-        assert!(matches!(into_itself, Err(FolderError::IntoItself(_))));
+        assert!(matches!(into_itself, Err(MfsError::IntoItself(_))));
         let no_create = WriteOptions { parents: true, ..WriteOptions::default() };
-        assert!(matches!(draft.write(path("/x/y"), no_create, &b""[..]).await, Err(FolderError::Absent)));
-        assert_eq!(draft.stat(&FolderPath::ROOT).await.unwrap(), before);
+        assert!(matches!(draft.write(path("/x/y"), no_create, &b""[..]).await, Err(MfsError::Absent)));
+        assert_eq!(draft.stat(&MfsPath::ROOT).await.unwrap(), before);
 
         draft.apply(&Change::SetMode(path("/f"), 0o600)).await.unwrap();
         let root = draft.store().await.unwrap().root;
-        let file = Draft::new(&store, Some(root)).stat(&path("/f")).await.unwrap();
+        let file = MfsDraft::new(&store, Some(root)).stat(&path("/f")).await.unwrap();
         assert_eq!((file.metadata.mode, content(&store, &file).await), (Some(0o600), b"kept".to_vec()));
     });
 }

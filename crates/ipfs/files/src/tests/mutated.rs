@@ -2,16 +2,16 @@
 
 use blockraft_test_inputs::check_parser;
 
-use crate::mutable::FolderPath;
+use crate::mutable::MfsPath;
 
 #[test]
 fn mutated_mfs_paths_have_plain_names_and_round_trip() {
     check_parser(&["/", "/a b/./c//é/", "/../a/b/../c"], |bytes| {
-        let Ok(path) = FolderPath::parse(bytes) else { return false };
+        let Ok(path) = MfsPath::parse(bytes) else { return false };
         assert!(path.names().len() <= 128);
         assert!(path.names().iter().all(|name| !matches!(&name[..], b"" | b"." | b"..") && !name.contains(&0)));
         let plain = [b"/".to_vec(), path.names().join(&b'/')].concat();
-        assert_eq!(FolderPath::parse(&plain).unwrap().names(), path.names());
+        assert_eq!(MfsPath::parse(&plain).unwrap().names(), path.names());
         true
     });
 }

@@ -9,7 +9,7 @@ use blockraft_blocks::{Cid, HashCode, Multihash};
 use futures::FutureExt;
 use tempfile::TempDir;
 
-use crate::dag::profile::{Leaves, Profile};
+use crate::dag::profile::{LeafFormat, Profile};
 use crate::disk::{Existing, FileCache, RestoreError, add_path, insert_changed, restore, resume, resume_with};
 use crate::tests::store::{Counted, SMALL};
 use crate::{BlockSink, HashOnly, TreeBuilder, TreeOptions, write};
@@ -81,7 +81,7 @@ async fn new_files_and_damaged_caches_are_not_trusted_and_other_files_stay() {
 
 #[tokio::test]
 async fn a_folder_is_completed_from_any_byte_without_the_leaves_on_the_disk() {
-    for profile in [SMALL, Profile { leaves: Leaves::DagPb, ..SMALL }] {
+    for profile in [SMALL, Profile { leaves: LeafFormat::DagPb, ..SMALL }] {
         let (store, (_folder, path), options) = (Counted::new(), original(), TreeOptions::new(profile));
         let (root, copy) = (add_path(&store, &path, options, &|_| {}).await.unwrap().cid, path.with_file_name("copy"));
         let go_on = || resume(&store, root.clone(), &copy, Existing::Kept, &|_| {}).boxed();

@@ -16,7 +16,7 @@ use crate::dag::car::{CarEncoder, CarOptions};
 use crate::dag::file::FileBuilder;
 use crate::dag::profile::Profile;
 use crate::decoding::{decode_aside, decoding_cost};
-use crate::hashing::{Event, Hashing, Reading, Size};
+use crate::hashing::{UploadEvent, HashQueue, PieceRead, HashJobSize};
 use crate::import::{ImportError, import};
 use crate::tests::store::{SMALL, run};
 use crate::tree::{TreeBuilder, TreeOptions};
@@ -62,17 +62,17 @@ fn other_tasks_run_between_insertions() {
 #[tokio::test]
 async fn pieces_are_hashed_at_once_within_the_budget_and_keep_their_order() {
     static BUDGET: Semaphore = Semaphore::const_new(1 << 20);
-    let (mut hashing, size) = (Hashing::within(&BUDGET), Size { bytes: 1 << 20, blocks: 1 });
+    let (mut hashing, size) = (HashQueue::within(&BUDGET), HashJobSize { bytes: 1 << 20, blocks: 1 });
     let ((release, released), (end, ended)) = (mpsc::channel::<()>(), tokio::sync::oneshot::channel());
     hashing.push(size, move || released.recv().map_or(0, |()| 1));
-    assert_eq!(hashing.next_or(&mut Reading::new(ready(()))).await, Event::Read(()));
+    assert_eq!(hashing.next_or(&mut PieceRead::new(ready(()))).await, UploadEvent::Read(()));
     hashing.push(size, move || end.send(()).map_or(0, |()| 2));
-    let mut reading = Reading::new(ready(()));
+    let mut reading = PieceRead::new(ready(()));
     assert!(poll!(Box::pin(hashing.next_or(&mut reading))).is_pending(), "the budget is used up");
     ended.await.unwrap();
     release.send(()).unwrap();
     for job in [1, 2] {
-        assert_eq!(hashing.next_or(&mut Reading::new(pending::<()>())).await, Event::Hashed(job));
+        assert_eq!(hashing.next_or(&mut PieceRead::new(pending::<()>())).await, UploadEvent::Hashed(job));
     }
     assert_eq!(BUDGET.available_permits(), 1 << 20);
 }
@@ -107,15 +107,15 @@ fn an_import_hashes_on_other_threads_and_reports_the_first_error_in_the_file() {
 async fn a_read_that_has_begun_continues_while_the_store_is_busy() {
     static BUDGET: Semaphore = Semaphore::const_new(0);
     let (sender, receiver) = tokio::sync::mpsc::unbounded_channel();
-    let mut reading = Reading::new(Box::pin(async {
+    let mut reading = PieceRead::new(Box::pin(async {
         yield_now().await;
         sender.send(()).unwrap();
     }));
-    let mut hashing = Hashing::<()>::within(&BUDGET);
+    let mut hashing = HashQueue::<()>::within(&BUDGET);
     assert!(poll!(Box::pin(hashing.next_or(&mut reading))).is_pending());
     assert!(poll!(Box::pin(reading.during(pending::<()>()))).is_pending());
     assert_eq!(receiver.len(), 1);
-    assert_eq!(hashing.next_or(&mut reading).await, Event::Read(()));
+    assert_eq!(hashing.next_or(&mut reading).await, UploadEvent::Read(()));
 }
 
 async fn filled(sink: &BlockSink, entries: usize) -> TreeBuilder<'_> {

@@ -12,7 +12,7 @@ use crate::dag::metadata::Metadata;
 use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
 use crate::tree::added::{AddedEntry, AddedTree, EntryKind};
 use crate::tree::options::TreeOptions;
-use crate::tree::outline::{Outline, TreeError};
+use crate::tree::outline::{TreeOutline, TreeError};
 use crate::writing::BlockSink;
 
 /// Makes folders from paths in any order, inside of [`write()`](crate::write()).
@@ -22,7 +22,7 @@ use crate::writing::BlockSink;
 #[derive(Debug)]
 pub struct TreeBuilder<'a> {
     pub(crate) sink: &'a BlockSink,
-    outline: Outline,
+    outline: TreeOutline,
     insertions: usize,
 }
 
@@ -30,7 +30,7 @@ impl<'a> TreeBuilder<'a> {
     /// A tree without entries.
     #[must_use]
     pub fn new(sink: &'a BlockSink, options: TreeOptions) -> Self {
-        Self { sink, outline: Outline::new(options), insertions: 0 }
+        Self { sink, outline: TreeOutline::new(options), insertions: 0 }
     }
 
     /// Inserts a file from [`add_file`](crate::add_file).
@@ -120,8 +120,8 @@ impl<'a> TreeBuilder<'a> {
         SHORT_BLOCKS_MAX < self.outline.entry_count()
     }
 
-    fn take(&mut self) -> Outline {
-        let empty = Outline::new(self.options());
+    fn take(&mut self) -> TreeOutline {
+        let empty = TreeOutline::new(self.options());
         mem::replace(&mut self.outline, empty)
     }
 }

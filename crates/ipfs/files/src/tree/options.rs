@@ -2,12 +2,12 @@
 
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::Profile;
-use crate::dag::recipe::Recipe;
+use crate::dag::recipe::UnixFsOptions;
 
 /// How paths become a tree. The default gives the CIDs of `ipfs add -r --cid-version=1`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TreeOptions {
-    recipe: Recipe,
+    recipe: UnixFsOptions,
     metadata: Metadata,
     preserves_mode: bool,
     preserves_time: bool,
@@ -26,7 +26,7 @@ impl TreeOptions {
 
     /// The default options with another recipe. For Kubo's CIDs, modes and times need a profile with dag-pb leaves.
     #[must_use]
-    pub fn with_recipe(recipe: Recipe) -> Self {
+    pub fn with_recipe(recipe: UnixFsOptions) -> Self {
         Self { recipe, ..Self::default() }
     }
 
@@ -83,7 +83,7 @@ impl TreeOptions {
 
     /// The recipe of all entries.
     #[must_use]
-    pub const fn recipe(&self) -> Recipe {
+    pub const fn recipe(&self) -> UnixFsOptions {
         self.recipe
     }
 

@@ -37,24 +37,24 @@ pub enum TreeError {
     Folder(#[from] BuildDirectoryError),
 }
 
-/// A tree in flat lists, so that no depth overflows the stack. Every [`Place`] is an index into these lists.
+/// A tree in flat lists, so that no depth overflows the stack. Every [`OutlineIndex`] is an index into these lists.
 #[derive(Debug)]
-pub(super) struct Outline {
+pub(super) struct TreeOutline {
     pub(super) options: TreeOptions,
     /// Files and links, in the order of insertion.
     #[expect(clippy::vec_box, reason = "growing a list of a million whole entries would hold the thread")]
     leaves: Vec<Box<AddedEntry>>,
     /// Begins with [`TOP`].
-    folders: Vec<Folder>,
+    folders: Vec<OutlineDirectory>,
     /// The top-level entries in the order of insertion. Without a wrapping folder, names may repeat.
-    top_level: Vec<(Bytes, Place)>,
+    top_level: Vec<(Bytes, OutlineIndex)>,
     pub(super) folder_path_bytes: usize,
 }
 
 #[derive(Debug, Default)]
-struct Folder {
+struct OutlineDirectory {
     path: Bytes,
-    entries: BTreeMap<Bytes, Place>,
+    entries: BTreeMap<Bytes, OutlineIndex>,
     /// Inserted by its own path, and not only implied by a path below.
     is_explicit: bool,
     /// The mode and the time of its first insertion.
@@ -62,26 +62,26 @@ struct Folder {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Place {
+enum OutlineIndex {
     Leaf(usize),
     Folder(usize),
 }
 
 /// A directory on the path of the depth-first walk.
-struct OpenFolder {
+struct OpenDirectory {
     name: Bytes,
     path: Bytes,
     /// The entries that the walk has yet to visit.
-    rest: vec::IntoIter<(Bytes, Place)>,
+    rest: vec::IntoIter<(Bytes, OutlineIndex)>,
     builder: DirectoryBuilder,
 }
 
-impl Outline {
+impl TreeOutline {
     pub(super) fn new(options: TreeOptions) -> Self {
         Self {
             options,
             leaves: Vec::new(),
-            folders: vec![Folder::default()],
+            folders: vec![OutlineDirectory::default()],
             top_level: Vec::new(),
             folder_path_bytes: 0,
         }
@@ -97,13 +97,13 @@ impl Outline {
 
     pub(super) fn insert_leaf(&mut self, leaf: AddedEntry) -> Result<(), TreeError> {
         let (parent, name) = self.parent_of(&leaf.path)?;
-        let place = Place::Leaf(self.leaves.len());
+        let place = OutlineIndex::Leaf(self.leaves.len());
         match self.folders[parent].entries.get(&name).copied() {
             _ if self.holds_roots(parent) => self.top_level.push((name, place)),
             None => self.link(parent, name, place),
-            Some(Place::Leaf(earlier)) if self.leaves[earlier].cid == leaf.cid => {}
-            Some(Place::Leaf(_)) => return Err(TreeError::Duplicate { path: leaf.path }),
-            Some(Place::Folder(_)) => return Err(TreeError::FileAndFolder { path: leaf.path }),
+            Some(OutlineIndex::Leaf(earlier)) if self.leaves[earlier].cid == leaf.cid => {}
+            Some(OutlineIndex::Leaf(_)) => return Err(TreeError::Duplicate { path: leaf.path }),
+            Some(OutlineIndex::Folder(_)) => return Err(TreeError::FileAndFolder { path: leaf.path }),
         }
         self.leaves.push(Box::new(leaf));
         Ok(())
@@ -131,9 +131,9 @@ impl Outline {
         if options.folders_last {
             top_level.sort_by(|(one, _), (other, _)| one.cmp(other));
         }
-        let begin = |name, path, own, rest: Vec<(Bytes, Place)>| {
+        let begin = |name, path, own, rest: Vec<(Bytes, OutlineIndex)>| {
             let builder = DirectoryBuilder::with_recipe(options.recipe()).with_metadata(options.stored_metadata(own));
-            OpenFolder { name, path, rest: rest.into_iter(), builder }
+            OpenDirectory { name, path, rest: rest.into_iter(), builder }
         };
         let (mut open, mut roots, mut blocks) = (Vec::new(), Vec::new(), Vec::new());
         if options.wrap {
@@ -143,15 +143,15 @@ impl Outline {
         loop {
             let next = open.last_mut().map_or(&mut top_level, |folder| &mut folder.rest).next();
             let entry = match next {
-                Some((name, Place::Leaf(leaf))) => {
+                Some((name, OutlineIndex::Leaf(leaf))) => {
                     let leaf: &AddedEntry = &leaves[leaf];
                     if !options.folders_last {
                         entries.push(leaf.clone());
                     }
                     Entry { name, cid: leaf.cid.clone(), total_size: leaf.total_size }
                 }
-                Some((name, Place::Folder(folder))) => {
-                    let Folder { path, entries: below, own, .. } = mem::take(&mut folders[folder]);
+                Some((name, OutlineIndex::Folder(folder))) => {
+                    let OutlineDirectory { path, entries: below, own, .. } = mem::take(&mut folders[folder]);
                     let is_root = !options.wrap && path == name;
                     if is_root || !options.skip_empty || !below.is_empty() {
                         open.push(begin(name, path, own, below.into_iter().collect()));
@@ -159,7 +159,7 @@ impl Outline {
                     continue;
                 }
                 None => {
-                    let Some(OpenFolder { name, path, rest, builder }) = open.pop() else { break };
+                    let Some(OpenDirectory { name, path, rest, builder }) = open.pop() else { break };
                     drop(rest);
                     let mut built = builder.finish()?;
                     blocks.append(&mut built.blocks);
@@ -201,8 +201,8 @@ impl Outline {
 
     fn folder(&mut self, parent: usize, name: Bytes, path: Bytes) -> Result<usize, TreeError> {
         match self.folders[parent].entries.get(&name) {
-            Some(Place::Folder(folder)) => Ok(*folder),
-            Some(Place::Leaf(_)) => Err(TreeError::FileAndFolder { path }),
+            Some(OutlineIndex::Folder(folder)) => Ok(*folder),
+            Some(OutlineIndex::Leaf(_)) => Err(TreeError::FileAndFolder { path }),
             None => Ok(self.new_folder(parent, name, path)),
         }
     }
@@ -210,12 +210,12 @@ impl Outline {
     fn new_folder(&mut self, parent: usize, name: Bytes, path: Bytes) -> usize {
         let folder = self.folders.len();
         self.folder_path_bytes += path.len();
-        self.folders.push(Folder { path, ..Folder::default() });
-        self.link(parent, name, Place::Folder(folder));
+        self.folders.push(OutlineDirectory { path, ..OutlineDirectory::default() });
+        self.link(parent, name, OutlineIndex::Folder(folder));
         folder
     }
 
-    fn link(&mut self, parent: usize, name: Bytes, place: Place) {
+    fn link(&mut self, parent: usize, name: Bytes, place: OutlineIndex) {
         if parent == TOP {
             self.top_level.push((name.clone(), place));
         }

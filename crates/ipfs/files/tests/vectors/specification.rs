@@ -3,10 +3,10 @@
 use blockraft_files::dag::directory::{BuiltNode, DirectoryBuilder};
 use blockraft_files::dag::entry::Entry;
 use blockraft_files::dag::file::FileBuilder;
-use blockraft_files::dag::profile::{Leaves, Profile};
+use blockraft_files::dag::profile::{LeafFormat, Profile};
 
 const RAW: Profile = Profile::KUBO_CID_V1;
-const WRAPPED: Profile = Profile { leaves: Leaves::DagPb, ..RAW };
+const WRAPPED: Profile = Profile { leaves: LeafFormat::DagPb, ..RAW };
 
 fn file(profile: Profile, name: &'static str, content: &'static str) -> Entry {
     let mut builder = FileBuilder::new(profile);

@@ -26,7 +26,7 @@ pub(crate) struct FirstToken {
 
 /// How up to date the replica must be for a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Freshness {
+pub(super) enum ReplicaFreshness {
     /// Its current state is enough.
     Local,
     /// It has caught up within [`LEASE`], if it knows a leader. For responses that begin before all their data is read.
@@ -36,17 +36,17 @@ pub(super) enum Freshness {
 }
 
 impl FirstToken {
-    pub(super) async fn was_created(&self, node: &Node, freshness: Freshness) -> Result<bool, ReadError> {
+    pub(super) async fn was_created(&self, node: &Node, freshness: ReplicaFreshness) -> Result<bool, ReadError> {
         // A token in the replica decides the matter without a quorum.
         if self.is_in_replica(node).await? {
             return Ok(true);
         }
         let must_catch_up = match freshness {
-            Freshness::Local => false,
-            Freshness::Recent => {
+            ReplicaFreshness::Local => false,
+            ReplicaFreshness::Recent => {
                 node.current_leader().is_some() && self.confirmed.lock().is_none_or(|time| time.elapsed() >= LEASE)
             }
-            Freshness::Current => true,
+            ReplicaFreshness::Current => true,
         };
         if !must_catch_up {
             return Ok(false);

@@ -8,7 +8,7 @@ use axum::http::request::Parts;
 use axum::http::uri::Authority;
 
 use crate::caller::{address_of, is_loopback};
-use crate::served::Served;
+use crate::served::HandlerState;
 
 /// A set of host names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub(super) enum AllowedHosts {
 
 impl AllowedHosts {
     /// Checks the request's hosts. A request without one passes, since browsers always send it.
-    pub(super) fn check(self, served: &Served, request: &Parts) -> Result<(), &'static str> {
+    pub(super) fn check(self, served: &HandlerState, request: &Parts) -> Result<(), &'static str> {
         let headers = request.headers.get_all(HOST).iter().map(|host| Authority::try_from(host.as_bytes()).ok());
         let mut hosts = headers.chain(request.uri.authority().cloned().map(Some));
         if hosts.all(|host| host.is_some_and(|host| self.contains(served, &host))) {
@@ -36,7 +36,7 @@ impl AllowedHosts {
         })
     }
 
-    fn contains(self, served: &Served, host: &Authority) -> bool {
+    fn contains(self, served: &HandlerState, host: &Authority) -> bool {
         let name = host.host();
         match self {
             Self::Loopback => is_loopback(host),

@@ -7,30 +7,30 @@ use blockraft_files::dag::unixfs::UnixFsTime;
 use bytes::Bytes;
 use tar::{EntryType, Header};
 
-use crate::opened::Opened;
+use crate::opened::OpenedRoot;
 
 /// The precision of stored times in an archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Precision {
+pub(crate) enum TimePrecision {
     /// Rounded, for archives that people keep: such times need no further records.
     Seconds,
     Nanoseconds,
 }
 
 /// Makes the heads of one archive.
-pub(crate) struct Heads {
-    precision: Precision,
+pub(crate) struct TarHeaderBuilder {
+    precision: TimePrecision,
     /// For entries without a stored time.
     now: UnixFsTime,
 }
 
-impl Heads {
-    pub(crate) fn new(precision: Precision, now: SystemTime) -> Self {
+impl TarHeaderBuilder {
+    pub(crate) fn new(precision: TimePrecision, now: SystemTime) -> Self {
         let seconds = now.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs().cast_signed());
         Self { precision, now: UnixFsTime { seconds, nanoseconds: 0 } }
     }
 
-    pub(crate) fn of<A>(&self, path: &[u8], entry: &Opened<A>) -> Bytes {
+    pub(crate) fn of<A>(&self, path: &[u8], entry: &OpenedRoot<A>) -> Bytes {
         let stored = entry.metadata.mode.map(|mode| mode & 0o7777).filter(|mode| *mode != 0);
         let (kind, mode, bytes, target) = match &entry.content {
             Content::File { bytes } => (EntryType::Regular, stored.unwrap_or(0o644), *bytes, &[][..]),
@@ -38,7 +38,7 @@ impl Heads {
             Content::Symlink { target } => (EntryType::Symlink, 0o777, 0, &target[..]),
         };
         let mut time = entry.metadata.modified.unwrap_or(self.now);
-        if self.precision == Precision::Seconds {
+        if self.precision == TimePrecision::Seconds {
             let seconds = time.seconds.saturating_add((NANOSECONDS / 2 <= time.nanoseconds).into());
             time = UnixFsTime { seconds, nanoseconds: 0 };
         }

@@ -5,7 +5,7 @@ use std::io;
 
 use blockraft_blocks::Cid;
 use blockraft_files::dag::entry::Entry;
-use blockraft_files::internal::{LinkStack, Reservation};
+use blockraft_files::internal::{LinkStack, MemoryReservation};
 use blockraft_files::{AccessError, BlockAccess, ListError, list};
 use bytes::Bytes;
 use futures::stream::BoxStream;
@@ -17,19 +17,19 @@ use crate::read_ahead::{EntryAccess, entries_ahead, read_roots};
 /// Only the innermost directory stays decoded in memory. The entries of the others wait in a [`LinkStack`].
 pub(super) struct OpenDirectories<A> {
     access: A,
-    directories: Vec<Directory<A>>,
+    directories: Vec<OpenDirectory<A>>,
     /// The entries of the innermost directory, unless it has been suspended.
     listing: Option<BoxStream<'static, Result<Entry, ListError>>>,
     suspended: LinkStack,
 }
 
 /// An entry with the access to its blocks, or the error in its place.
-type Listed<A> = Result<(Entry, EntryAccess<A>), ListError>;
+type ListedEntry<A> = Result<(Entry, EntryAccess<A>), ListError>;
 
-struct Directory<A> {
+struct OpenDirectory<A> {
     /// The next entries, and the memory of their roots.
-    ahead: VecDeque<Listed<A>>,
-    memory: Reservation,
+    ahead: VecDeque<ListedEntry<A>>,
+    memory: MemoryReservation,
     /// The number of entries in the stack, and the error behind them.
     suspended: u64,
     error: Option<ListError>,
@@ -50,8 +50,8 @@ impl<A: BlockAccess + Clone + 'static> OpenDirectories<A> {
         // A shared name would keep its whole block in memory.
         let detach = |entry: Entry| Entry { name: Bytes::copy_from_slice(&entry.name), ..entry };
         self.listing = Some(list(access, cid).map_ok(detach).fuse().boxed());
-        let memory = Reservation::default();
-        self.directories.push(Directory { ahead: VecDeque::new(), memory, suspended: 0, error: None });
+        let memory = MemoryReservation::default();
+        self.directories.push(OpenDirectory { ahead: VecDeque::new(), memory, suspended: 0, error: None });
     }
 
     /// Moves the remaining entries of the current directory to the stack.
@@ -76,7 +76,7 @@ impl<A: BlockAccess + Clone + 'static> OpenDirectories<A> {
     }
 
     /// The next entry of the innermost directory that has one.
-    pub(super) async fn next(&mut self) -> Result<Option<Listed<A>>, AccessError> {
+    pub(super) async fn next(&mut self) -> Result<Option<ListedEntry<A>>, AccessError> {
         loop {
             // Inlined and prefetched entries come without a wait.
             consume_budget().await;

@@ -3,7 +3,7 @@
 //! Every request needs a request slot. A transfer, which is an upload or a response of more than 64 KiB, also needs one
 //! of the fewer transfer slots, so some request slots are always left for small responses.
 //!
-//! If no slot is free, the request ends the longest [`Stall`] of at least 20 seconds and takes that slot. Failing that,
+//! If no slot is free, the request ends the longest [`StallTracker`] of at least 20 seconds and takes that slot. Failing that,
 //! it gets status 429. A request without a body first waits briefly for a request slot, since it holds no buffers.
 
 use std::mem;
@@ -25,69 +25,69 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use crate::caller::{Caller, is_loopback};
-use crate::connections::crowd::{Claim, Client, Counted, Crowd};
+use crate::connections::crowd::{SlotClaim, ClientKey, SlotPermit, FairSlots};
 use crate::connections::held::hold;
 use crate::connections::patience::{REQUEST_BUFFER_BYTES, SLOT_TIMEOUT};
-use crate::connections::source::Source;
-use crate::connections::stall::Stall;
+use crate::connections::source::RequestSource;
+use crate::connections::stall::StallTracker;
 use crate::position::may_write;
 use crate::rpc::upload::drain_refused;
-use crate::served::Served;
+use crate::served::HandlerState;
 
 /// The purpose of a group of routes with its own request slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum RoutePurpose {
     /// Health checks and metrics, which are also served beyond the connection limit.
     Probes,
     Users,
 }
 
 /// The request slots of a group of routes.
-pub(crate) struct Slots {
-    served: Arc<Served>,
-    purpose: Purpose,
-    requests: Crowd,
+pub(crate) struct RequestSlots {
+    served: Arc<HandlerState>,
+    purpose: RoutePurpose,
+    requests: FairSlots,
     /// The requests that wait for a slot.
-    waiting: Crowd,
+    waiting: FairSlots,
     /// Those of the requests that are uploads or have a large response.
-    transfers: Crowd,
+    transfers: FairSlots,
     /// Those of the transfers that [`is_upload`] matches.
-    uploads: Crowd,
+    uploads: FairSlots,
     /// Those of the uploads that belong to owners.
-    imports: Crowd,
+    imports: FairSlots,
     /// For refused uploads that are being read.
     drains: Semaphore,
 }
 
 /// Refuses requests beyond their client's share of the slots, and counts them. A request ends with the last byte of its
 /// response. The layer belongs inside the one that finds the [`Caller`].
-pub(crate) fn bounded(router: Router, slots: &Arc<Slots>) -> Router {
+pub(crate) fn bounded(router: Router, slots: &Arc<RequestSlots>) -> Router {
     let slots = Arc::clone(slots);
     router.layer(from_fn(move |request: Request, next: Next| Arc::clone(&slots).serve(request, next)))
 }
 
-impl Slots {
-    pub(crate) fn new(served: &Arc<Served>, purpose: Purpose) -> Arc<Self> {
+impl RequestSlots {
+    pub(crate) fn new(served: &Arc<HandlerState>, purpose: RoutePurpose) -> Arc<Self> {
         Arc::new(Self {
             served: Arc::clone(served),
             purpose,
-            requests: Crowd::default(),
-            waiting: Crowd::default(),
-            transfers: Crowd::default(),
-            uploads: Crowd::default(),
-            imports: Crowd::default(),
+            requests: FairSlots::default(),
+            waiting: FairSlots::default(),
+            transfers: FairSlots::default(),
+            uploads: FairSlots::default(),
+            imports: FairSlots::default(),
             drains: Semaphore::new(DRAINS_MAX),
         })
     }
 
     async fn serve(self: Arc<Self>, request: Request, next: Next) -> Response {
-        let source = Source::of(request.extensions());
-        let upload = Stall::default();
-        let download = Stall::of_response(&request);
-        let client = Client::of(request.extensions().get::<Caller>(), source.address);
-        let claim = Claim { client, stalls: Some([upload.clone(), download]) };
+        let source = RequestSource::of(request.extensions());
+        let upload = StallTracker::default();
+        let download = StallTracker::of_response(&request);
+        let client = ClientKey::of(request.extensions().get::<Caller>(), source.address);
+        let claim = SlotClaim { client, stalls: Some([upload.clone(), download]) };
         let is_upload = is_upload(&request);
-        let slots = if source.is_overflow && self.purpose == Purpose::Users {
+        let slots = if source.is_overflow && self.purpose == RoutePurpose::Users {
             None
         } else if is_upload {
             self.take_for_upload(&claim)
@@ -118,7 +118,7 @@ impl Slots {
         response.map(|body| hold(body, slots))
     }
 
-    async fn take_or_wait(&self, claim: &Claim) -> Option<Counted> {
+    async fn take_or_wait(&self, claim: &SlotClaim) -> Option<SlotPermit> {
         let requests_max = self.requests_max();
         if let Some(slot) = self.requests.take(claim, requests_max) {
             return Some(slot);
@@ -128,11 +128,11 @@ impl Slots {
     }
 
     /// Begins with the scarcest slot: a stall that is ended for it frees the others too.
-    fn take_for_upload(&self, claim: &Claim) -> Option<Vec<Counted>> {
+    fn take_for_upload(&self, claim: &SlotClaim) -> Option<Vec<SlotPermit>> {
         let requests_max = self.requests_max();
         let members = self.served.node.memberships().borrow().membership.members().count();
         let mut slots = Vec::new();
-        if matches!(claim.client, Client::Owner(_)) {
+        if matches!(claim.client, ClientKey::Owner(_)) {
             slots.push(self.imports.take(claim, imports_max(members))?);
         }
         slots.push(self.uploads.take(claim, uploads_max(requests_max, members))?);
@@ -238,11 +238,11 @@ mod tests {
 
     use super::{DRAINS_MAX, WAITING_MAX, affordable, imports_max, uploads_max};
     use crate::HttpConfig;
-    use crate::connections::crowd::Usage;
+    use crate::connections::crowd::SlotUsage;
 
     /// The slots that a client gets while it is alone.
     fn share(capacity: usize) -> usize {
-        (0..=capacity).take_while(|&own| Usage { own, all: own, capacity }.allows_another()).count()
+        (0..=capacity).take_while(|&own| SlotUsage { own, all: own, capacity }.allows_another()).count()
     }
 
     #[test]

@@ -13,51 +13,51 @@ use axum::http::header::{CONTENT_LENGTH, TRAILER, TRANSFER_ENCODING, USER_AGENT}
 use axum::http::{HeaderMap, StatusCode, Version};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
-use blockraft_files::internal::{MemoryBudget, Reservation};
+use blockraft_files::internal::{MemoryBudget, MemoryReservation};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use tokio::task::coop::consume_budget;
 
 use crate::caller::is_forwarded;
-use crate::connections::crowd::{Claim, Client, Counted, Crowd};
+use crate::connections::crowd::{SlotClaim, ClientKey, SlotPermit, FairSlots};
 use crate::connections::held::hold;
 use crate::connections::patience::REQUEST_BUFFER_BYTES;
-use crate::connections::stall::Stall;
+use crate::connections::stall::StallTracker;
 use crate::gateway::streamed::streamed;
 use crate::position::may_write;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 
 /// The memory for waiting answers.
 #[derive(Clone, Debug)]
-pub(crate) struct Buffers {
+pub(crate) struct ResponseBuffers {
     answer_bytes_max: usize,
     budget: MemoryBudget,
     /// Lets one response at a time grow without spare memory, so that one can always finish.
-    turn: Crowd,
+    turn: FairSlots,
 }
 
 /// The beginning of a response. Its memory stays reserved until the bytes are sent.
-struct Buffer {
+struct ResponseBuffer {
     bytes: Vec<u8>,
-    reservation: Reservation,
-    turn: Option<Counted>,
+    reservation: MemoryReservation,
+    turn: Option<SlotPermit>,
 }
 
 /// Why a buffer lacks the end of the answer.
-enum Cut {
+enum TruncationCause {
     Failed(axum::Error),
     TooLong,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Effect {
+enum RequestEffect {
     Reads,
     Writes,
 }
 
-impl Buffers {
+impl ResponseBuffers {
     pub(crate) fn new(budget: MemoryBudget) -> Self {
-        Self { answer_bytes_max: ANSWER_BYTES_MAX, budget, turn: Crowd::default() }
+        Self { answer_bytes_max: ANSWER_BYTES_MAX, budget, turn: FairSlots::default() }
     }
 
     /// Gives a length to responses over HTTP/1.0, and to those for forwarded uploads. Charges the connection's buffers
@@ -65,13 +65,13 @@ impl Buffers {
     pub(crate) fn around(&self, router: Router) -> Router {
         let buffers = self.clone();
         router.layer(from_fn(move |request: Request, next: Next| {
-            let effect = if may_write(&request) { Effect::Writes } else { Effect::Reads };
-            let is_upload = effect == Effect::Writes && !request.body().is_end_stream();
+            let effect = if may_write(&request) { RequestEffect::Writes } else { RequestEffect::Reads };
+            let is_upload = effect == RequestEffect::Writes && !request.body().is_end_stream();
             let waits = request.version() <= Version::HTTP_10 || (is_upload && is_proxied(request.headers()));
             let mut charge =
                 buffers.budget.charge_buffer(if request.body().is_end_stream() { 0 } else { REQUEST_BUFFER_BYTES });
             let buffers = waits.then(|| buffers.clone());
-            let stall = Stall::of_response(&request);
+            let stall = StallTracker::of_response(&request);
             async move {
                 let response = next.run(request).await;
                 let response = match buffers.filter(|_| !has_length(&response)) {
@@ -84,48 +84,48 @@ impl Buffers {
         }))
     }
 
-    async fn measure(&self, response: Response, effect: Effect, stall: &Stall) -> Response {
+    async fn measure(&self, response: Response, effect: RequestEffect, stall: &StallTracker) -> Response {
         let (mut head, body) = response.into_parts();
         let (mut buffer, mut rest) =
-            (Buffer { bytes: Vec::new(), reservation: self.budget.charge(0), turn: None }, body.into_data_stream());
+            (ResponseBuffer { bytes: Vec::new(), reservation: self.budget.charge(0), turn: None }, body.into_data_stream());
         let filled = self.fill(&mut buffer, &mut rest, effect, stall).await;
         let bytes = Bytes::from_owner(buffer);
         head.headers.remove(TRAILER);
         let body = match (filled, effect) {
             (Ok(()), _) => Body::from(bytes),
-            (Err(cut), Effect::Reads) => return self.refusal(cut),
+            (Err(cut), RequestEffect::Reads) => return self.refusal(cut),
             // The lines tell of finished writes, and of the failure. The missing byte marks the answer as broken.
-            (Err(Cut::Failed(error)), Effect::Writes) => {
+            (Err(TruncationCause::Failed(error)), RequestEffect::Writes) => {
                 head.headers.insert(CONTENT_LENGTH, (bytes.len() + 1).into());
                 streamed(stream::iter([Ok(bytes), Err(error)]))
             }
             // A refusal would hide finished writes. A later failure is the last line.
-            (Err(Cut::TooLong), Effect::Writes) => Body::from_stream(stream::iter([Ok(bytes)]).chain(rest)),
+            (Err(TruncationCause::TooLong), RequestEffect::Writes) => Body::from_stream(stream::iter([Ok(bytes)]).chain(rest)),
         };
         Response::from_parts(head, body)
     }
 
     async fn fill(
         &self,
-        buffer: &mut Buffer,
+        buffer: &mut ResponseBuffer,
         pieces: &mut BodyDataStream,
-        effect: Effect,
-        stall: &Stall,
-    ) -> Result<(), Cut> {
+        effect: RequestEffect,
+        stall: &StallTracker,
+    ) -> Result<(), TruncationCause> {
         while let Some(piece) = pieces.next().await {
-            let piece = piece.map_err(Cut::Failed)?;
+            let piece = piece.map_err(TruncationCause::Failed)?;
             buffer.bytes.extend_from_slice(&piece);
             if self.answer_bytes_max < buffer.bytes.len() {
-                return Err(Cut::TooLong);
+                return Err(TruncationCause::TooLong);
             }
             buffer.reservation.resize(buffer.bytes.len());
             drop(piece);
             if SHORT_BYTES < buffer.bytes.len() && buffer.turn.is_none() && self.budget.spare() == 0 {
                 match effect {
-                    Effect::Reads => buffer.turn = Some(self.take_turn(stall).await),
+                    RequestEffect::Reads => buffer.turn = Some(self.take_turn(stall).await),
                     // An upload may take hours, so it must not hold the turn.
-                    Effect::Writes if self.budget.used() / 2 < self.budget.total() => {}
-                    Effect::Writes => return Err(Cut::TooLong),
+                    RequestEffect::Writes if self.budget.used() / 2 < self.budget.total() => {}
+                    RequestEffect::Writes => return Err(TruncationCause::TooLong),
                 }
             }
             // No socket slows the loop down.
@@ -135,9 +135,9 @@ impl Buffers {
     }
 
     /// A stalled response loses its turn as it would lose a request slot, whichever client it belongs to.
-    async fn take_turn(&self, stall: &Stall) -> Counted {
-        let client = Client::Address(Ipv4Addr::UNSPECIFIED.into());
-        let claim = Claim { client, stalls: Some([Stall::default(), stall.clone()]) };
+    async fn take_turn(&self, stall: &StallTracker) -> SlotPermit {
+        let client = ClientKey::Address(Ipv4Addr::UNSPECIFIED.into());
+        let claim = SlotClaim { client, stalls: Some([StallTracker::default(), stall.clone()]) };
         loop {
             if let Some(turn) = self.turn.wait(&claim, 1).await {
                 return turn;
@@ -145,19 +145,19 @@ impl Buffers {
         }
     }
 
-    fn refusal(&self, cut: Cut) -> Response {
+    fn refusal(&self, cut: TruncationCause) -> Response {
         let (status, message) = match cut {
-            Cut::Failed(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
-            Cut::TooLong => (
+            TruncationCause::Failed(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
+            TruncationCause::TooLong => (
                 StatusCode::HTTP_VERSION_NOT_SUPPORTED,
                 format!("the response has more than {} bytes, too many for HTTP/1.0: {ADVICE}", self.answer_bytes_max),
             ),
         };
-        (status, Failure::new(message)).into_response()
+        (status, RpcError::new(message)).into_response()
     }
 }
 
-impl AsRef<[u8]> for Buffer {
+impl AsRef<[u8]> for ResponseBuffer {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }

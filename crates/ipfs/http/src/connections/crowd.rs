@@ -12,36 +12,36 @@ use tokio::time::{Instant, timeout};
 
 use crate::caller::Caller;
 use crate::connections::patience::{SLOT_TIMEOUT, STALL_GRACE};
-use crate::connections::stall::Stall;
+use crate::connections::stall::StallTracker;
 use crate::token::TokenName;
 
 /// The slots in use, by client. A client without slots takes no memory.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Crowd {
-    slots: Arc<Mutex<Counts>>,
+pub(crate) struct FairSlots {
+    slots: Arc<Mutex<SlotCounts>>,
 }
 
 #[derive(Debug, Default)]
-struct Counts {
+struct SlotCounts {
     /// By the number of the slot.
-    holders: HashMap<u64, Claim>,
-    clients: HashMap<Client, usize>,
+    holders: HashMap<u64, SlotClaim>,
+    clients: HashMap<ClientKey, usize>,
     last_number: u64,
     /// In arrival order, each with its capacity.
-    waiters: VecDeque<(Claim, usize, oneshot::Sender<Counted>)>,
+    waiters: VecDeque<(SlotClaim, usize, oneshot::Sender<SlotPermit>)>,
 }
 
 /// A request that wants or holds a slot.
 #[derive(Clone, Debug)]
-pub(crate) struct Claim {
-    pub(crate) client: Client,
+pub(crate) struct SlotClaim {
+    pub(crate) client: ClientKey,
     /// Those of its upload and its response. Without any, it never loses its slot.
-    pub(crate) stalls: Option<[Stall; 2]>,
+    pub(crate) stalls: Option<[StallTracker; 2]>,
 }
 
 /// Whose share a request uses. Further tokens or addresses don't enlarge an owner's share.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Client {
+pub(crate) enum ClientKey {
     Owner(Owner),
     Token(TokenName),
     Address(IpAddr),
@@ -49,35 +49,35 @@ pub(crate) enum Client {
 
 /// A slot, until the value is dropped.
 #[derive(Debug)]
-pub(crate) struct Counted {
-    crowd: Crowd,
+pub(crate) struct SlotPermit {
+    crowd: FairSlots,
     number: u64,
 }
 
 /// The use of a limited number of slots, as one client sees it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Usage {
+pub(crate) struct SlotUsage {
     pub(crate) own: usize,
     pub(crate) all: usize,
     pub(crate) capacity: usize,
 }
 
-impl Crowd {
+impl FairSlots {
     /// Takes one of `capacity` slots, unless the client has used up its share.
-    pub(crate) fn admit(&self, client: &Client, capacity: usize) -> Option<Counted> {
+    pub(crate) fn admit(&self, client: &ClientKey, capacity: usize) -> Option<SlotPermit> {
         let mut slots = self.slots.lock();
         let is_free = slots.usage(client, capacity).allows_another();
-        is_free.then(|| self.insert(&mut slots, Claim { client: client.clone(), stalls: None }))
+        is_free.then(|| self.insert(&mut slots, SlotClaim { client: client.clone(), stalls: None }))
     }
 
     /// As [`admit`](Self::admit), but if need be ends the longest stall and takes its slot.
-    pub(crate) fn take(&self, claim: &Claim, capacity: usize) -> Option<Counted> {
+    pub(crate) fn take(&self, claim: &SlotClaim, capacity: usize) -> Option<SlotPermit> {
         let mut slots = self.slots.lock();
         slots.make_space(&claim.client, capacity).then(|| self.insert(&mut slots, claim.clone()))
     }
 
     /// As [`take`](Self::take), but waits up to [`SLOT_TIMEOUT`]. The caller limits the number of waiters. Cancel safe.
-    pub(crate) async fn wait(&self, claim: &Claim, capacity: usize) -> Option<Counted> {
+    pub(crate) async fn wait(&self, claim: &SlotClaim, capacity: usize) -> Option<SlotPermit> {
         let (sender, granted) = oneshot::channel();
         {
             let mut slots = self.slots.lock();
@@ -91,26 +91,26 @@ impl Crowd {
         granted.ok().and_then(Result::ok).or_else(|| self.take(claim, capacity))
     }
 
-    fn insert(&self, slots: &mut Counts, claim: Claim) -> Counted {
+    fn insert(&self, slots: &mut SlotCounts, claim: SlotClaim) -> SlotPermit {
         slots.last_number += 1;
         *slots.clients.entry(claim.client.clone()).or_default() += 1;
         slots.holders.insert(slots.last_number, claim);
-        Counted { crowd: self.clone(), number: slots.last_number }
+        SlotPermit { crowd: self.clone(), number: slots.last_number }
     }
 }
 
-impl Counts {
-    fn usage(&self, client: &Client, capacity: usize) -> Usage {
-        Usage { own: self.clients.get(client).copied().unwrap_or(0), all: self.holders.len(), capacity }
+impl SlotCounts {
+    fn usage(&self, client: &ClientKey, capacity: usize) -> SlotUsage {
+        SlotUsage { own: self.clients.get(client).copied().unwrap_or(0), all: self.holders.len(), capacity }
     }
 
     /// Whether `client` can have a slot now. A client with its whole share can only replace its own requests.
-    fn make_space(&mut self, client: &Client, capacity: usize) -> bool {
+    fn make_space(&mut self, client: &ClientKey, capacity: usize) -> bool {
         let usage = self.usage(client, capacity);
         if usage.allows_another() {
             return true;
         }
-        let is_below_share = Usage { all: usage.own, ..usage }.allows_another();
+        let is_below_share = SlotUsage { all: usage.own, ..usage }.allows_another();
         let now = Instant::now();
         let longest = (self.holders.iter())
             .filter(|(_, holder)| is_below_share || holder.client == *client)
@@ -121,7 +121,7 @@ impl Counts {
             .max_by_key(|(duration, ..)| *duration);
         let Some((duration, number, stalls)) = longest else { return false };
         // Both directions must end: an upload isn't polled while its response is blocked.
-        let has_ended = STALL_GRACE <= duration && stalls.each_ref().map(Stall::end).contains(&true);
+        let has_ended = STALL_GRACE <= duration && stalls.each_ref().map(StallTracker::end).contains(&true);
         if has_ended {
             self.remove(number);
         }
@@ -130,7 +130,7 @@ impl Counts {
 
     /// Does nothing if the slot was taken away before.
     fn remove(&mut self, number: u64) {
-        if let Some(Claim { client, .. }) = self.holders.remove(&number)
+        if let Some(SlotClaim { client, .. }) = self.holders.remove(&number)
             && let Some(own) = self.clients.get_mut(&client)
         {
             *own -= 1;
@@ -141,7 +141,7 @@ impl Counts {
     }
 }
 
-impl Client {
+impl ClientKey {
     pub(crate) fn of(caller: Option<&Caller>, address: IpAddr) -> Self {
         match caller {
             Some(Caller::Holder(name, token)) => {
@@ -152,7 +152,7 @@ impl Client {
     }
 }
 
-impl Drop for Counted {
+impl Drop for SlotPermit {
     fn drop(&mut self) {
         let mut slots = self.crowd.slots.lock();
         slots.remove(self.number);
@@ -168,7 +168,7 @@ impl Drop for Counted {
     }
 }
 
-impl Usage {
+impl SlotUsage {
     /// Any client may take the first three quarters. The rest is for clients that hold less than a quarter of what is
     /// free, so only many clients together can use it up.
     pub(crate) const fn allows_another(self) -> bool {
@@ -201,20 +201,20 @@ mod tests {
     use futures::poll;
     use tokio::time::{Instant, advance};
 
-    use super::{Claim, Client, Counted, Crowd};
+    use super::{SlotClaim, ClientKey, SlotPermit, FairSlots};
     use crate::connections::patience::{SLOT_TIMEOUT, STALL_GRACE};
-    use crate::connections::stall::Stall;
+    use crate::connections::stall::StallTracker;
 
-    fn claim(host: u8) -> Claim {
-        Claim { client: Client::Address([10, 0, 0, host].into()), stalls: Some(Default::default()) }
+    fn claim(host: u8) -> SlotClaim {
+        SlotClaim { client: ClientKey::Address([10, 0, 0, host].into()), stalls: Some(Default::default()) }
     }
 
-    fn stall(claim: &Claim) -> &Stall {
+    fn stall(claim: &SlotClaim) -> &StallTracker {
         &claim.stalls.as_ref().unwrap()[0]
     }
 
     /// Moves `bytes` and waits for more. Returns whether the transfer still runs.
-    fn transfer(claim: &Claim, bytes: usize) -> bool {
+    fn transfer(claim: &SlotClaim, bytes: usize) -> bool {
         let context = Context::from_waker(Waker::noop());
         let _moved = stall(claim).watch(&context, Poll::Ready(()), |()| bytes);
         stall(claim).watch(&context, Poll::<()>::Pending, |()| 0).is_pending()
@@ -222,7 +222,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_longest_stall_ends_first_and_only_real_progress_keeps_a_slot() {
-        let crowd = Crowd::default();
+        let crowd = FairSlots::default();
         let claims = [1, 2, 3].map(claim);
         let _slots = claims.each_ref().map(|claim| crowd.take(claim, 3).unwrap());
         for claim in &claims {
@@ -241,7 +241,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_client_with_its_whole_share_ends_only_its_own_stalls() {
-        let crowd = Crowd::default();
+        let crowd = FairSlots::default();
         let claims = [1, 1, 1, 2].map(claim);
         let _slots = claims.each_ref().map(|claim| crowd.take(claim, 4).unwrap());
         transfer(&claims[3], 0);
@@ -254,7 +254,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn waiters_get_slots_in_arrival_order_or_time_out() {
-        let crowd = Crowd::default();
+        let crowd = FairSlots::default();
         let claims = [1, 2, 3].map(claim);
         let slot = crowd.take(&claim(4), 1).unwrap();
         let [mut cancelled, mut first, mut second] = claims.each_ref().map(|claim| Box::pin(crowd.wait(claim, 1)));
@@ -270,9 +270,9 @@ mod tests {
 
     #[test]
     fn greedy_clients_leave_slots_for_the_next() {
-        let crowd = Crowd::default();
-        let take_all = |address: &str| -> Vec<Counted> {
-            let client = Client::of(None, address.parse().unwrap());
+        let crowd = FairSlots::default();
+        let take_all = |address: &str| -> Vec<SlotPermit> {
+            let client = ClientKey::of(None, address.parse().unwrap());
             std::iter::from_fn(|| crowd.admit(&client, 640)).collect()
         };
         let held = ["2001:db8::1", "2001:db8::2", "2001:db8:0:1::1", "127.0.0.1"].map(take_all);

@@ -12,17 +12,17 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use crate::connections::room::Guest;
+use crate::connections::room::ConnectionHandle;
 
 /// Drains the connections of a server. Only for `blockraft-server`.
 #[derive(Clone, Debug, Default)]
-pub struct Drain {
+pub struct ConnectionDrain {
     /// Each listener keeps a receiver until its last connection has closed.
-    phase: watch::Sender<Phase>,
+    phase: watch::Sender<DrainPhase>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Phase {
+enum DrainPhase {
     #[default]
     Serving,
     Draining,
@@ -34,16 +34,16 @@ pub(crate) struct DrainedListener {
     listener: Option<TcpListener>,
     /// The connections that were in the accept queue when the listener closed.
     queued: Vec<(net::TcpStream, SocketAddr)>,
-    phase: watch::Receiver<Phase>,
+    phase: watch::Receiver<DrainPhase>,
 }
 
-impl Drain {
+impl ConnectionDrain {
     /// Closes the listeners, and waits until all connections have closed. Cuts them off after `time_max`.
     pub async fn run(&self, time_max: Duration) {
-        self.phase.send_replace(Phase::Draining);
+        self.phase.send_replace(DrainPhase::Draining);
         if timeout(time_max, self.phase.closed()).await.is_err() {
             // Before the node stops: its errors would end a streamed response in a way that many clients take for success.
-            self.phase.send_replace(Phase::TimedOut);
+            self.phase.send_replace(DrainPhase::TimedOut);
             let _threads_are_blocked = timeout(CUT_OFF_TIMEOUT, self.phase.closed()).await;
         }
     }
@@ -53,19 +53,19 @@ impl Drain {
     }
 
     pub(crate) fn has_begun(&self) -> bool {
-        *self.phase.borrow() != Phase::Serving
+        *self.phase.borrow() != DrainPhase::Serving
     }
 
     pub(crate) async fn begun(&self) {
-        let _sender_is_ours = self.phase.subscribe().wait_for(|phase| *phase != Phase::Serving).await.is_ok();
+        let _sender_is_ours = self.phase.subscribe().wait_for(|phase| *phase != DrainPhase::Serving).await.is_ok();
     }
 
     pub(crate) async fn timed_out(&self) {
-        let _sender_is_ours = self.phase.subscribe().wait_for(|phase| *phase == Phase::TimedOut).await.is_ok();
+        let _sender_is_ours = self.phase.subscribe().wait_for(|phase| *phase == DrainPhase::TimedOut).await.is_ok();
     }
 
     /// Resolves when a connection has been idle for [`IDLE_GRACE`] during the drain.
-    pub(crate) async fn idle(&self, guest: &Guest) {
+    pub(crate) async fn idle(&self, guest: &ConnectionHandle) {
         self.begun().await;
         while !stays_idle(guest).await {}
     }
@@ -74,7 +74,7 @@ impl Drain {
     ///
     /// Such a connection is dropped, because its client may not react to a close until its next request. Others close
     /// gracefully, so that the end of the last response arrives.
-    pub(crate) async fn unused(&self, guest: &Guest) {
+    pub(crate) async fn unused(&self, guest: &ConnectionHandle) {
         self.begun().await;
         if !stays_idle(guest).await {
             pending::<()>().await;
@@ -82,7 +82,7 @@ impl Drain {
     }
 }
 
-async fn stays_idle(guest: &Guest) -> bool {
+async fn stays_idle(guest: &ConnectionHandle) -> bool {
     let period = guest.idle_period();
     sleep(IDLE_GRACE).await;
     period.is_some() && period == guest.idle_period()
@@ -92,7 +92,7 @@ impl DrainedListener {
     /// The next connection; `None` after the last one.
     pub(crate) async fn accept(&mut self) -> Option<io::Result<(TcpStream, SocketAddr)>> {
         if let Some(listener) = &self.listener {
-            let begun = async { self.phase.wait_for(|phase| *phase != Phase::Serving).await.is_ok() };
+            let begun = async { self.phase.wait_for(|phase| *phase != DrainPhase::Serving).await.is_ok() };
             tokio::select! {
                 biased;
                 _ = begun => {}

@@ -10,26 +10,26 @@ use http_body::{Frame, SizeHint};
 
 /// Keeps `value` until the body and all its pieces are dropped.
 pub(crate) fn hold<T: Send + Sync + 'static>(body: Body, value: T) -> Body {
-    Body::new(Held { body, value: Arc::new(value) })
+    Body::new(GuardedBody { body, value: Arc::new(value) })
 }
 
-struct Held<T> {
+struct GuardedBody<T> {
     body: Body,
     value: Arc<T>,
 }
 
-struct Piece<T> {
+struct GuardedChunk<T> {
     bytes: Bytes,
     _value: Arc<T>,
 }
 
-impl<T> AsRef<[u8]> for Piece<T> {
+impl<T> AsRef<[u8]> for GuardedChunk<T> {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-impl<T: Send + Sync + 'static> HttpBody for Held<T> {
+impl<T: Send + Sync + 'static> HttpBody for GuardedBody<T> {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -39,7 +39,7 @@ impl<T: Send + Sync + 'static> HttpBody for Held<T> {
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         let polled = Pin::new(&mut self.body).poll_frame(context);
         polled
-            .map_ok(|frame| frame.map_data(|bytes| Bytes::from_owner(Piece { bytes, _value: Arc::clone(&self.value) })))
+            .map_ok(|frame| frame.map_data(|bytes| Bytes::from_owner(GuardedChunk { bytes, _value: Arc::clone(&self.value) })))
     }
 
     fn is_end_stream(&self) -> bool {

@@ -23,35 +23,35 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use crate::connections::drain::Drain;
+use crate::connections::drain::ConnectionDrain;
 use crate::connections::patience::{
     HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, STALL_GRACE, STALL_TIMEOUT, STREAM_BUFFER_BYTES,
 };
-use crate::connections::room::{Guest, Running};
-use crate::connections::source::Peer;
-use crate::connections::stall::Stall;
+use crate::connections::room::{ConnectionHandle, RunningRequest};
+use crate::connections::source::RemoteEndpoint;
+use crate::connections::stall::StallTracker;
 
 /// Serves a client until the client disconnects or sends no request for too long, or the server is drained.
 pub(crate) async fn converse<S>(
     stream: S,
     router: Router,
-    guest: Arc<Guest>,
-    peer: Peer,
+    guest: Arc<ConnectionHandle>,
+    peer: RemoteEndpoint,
     idle_timeout: Duration,
-    drain: &Drain,
+    drain: &ConnectionDrain,
 ) -> Result<(), hyper::Error>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let (load, mut watched) = watch::channel(Load::default());
+    let (load, mut watched) = watch::channel(ConnectionLoad::default());
     let is_overflow = peer.is_overflow;
     let service = TowerToHyperService::new(router);
     let answer = service_fn(move |mut request: Request<Incoming>| {
         let running = guest.begin();
         peer.mark(&mut request);
-        let stall = Stall::default();
+        let stall = StallTracker::default();
         request.extensions_mut().insert(stall.clone());
-        let place = running.map(|running| Place::take(&load, running));
+        let place = running.map(|running| RequestPermit::take(&load, running));
         let answered = (request.headers().len() <= HEADERS_MAX).then(|| service.call(request));
         async move {
             // The connection is about to be closed.
@@ -94,7 +94,7 @@ where
 }
 
 /// Waits until the first request is late, or the connection has been idle for `idle_timeout` after it.
-async fn unused(load: &mut watch::Receiver<Load>, idle_timeout: Duration) {
+async fn unused(load: &mut watch::Receiver<ConnectionLoad>, idle_timeout: Duration) {
     let has_begun = timeout(HEADER_PATIENCE, load.wait_for(|load| load.has_begun)).await.is_ok();
     if has_begun {
         idle(load, idle_timeout).await;
@@ -102,7 +102,7 @@ async fn unused(load: &mut watch::Receiver<Load>, idle_timeout: Duration) {
 }
 
 /// Waits until no request has been under way for the whole of `patience`.
-async fn idle(load: &mut watch::Receiver<Load>, patience: Duration) {
+async fn idle(load: &mut watch::Receiver<ConnectionLoad>, patience: Duration) {
     loop {
         match timeout(patience, load.changed()).await {
             Err(_) if load.borrow().running == 0 => return,
@@ -114,7 +114,7 @@ async fn idle(load: &mut watch::Receiver<Load>, patience: Duration) {
 
 /// The requests of a connection.
 #[derive(Clone, Copy, Debug, Default)]
-struct Load {
+struct ConnectionLoad {
     running: usize,
     has_begun: bool,
     /// Whether an answer was given up, since the client took no bytes.
@@ -122,13 +122,13 @@ struct Load {
 }
 
 /// A request that runs until this is dropped.
-struct Place {
-    load: watch::Sender<Load>,
-    running: Option<Running>,
+struct RequestPermit {
+    load: watch::Sender<ConnectionLoad>,
+    running: Option<RunningRequest>,
 }
 
-impl Place {
-    fn take(load: &watch::Sender<Load>, running: Running) -> Self {
+impl RequestPermit {
+    fn take(load: &watch::Sender<ConnectionLoad>, running: RunningRequest) -> Self {
         load.send_modify(|load| {
             load.running += 1;
             load.has_begun = true;
@@ -137,7 +137,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for RequestPermit {
     fn drop(&mut self) {
         self.load.send_modify(|load| load.running -= 1);
         if let Some(running) = self.running.take() {
@@ -150,7 +150,7 @@ impl Drop for Place {
 ///
 /// While a client takes no bytes, the connection never polls the answer, so only a separate task can notice. The pieces
 /// are short copies: a piece behind a closed window would keep a whole block in memory otherwise.
-fn forward(mut body: Body, place: Place, stall: Stall) -> Body {
+fn forward(mut body: Body, place: RequestPermit, stall: StallTracker) -> Body {
     if body.is_end_stream() {
         return body;
     }
@@ -198,17 +198,17 @@ fn forward(mut body: Body, place: Place, stall: Stall) -> Body {
             }
         }
     });
-    Body::new(Forwarded { pieces: receiver, hint })
+    Body::new(ForwardedBody { pieces: receiver, hint })
 }
 
 /// An answer from a task. `None` is the end: without it the answer was cut off.
-struct Forwarded {
+struct ForwardedBody {
     pieces: mpsc::Receiver<Option<Result<Frame<Bytes>, axum::Error>>>,
     /// Valid in front of the first piece, where the length is told.
     hint: SizeHint,
 }
 
-impl HttpBody for Forwarded {
+impl HttpBody for ForwardedBody {
     type Data = Bytes;
     type Error = axum::Error;
 

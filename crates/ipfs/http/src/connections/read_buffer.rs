@@ -6,7 +6,7 @@ use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use blockraft_files::internal::{MemoryBudget, Reservation};
+use blockraft_files::internal::{MemoryBudget, MemoryReservation};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// A stream whose reads are short until the budget has granted [`READ_BUFFER_BYTES_MAX`].
@@ -15,7 +15,7 @@ pub(crate) struct BudgetedReads<S> {
     short_bytes: usize,
     budget: MemoryBudget,
     /// Kept until the connection closes, as hyper keeps its buffer.
-    reservation: Option<Reservation>,
+    reservation: Option<MemoryReservation>,
 }
 
 impl<S> BudgetedReads<S> {

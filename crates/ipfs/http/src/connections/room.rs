@@ -15,19 +15,19 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::connections::crowd::{Usage, client_of};
+use crate::connections::crowd::{SlotUsage, client_of};
 
 /// The connections to one address of the server.
 #[derive(Debug)]
-pub(crate) struct Room {
+pub(crate) struct ConnectionTable {
     capacity: usize,
-    kind: Kind,
-    shared: Arc<Shared>,
+    kind: ConnectionKind,
+    shared: Arc<SharedConnections>,
 }
 
-/// Which connections a [`Room`] holds.
+/// Which connections a [`ConnectionTable`] holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ConnectionKind {
     Regular,
     /// These count as idle even during their request, so there is always a place for a new one.
     Overflow,
@@ -35,7 +35,7 @@ pub(crate) enum Kind {
 
 /// How many connections an address may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Allowance {
+pub(crate) enum ConnectionAllowance {
     /// One client's share.
     Share,
     /// All that are free.
@@ -44,33 +44,33 @@ pub(crate) enum Allowance {
 
 /// The place of a connection, until the value is dropped.
 #[derive(Debug)]
-pub(crate) struct Seat {
-    guest: Arc<Guest>,
+pub(crate) struct ConnectionPermit {
+    guest: Arc<ConnectionHandle>,
 }
 
 /// A connection, as its requests see it.
 #[derive(Debug)]
-pub(crate) struct Guest {
+pub(crate) struct ConnectionHandle {
     client: IpAddr,
-    kind: Kind,
-    standing: Mutex<Standing>,
-    farewell: Arc<Farewell>,
-    shared: Arc<Shared>,
+    kind: ConnectionKind,
+    standing: Mutex<ConnectionState>,
+    farewell: Arc<IdleClose>,
+    shared: Arc<SharedConnections>,
 }
 
 /// A request under way. Its connection doesn't give way.
 #[derive(Debug)]
-pub(crate) struct Running {
-    guest: Arc<Guest>,
+pub(crate) struct RunningRequest {
+    guest: Arc<ConnectionHandle>,
 }
 
 #[derive(Debug, Default)]
-struct Shared {
-    taken: Mutex<Taken>,
+struct SharedConnections {
+    taken: Mutex<OpenConnections>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Standing {
+enum ConnectionState {
     /// Since the turn. A connection without an entry for the turn was told to leave.
     Idle(u64),
     /// With this number of requests. The last bytes of an answer may be under way after the last request.
@@ -80,66 +80,66 @@ enum Standing {
 
 /// The end of an idle connection.
 #[derive(Debug, Default)]
-struct Farewell {
+struct IdleClose {
     told: Notify,
     gone: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Taken {
+struct OpenConnections {
     all: usize,
     /// A client without connections takes no memory.
-    clients: HashMap<IpAddr, Connections>,
+    clients: HashMap<IpAddr, ClientConnections>,
     /// Grows with each connection that becomes idle.
     turn: u64,
 }
 
 /// The connections of a client.
 #[derive(Debug, Default)]
-struct Connections {
+struct ClientConnections {
     all: usize,
     /// By turn, so the first has been idle for longest. Each with the time when it became idle.
-    idle: BTreeMap<u64, (Instant, Arc<Farewell>)>,
+    idle: BTreeMap<u64, (Instant, Arc<IdleClose>)>,
 }
 
 /// What a new connection finds.
-enum Way {
+enum AdmissionOutcome {
     Free,
     /// The place of an idle connection.
-    Behind(Arc<Farewell>),
+    Behind(Arc<IdleClose>),
     /// No place that the client may take.
     Closed,
 }
 
-impl Room {
-    pub(crate) fn new(capacity: usize, kind: Kind) -> Self {
+impl ConnectionTable {
+    pub(crate) fn new(capacity: usize, kind: ConnectionKind) -> Self {
         Self { capacity, kind, shared: Arc::default() }
     }
 
     /// Takes a place, after an idle connection has left if need be. `None` if the client can't have one.
-    pub(crate) async fn admit(&mut self, address: IpAddr, allowance: Allowance) -> Option<Seat> {
+    pub(crate) async fn admit(&mut self, address: IpAddr, allowance: ConnectionAllowance) -> Option<ConnectionPermit> {
         let (client, kind) = (client_of(address), self.kind);
         let way = self.shared.taken.lock().way_for(client, allowance, self.capacity, kind);
         match way {
-            Way::Free => {}
-            Way::Behind(farewell) => {
+            AdmissionOutcome::Free => {}
+            AdmissionOutcome::Behind(farewell) => {
                 farewell.told.notify_one();
                 farewell.gone.notified().await;
             }
-            Way::Closed => return None,
+            AdmissionOutcome::Closed => return None,
         }
-        let farewell = Arc::<Farewell>::default();
+        let farewell = Arc::<IdleClose>::default();
         let mut taken = self.shared.taken.lock();
         taken.all += 1;
         taken.clients.entry(client).or_default().all += 1;
         let standing = Mutex::new(taken.rest(client, &farewell));
         drop(taken);
-        Some(Seat { guest: Arc::new(Guest { client, kind, standing, farewell, shared: Arc::clone(&self.shared) }) })
+        Some(ConnectionPermit { guest: Arc::new(ConnectionHandle { client, kind, standing, farewell, shared: Arc::clone(&self.shared) }) })
     }
 }
 
-impl Seat {
-    pub(crate) fn guest(&self) -> Arc<Guest> {
+impl ConnectionPermit {
+    pub(crate) fn guest(&self) -> Arc<ConnectionHandle> {
         Arc::clone(&self.guest)
     }
 
@@ -149,12 +149,12 @@ impl Seat {
     }
 }
 
-impl Drop for Seat {
+impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        let Guest { client, standing, farewell, shared, .. } = &*self.guest;
-        let standing = mem::replace(&mut *standing.lock(), Standing::Gone);
+        let ConnectionHandle { client, standing, farewell, shared, .. } = &*self.guest;
+        let standing = mem::replace(&mut *standing.lock(), ConnectionState::Gone);
         let mut taken = shared.taken.lock();
-        if let Standing::Idle(turn) = standing
+        if let ConnectionState::Idle(turn) = standing
             && !taken.wake(*client, turn)
         {
             // The place was given away before.
@@ -165,41 +165,41 @@ impl Drop for Seat {
     }
 }
 
-impl Guest {
+impl ConnectionHandle {
     pub(crate) fn is_overflow(&self) -> bool {
-        self.kind == Kind::Overflow
+        self.kind == ConnectionKind::Overflow
     }
 
     /// The number of the current idle period; `None` from the start of a request until its response is sent.
     pub(crate) fn idle_period(&self) -> Option<u64> {
         match *self.standing.lock() {
-            Standing::Idle(turn) => Some(turn),
-            Standing::Busy(_) | Standing::Gone => None,
+            ConnectionState::Idle(turn) => Some(turn),
+            ConnectionState::Busy(_) | ConnectionState::Gone => None,
         }
     }
 
     /// Begins a request. `None` if the connection has to give way: the request must have no effect.
-    pub(crate) fn begin(self: &Arc<Self>) -> Option<Running> {
+    pub(crate) fn begin(self: &Arc<Self>) -> Option<RunningRequest> {
         let mut standing = self.standing.lock();
         *standing = match *standing {
-            Standing::Idle(turn) if self.is_overflow() => Standing::Idle(turn),
-            Standing::Idle(turn) if self.shared.taken.lock().wake(self.client, turn) => Standing::Busy(1),
-            Standing::Busy(requests) => Standing::Busy(requests + 1),
-            Standing::Idle(_) | Standing::Gone => return None,
+            ConnectionState::Idle(turn) if self.is_overflow() => ConnectionState::Idle(turn),
+            ConnectionState::Idle(turn) if self.shared.taken.lock().wake(self.client, turn) => ConnectionState::Busy(1),
+            ConnectionState::Busy(requests) => ConnectionState::Busy(requests + 1),
+            ConnectionState::Idle(_) | ConnectionState::Gone => return None,
         };
-        Some(Running { guest: Arc::clone(self) })
+        Some(RunningRequest { guest: Arc::clone(self) })
     }
 
     /// Makes a connection without requests idle. All answers have been sent.
     pub(crate) fn rest(&self) {
         let mut standing = self.standing.lock();
-        if *standing == Standing::Busy(0) {
+        if *standing == ConnectionState::Busy(0) {
             *standing = self.shared.taken.lock().rest(self.client, &self.farewell);
         }
     }
 }
 
-impl Running {
+impl RunningRequest {
     /// Ends the request, and makes the connection idle if no other request is under way.
     pub(crate) fn rest(self) {
         let guest = Arc::clone(&self.guest);
@@ -208,43 +208,43 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningRequest {
     fn drop(&mut self) {
-        if let Standing::Busy(requests) = &mut *self.guest.standing.lock() {
+        if let ConnectionState::Busy(requests) = &mut *self.guest.standing.lock() {
             *requests = requests.saturating_sub(1);
         }
     }
 }
 
-impl Taken {
+impl OpenConnections {
     /// Finds a place, and takes the place from an idle connection if need be.
-    fn way_for(&mut self, client: IpAddr, allowance: Allowance, capacity: usize, kind: Kind) -> Way {
+    fn way_for(&mut self, client: IpAddr, allowance: ConnectionAllowance, capacity: usize, kind: ConnectionKind) -> AdmissionOutcome {
         let own = self.clients.get(&client).map_or(0, |connections| connections.all);
         let is_free = match allowance {
-            Allowance::Share => Usage { own, all: self.all, capacity }.allows_another(),
-            Allowance::All => self.all < capacity,
+            ConnectionAllowance::Share => SlotUsage { own, all: self.all, capacity }.allows_another(),
+            ConnectionAllowance::All => self.all < capacity,
         };
         if is_free {
-            return Way::Free;
+            return AdmissionOutcome::Free;
         }
         let loser = self.clients.iter().filter_map(|(other, connections)| {
             let (turn, (since, _)) = connections.idle.first_key_value()?;
-            let may_replace_own = || kind == Kind::Overflow || OWN_IDLE_MIN <= since.elapsed();
+            let may_replace_own = || kind == ConnectionKind::Overflow || OWN_IDLE_MIN <= since.elapsed();
             let may_lose = own < connections.all || (*other == client && may_replace_own());
             may_lose.then_some((connections.all, Reverse(*turn), *other))
         });
-        let Some((_, Reverse(turn), loser)) = loser.max() else { return Way::Closed };
+        let Some((_, Reverse(turn), loser)) = loser.max() else { return AdmissionOutcome::Closed };
         let idle = self.clients.get_mut(&loser).and_then(|connections| connections.idle.remove(&turn));
-        idle.map_or(Way::Closed, |(_, farewell)| {
+        idle.map_or(AdmissionOutcome::Closed, |(_, farewell)| {
             self.leave(loser);
-            Way::Behind(farewell)
+            AdmissionOutcome::Behind(farewell)
         })
     }
 
-    fn rest(&mut self, client: IpAddr, farewell: &Arc<Farewell>) -> Standing {
+    fn rest(&mut self, client: IpAddr, farewell: &Arc<IdleClose>) -> ConnectionState {
         self.turn += 1;
         self.clients.entry(client).or_default().idle.insert(self.turn, (Instant::now(), Arc::clone(farewell)));
-        Standing::Idle(self.turn)
+        ConnectionState::Idle(self.turn)
     }
 
     /// Whether the connection was idle, and had not been told to leave.

@@ -14,14 +14,14 @@ use tokio::time::{Instant, Sleep, sleep};
 
 use crate::connections::header_timer::HeaderTimer;
 use crate::connections::patience::{STALL_GRACE, STALL_TIMEOUT};
-use crate::connections::room::Guest;
-use crate::connections::stall::Stall;
+use crate::connections::room::ConnectionHandle;
+use crate::connections::stall::StallTracker;
 
-pub(crate) struct Socket {
+pub(crate) struct ClientSocket {
     pub(crate) stream: TcpStream,
     pub(crate) header_timer: Option<HeaderTimer>,
-    guest: Arc<Guest>,
-    writes: Writes,
+    guest: Arc<ConnectionHandle>,
+    writes: SocketWriteState,
     limits_unsent_bytes: bool,
     /// The next attempt of a blocked write.
     retry: Option<Pin<Box<Sleep>>>,
@@ -31,14 +31,14 @@ pub(crate) struct Socket {
 
 /// What a socket shares with its HTTP/1.1 requests.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Writes {
-    pub(crate) stall: Stall,
+pub(crate) struct SocketWriteState {
+    pub(crate) stall: StallTracker,
     /// Whether the current request has a body.
     pub(crate) is_upload: Arc<AtomicBool>,
 }
 
-impl Socket {
-    pub(crate) fn new(stream: TcpStream, guest: Arc<Guest>, writes: Writes) -> Self {
+impl ClientSocket {
+    pub(crate) fn new(stream: TcpStream, guest: Arc<ConnectionHandle>, writes: SocketWriteState) -> Self {
         let header_timer = Some(HeaderTimer::new(guest.idle_period()));
         Self { stream, header_timer, guest, writes, limits_unsent_bytes: false, retry: None, lingering: None }
     }
@@ -72,7 +72,7 @@ impl Socket {
     }
 }
 
-impl Drop for Socket {
+impl Drop for ClientSocket {
     /// Resets a stalled connection, or the system would keep its unsent bytes for minutes.
     fn drop(&mut self) {
         if STALL_GRACE <= self.writes.stall.duration(Instant::now()) {
@@ -81,7 +81,7 @@ impl Drop for Socket {
     }
 }
 
-impl AsyncRead for Socket {
+impl AsyncRead for ClientSocket {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let Self { stream, guest, header_timer, .. } = self.get_mut();
         let read = Pin::new(stream).poll_read(context, buffer);
@@ -92,7 +92,7 @@ impl AsyncRead for Socket {
     }
 }
 
-impl AsyncWrite for Socket {
+impl AsyncWrite for ClientSocket {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         self.poll_write_vectored(context, &[IoSlice::new(bytes)])
     }

@@ -6,14 +6,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use axum::http::{Extensions, Request};
 
-use crate::caller::Reach;
+use crate::caller::AddressScope;
 use crate::connections::trusted_proxy::{TrustedProxy, forwarded_address};
 
 /// The other end of a connection.
 #[derive(Clone, Debug)]
-pub(crate) struct Peer {
+pub(crate) struct RemoteEndpoint {
     pub(crate) address: IpAddr,
-    pub(crate) reach: Reach,
+    pub(crate) reach: AddressScope,
     pub(crate) proxies: Arc<[TrustedProxy]>,
     /// Whether the connection is beyond the connection limit.
     pub(crate) is_overflow: bool,
@@ -23,7 +23,7 @@ pub(crate) struct Peer {
 
 /// Where a request comes from.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Source {
+pub(crate) struct RequestSource {
     /// The forwarded address, or else the peer's.
     pub(crate) address: IpAddr,
     /// Whether the client may be on another machine.
@@ -31,22 +31,22 @@ pub(crate) struct Source {
     pub(crate) is_overflow: bool,
 }
 
-impl Peer {
-    /// Adds the [`Source`] to a request.
+impl RemoteEndpoint {
+    /// Adds the [`RequestSource`] to a request.
     pub(crate) fn mark<B>(&self, request: &mut Request<B>) {
         if !matches!(request.uri().path(), "/health" | "/ready") {
             self.has_user_request.store(true, Ordering::Relaxed);
         }
         let forwarded = forwarded_address(&self.proxies, self.address, request.headers());
-        request.extensions_mut().insert(Source {
+        request.extensions_mut().insert(RequestSource {
             address: forwarded.unwrap_or(self.address),
-            is_remote: forwarded.is_some() || self.reach == Reach::Elsewhere,
+            is_remote: forwarded.is_some() || self.reach == AddressScope::Elsewhere,
             is_overflow: self.is_overflow,
         });
     }
 }
 
-impl Source {
+impl RequestSource {
     /// A request that came through no connection counts as local.
     pub(crate) fn of(request: &Extensions) -> Self {
         let local = Self { address: Ipv4Addr::LOCALHOST.into(), is_remote: false, is_overflow: false };

@@ -18,10 +18,10 @@ use tokio::time::Instant;
 
 /// The stall of one direction of a transfer. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Stall(Arc<Mutex<State>>);
+pub(crate) struct StallTracker(Arc<Mutex<StallState>>);
 
 #[derive(Debug, Default)]
-struct State {
+struct StallState {
     /// The start of the current wait, and the task that waits.
     waiting: Option<(Instant, Waker)>,
     /// The earlier waits, and the bytes, since the last progress.
@@ -33,9 +33,9 @@ struct State {
 /// The error of a transfer whose stall was ended.
 #[derive(Debug, Error)]
 #[error("the client stalled for too long")]
-pub(crate) struct Stalled;
+pub(crate) struct StallError;
 
-impl Stall {
+impl StallTracker {
     /// The stall that the request's connection records for the response.
     pub(crate) fn of_response(request: &Request) -> Self {
         request.extensions().get().cloned().unwrap_or_default()
@@ -47,10 +47,10 @@ impl Stall {
         context: &Context<'_>,
         attempt: Poll<T>,
         bytes: impl FnOnce(&T) -> usize,
-    ) -> Poll<Result<T, Stalled>> {
+    ) -> Poll<Result<T, StallError>> {
         let mut state = self.0.lock();
         if state.is_ended {
-            return Poll::Ready(Err(Stalled));
+            return Poll::Ready(Err(StallError));
         }
         state.stop_waiting();
         let Poll::Ready(outcome) = attempt else {
@@ -59,14 +59,14 @@ impl Stall {
         };
         state.bytes += bytes(&outcome);
         if PROGRESS_BYTES <= state.bytes {
-            *state = State::default();
+            *state = StallState::default();
         }
         Poll::Ready(Ok(outcome))
     }
 
     /// Watches the body of a request.
     pub(crate) fn watch_upload(&self, body: Body) -> Body {
-        if body.is_end_stream() { body } else { Body::new(Upload { body, stall: self.clone() }) }
+        if body.is_end_stream() { body } else { Body::new(StallTrackedBody { body, stall: self.clone() }) }
     }
 
     /// Zero unless the node is waiting now. An ended stall is the longest of all.
@@ -89,20 +89,20 @@ impl Stall {
     }
 }
 
-impl State {
+impl StallState {
     fn stop_waiting(&mut self) {
         self.waited += self.waiting.take().map_or(Duration::ZERO, |(since, _)| since.elapsed());
     }
 }
 
-struct Upload {
+struct StallTrackedBody {
     body: Body,
-    stall: Stall,
+    stall: StallTracker,
 }
 
 /// Stops the wait as soon as bytes arrive. A command that reads ahead may be too busy to poll its upload again.
 struct UploadWaker {
-    stall: Stall,
+    stall: StallTracker,
     task: Waker,
 }
 
@@ -113,7 +113,7 @@ impl Wake for UploadWaker {
     }
 }
 
-impl HttpBody for Upload {
+impl HttpBody for StallTrackedBody {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -143,7 +143,7 @@ impl HttpBody for Upload {
     }
 }
 
-impl Drop for Upload {
+impl Drop for StallTrackedBody {
     fn drop(&mut self) {
         self.stall.0.lock().stop_waiting();
     }
@@ -163,12 +163,12 @@ mod tests {
     use http_body_util::BodyExt;
     use tokio::time::{Instant, advance};
 
-    use super::Stall;
+    use super::StallTracker;
 
     #[tokio::test(start_paused = true)]
     async fn an_upload_is_not_stalled_while_its_bytes_wait_for_the_node() {
         let (client, pieces) = mpsc::unbounded::<io::Result<&'static str>>();
-        let stall = Stall::default();
+        let stall = StallTracker::default();
         let mut upload = stall.watch_upload(Body::from_stream(pieces));
         let minute = Duration::from_secs(60);
         assert!(poll!(upload.frame()).is_pending());

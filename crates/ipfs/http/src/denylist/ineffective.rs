@@ -3,12 +3,12 @@
 use blockraft_blocks::Cid;
 use bytes::Bytes;
 
-use crate::denylist::line::Line;
-use crate::denylist::subject::{Subject, is_empty_content};
+use crate::denylist::line::RuleLine;
+use crate::denylist::subject::{RuleSubject, is_empty_content};
 use crate::hosts::host_name;
 
 /// Why the rule of a valid line can never match, if so.
-pub(super) fn advice(line: Line<'_>, is_below_denial: impl Fn(&Subject, &[Bytes]) -> bool) -> Option<&'static str> {
+pub(super) fn advice(line: RuleLine<'_>, is_below_denial: impl Fn(&RuleSubject, &[Bytes]) -> bool) -> Option<&'static str> {
     if line.is_ignored {
         return Some(
             "write an exception with one !, without empty, . or .. segments, and with %2B for + and %25 for %",
@@ -19,7 +19,7 @@ pub(super) fn advice(line: Line<'_>, is_below_denial: impl Fn(&Subject, &[Bytes]
         if line.is_exception && line.readings(path).is_none() {
             return Some("write an exception with * only at the end, and with %3F for ? and %23 for #");
         }
-        let Subject::Domain(domain) = Subject::of_name(name) else { return None };
+        let RuleSubject::Domain(domain) = RuleSubject::of_name(name) else { return None };
         // A DNSLink name may contain underscores. A name without a dot is usually a key's label or a truncated key.
         let is_valid = domain.contains('.') && host_name(&domain.replace('_', "-")).is_ok();
         return (!is_valid).then_some(NAME_ADVICE);
@@ -33,7 +33,7 @@ pub(super) fn advice(line: Line<'_>, is_below_denial: impl Fn(&Subject, &[Bytes]
     let (path, _) = line.readings(path)?.pop()?;
     let names = path.split(|byte| *byte == b'/').filter(|name| !name.is_empty());
     let names: Vec<Bytes> = names.map(Bytes::copy_from_slice).collect();
-    is_below_denial(&Subject::of_cid(&cid), &names)
+    is_below_denial(&RuleSubject::of_cid(&cid), &names)
         .then_some("a directory above the exception is denied; deny DIRECTORY/* and add an exception for DIRECTORY too")
 }
 

@@ -5,7 +5,7 @@ use percent_encoding::percent_decode_str;
 
 /// A line with one rule.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Line<'a> {
+pub(super) struct RuleLine<'a> {
     /// The first word, without the mark of an exception.
     pub(super) item: &'a str,
     pub(super) is_exception: bool,
@@ -19,14 +19,14 @@ pub(super) struct Line<'a> {
 
 /// The paths that a rule matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reach {
+pub(super) enum PathScope {
     /// The path alone.
     Exact,
     /// All paths with the same beginning.
     Beginning,
 }
 
-impl<'a> Line<'a> {
+impl<'a> RuleLine<'a> {
     /// `None` if further words may be a second rule, or the rest of an exception's path.
     pub(super) fn parse(text: &'a str) -> Option<Self> {
         let (first, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
@@ -52,7 +52,7 @@ impl<'a> Line<'a> {
     /// The paths that the text below the CID may mean; `None` if the text is unclear.
     ///
     /// Further words are part of a name, or a remark. A denial covers all readings, and an exception can't guess.
-    pub(super) fn readings(self, path: &str) -> Option<Vec<(Vec<u8>, Reach)>> {
+    pub(super) fn readings(self, path: &str) -> Option<Vec<(Vec<u8>, PathScope)>> {
         let mut readings = self.with_and_without_query(path)?;
         let mut longer = path.to_owned();
         for word in self.tail.split_inclusive(char::is_whitespace) {
@@ -70,14 +70,14 @@ impl<'a> Line<'a> {
                 readings.extend(reading(&path.replace('+', " ")));
             }
             if readings.iter().any(|(path, _)| path.as_slice() == b"*") {
-                readings.push((Vec::new(), Reach::Beginning));
+                readings.push((Vec::new(), PathScope::Beginning));
             }
         }
         Some(readings)
     }
 
     /// `?` and `#` are part of a name, or come from a pasted address.
-    fn with_and_without_query(self, path: &str) -> Option<Vec<(Vec<u8>, Reach)>> {
+    fn with_and_without_query(self, path: &str) -> Option<Vec<(Vec<u8>, PathScope)>> {
         match path.split_once(['?', '#']) {
             None => Some(vec![reading(path)?]),
             Some(_) if self.is_exception => None,
@@ -87,15 +87,15 @@ impl<'a> Line<'a> {
 }
 
 /// A path in the form that the gateway gives to the paths of requests.
-fn reading(text: &str) -> Option<(Vec<u8>, Reach)> {
-    let (text, reach) = text.strip_suffix('*').map_or((text, Reach::Exact), |text| (text, Reach::Beginning));
+fn reading(text: &str) -> Option<(Vec<u8>, PathScope)> {
+    let (text, reach) = text.strip_suffix('*').map_or((text, PathScope::Exact), |text| (text, PathScope::Beginning));
     if text.contains('*') {
         return None;
     }
     let bytes: Vec<u8> = percent_decode_str(text).collect();
     let mut parts = bytes.split(|byte| *byte == b'/');
     // In `.*`, the dot begins a name.
-    let beginning = if reach == Reach::Beginning { parts.next_back() } else { None };
+    let beginning = if reach == PathScope::Beginning { parts.next_back() } else { None };
     let mut names = Vec::new();
     for part in parts {
         match part {

@@ -4,16 +4,16 @@ use blockraft_blocks::Multihash;
 
 /// Rules by hash. Call [`sort`](Self::sort) before the first lookup.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Rules<T>(Vec<(Key, Number, T)>);
+pub(super) struct RuleTable<T>(Vec<(DigestPrefix, RuleNumber, T)>);
 
 /// The number of a rule in its list. Of several matching rules, the highest number wins.
-pub(super) type Number = u32;
+pub(super) type RuleNumber = u32;
 
 /// The start of a digest. With 160 bits, nobody can find other content that matches a rule.
-type Key = [u8; 20];
+type DigestPrefix = [u8; 20];
 
-impl<T> Rules<T> {
-    pub(super) fn push(&mut self, hash: &Multihash, number: Number, data: T) {
+impl<T> RuleTable<T> {
+    pub(super) fn push(&mut self, hash: &Multihash, number: RuleNumber, data: T) {
         self.0.push((key(hash), number, data));
     }
 
@@ -21,12 +21,12 @@ impl<T> Rules<T> {
         self.0.sort_unstable_by_key(|(key, ..)| *key);
     }
 
-    pub(super) fn matching(&self, hash: Multihash) -> impl Iterator<Item = (Number, &T)> {
+    pub(super) fn matching(&self, hash: Multihash) -> impl Iterator<Item = (RuleNumber, &T)> {
         self.with_key(key(&hash))
     }
 
     /// Each rule that no equal rule overrides, with the last equal rule of `other`.
-    pub(super) fn paired_with(&self, other: &Self) -> impl Iterator<Item = (Number, Option<Number>)>
+    pub(super) fn paired_with(&self, other: &Self) -> impl Iterator<Item = (RuleNumber, Option<RuleNumber>)>
     where
         T: PartialEq,
     {
@@ -34,19 +34,19 @@ impl<T> Rules<T> {
         effective.map(move |(key, number, data)| (*number, other.last_equal(*key, data)))
     }
 
-    fn last_equal(&self, key: Key, wanted: &T) -> Option<Number>
+    fn last_equal(&self, key: DigestPrefix, wanted: &T) -> Option<RuleNumber>
     where
         T: PartialEq,
     {
         self.with_key(key).filter(|(_, data)| *data == wanted).map(|(number, _)| number).max()
     }
 
-    fn with_key(&self, wanted: Key) -> impl Iterator<Item = (Number, &T)> {
+    fn with_key(&self, wanted: DigestPrefix) -> impl Iterator<Item = (RuleNumber, &T)> {
         let rules = self.0.iter().skip(self.0.partition_point(|(key, ..)| *key < wanted));
         rules.take_while(move |(key, ..)| *key == wanted).map(|(_, number, data)| (*number, data))
     }
 }
 
-fn key(hash: &Multihash) -> Key {
+fn key(hash: &Multihash) -> DigestPrefix {
     std::array::from_fn(|place| hash.digest().get(place).copied().unwrap_or_default())
 }

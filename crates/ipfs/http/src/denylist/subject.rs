@@ -5,7 +5,7 @@ use blockraft_files::dag::dag_jose;
 use multibase::Base;
 use unsigned_varint::encode;
 
-pub(super) enum Subject {
+pub(super) enum RuleSubject {
     /// The multihash and codec of a CID.
     Block(Vec<u8>, Codec),
     /// The multihash of an IPNS key.
@@ -14,7 +14,7 @@ pub(super) enum Subject {
     Domain(String),
 }
 
-impl Subject {
+impl RuleSubject {
     pub(super) fn of_cid(cid: &Cid) -> Self {
         Self::Block(multihash_of(cid), cid.codec())
     }

@@ -9,21 +9,21 @@ use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::gateway::asked::{Asked, Wants};
+use crate::gateway::asked::{GatewayRequest, BodyMode};
 use crate::gateway::conditions::unmet;
-use crate::gateway::form::ValueForm;
-use crate::gateway::headers::{Headers, is_download};
+use crate::gateway::form::ValueFormat;
+use crate::gateway::headers::{ResponseHeaders, is_download};
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::range::{announce, part};
-use crate::gateway::refusal::Refusal;
+use crate::gateway::refusal::GatewayError;
 use crate::gateway::streamed::streamed;
-use crate::gateway::trail::{Rest, Trail};
+use crate::gateway::trail::{PathRemainder, PathTraversal};
 
 /// The block at the end of the path, for clients with verification.
-pub(crate) async fn raw(access: &PublicBlocks, asked: &Asked, trail: &Trail) -> Result<Response, Refusal> {
+pub(crate) async fn raw(access: &PublicBlocks, asked: &GatewayRequest, trail: &PathTraversal) -> Result<Response, GatewayError> {
     let cid = &trail.end;
     let etag = format!("\"{cid}.raw\"");
-    let mut headers = Headers::begin(asked, trail, &etag);
+    let mut headers = ResponseHeaders::begin(asked, trail, &etag);
     headers.set(header::CONTENT_TYPE, "application/vnd.ipld.raw");
     headers.attach(asked, &format!("{cid}.bin"));
     send(access, asked, cid, headers).await
@@ -32,20 +32,20 @@ pub(crate) async fn raw(access: &PublicBlocks, asked: &Asked, trail: &Trail) -> 
 /// The block at the end of the path, provided that the codec fits `form`. No block is converted.
 pub(crate) async fn value(
     access: &PublicBlocks,
-    asked: &Asked,
-    trail: &Trail,
-    form: ValueForm,
-) -> Result<Response, Refusal> {
+    asked: &GatewayRequest,
+    trail: &PathTraversal,
+    form: ValueFormat,
+) -> Result<Response, GatewayError> {
     let cid = &trail.end;
-    if trail.rest == Rest::Inside {
+    if trail.rest == PathRemainder::Inside {
         return Err(part_of_a_block(cid));
     }
     if !form.codecs.contains(&cid.codec()) {
         length(access, cid).await?;
         let text = format!("{cid} has the codec {}, and blocks aren't converted; ask for raw or car", cid.codec());
-        return Err(Refusal::new(StatusCode::NOT_ACCEPTABLE, text));
+        return Err(GatewayError::new(StatusCode::NOT_ACCEPTABLE, text));
     }
-    let mut headers = Headers::begin(asked, trail, &format!("\"{cid}.{}\"", form.name));
+    let mut headers = ResponseHeaders::begin(asked, trail, &format!("\"{cid}.{}\"", form.name));
     headers.set(header::CONTENT_TYPE, form.media_type);
     let name = format!("{cid}.{}", if form.is_text() { "json" } else { "cbor" });
     let treatment = if form.is_text() && !is_download(asked) { "inline" } else { "attachment" };
@@ -55,18 +55,18 @@ pub(crate) async fn value(
 }
 
 /// The refusal of a path to a value inside of a block.
-pub(crate) fn part_of_a_block(cid: &Cid) -> Refusal {
+pub(crate) fn part_of_a_block(cid: &Cid) -> GatewayError {
     let text = format!("the path ends at a value inside of {cid}, and only whole blocks are served; ask for car");
-    Refusal::new(StatusCode::NOT_IMPLEMENTED, text)
+    GatewayError::new(StatusCode::NOT_IMPLEMENTED, text)
 }
 
-async fn send(access: &PublicBlocks, asked: &Asked, cid: &Cid, mut headers: Headers) -> Result<Response, Refusal> {
+async fn send(access: &PublicBlocks, asked: &GatewayRequest, cid: &Cid, mut headers: ResponseHeaders) -> Result<Response, GatewayError> {
     let bytes = length(access, cid).await?;
     if let Some(status) = unmet(&asked.headers, &headers) {
         return Ok(headers.unmet(status));
     }
     let (status, range) = announce(&asked.headers, &mut headers, bytes);
-    if asked.wants == Wants::HeadersOnly {
+    if asked.wants == BodyMode::HeadersOnly {
         if let Some(name) = cid.multihash()
             && access.is_lost(*name).await?
         {
@@ -84,7 +84,7 @@ async fn send(access: &PublicBlocks, asked: &Asked, cid: &Cid, mut headers: Head
 }
 
 /// The length, without reading the bytes.
-pub(crate) async fn length(access: &PublicBlocks, cid: &Cid) -> Result<u64, Refusal> {
+pub(crate) async fn length(access: &PublicBlocks, cid: &Cid) -> Result<u64, GatewayError> {
     match cid.target() {
         CidTarget::Inline(bytes) => Ok(bytes.len() as u64),
         CidTarget::Stored(name) => {
@@ -94,7 +94,7 @@ pub(crate) async fn length(access: &PublicBlocks, cid: &Cid) -> Result<u64, Refu
     }
 }
 
-pub(crate) async fn read(access: &PublicBlocks, cid: &Cid) -> Result<Bytes, Refusal> {
+pub(crate) async fn read(access: &PublicBlocks, cid: &Cid) -> Result<Bytes, GatewayError> {
     match cid.target() {
         CidTarget::Inline(bytes) => Ok(bytes.clone()),
         CidTarget::Stored(name) => {

@@ -7,7 +7,7 @@ use axum::response::Response;
 use blockraft_blocks::{Block, Cid, CidTarget, Codec, HashCode};
 use blockraft_files::dag::car::CarEncoder;
 use blockraft_files::dag::links::{LinksLimits, links};
-use blockraft_files::dag::walk::{Budgets, Repeats, UnknownCodecs, Visit, WalkOptions};
+use blockraft_files::dag::walk::{WalkLimits, DuplicatePolicy, UnknownCodecs, WalkVisit, WalkOptions};
 use blockraft_files::internal::{CidMap, decode_aside, download_block, visits_large};
 use blockraft_files::{AbsentBlock, AccessError, BlockAccess, CatError, FetchError, VisitError};
 use bytes::Bytes;
@@ -15,16 +15,16 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use thiserror::Error;
 
-use crate::gateway::asked::{Asked, Wants};
+use crate::gateway::asked::{GatewayRequest, BodyMode};
 use crate::gateway::block::length;
 use crate::gateway::conditions::unmet;
-use crate::gateway::entity::{Entity, EntityError, blocks, entity};
-use crate::gateway::form::{CarForm, CarRepeats, DagScope, EntityBytes};
-use crate::gateway::headers::Headers;
+use crate::gateway::entity::{EntityReader, EntityError, blocks, entity};
+use crate::gateway::form::{CarFormat, CarRepeats, DagScope, EntityBytes};
+use crate::gateway::headers::ResponseHeaders;
 use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::refusal::Refusal;
+use crate::gateway::refusal::GatewayError;
 use crate::gateway::streamed::{streamed, unsent};
-use crate::gateway::trail::{Rest, Trail};
+use crate::gateway::trail::{PathRemainder, PathTraversal};
 
 /// An incomplete CAR file. The server breaks the connection, so clients notice.
 #[derive(Debug, Error)]
@@ -56,16 +56,16 @@ impl CarFault {
     }
 }
 
-type Blocks = BoxStream<'static, Result<(Cid, Block), CarFault>>;
+type CarBlockStream = BoxStream<'static, Result<(Cid, Block), CarFault>>;
 
 /// Sends the blocks that `form` chooses.
 pub(crate) async fn car(
     access: &PublicBlocks,
-    asked: &Asked,
-    trail: Trail,
-    form: CarForm,
-) -> Result<Response, Refusal> {
-    let CarForm { scope, repeats } = form;
+    asked: &GatewayRequest,
+    trail: PathTraversal,
+    form: CarFormat,
+) -> Result<Response, GatewayError> {
+    let CarFormat { scope, repeats } = form;
     let end = &trail.end;
     // Status 404 is possible only in front of the first byte.
     length(access, end).await?;
@@ -73,7 +73,7 @@ pub(crate) async fn car(
     let choice = format!("{} {scope:?} {dups}", asked.path);
     let choice = Block::hash(HashCode::Sha2_256, choice.into_bytes()).cid(Codec::RAW);
     let etag = format!("W/\"{end}.car.{choice}\"");
-    let mut headers = Headers::begin(asked, &trail, &etag);
+    let mut headers = ResponseHeaders::begin(asked, &trail, &etag);
     if let Some(status) = unmet(&asked.headers, &headers) {
         return Ok(headers.unmet(status));
     }
@@ -83,31 +83,31 @@ pub(crate) async fn car(
     headers.attach(asked, &format!("{}{last}.car", asked.path.root));
     let entity = match scope {
         // The path ends inside of a block: the block alone proves the value.
-        _ if trail.rest == Rest::Inside => Some(Entity::Block),
+        _ if trail.rest == PathRemainder::Inside => Some(EntityReader::Block),
         // All blocks below a file's root belong to the file.
         DagScope::Entity(bytes) => {
             let entity = entity(access, end, bytes).await?;
-            let is_whole_file = bytes == EntityBytes::ALL && matches!(entity, Entity::File(_));
+            let is_whole_file = bytes == EntityBytes::ALL && matches!(entity, EntityReader::File(_));
             (!is_whole_file).then_some(entity)
         }
-        DagScope::Block => Some(Entity::Block),
+        DagScope::Block => Some(EntityReader::Block),
         DagScope::All => None,
     };
-    if asked.wants == Wants::HeadersOnly {
+    if asked.wants == BodyMode::HeadersOnly {
         return Ok(headers.finish(StatusCode::OK, unsent()));
     }
     let linked = match trail.value.clone() {
         Some(value) if scope == DagScope::All => links_in(end.codec(), value).await?,
         Some(_) | None => Vec::new(),
     };
-    let below: Blocks = match entity {
+    let below: CarBlockStream = match entity {
         Some(entity) => blocks(access.clone(), end.clone(), entity).map_err(CarFault::from).boxed(),
         None => all(access.clone(), vec![end.clone()], repeats),
     };
     // The check of the length has read no bytes, and a status can tell of a failing bucket only in front of the first byte.
     let mut below = below.fuse();
     let first = below.next().await;
-    if let Some(refusal) = first.as_ref().and_then(|first| Refusal::of_bucket(first.as_ref().err()?.access()?)) {
+    if let Some(refusal) = first.as_ref().and_then(|first| GatewayError::of_bucket(first.as_ref().err()?.access()?)) {
         return Err(refusal);
     }
     let below = stream::iter(first).chain(below).chain(all(access.clone(), linked, repeats));
@@ -118,22 +118,22 @@ pub(crate) async fn car(
 }
 
 /// The links of a value inside of a block of `codec`, in the order of the bytes.
-async fn links_in(codec: Codec, value: Bytes) -> Result<Vec<Cid>, Refusal> {
+async fn links_in(codec: Codec, value: Bytes) -> Result<Vec<Cid>, GatewayError> {
     let found = decode_aside(value.len(), move || links(codec, &value, LinksLimits::NONE)).await;
-    found.map_err(|error| Refusal::of(StatusCode::NOT_IMPLEMENTED, &error))
+    found.map_err(|error| GatewayError::of(StatusCode::NOT_IMPLEMENTED, &error))
 }
 
 /// Everything below `roots`. Blocks of codecs with unknown links count as blocks without links.
-fn all(access: PublicBlocks, roots: Vec<Cid>, repeats: CarRepeats) -> Blocks {
+fn all(access: PublicBlocks, roots: Vec<Cid>, repeats: CarRepeats) -> CarBlockStream {
     let repeats = match repeats {
-        CarRepeats::Sent => Repeats::Visited,
-        CarRepeats::LeftOut => Repeats::Skipped,
+        CarRepeats::Sent => DuplicatePolicy::Visited,
+        CarRepeats::LeftOut => DuplicatePolicy::Skipped,
     };
-    let budgets = Budgets { links: (repeats == Repeats::Visited).then_some(LINKS_MAX), ..Budgets::default() };
+    let budgets = WalkLimits { links: (repeats == DuplicatePolicy::Visited).then_some(LINKS_MAX), ..WalkLimits::default() };
     let options = WalkOptions { repeats, budgets, unknown_codecs: UnknownCodecs::Leaves, ..WalkOptions::default() };
     let block = |visit| match visit {
-        Visit::Block { cid, block, .. } => Ok((cid, block)),
-        Visit::Missing { cid, .. } => Err(CarFault::from(FetchError::Absent(AbsentBlock { cid }))),
+        WalkVisit::Block { cid, block, .. } => Ok((cid, block)),
+        WalkVisit::Missing { cid, .. } => Err(CarFault::from(FetchError::Absent(AbsentBlock { cid }))),
     };
     visits_large(access, roots, options).map(move |visit| block(visit?)).boxed()
 }
@@ -142,7 +142,7 @@ fn all(access: PublicBlocks, roots: Vec<Cid>, repeats: CarRepeats) -> Blocks {
 fn file(
     access: PublicBlocks,
     root: Cid,
-    blocks: Blocks,
+    blocks: CarBlockStream,
     repeats: CarRepeats,
 ) -> BoxStream<'static, Result<Bytes, CarFault>> {
     let (mut encoder, header) = CarEncoder::begin(&[root]);

@@ -6,10 +6,10 @@ use std::time::SystemTime;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use headers::{ETag, Header, IfMatch, IfNoneMatch, IfRange};
 
-use crate::gateway::headers::Headers;
+use crate::gateway::headers::ResponseHeaders;
 
 /// The status in place of the content, if a condition of the request doesn't hold for the answer.
-pub(crate) fn unmet(request: &HeaderMap, answer: &Headers) -> Option<StatusCode> {
+pub(crate) fn unmet(request: &HeaderMap, answer: &ResponseHeaders) -> Option<StatusCode> {
     let etag = answer.get(&header::ETAG).unwrap_or_default();
     let is_newer_than = |name| Some(date(request, name)? < modified(answer)?);
     let is_changed = if request.contains_key(header::IF_MATCH) {
@@ -29,7 +29,7 @@ pub(crate) fn unmet(request: &HeaderMap, answer: &Headers) -> Option<StatusCode>
 }
 
 /// Whether a part of the answer fits the parts that the client has.
-pub(crate) fn allows_range(request: &HeaderMap, answer: &Headers) -> bool {
+pub(crate) fn allows_range(request: &HeaderMap, answer: &ResponseHeaders) -> bool {
     let etag = answer.get(&header::ETAG).unwrap_or_default();
     // `IfRange` would accept any later date, but RFC 9110 demands an equal one.
     !request.contains_key(header::IF_RANGE)
@@ -55,6 +55,6 @@ fn date(request: &HeaderMap, name: HeaderName) -> Option<SystemTime> {
     httpdate::parse_http_date(request.get(name)?.to_str().ok()?).ok()
 }
 
-fn modified(answer: &Headers) -> Option<SystemTime> {
+fn modified(answer: &ResponseHeaders) -> Option<SystemTime> {
     httpdate::parse_http_date(answer.get(&header::LAST_MODIFIED)?).ok()
 }

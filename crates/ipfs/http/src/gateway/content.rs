@@ -10,45 +10,45 @@ use blockraft_files::{Content, cat};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::gateway::asked::{Asked, Wants};
+use crate::gateway::asked::{GatewayRequest, BodyMode};
 use crate::gateway::block::{part_of_a_block, value};
 use crate::gateway::conditions::unmet;
-use crate::gateway::form::ValueForm;
-use crate::gateway::headers::Headers;
+use crate::gateway::form::ValueFormat;
+use crate::gateway::headers::ResponseHeaders;
 use crate::gateway::html::add_slash;
 use crate::gateway::listing::listing;
 use crate::gateway::media_type::{BEGINNING_BYTES, UNKNOWN, by_bytes, by_name};
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::range::{announce, part};
-use crate::gateway::refusal::Refusal;
+use crate::gateway::refusal::GatewayError;
 use crate::gateway::streamed::streamed;
-use crate::gateway::trail::{Proof, Rest, Trail, follow};
+use crate::gateway::trail::{ProofMode, PathRemainder, PathTraversal, follow};
 use crate::gateway::value_page::{value_page, wants_page};
-use crate::opened::Opened;
+use crate::opened::OpenedRoot;
 use crate::read_ahead::EntryAccess;
 
 /// The content at the end of the path: a file, a page for a directory, the target of a symbolic link, or a value.
-pub(crate) async fn content(access: &PublicBlocks, asked: &Asked, trail: &Trail) -> Result<Response, Refusal> {
+pub(crate) async fn content(access: &PublicBlocks, asked: &GatewayRequest, trail: &PathTraversal) -> Result<Response, GatewayError> {
     let end = &trail.end;
-    if trail.rest == Rest::Inside {
+    if trail.rest == PathRemainder::Inside {
         return Err(part_of_a_block(end));
     }
     if wants_page(asked, end.codec()) {
         return value_page(access, asked, trail).await;
     }
-    if let Some(form) = ValueForm::of(end.codec()) {
+    if let Some(form) = ValueFormat::of(end.codec()) {
         return value(access, asked, trail, form).await;
     }
     if !is_unixfs(end.codec()) {
         let text = format!("{end} has the codec {}; ask for format=raw or format=car", end.codec());
-        return Err(Refusal::new(StatusCode::BAD_REQUEST, text));
+        return Err(GatewayError::new(StatusCode::BAD_REQUEST, text));
     }
-    let mut headers = Headers::begin(asked, trail, &format!("\"{end}\""));
+    let mut headers = ResponseHeaders::begin(asked, trail, &format!("\"{end}\""));
     if let Some(index) = access.cached_index(&DirectoryNode::root(end.clone())).await? {
         headers.set_modified(index.metadata().modified);
         return directory(access, asked, trail, headers).await;
     }
-    let opened = Opened::read(EntryAccess::new(access.clone()), end.clone()).await?;
+    let opened = OpenedRoot::read(EntryAccess::new(access.clone()), end.clone()).await?;
     headers.set_modified(opened.metadata.modified);
     let name = asked.path.names.last().map_or_else(|| end.to_string(), |name| String::from_utf8_lossy(name).into());
     match &opened.content {
@@ -59,7 +59,7 @@ pub(crate) async fn content(access: &PublicBlocks, asked: &Asked, trail: &Trail)
 }
 
 /// The index page or the listing of the directory at the end of the path.
-async fn directory(access: &PublicBlocks, asked: &Asked, trail: &Trail, headers: Headers) -> Result<Response, Refusal> {
+async fn directory(access: &PublicBlocks, asked: &GatewayRequest, trail: &PathTraversal, headers: ResponseHeaders) -> Result<Response, GatewayError> {
     // The tool `go` reads the page without following redirects.
     if !asked.is_folder() && asked.query.get("go-get") != Some("1") {
         return Ok(add_slash(asked));
@@ -75,12 +75,12 @@ pub(crate) fn is_unixfs(codec: Codec) -> bool {
     matches!(codec, Codec::RAW | Codec::DAG_PB)
 }
 
-type File = Opened<PublicBlocks>;
+type PublicFile = OpenedRoot<PublicBlocks>;
 
 /// The index page of the directory at the end of the path.
-async fn index(access: &PublicBlocks, asked: &Asked, directory: &Cid) -> Result<Option<File>, Refusal> {
+async fn index(access: &PublicBlocks, asked: &GatewayRequest, directory: &Cid) -> Result<Option<PublicFile>, GatewayError> {
     let name = Bytes::from_static(INDEX.as_bytes());
-    let page = match follow(access, &ContentPath { root: directory.clone(), names: vec![name.clone()] }, Proof::Dropped)
+    let page = match follow(access, &ContentPath { root: directory.clone(), names: vec![name.clone()] }, ProofMode::Dropped)
         .await
     {
         Ok(trail) if is_unixfs(trail.end.codec()) => trail.end,
@@ -88,18 +88,18 @@ async fn index(access: &PublicBlocks, asked: &Asked, directory: &Cid) -> Result<
         Err(refusal) if refusal.status == StatusCode::NOT_FOUND => return Ok(None),
         Err(refusal) => return Err(refusal),
     };
-    let page = Opened::read(EntryAccess::new(access.clone()), page).await?;
+    let page = OpenedRoot::read(EntryAccess::new(access.clone()), page).await?;
     if !matches!(page.content, Content::File { .. }) {
         return Ok(None);
     }
     let names = [asked.path.names.as_slice(), &[name]].concat();
     match access.denial_of(&asked.path.root, &names).or_else(|| access.denial_of_inline(&page.cid)) {
-        Some(denial) => Err(Refusal::denied(&denial)),
+        Some(denial) => Err(GatewayError::denied(&denial)),
         None => Ok(Some(page)),
     }
 }
 
-async fn file(asked: &Asked, mut headers: Headers, file: File, name: &str) -> Result<Response, Refusal> {
+async fn file(asked: &GatewayRequest, mut headers: ResponseHeaders, file: PublicFile, name: &str) -> Result<Response, GatewayError> {
     if let Some(status) = unmet(&asked.headers, &headers) {
         return Ok(headers.unmet(status));
     }
@@ -116,7 +116,7 @@ async fn file(asked: &Asked, mut headers: Headers, file: File, name: &str) -> Re
     };
     headers.set(header::CONTENT_TYPE, &media_type);
     headers.dispose_as_asked(asked, name);
-    if asked.wants == Wants::HeadersOnly || range.is_empty() {
+    if asked.wants == BodyMode::HeadersOnly || range.is_empty() {
         return Ok(headers.finish(status, Body::empty()));
     }
     let mut pieces = file.access.download(file.cid, range);
@@ -127,11 +127,11 @@ async fn file(asked: &Asked, mut headers: Headers, file: File, name: &str) -> Re
 }
 
 /// The first bytes of a file, up to the first absent block behind the first byte.
-async fn beginning(file: &File) -> Result<Vec<u8>, Refusal> {
+async fn beginning(file: &PublicFile) -> Result<Vec<u8>, GatewayError> {
     let mut pieces = cat(file.access.clone(), file.cid.clone(), 0..BEGINNING_BYTES);
     let mut beginning = Vec::new();
     while let Some(piece) = pieces.next().await {
-        match piece.map_err(Refusal::from) {
+        match piece.map_err(GatewayError::from) {
             Ok(piece) => beginning.extend_from_slice(&piece),
             Err(refusal) if refusal.status == StatusCode::NOT_FOUND && !beginning.is_empty() => break,
             Err(refusal) => return Err(refusal),
@@ -141,7 +141,7 @@ async fn beginning(file: &File) -> Result<Vec<u8>, Refusal> {
 }
 
 /// The target as text. No link is followed.
-fn symlink(asked: &Asked, mut headers: Headers, target: &Bytes, name: &str) -> Response {
+fn symlink(asked: &GatewayRequest, mut headers: ResponseHeaders, target: &Bytes, name: &str) -> Response {
     if let Some(status) = unmet(&asked.headers, &headers) {
         return headers.unmet(status);
     }
@@ -149,8 +149,8 @@ fn symlink(asked: &Asked, mut headers: Headers, target: &Bytes, name: &str) -> R
     headers.dispose_as_asked(asked, name);
     let (status, range) = announce(&asked.headers, &mut headers, target.len() as u64);
     match asked.wants {
-        Wants::Bytes => headers.finish(status, Body::from(part(target, range))),
-        Wants::HeadersOnly => headers.finish(status, Body::empty()),
+        BodyMode::Bytes => headers.finish(status, Body::from(part(target, range))),
+        BodyMode::HeadersOnly => headers.finish(status, Body::empty()),
     }
 }
 

@@ -8,7 +8,7 @@ use blockraft_blocks::{Block, Cid, CidTarget, Codec, Multihash};
 use blockraft_files::dag::directory::{Listing, ReadDirectoryError};
 use blockraft_files::dag::file::{FileReader, ReadFileError};
 use blockraft_files::dag::step::Step;
-use blockraft_files::internal::Reservation;
+use blockraft_files::internal::MemoryReservation;
 use blockraft_files::{AbsentBlock, AccessError, BlockAccess, Content, FetchError, OpenError, open};
 use futures::{Stream, stream};
 use thiserror::Error;
@@ -16,11 +16,11 @@ use tokio::task::coop::consume_budget;
 use tokio::time::Instant;
 
 use crate::gateway::form::EntityBytes;
-use crate::gateway::refusal::Refusal;
+use crate::gateway::refusal::GatewayError;
 
 /// The reader of an entity: names the needed blocks.
 #[derive(Debug)]
-pub(crate) enum Entity {
+pub(crate) enum EntityReader {
     File(FileReader),
     Directory(Listing),
     /// The root alone: a symlink, or no UnixFS.
@@ -39,20 +39,20 @@ pub(crate) enum EntityError {
 }
 
 /// Chooses the reader for `bytes` of `root`.
-pub(crate) async fn entity(access: &impl BlockAccess, root: &Cid, bytes: EntityBytes) -> Result<Entity, Refusal> {
+pub(crate) async fn entity(access: &impl BlockAccess, root: &Cid, bytes: EntityBytes) -> Result<EntityReader, GatewayError> {
     if !matches!(root.codec(), Codec::DAG_PB | Codec::RAW) {
-        return Ok(Entity::Block);
+        return Ok(EntityReader::Block);
     }
     match open(access, root).await {
         Ok(Content::File { bytes: length }) => {
             let range = range(bytes, length).ok_or_else(|| {
                 let text = format!("entity-bytes is outside of the file, which has {length} bytes");
-                Refusal::new(axum::http::StatusCode::BAD_REQUEST, text)
+                GatewayError::new(axum::http::StatusCode::BAD_REQUEST, text)
             })?;
-            Ok(Entity::File(FileReader::new(root.clone(), range)))
+            Ok(EntityReader::File(FileReader::new(root.clone(), range)))
         }
-        Ok(Content::Directory) => Ok(Entity::Directory(Listing::new(root.clone()))),
-        Ok(Content::Symlink { .. }) | Err(OpenError::Node(_) | OpenError::Kind { .. }) => Ok(Entity::Block),
+        Ok(Content::Directory) => Ok(EntityReader::Directory(Listing::new(root.clone()))),
+        Ok(Content::Symlink { .. }) | Err(OpenError::Node(_) | OpenError::Kind { .. }) => Ok(EntityReader::Block),
         Err(error) => Err(error.into()),
     }
 }
@@ -71,20 +71,20 @@ fn range(EntityBytes { first, last }: EntityBytes, length: u64) -> Option<Range<
 pub(crate) fn blocks<A: BlockAccess + 'static>(
     access: A,
     root: Cid,
-    entity: Entity,
+    entity: EntityReader,
 ) -> impl Stream<Item = Result<(Cid, Block), EntityError>> + Send {
-    let blocks = Blocks {
+    let blocks = EntityBlocks {
         access,
         root: Some(root),
         entity,
         ahead: HashMap::new(),
-        memory: Reservation::default(),
+        memory: MemoryReservation::default(),
         slow_reads: 0,
         failure: None,
     };
-    let park = |blocks: Blocks<A>| {
+    let park = |blocks: EntityBlocks<A>| {
         let budget = blocks.access.memory_budget();
-        budget.park(blocks, Instant::now(), Blocks::release)
+        budget.park(blocks, Instant::now(), EntityBlocks::release)
     };
     stream::unfold(Some(park(blocks)), move |parked| async move {
         let mut blocks = parked?.resume();
@@ -95,21 +95,21 @@ pub(crate) fn blocks<A: BlockAccess + 'static>(
     })
 }
 
-struct Blocks<A> {
+struct EntityBlocks<A> {
     access: A,
     /// The root of an entity with a single block, until sent.
     root: Option<Cid>,
-    entity: Entity,
+    entity: EntityReader,
     /// The blocks of the last request.
     ahead: HashMap<Multihash, Block>,
-    memory: Reservation,
+    memory: MemoryReservation,
     /// How many more requests have a single block, because the client was slow.
     slow_reads: usize,
     /// Reported behind the block that caused it.
     failure: Option<EntityError>,
 }
 
-impl<A: BlockAccess> Blocks<A> {
+impl<A: BlockAccess> EntityBlocks<A> {
     fn release(&mut self) {
         self.ahead.clear();
         self.memory.resize(0);
@@ -123,8 +123,8 @@ impl<A: BlockAccess> Blocks<A> {
             return Err(error);
         }
         let needed = match &self.entity {
-            Entity::Block => self.root.take().filter(|root| matches!(root.target(), CidTarget::Stored(_))),
-            Entity::File(_) | Entity::Directory(_) => self.needed(1)?.into_iter().next(),
+            EntityReader::Block => self.root.take().filter(|root| matches!(root.target(), CidTarget::Stored(_))),
+            EntityReader::File(_) | EntityReader::Directory(_) => self.needed(1)?.into_iter().next(),
         };
         let Some(cid) = needed else { return Ok(None) };
         let absent = || FetchError::Absent(AbsentBlock { cid: cid.clone() });
@@ -144,9 +144,9 @@ impl<A: BlockAccess> Blocks<A> {
         }
         let block = self.ahead.get(&name).ok_or_else(absent)?.clone();
         match &mut self.entity {
-            Entity::File(reader) => reader.give(&block),
-            Entity::Directory(listing) => listing.give(&block),
-            Entity::Block => {}
+            EntityReader::File(reader) => reader.give(&block),
+            EntityReader::Directory(listing) => listing.give(&block),
+            EntityReader::Block => {}
         }
         // The reader would keep the block in memory until its next step.
         self.failure = self.needed(1).err();
@@ -166,15 +166,15 @@ impl<A: BlockAccess> Blocks<A> {
         self.look_ahead(most);
         loop {
             let is_over = match &mut self.entity {
-                Entity::File(reader) => match reader.step()? {
+                EntityReader::File(reader) => match reader.step()? {
                     Step::Need(cids) => return Ok(cids),
                     Step::Ready(bytes) => bytes.is_none(),
                 },
-                Entity::Directory(listing) => match listing.step()? {
+                EntityReader::Directory(listing) => match listing.step()? {
                     Step::Need(cids) => return Ok(cids),
                     Step::Ready(entry) => entry.is_none(),
                 },
-                Entity::Block => true,
+                EntityReader::Block => true,
             };
             if is_over {
                 return Ok(Vec::new());
@@ -183,10 +183,10 @@ impl<A: BlockAccess> Blocks<A> {
     }
 
     fn look_ahead(&mut self, most: usize) {
-        self.entity = match mem::replace(&mut self.entity, Entity::Block) {
-            Entity::File(reader) => Entity::File(reader.with_blocks_ahead(most)),
-            Entity::Directory(listing) => Entity::Directory(listing.with_blocks_ahead(most)),
-            Entity::Block => Entity::Block,
+        self.entity = match mem::replace(&mut self.entity, EntityReader::Block) {
+            EntityReader::File(reader) => EntityReader::File(reader.with_blocks_ahead(most)),
+            EntityReader::Directory(listing) => EntityReader::Directory(listing.with_blocks_ahead(most)),
+            EntityReader::Block => EntityReader::Block,
         };
     }
 }

@@ -8,18 +8,18 @@ use blockraft_files::{BlockAccess, Content, cat, open};
 use bytes::Bytes;
 use futures::TryStreamExt;
 
-use crate::gateway::asked::Asked;
+use crate::gateway::asked::GatewayRequest;
 use crate::gateway::content::{INDEX, is_unixfs};
 use crate::gateway::origin::redirect;
 use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::query::Query;
-use crate::gateway::redirects::{Destination, REDIRECTS_BYTES_MAX, Redirects};
-use crate::gateway::refusal::Refusal;
-use crate::gateway::trail::{Proof, follow_in};
+use crate::gateway::query::GatewayQuery;
+use crate::gateway::redirects::{RedirectTarget, REDIRECTS_BYTES_MAX, RedirectRules};
+use crate::gateway::refusal::GatewayError;
+use crate::gateway::trail::{ProofMode, follow_in};
 
 /// What a rule demands.
 #[derive(Debug)]
-pub(crate) enum Fallback {
+pub(crate) enum RedirectAction {
     /// This answer.
     Redirect(Response),
     /// The answer to the changed request, with this status in place of 200.
@@ -36,14 +36,14 @@ pub(crate) struct SiteFiles<'a, A> {
 }
 
 /// Applies the first matching rule, if any. A rule that names another page changes `asked`.
-pub(crate) async fn fallback(access: &PublicBlocks, asked: &mut Asked) -> Result<Option<Fallback>, Refusal> {
+pub(crate) async fn fallback(access: &PublicBlocks, asked: &mut GatewayRequest) -> Result<Option<RedirectAction>, GatewayError> {
     let site = SiteFiles { blocks: access, gateway: Some(access), root: asked.path.root.clone() };
     let Some(text) = site.rules().await? else { return Ok(None) };
-    let destination = Redirects::parse(&text).and_then(|rules| rules.apply(&asked.path.names));
+    let destination = RedirectRules::parse(&text).and_then(|rules| rules.apply(&asked.path.names));
     let Some(destination) = destination.map_err(|rule| unusable(&rule.to_string()))? else { return Ok(None) };
     let status = destination.status;
     if status.is_redirection() {
-        return Ok(Some(Fallback::Redirect(redirect(status, &destination.location(asked.spelled_query.as_deref())))));
+        return Ok(Some(RedirectAction::Redirect(redirect(status, &destination.location(asked.spelled_query.as_deref())))));
     }
     asked.path = site.page(&destination).await?;
     if status != StatusCode::OK {
@@ -53,9 +53,9 @@ pub(crate) async fn fallback(access: &PublicBlocks, asked: &mut Asked) -> Result
         for name in conditions.into_iter().chain([header::RANGE]) {
             asked.headers.remove(name);
         }
-        asked.query = Query::default();
+        asked.query = GatewayQuery::default();
     }
-    Ok(Some(Fallback::Page(status)))
+    Ok(Some(RedirectAction::Page(status)))
 }
 
 impl<'a, A: BlockAccess + Clone> SiteFiles<'a, A> {
@@ -65,7 +65,7 @@ impl<'a, A: BlockAccess + Clone> SiteFiles<'a, A> {
     }
 
     /// The text of the `_redirects` file, if the root has one.
-    pub(crate) async fn rules(&self) -> Result<Option<String>, Refusal> {
+    pub(crate) async fn rules(&self) -> Result<Option<String>, GatewayError> {
         if !is_unixfs(self.root.codec()) {
             return Ok(None);
         }
@@ -86,7 +86,7 @@ impl<'a, A: BlockAccess + Clone> SiteFiles<'a, A> {
     }
 
     /// The path that a rule leads to. An error page must be a file, or a directory with an index page.
-    pub(crate) async fn page(&self, destination: &Destination) -> Result<ContentPath, Refusal> {
+    pub(crate) async fn page(&self, destination: &RedirectTarget) -> Result<ContentPath, GatewayError> {
         let (to, status) = (&destination.to, destination.status);
         let path = format!("ipfs://{}{to}", self.root).parse::<ContentPath>();
         let mut path = path.map_err(|error| unusable(&format!("{to} is not a valid path in the site: {error}")))?;
@@ -102,12 +102,12 @@ impl<'a, A: BlockAccess + Clone> SiteFiles<'a, A> {
     }
 
     /// The CID at a path, with its content if that is UnixFS. Fails if a denylist has the path.
-    pub(crate) async fn open(&self, path: &ContentPath) -> Result<(Cid, Option<Content>), Refusal> {
-        let trail = follow_in(self.blocks, self.gateway, path, Proof::Dropped).await?;
+    pub(crate) async fn open(&self, path: &ContentPath) -> Result<(Cid, Option<Content>), GatewayError> {
+        let trail = follow_in(self.blocks, self.gateway, path, ProofMode::Dropped).await?;
         if let Some(gateway) = self.gateway {
             let denial = gateway.denial_of(&path.root, &path.names);
             if let Some(denial) = denial.or_else(|| trail.roots.iter().find_map(|cid| gateway.denial_of_inline(cid))) {
-                return Err(Refusal::denied(&denial));
+                return Err(GatewayError::denied(&denial));
             }
         }
         let content = if is_unixfs(trail.end.codec()) { Some(open(self.blocks, &trail.end).await?) } else { None };
@@ -115,11 +115,11 @@ impl<'a, A: BlockAccess + Clone> SiteFiles<'a, A> {
     }
 }
 
-fn not_a_file(path: &ContentPath) -> Refusal {
+fn not_a_file(path: &ContentPath) -> GatewayError {
     unusable(&format!("{path} is not a file"))
 }
 
 /// Conformance tests look for the first words.
-fn unusable(cause: &str) -> Refusal {
-    Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, format!("could not parse _redirects: {cause}"))
+fn unusable(cause: &str) -> GatewayError {
+    GatewayError::new(StatusCode::INTERNAL_SERVER_ERROR, format!("could not parse _redirects: {cause}"))
 }

@@ -3,27 +3,27 @@
 use axum::http::{HeaderMap, StatusCode, header};
 use blockraft_blocks::Codec;
 
-use crate::gateway::query::Query;
-use crate::gateway::refusal::Refusal;
+use crate::gateway::query::GatewayQuery;
+use crate::gateway::refusal::GatewayError;
 
 /// What the client wants to have of the block, file or directory at the end of a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Form {
+pub(crate) enum ResponseFormat {
     /// The bytes of the block.
     Raw,
     /// Blocks in a CAR file.
-    Car(CarForm),
+    Car(CarFormat),
     /// Files and directories in a tar archive.
     Tar,
     /// The bytes of the block, provided that the block is of a codec.
-    Value(ValueForm),
+    Value(ValueFormat),
     /// Whatever the content is: a file or a directory.
     Content,
 }
 
 /// The choice of blocks for a CAR file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct CarForm {
+pub(crate) struct CarFormat {
     pub(crate) scope: DagScope,
     pub(crate) repeats: CarRepeats,
 }
@@ -56,7 +56,7 @@ pub(crate) enum CarRepeats {
 
 /// A form of blocks with a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ValueForm {
+pub(crate) struct ValueFormat {
     pub(crate) name: &'static str,
     pub(crate) media_type: &'static str,
     pub(crate) codecs: &'static [Codec],
@@ -64,18 +64,18 @@ pub(crate) struct ValueForm {
 
 /// A form with the place of the choice.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ChosenForm {
-    pub(crate) form: Form,
+pub(crate) struct ChosenFormat {
+    pub(crate) form: ResponseFormat,
     /// The parameters that would choose the same form in the query, if the query doesn't.
     pub(crate) missing_in_query: Option<Vec<(&'static str, String)>>,
 }
 
-impl ChosenForm {
+impl ChosenFormat {
     /// Content as it is.
-    pub(crate) const CONTENT: Self = Self { form: Form::Content, missing_in_query: None };
+    pub(crate) const CONTENT: Self = Self { form: ResponseFormat::Content, missing_in_query: None };
 
     /// Chooses the form. The query wins over the header.
-    pub(crate) fn read(query: &Query, headers: &HeaderMap) -> Result<Self, Refusal> {
+    pub(crate) fn read(query: &GatewayQuery, headers: &HeaderMap) -> Result<Self, GatewayError> {
         let accepted = accepted(headers);
         let (name, is_in_query) = match (query.filled("format"), &accepted) {
             (Some(name), _) => (name, true),
@@ -84,20 +84,20 @@ impl ChosenForm {
         };
         let mut parameters = Vec::new();
         let form = match name {
-            "raw" => Form::Raw,
+            "raw" => ResponseFormat::Raw,
             "car" => {
                 parameters =
                     accepted.filter(|accepted| accepted.format == "car").map_or(Vec::new(), |it| it.parameters);
                 parameters.retain(|(name, _)| query.get(name).is_none());
-                Form::Car(CarForm::read(query, &parameters)?)
+                ResponseFormat::Car(CarFormat::read(query, &parameters)?)
             }
-            "tar" => Form::Tar,
+            "tar" => ResponseFormat::Tar,
             "ipns-record" => {
                 let text = "only /ipns/NAME has an ipns-record; ask for raw, car or tar";
-                return Err(Refusal::new(StatusCode::NOT_ACCEPTABLE, text));
+                return Err(GatewayError::new(StatusCode::NOT_ACCEPTABLE, text));
             }
             name => match VALUE_FORMS.iter().find(|form| form.name == name) {
-                Some(form) => Form::Value(*form),
+                Some(form) => ResponseFormat::Value(*form),
                 None => return Ok(Self::CONTENT),
             },
         };
@@ -110,7 +110,7 @@ impl ChosenForm {
 }
 
 /// Whether the client asks for an IPNS record. The query wins over the header.
-pub(crate) fn is_record(query: &Query, headers: &HeaderMap) -> bool {
+pub(crate) fn is_record(query: &GatewayQuery, headers: &HeaderMap) -> bool {
     query.filled("format").filter(|name| is_format(name)).or_else(|| Some(accepted(headers)?.format))
         == Some("ipns-record")
 }
@@ -120,10 +120,10 @@ pub(crate) fn is_format(name: &str) -> bool {
     matches!(name, "raw" | "car" | "tar" | "ipns-record") || VALUE_FORMS.iter().any(|form| form.name == name)
 }
 
-impl CarForm {
-    fn read(query: &Query, accepted: &[(&'static str, String)]) -> Result<Self, Refusal> {
+impl CarFormat {
+    fn read(query: &GatewayQuery, accepted: &[(&'static str, String)]) -> Result<Self, GatewayError> {
         let bad = |name: &str, value: &str, known: &str| {
-            Refusal::new(StatusCode::BAD_REQUEST, format!("{name}={value} isn't supported: {known}"))
+            GatewayError::new(StatusCode::BAD_REQUEST, format!("{name}={value} isn't supported: {known}"))
         };
         let parameter = |name: &str| {
             let accepted = accepted.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str());
@@ -170,12 +170,12 @@ impl EntityBytes {
 }
 
 /// The first known form in the header, under the names that the query has.
-struct Accepted {
+struct AcceptedFormat {
     format: &'static str,
     parameters: Vec<(&'static str, String)>,
 }
 
-fn accepted(headers: &HeaderMap) -> Option<Accepted> {
+fn accepted(headers: &HeaderMap) -> Option<AcceptedFormat> {
     let values = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
     values.flat_map(|value| value.split(',')).find_map(|choice| {
         let mut parts = choice.split(';').map(str::trim);
@@ -197,11 +197,11 @@ fn accepted(headers: &HeaderMap) -> Option<Accepted> {
             };
             Some((name, value.trim().trim_matches('"').to_owned()))
         });
-        Some(Accepted { format, parameters: parameters.collect() })
+        Some(AcceptedFormat { format, parameters: parameters.collect() })
     })
 }
 
-impl ValueForm {
+impl ValueFormat {
     /// The form of blocks of `codec`, if they hold a value.
     pub(crate) fn of(codec: Codec) -> Option<Self> {
         VALUE_FORMS.into_iter().find(|form| form.codecs.first() == Some(&codec))
@@ -219,9 +219,9 @@ impl ValueForm {
 }
 
 /// The forms of blocks with a value. The first codec is the form's own.
-const VALUE_FORMS: [ValueForm; 4] = [
-    ValueForm { name: "dag-json", media_type: "application/vnd.ipld.dag-json", codecs: &[Codec::DAG_JSON] },
-    ValueForm { name: "dag-cbor", media_type: "application/vnd.ipld.dag-cbor", codecs: &[Codec::DAG_CBOR] },
-    ValueForm { name: "json", media_type: "application/json", codecs: &[Codec::JSON, Codec::DAG_JSON] },
-    ValueForm { name: "cbor", media_type: "application/cbor", codecs: &[Codec::CBOR, Codec::DAG_CBOR] },
+const VALUE_FORMS: [ValueFormat; 4] = [
+    ValueFormat { name: "dag-json", media_type: "application/vnd.ipld.dag-json", codecs: &[Codec::DAG_JSON] },
+    ValueFormat { name: "dag-cbor", media_type: "application/vnd.ipld.dag-cbor", codecs: &[Codec::DAG_CBOR] },
+    ValueFormat { name: "json", media_type: "application/json", codecs: &[Codec::JSON, Codec::DAG_JSON] },
+    ValueFormat { name: "cbor", media_type: "application/cbor", codecs: &[Codec::CBOR, Codec::DAG_CBOR] },
 ];

@@ -9,16 +9,16 @@ use blockraft_blocks::Cid;
 use blockraft_files::dag::unixfs::UnixFsTime;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use crate::gateway::asked::Asked;
-use crate::gateway::trail::Trail;
+use crate::gateway::asked::GatewayRequest;
+use crate::gateway::trail::PathTraversal;
 
 /// The headers of an answer under way.
 #[derive(Debug)]
-pub(crate) struct Headers(HeaderMap);
+pub(crate) struct ResponseHeaders(HeaderMap);
 
-impl Headers {
+impl ResponseHeaders {
     /// Names the path, the roots on the way, and the version of the answer.
-    pub(crate) fn begin(asked: &Asked, trail: &Trail, etag: &str) -> Self {
+    pub(crate) fn begin(asked: &GatewayRequest, trail: &PathTraversal, etag: &str) -> Self {
         let mut headers = Self(HeaderMap::new());
         let roots: Vec<String> = trail.roots.iter().map(Cid::to_string).collect();
         headers.set(PATH, &asked.spelled);
@@ -55,13 +55,13 @@ impl Headers {
     }
 
     /// Tells browsers to save the content, and under which name.
-    pub(crate) fn attach(&mut self, asked: &Asked, name: &str) {
+    pub(crate) fn attach(&mut self, asked: &GatewayRequest, name: &str) {
         self.dispose("attachment", asked.query.filled("filename").unwrap_or(name));
         self.set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
     }
 
     /// Follows the parameters `download` and `filename`.
-    pub(crate) fn dispose_as_asked(&mut self, asked: &Asked, name: &str) {
+    pub(crate) fn dispose_as_asked(&mut self, asked: &GatewayRequest, name: &str) {
         let (is_download, chosen_name) = (is_download(asked), asked.query.filled("filename"));
         if is_download || chosen_name.is_some() {
             self.dispose(if is_download { "attachment" } else { "inline" }, chosen_name.unwrap_or(name));
@@ -92,7 +92,7 @@ impl Headers {
 }
 
 /// Whether the client wants browsers to save the content.
-pub(crate) fn is_download(asked: &Asked) -> bool {
+pub(crate) fn is_download(asked: &GatewayRequest) -> bool {
     asked.query.get("download") == Some("true")
 }
 

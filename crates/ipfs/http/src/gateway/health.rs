@@ -12,14 +12,14 @@ use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 
 use crate::gateway::named::linked_domain;
-use crate::gateway::origin::Origin;
+use crate::gateway::origin::RequestOrigin;
 use crate::health::is_check;
-use crate::hosts::Host;
-use crate::served::Served;
+use crate::hosts::HostTarget;
+use crate::served::HandlerState;
 
 /// Passes health checks to `checks`, and all other requests to `gateway`. The checks so need no token, take no slot of a
 /// user, and don't wait for the cluster's settings.
-pub(crate) fn with_checks(gateway: Router, checks: Router, served: &Arc<Served>) -> Router {
+pub(crate) fn with_checks(gateway: Router, checks: Router, served: &Arc<HandlerState>) -> Router {
     gateway.layer(from_fn_with_state((Arc::clone(served), checks), dispatch))
 }
 
@@ -27,14 +27,14 @@ pub(crate) fn with_checks(gateway: Router, checks: Router, served: &Arc<Served>)
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NoSite;
 
-async fn dispatch(State((served, checks)): State<(Arc<Served>, Router)>, request: Request, next: Next) -> Response {
+async fn dispatch(State((served, checks)): State<(Arc<HandlerState>, Router)>, request: Request, next: Next) -> Response {
     if !is_check(request.uri().path()) || !matches!(*request.method(), Method::GET | Method::HEAD) {
         return next.run(request).await;
     }
     let (parts, body) = request.into_parts();
-    if let Some(origin) = Origin::of(&parts, &served) {
+    if let Some(origin) = RequestOrigin::of(&parts, &served) {
         let (hosts, name) = (served.hosts(), origin.authority.host());
-        let is_of_content = hosts.find(name).map(|host| host != Host::Domain || hosts.site(name).is_some());
+        let is_of_content = hosts.find(name).map(|host| host != HostTarget::Domain || hosts.site(name).is_some());
         let may_be_linked = served.node.swarm().is_some() && linked_domain(&origin, &parts).is_some();
         if is_of_content.unwrap_or(may_be_linked) {
             let response = next.run(Request::from_parts(parts.clone(), body)).await;

@@ -9,14 +9,14 @@ use blockraft_blocks::Cid;
 use blockraft_input::shown::escaped;
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_encode, utf8_percent_encode};
 
-use crate::gateway::asked::{Asked, Start};
-use crate::gateway::headers::Headers;
-use crate::gateway::trail::Trail;
+use crate::gateway::asked::{GatewayRequest, PathRoot};
+use crate::gateway::headers::ResponseHeaders;
+use crate::gateway::trail::PathTraversal;
 
 /// The headers of a page. `kind` tells its version from those of other answers for the same content.
-pub(crate) fn page_headers(asked: &Asked, trail: &Trail, kind: &str) -> Headers {
+pub(crate) fn page_headers(asked: &GatewayRequest, trail: &PathTraversal, kind: &str) -> ResponseHeaders {
     let mut headers =
-        Headers::begin(asked, trail, &format!("\"{kind}-{}_CID-{}\"", env!("CARGO_PKG_VERSION"), trail.end));
+        ResponseHeaders::begin(asked, trail, &format!("\"{kind}-{}_CID-{}\"", env!("CARGO_PKG_VERSION"), trail.end));
     // Another release may write another page.
     headers.set(header::CACHE_CONTROL, "public, max-age=604800, stale-while-revalidate=2678400");
     headers.set(header::CONTENT_TYPE, "text/html");
@@ -26,21 +26,21 @@ pub(crate) fn page_headers(asked: &Asked, trail: &Trail, kind: &str) -> Headers 
 }
 
 /// The redirect to the address with a slash at the end. Browsers resolve relative links against the last slash.
-pub(crate) fn add_slash(asked: &Asked) -> Response {
+pub(crate) fn add_slash(asked: &GatewayRequest) -> Response {
     let query = asked.spelled_query.as_ref().map(|query| format!("?{query}")).unwrap_or_default();
     (StatusCode::MOVED_PERMANENTLY, [(header::LOCATION, folder(asked) + &query)]).into_response()
 }
 
 /// The client's path with one slash at each end. Two slashes in front would name another host.
-pub(crate) fn folder(asked: &Asked) -> String {
+pub(crate) fn folder(asked: &GatewayRequest) -> String {
     let names = asked.spelled.split('/').filter(|name| !name.is_empty());
     names.fold("/".to_owned(), |path, name| format!("{path}{}/", utf8_percent_encode(name, OUTSIDE_PATHS)))
 }
 
 /// What stands in front of `/ipfs/CID` in links to other content; `None` at a host that serves one site alone.
-pub(crate) fn gateway(asked: &Asked) -> Option<String> {
+pub(crate) fn gateway(asked: &GatewayRequest) -> Option<String> {
     let root = asked.spelled.strip_prefix("/ipfs/").and_then(|below| below.split('/').next()?.parse::<Cid>().ok());
-    if root.as_ref() == Some(&asked.path.root) || matches!(asked.start, Start::Name { .. }) {
+    if root.as_ref() == Some(&asked.path.root) || matches!(asked.start, PathRoot::Name { .. }) {
         return Some(String::new());
     }
     let host: Authority = asked.headers.get(header::HOST)?.to_str().ok()?.parse().ok()?;
@@ -48,8 +48,8 @@ pub(crate) fn gateway(asked: &Asked) -> Option<String> {
 }
 
 /// The start of a page, up to a heading with the path, in which each name is a link.
-pub(crate) fn opening(asked: &Asked, title: &str) -> String {
-    let (mut address, space, top) = if let Start::Name { spelled, .. } = &asked.start {
+pub(crate) fn opening(asked: &GatewayRequest, title: &str) -> String {
+    let (mut address, space, top) = if let PathRoot::Name { spelled, .. } = &asked.start {
         (escape(spelled), "ipns", visible(spelled.trim_start_matches("/ipns/")))
     } else {
         let root = &asked.path.root;

@@ -7,21 +7,21 @@ use blockraft_files::list;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::gateway::asked::{Asked, Wants};
+use crate::gateway::asked::{GatewayRequest, BodyMode};
 use crate::gateway::conditions::unmet;
 use crate::gateway::html::{CLOSING, encode, escape, folder, gateway, opening, page_headers, visible};
 use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::refusal::Refusal;
+use crate::gateway::refusal::GatewayError;
 use crate::gateway::streamed::{streamed, unsent};
-use crate::gateway::trail::Trail;
+use crate::gateway::trail::PathTraversal;
 
 /// Lists the directory at the end of the path, however long it is.
-pub(crate) async fn listing(access: &PublicBlocks, asked: &Asked, trail: &Trail) -> Result<Response, Refusal> {
+pub(crate) async fn listing(access: &PublicBlocks, asked: &GatewayRequest, trail: &PathTraversal) -> Result<Response, GatewayError> {
     let headers = page_headers(asked, trail, "DirIndex");
     if let Some(status) = unmet(&asked.headers, &headers) {
         return Ok(headers.unmet(status));
     }
-    if asked.wants == Wants::HeadersOnly {
+    if asked.wants == BodyMode::HeadersOnly {
         return Ok(headers.finish(StatusCode::OK, unsent()));
     }
     let mut entries = list(access.clone(), trail.end.clone()).fuse();

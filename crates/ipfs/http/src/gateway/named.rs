@@ -12,24 +12,24 @@ use blockraft_node::Node;
 use blockraft_node::swarm::{Swarm, SwarmError, SwarmErrorKind};
 
 use crate::gateway::html::encode;
-use crate::gateway::origin::{Origin, redirect};
-use crate::gateway::refusal::Refusal;
-use crate::served::Served;
+use crate::gateway::origin::{RequestOrigin, redirect};
+use crate::gateway::refusal::GatewayError;
+use crate::served::HandlerState;
 
 /// The name at the start of a path, resolved.
 #[derive(Debug)]
-pub(crate) struct Named {
+pub(crate) struct ResolvedName {
     /// `/ipns/NAME`, in the client's spelling.
     pub(crate) start: String,
     pub(crate) value: ContentPath,
     pub(crate) ttl: Duration,
 }
 
-impl Named {
-    pub(crate) async fn of(node: &Node, name: &str) -> Result<Self, Refusal> {
+impl ResolvedName {
+    pub(crate) async fn of(node: &Node, name: &str) -> Result<Self, GatewayError> {
         let resolved = swarm_of(node)?.resolve(name, true).await.map_err(refusal)?;
         let value = resolved.path.parse().map_err(|error| {
-            Refusal::new(StatusCode::BAD_GATEWAY, format!("{name} leads to {:?}: {error}", resolved.path))
+            GatewayError::new(StatusCode::BAD_GATEWAY, format!("{name} leads to {:?}: {error}", resolved.path))
         })?;
         Ok(Self { start: format!("/ipns/{name}"), value, ttl: resolved.ttl })
     }
@@ -44,14 +44,14 @@ impl Named {
 }
 
 /// Refuses a denied name, or a denied percent-encoded path below it, before the name is resolved.
-pub(crate) fn check_denylist(served: &Served, name: &str, path: &str) -> Result<(), Refusal> {
+pub(crate) fn check_denylist(served: &HandlerState, name: &str, path: &str) -> Result<(), GatewayError> {
     // Any root will do to normalise the path.
     let names = format!("ipfs://bafkqaaa{path}").parse::<ContentPath>().map(|path| path.names).unwrap_or_default();
-    served.denylist.current().of_name(name, &names).map_or(Ok(()), |denial| Err(Refusal::denied(&denial)))
+    served.denylist.current().of_name(name, &names).map_or(Ok(()), |denial| Err(GatewayError::denied(&denial)))
 }
 
 /// The host of a request that only a DNSLink record can give a meaning. The gateway's own paths keep theirs.
-pub(crate) fn linked_domain<'a>(origin: &'a Origin, request: &Parts) -> Option<&'a str> {
+pub(crate) fn linked_domain<'a>(origin: &'a RequestOrigin, request: &Parts) -> Option<&'a str> {
     let Parts { uri, headers, .. } = request;
     // Caches store answers by `Host`, so no other header may bring a stranger's site under that name.
     let direct = match headers.get(header::HOST) {
@@ -68,12 +68,12 @@ pub(crate) fn is_routed(uri: &Uri) -> bool {
     ["/ipfs/", "/ipns/", "/routing/v1/"].iter().any(|start| uri.path().starts_with(start))
 }
 
-pub(crate) fn swarm_of(node: &Node) -> Result<Arc<dyn Swarm>, Refusal> {
+pub(crate) fn swarm_of(node: &Node) -> Result<Arc<dyn Swarm>, GatewayError> {
     let text = "mutable names (/ipns/…) are not supported without a swarm: see docs/use/swarm.md";
-    node.swarm().ok_or_else(|| Refusal::new(StatusCode::NOT_IMPLEMENTED, text))
+    node.swarm().ok_or_else(|| GatewayError::new(StatusCode::NOT_IMPLEMENTED, text))
 }
 
-pub(crate) fn refusal(error: SwarmError) -> Refusal {
+pub(crate) fn refusal(error: SwarmError) -> GatewayError {
     let status = match error.kind {
         SwarmErrorKind::Invalid => StatusCode::BAD_REQUEST,
         SwarmErrorKind::Absent => StatusCode::NOT_FOUND,
@@ -81,5 +81,5 @@ pub(crate) fn refusal(error: SwarmError) -> Refusal {
         SwarmErrorKind::Unreachable => StatusCode::GATEWAY_TIMEOUT,
         _ => StatusCode::SERVICE_UNAVAILABLE,
     };
-    Refusal::new(status, error.message)
+    GatewayError::new(status, error.message)
 }

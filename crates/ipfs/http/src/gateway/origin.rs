@@ -9,21 +9,21 @@ use blockraft_blocks::cid::CidVersion;
 use multibase::Base;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
-use crate::gateway::query::Query;
-use crate::gateway::refusal::Refusal;
-use crate::hosts::{Host, Hosts, LABEL_BYTES_MAX};
-use crate::served::Served;
+use crate::gateway::query::GatewayQuery;
+use crate::gateway::refusal::GatewayError;
+use crate::hosts::{HostTarget, VirtualHosts, LABEL_BYTES_MAX};
+use crate::served::HandlerState;
 
 /// Scheme, host and port, as the client wrote them in front of any proxy.
 #[derive(Clone, Debug)]
-pub(crate) struct Origin {
+pub(crate) struct RequestOrigin {
     pub(crate) authority: Authority,
     pub(crate) has_tls: bool,
 }
 
-impl Origin {
+impl RequestOrigin {
     /// `None` for a request without a sound host.
-    pub(crate) fn of(request: &Parts, served: &Served) -> Option<Self> {
+    pub(crate) fn of(request: &Parts, served: &HandlerState) -> Option<Self> {
         // Each proxy of a chain appends a value.
         let first = |name| Some(request.headers.get(name)?.to_str().ok()?.split(',').next()?.trim());
         let sound = |host: &str| host.parse::<Authority>().ok().filter(|_| !host.contains('@'));
@@ -31,10 +31,10 @@ impl Origin {
             Some(_) => first(header::HOST).and_then(sound),
             None => request.uri.authority().cloned(),
         };
-        // Caches store answers by `Host`, so no other header may bring foreign content under the origin of a root.
+        // Caches store answers by `HostTarget`, so no other header may bring foreign content under the origin of a root.
         let is_of_root = |host: &Authority| {
             let hosts = served.hosts();
-            hosts.site(host.host()).is_some() || hosts.find(host.host()).is_some_and(|host| host != Host::Domain)
+            hosts.site(host.host()).is_some() || hosts.find(host.host()).is_some_and(|host| host != HostTarget::Domain)
         };
         let authority = match first(FORWARDED_HOST) {
             Some(host) if !direct.as_ref().is_some_and(is_of_root) => sound(host)?,
@@ -49,30 +49,30 @@ impl Origin {
 
     /// What the origin's host stands for. To a browser, `localhost` is a domain with subdomains, as in Kubo, so that
     /// stored pages never share its origin. Other clients may neither follow redirects nor resolve such subdomains.
-    pub(crate) fn meaning<'a>(&'a self, hosts: &'a Hosts, headers: &HeaderMap) -> Option<Host<'a>> {
+    pub(crate) fn meaning<'a>(&'a self, hosts: &'a VirtualHosts, headers: &HeaderMap) -> Option<HostTarget<'a>> {
         let name = self.authority.host();
         hosts.find(name).or_else(|| {
             // A script can change the user agent, but not the other header.
             let is_browser = headers.contains_key("sec-fetch-dest")
                 || headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"));
-            (is_browser && name.trim_end_matches('.').eq_ignore_ascii_case("localhost")).then_some(Host::Domain)
+            (is_browser && name.trim_end_matches('.').eq_ignore_ascii_case("localhost")).then_some(HostTarget::Domain)
         })
     }
 
     /// The redirect from `/ipfs/CID/…` on this domain to the root's subdomain; `None` for a path without a root.
-    pub(crate) fn redirect_from_path(&self, uri: &Uri) -> Option<Result<Response, Refusal>> {
+    pub(crate) fn redirect_from_path(&self, uri: &Uri) -> Option<Result<Response, GatewayError>> {
         let below = uri.path().strip_prefix("/ipfs/")?;
         let (root, path) = below.split_once('/').unwrap_or((below, ""));
         Some(self.redirect(&root.parse().ok()?, &format!("ipfs.{}", self.authority), path, uri.query()))
     }
 
     /// The redirect from this subdomain to the one with the usual spelling of the root.
-    pub(crate) fn redirect_from_subdomain(&self, root: &Cid, uri: &Uri) -> Result<Response, Refusal> {
+    pub(crate) fn redirect_from_subdomain(&self, root: &Cid, uri: &Uri) -> Result<Response, GatewayError> {
         let parent = self.authority.as_str().split_once('.').unwrap_or_default().1;
         self.redirect(root, parent, uri.path().trim_start_matches('/'), uri.query())
     }
 
-    fn redirect(&self, root: &Cid, parent: &str, path: &str, query: Option<&str>) -> Result<Response, Refusal> {
+    fn redirect(&self, root: &Cid, parent: &str, path: &str, query: Option<&str>) -> Result<Response, GatewayError> {
         let scheme = if self.has_tls { "https" } else { "http" };
         let query = query.map(|query| format!("?{query}")).unwrap_or_default();
         Ok(redirect(StatusCode::MOVED_PERMANENTLY, &format!("{scheme}://{}.{parent}/{path}{query}", label(root)?)))
@@ -80,16 +80,16 @@ impl Origin {
 }
 
 /// The root in the first label of a subdomain.
-pub(crate) fn root_of(label: &str) -> Result<Cid, Refusal> {
+pub(crate) fn root_of(label: &str) -> Result<Cid, GatewayError> {
     let root = label.parse().or_else(|_| label.to_ascii_lowercase().parse());
     root.map_err(|error| {
         let text = format!("the subdomain {label:?} is not a valid CID: {error}; use a CIDv1 in base32");
-        Refusal::new(StatusCode::BAD_REQUEST, text)
+        GatewayError::new(StatusCode::BAD_REQUEST, text)
     })
 }
 
 /// A spelling of the root that fits into a host name, and survives a change to lower case.
-fn label(root: &Cid) -> Result<String, Refusal> {
+fn label(root: &Cid) -> Result<String, GatewayError> {
     let bytes = match (root.version(), root.multihash()) {
         (CidVersion::V0, Some(multihash)) => Cid::v1(root.codec(), *multihash).to_bytes(),
         (CidVersion::V0 | CidVersion::V1, _) => root.to_bytes(),
@@ -100,24 +100,24 @@ fn label(root: &Cid) -> Result<String, Refusal> {
         let text = format!(
             "CID incompatible with DNS label length limit of {LABEL_BYTES_MAX}; ask for /ipfs/{root} at a host without subdomains"
         );
-        Refusal::new(StatusCode::BAD_REQUEST, text)
+        GatewayError::new(StatusCode::BAD_REQUEST, text)
     })
 }
 
 /// The redirect from `/ipfs/?uri=ipfs://…`, where browsers send such addresses; `None` for other requests.
-pub(crate) fn redirect_from_uri(uri: &Uri) -> Option<Result<Response, Refusal>> {
+pub(crate) fn redirect_from_uri(uri: &Uri) -> Option<Result<Response, GatewayError>> {
     // Behind a root, the parameter belongs to the page.
     if !matches!(uri.path().trim_end_matches('/'), "" | "/ipfs" | "/ipns") {
         return None;
     }
-    let query = Query::parse(uri.query()?);
+    let query = GatewayQuery::parse(uri.query()?);
     let address = query.get("uri")?.split('#').next()?;
     let parts = address.split_once("://").map(|(scheme, rest)| (scheme.to_ascii_lowercase(), rest));
     Some(match parts {
         Some((scheme, rest)) if scheme == "ipfs" || scheme == "ipns" => {
             Ok(redirect(StatusCode::MOVED_PERMANENTLY, &format!("/{scheme}/{rest}")))
         }
-        Some(_) | None => Err(Refusal::new(StatusCode::BAD_REQUEST, "uri has to begin with ipfs:// or ipns://")),
+        Some(_) | None => Err(GatewayError::new(StatusCode::BAD_REQUEST, "uri has to begin with ipfs:// or ipns://")),
     })
 }
 

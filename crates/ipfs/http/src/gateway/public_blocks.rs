@@ -10,17 +10,17 @@ use blockraft_node::{Consistency, ReadError};
 use bytes::Bytes;
 use thiserror::Error;
 
-use crate::active_denylist::Denial;
+use crate::active_denylist::DenylistMatch;
 use crate::empty_folder::{self, ReadAccess};
-use crate::served::Served;
-use crate::visibility::Visibility;
+use crate::served::HandlerState;
+use crate::visibility::BlockVisibility;
 
 /// Access to blocks for the answers of the gateway.
 #[derive(Clone, Debug)]
 pub(crate) struct PublicBlocks {
     blocks: ReadAccess,
-    served: Arc<Served>,
-    visibility: Visibility,
+    served: Arc<HandlerState>,
+    visibility: BlockVisibility,
     /// The IPNS name or domain of the request, and the number of path segments in its value.
     name: Option<(Arc<str>, usize)>,
 }
@@ -28,19 +28,19 @@ pub(crate) struct PublicBlocks {
 /// A block that the client may not learn of.
 #[derive(Clone, Copy, Debug, Error)]
 #[error("only sites and shared pins are public here; a token is needed, as `Authorization: Bearer …`")]
-pub(crate) struct Unshared;
+pub(crate) struct UnsharedBlock;
 
 /// A block on the denylist.
 #[derive(Clone, Debug, Error)]
 #[error("{name} isn't served here")]
 pub(crate) struct DeniedBlock {
     name: Multihash,
-    pub(crate) denial: Denial,
+    pub(crate) denial: DenylistMatch,
 }
 
 impl PublicBlocks {
     /// Fails for a hidden root, before any answer can depend on the root.
-    pub(crate) async fn below(root: &Cid, served: &Arc<Served>, visibility: Visibility) -> Result<Self, AccessError> {
+    pub(crate) async fn below(root: &Cid, served: &Arc<HandlerState>, visibility: BlockVisibility) -> Result<Self, AccessError> {
         require(visibility.includes_root(served, root).await)?;
         let blocks = ReadAccess::unfiltered(served.node.clone(), Consistency::default());
         Ok(Self { blocks, served: Arc::clone(served), visibility, name: None })
@@ -89,14 +89,14 @@ impl PublicBlocks {
     }
 
     /// Why the content at a path isn't served, if so.
-    pub(crate) fn denial_of(&self, root: &Cid, names: &[Bytes]) -> Option<Denial> {
+    pub(crate) fn denial_of(&self, root: &Cid, names: &[Bytes]) -> Option<DenylistMatch> {
         let denied = self.served.denylist.current();
         let by_name = || self.name.as_ref().and_then(|(name, depth)| denied.of_name(name, names.get(*depth..)?));
         denied.of_path(root, names).or_else(by_name)
     }
 
     /// Why the bytes inside an identity CID aren't served, if so. No read of a block would tell.
-    pub(crate) fn denial_of_inline(&self, cid: &Cid) -> Option<Denial> {
+    pub(crate) fn denial_of_inline(&self, cid: &Cid) -> Option<DenylistMatch> {
         if cid.multihash().is_some() { None } else { self.served.denylist.current().of_path(cid, &[]) }
     }
 
@@ -113,7 +113,7 @@ impl PublicBlocks {
 
 fn require(is_visible: Result<bool, ReadError>) -> Result<(), AccessError> {
     let is_visible = is_visible.map_err(|source| AccessError::new("looking for a shared pin", source))?;
-    if is_visible { Ok(()) } else { Err(AccessError::new("reading a block for a client", Unshared)) }
+    if is_visible { Ok(()) } else { Err(AccessError::new("reading a block for a client", UnsharedBlock)) }
 }
 
 async fn length(access: &ReadAccess, name: Multihash) -> Result<Option<u64>, AccessError> {

@@ -2,9 +2,9 @@
 
 /// Names and values, decoded. Of repeated names the first counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Query(Vec<(String, String)>);
+pub(crate) struct GatewayQuery(Vec<(String, String)>);
 
-impl Query {
+impl GatewayQuery {
     pub(crate) fn parse(text: &str) -> Self {
         Self(form_urlencoded::parse(text.as_bytes()).into_owned().collect())
     }

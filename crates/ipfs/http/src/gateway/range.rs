@@ -6,12 +6,12 @@ use axum::http::{HeaderMap, StatusCode, header};
 use bytes::Bytes;
 
 use crate::gateway::conditions::allows_range;
-use crate::gateway::headers::Headers;
+use crate::gateway::headers::ResponseHeaders;
 
 /// Sets the headers for a content of `bytes` bytes. The result is the status with the bytes to send.
 ///
 /// Of several ranges the first one within the content is sent. Other units and malformed ranges count as no range.
-pub(crate) fn announce(request: &HeaderMap, answer: &mut Headers, bytes: u64) -> (StatusCode, Range<u64>) {
+pub(crate) fn announce(request: &HeaderMap, answer: &mut ResponseHeaders, bytes: u64) -> (StatusCode, Range<u64>) {
     let text = request.get(header::RANGE).and_then(|value| value.to_str().ok());
     // Some clients send a range with every request, and can't know that a file is empty.
     let text = text.filter(|_| 0 < bytes && allows_range(request, answer));

@@ -13,19 +13,19 @@ use blockraft_files::dag::path::ContentPath;
 use crate::gateway::conditions::is_known;
 use crate::gateway::headers::disposition;
 use crate::gateway::named::{check_denylist, refusal, swarm_of};
-use crate::gateway::query::Query;
-use crate::gateway::refusal::Refusal;
+use crate::gateway::query::GatewayQuery;
+use crate::gateway::refusal::GatewayError;
 use crate::gateway::site::limit_age;
-use crate::served::Served;
-use crate::visibility::Visibility;
+use crate::served::HandlerState;
+use crate::visibility::BlockVisibility;
 
 /// Answers `/routing/v1/ipns/NAME`.
-pub(crate) async fn routed(State(served): State<Arc<Served>>, Path(name): Path<String>, request: Parts) -> Response {
+pub(crate) async fn routed(State(served): State<Arc<HandlerState>>, Path(name): Path<String>, request: Parts) -> Response {
     serve(&served, &name, &request).await
 }
 
-pub(crate) async fn serve(served: &Served, name: &str, request: &Parts) -> Response {
-    let (mut response, age) = match find(served, name, Visibility::of(served, request)).await {
+pub(crate) async fn serve(served: &HandlerState, name: &str, request: &Parts) -> Response {
+    let (mut response, age) = match find(served, name, BlockVisibility::of(served, request)).await {
         Ok((record, ttl)) => (answer(record, name, request), ttl),
         Err(refusal) => (refusal.into_response(), Duration::ZERO),
     };
@@ -34,16 +34,16 @@ pub(crate) async fn serve(served: &Served, name: &str, request: &Parts) -> Respo
     response
 }
 
-async fn find(served: &Served, name: &str, visibility: Visibility) -> Result<(Vec<u8>, Duration), Refusal> {
+async fn find(served: &HandlerState, name: &str, visibility: BlockVisibility) -> Result<(Vec<u8>, Duration), GatewayError> {
     check_denylist(served, name, "")?;
     let swarm = swarm_of(&served.node)?;
     if name.contains('/') {
-        return Err(Refusal::new(StatusCode::BAD_REQUEST, "an IPNS record has no paths: ask for the name alone"));
+        return Err(GatewayError::new(StatusCode::BAD_REQUEST, "an IPNS record has no paths: ask for the name alone"));
     }
     let found = swarm.record(name).await;
-    if visibility == Visibility::Shared {
+    if visibility == BlockVisibility::Shared {
         // A record tells a CID, and the cause of a failure would tell the names of the cluster from others.
-        let hidden = || Refusal::new(StatusCode::NOT_FOUND, "no public record of this name");
+        let hidden = || GatewayError::new(StatusCode::NOT_FOUND, "no public record of this name");
         let path: ContentPath =
             found.as_ref().ok().and_then(|(value, _)| value.path.parse().ok()).ok_or_else(hidden)?;
         if !visibility.includes_root(served, &path.root).await.unwrap_or(false) {
@@ -58,7 +58,7 @@ fn answer(record: Vec<u8>, name: &str, request: &Parts) -> Response {
     if is_known(&request.headers, &etag) {
         return (StatusCode::NOT_MODIFIED, [(header::ETAG, etag)]).into_response();
     }
-    let (query, usual) = (Query::parse(request.uri.query().unwrap_or_default()), format!("{name}.ipns-record"));
+    let (query, usual) = (GatewayQuery::parse(request.uri.query().unwrap_or_default()), format!("{name}.ipns-record"));
     let attachment = disposition("attachment", query.filled("filename").unwrap_or(&usual));
     let headers = [
         (header::CONTENT_TYPE, "application/vnd.ipfs.ipns-record"),

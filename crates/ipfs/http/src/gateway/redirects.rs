@@ -19,7 +19,7 @@ pub(crate) fn redirects_mistakes(file: &[u8]) -> Vec<String> {
     let mut mistakes = Vec::new();
     for (line, text) in lines(&String::from_utf8_lossy(file)) {
         let advice = if is_rule(text) {
-            Rule::read(line, text).and_then(|rule| rule.fill(&[])).err()
+            RedirectRule::read(line, text).and_then(|rule| rule.fill(&[])).err()
         } else {
             // The gateway takes all of this for one comment.
             text.split('\r').any(|part| is_rule(part.trim())).then_some(LINE_ENDS)
@@ -34,11 +34,11 @@ pub(crate) fn redirects_mistakes(file: &[u8]) -> Vec<String> {
 
 /// The rules of a file, in order.
 #[derive(Debug)]
-pub(crate) struct Redirects<'a>(Vec<Rule<'a>>);
+pub(crate) struct RedirectRules<'a>(Vec<RedirectRule<'a>>);
 
 /// What a rule makes of a path.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Destination {
+pub(crate) struct RedirectTarget {
     /// A path or a URL, with percent-encoded names in place of the placeholders.
     pub(crate) to: String,
     pub(crate) status: StatusCode,
@@ -53,9 +53,9 @@ pub(crate) struct BadRule {
 }
 
 #[derive(Debug)]
-struct Rule<'a> {
+struct RedirectRule<'a> {
     line: usize,
-    from: Vec<Segment<'a>>,
+    from: Vec<PatternSegment<'a>>,
     /// The text between the last slash and an asterisk at the end.
     splat: Option<Vec<u8>>,
     to: &'a str,
@@ -63,35 +63,35 @@ struct Rule<'a> {
 }
 
 #[derive(Debug)]
-enum Segment<'a> {
+enum PatternSegment<'a> {
     Name(Vec<u8>),
     Placeholder(&'a str),
 }
 
-impl<'a> Redirects<'a> {
+impl<'a> RedirectRules<'a> {
     pub(crate) fn parse(text: &'a str) -> Result<Self, BadRule> {
         let rules = lines(text).filter(|(_, text)| is_rule(text));
-        let rules = rules.map(|(line, text)| Rule::read(line, text).map_err(|advice| BadRule { line, advice }));
+        let rules = rules.map(|(line, text)| RedirectRule::read(line, text).map_err(|advice| BadRule { line, advice }));
         rules.collect::<Result<_, _>>().map(Self)
     }
 
     /// The line and destination of each rule that leads to a path of the site, has no placeholder there, and can fail:
     /// it serves that path, or it redirects to a path that it matches itself.
-    pub(crate) fn fixed_destinations(&self) -> Vec<(usize, Destination)> {
-        let is_fixed = |rule: &&Rule<'_>| rule.to.starts_with('/') && !rule.to.contains(':');
-        let can_fail = |rule: &&Rule<'_>| !rule.status.is_redirection() || rule.matches_its_destination();
+    pub(crate) fn fixed_destinations(&self) -> Vec<(usize, RedirectTarget)> {
+        let is_fixed = |rule: &&RedirectRule<'_>| rule.to.starts_with('/') && !rule.to.contains(':');
+        let can_fail = |rule: &&RedirectRule<'_>| !rule.status.is_redirection() || rule.matches_its_destination();
         let rules = self.0.iter().filter(is_fixed).filter(can_fail);
         rules.filter_map(|rule| Some((rule.line, rule.fill(&[]).ok()?))).collect()
     }
 
     /// The destination by the first rule that matches the path.
-    pub(crate) fn apply(&self, names: &[Bytes]) -> Result<Option<Destination>, BadRule> {
+    pub(crate) fn apply(&self, names: &[Bytes]) -> Result<Option<RedirectTarget>, BadRule> {
         let found = self.0.iter().find_map(|rule| Some((rule, rule.values(names)?)));
         found.map(|(rule, values)| rule.fill(&values).map_err(|advice| BadRule { line: rule.line, advice })).transpose()
     }
 }
 
-impl<'a> Rule<'a> {
+impl<'a> RedirectRule<'a> {
     /// As [`parse`](Self::parse), with advice about the likely cause instead of the rule's form.
     fn read(line: usize, text: &'a str) -> Result<Self, &'static str> {
         Self::parse(line, text).map_err(|advice| match text {
@@ -135,7 +135,7 @@ impl<'a> Rule<'a> {
             return Err("FROM may have 64 placeholders, each with a name of its own");
         }
         let segment = |name: &'a str| {
-            placeholder(name).map_or_else(|| Segment::Name(percent_decode_str(name).collect()), Segment::Placeholder)
+            placeholder(name).map_or_else(|| PatternSegment::Name(percent_decode_str(name).collect()), PatternSegment::Placeholder)
         };
         Ok(Self { line, from: names.map(segment).collect(), splat, to, status })
     }
@@ -152,9 +152,9 @@ impl<'a> Rule<'a> {
         let mut values = Vec::new();
         for (segment, name) in self.from.iter().zip(front) {
             match segment {
-                Segment::Name(expected) if expected == name => {}
-                Segment::Name(_) => return None,
-                Segment::Placeholder(placeholder) => values.push((*placeholder, name.to_vec())),
+                PatternSegment::Name(expected) if expected == name => {}
+                PatternSegment::Name(_) => return None,
+                PatternSegment::Placeholder(placeholder) => values.push((*placeholder, name.to_vec())),
             }
         }
         match (&self.splat, rest.first()) {
@@ -167,7 +167,7 @@ impl<'a> Rule<'a> {
         Some(values)
     }
 
-    fn fill(&self, values: &[(&str, Vec<u8>)]) -> Result<Destination, &'static str> {
+    fn fill(&self, values: &[(&str, Vec<u8>)]) -> Result<RedirectTarget, &'static str> {
         if !self.status.is_redirection() && !self.to.starts_with('/') {
             return Err("the gateway can't proxy requests: a URL needs a status from 301 to 308");
         }
@@ -193,11 +193,11 @@ impl<'a> Rule<'a> {
             // The client's path must not choose another host.
             to = format!("/{}", to.trim_start_matches('/'));
         }
-        Ok(Destination { to, status: self.status })
+        Ok(RedirectTarget { to, status: self.status })
     }
 }
 
-impl Destination {
+impl RedirectTarget {
     /// The address for a redirect: with the parameters of the request too, all in the order of their names.
     pub(crate) fn location(&self, query: Option<&str>) -> String {
         let Some(query) = query.filter(|query| !query.is_empty()) else { return self.to.clone() };

@@ -8,20 +8,20 @@ use axum::response::{IntoResponse, Response};
 use blockraft_files::{AccessError, CatError, FetchError, ListError, OpenError};
 use blockraft_node::ReadError;
 
-use crate::active_denylist::Denial;
-use crate::denylist::Reason;
-use crate::gateway::public_blocks::{DeniedBlock, Unshared};
+use crate::active_denylist::DenylistMatch;
+use crate::denylist::DenialReason;
+use crate::gateway::public_blocks::{DeniedBlock, UnsharedBlock};
 
 /// A status, and a text for people.
 #[derive(Debug)]
-pub(crate) struct Refusal {
+pub(crate) struct GatewayError {
     pub(crate) status: StatusCode,
     pub(crate) text: String,
-    cause: Cause,
+    cause: GatewayErrorCause,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Cause {
+enum GatewayErrorCause {
     /// The cluster lacks a block. The content may exist all the same.
     AbsentBlock,
     /// A block exists only in the bucket, which failed.
@@ -31,19 +31,19 @@ enum Cause {
     Other,
 }
 
-impl Refusal {
+impl GatewayError {
     pub(crate) fn new(status: StatusCode, text: impl Into<String>) -> Self {
-        Self { status, text: text.into(), cause: Cause::Other }
+        Self { status, text: text.into(), cause: GatewayErrorCause::Other }
     }
 
     /// Whether the content has no such path.
     pub(crate) fn is_about_a_name(&self) -> bool {
-        self.status == StatusCode::NOT_FOUND && self.cause != Cause::AbsentBlock
+        self.status == StatusCode::NOT_FOUND && self.cause != GatewayErrorCause::AbsentBlock
     }
 
     /// Whether a block couldn't be read, so that nothing is known about the content.
     pub(crate) fn is_about_a_block(&self) -> bool {
-        self.cause != Cause::Other
+        self.cause != GatewayErrorCause::Other
     }
 
     /// The refusal for a block that exists only in a failing bucket, if that is the error.
@@ -53,19 +53,19 @@ impl Refusal {
         let Some(error @ ReadError::Bucket { multihash, .. }) = error.source.downcast_ref() else { return None };
         tracing::debug!(error = error as &dyn Error, "http_cold_read_failed");
         let text = format!("block {multihash} exists, but can't be read now; retry later");
-        Some(Self { cause: Cause::Bucket, ..Self::new(StatusCode::SERVICE_UNAVAILABLE, text) })
+        Some(Self { cause: GatewayErrorCause::Bucket, ..Self::new(StatusCode::SERVICE_UNAVAILABLE, text) })
     }
 
     /// The one refusal for all content that isn't public, whether stored or not.
     pub(crate) fn unshared() -> Self {
-        Self::of(StatusCode::UNAUTHORIZED, &Unshared)
+        Self::of(StatusCode::UNAUTHORIZED, &UnsharedBlock)
     }
 
     /// A refusal of content on a denylist. It names the list, because an exception works only there.
-    pub(crate) fn denied(denial: &Denial) -> Self {
+    pub(crate) fn denied(denial: &DenylistMatch) -> Self {
         let (status, text) = match denial.reason {
-            Reason::Choice => (StatusCode::GONE, "the operator doesn't serve this content"),
-            Reason::Legal => (StatusCode::UNAVAILABLE_FOR_LEGAL_REASONS, "this content isn't served for legal reasons"),
+            DenialReason::Choice => (StatusCode::GONE, "the operator doesn't serve this content"),
+            DenialReason::Legal => (StatusCode::UNAVAILABLE_FOR_LEGAL_REASONS, "this content isn't served for legal reasons"),
         };
         let list = match denial.list.as_deref() {
             None => "this node's own list",
@@ -89,12 +89,12 @@ impl Refusal {
     }
 }
 
-impl IntoResponse for Refusal {
+impl IntoResponse for GatewayError {
     fn into_response(self) -> Response {
         let is_temporary = matches!(self.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS);
         let headers =
             [(header::CONTENT_TYPE, "text/plain; charset=utf-8"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
-        let is_bucket = self.cause == Cause::Bucket;
+        let is_bucket = self.cause == GatewayErrorCause::Bucket;
         // An outage of a bucket lasts longer than an election.
         let retry = is_temporary.then_some([(header::RETRY_AFTER, if is_bucket { "10" } else { "1" })]);
         let needs_token = self.status == StatusCode::UNAUTHORIZED;
@@ -105,29 +105,29 @@ impl IntoResponse for Refusal {
     }
 }
 
-impl From<AccessError> for Refusal {
+impl From<AccessError> for GatewayError {
     fn from(error: AccessError) -> Self {
-        if error.source.is::<Unshared>() {
+        if error.source.is::<UnsharedBlock>() {
             return Self::unshared();
         }
         if let Some(DeniedBlock { denial, .. }) = error.source.downcast_ref() {
             return Self::denied(denial);
         }
         let status = error.source.downcast_ref().map_or(StatusCode::INTERNAL_SERVER_ERROR, status);
-        Self::of_bucket(&error).unwrap_or_else(|| Self { cause: Cause::Access, ..Self::of(status, &error) })
+        Self::of_bucket(&error).unwrap_or_else(|| Self { cause: GatewayErrorCause::Access, ..Self::of(status, &error) })
     }
 }
 
-impl From<FetchError> for Refusal {
+impl From<FetchError> for GatewayError {
     fn from(error: FetchError) -> Self {
         match error {
             FetchError::Access(error) => error.into(),
-            error => Self { cause: Cause::AbsentBlock, ..Self::of(StatusCode::NOT_FOUND, &error) },
+            error => Self { cause: GatewayErrorCause::AbsentBlock, ..Self::of(StatusCode::NOT_FOUND, &error) },
         }
     }
 }
 
-impl From<CatError> for Refusal {
+impl From<CatError> for GatewayError {
     fn from(error: CatError) -> Self {
         match error {
             CatError::Fetch(error) => error.into(),
@@ -136,7 +136,7 @@ impl From<CatError> for Refusal {
     }
 }
 
-impl From<ListError> for Refusal {
+impl From<ListError> for GatewayError {
     fn from(error: ListError) -> Self {
         match error {
             ListError::Fetch(error) => error.into(),
@@ -145,7 +145,7 @@ impl From<ListError> for Refusal {
     }
 }
 
-impl From<OpenError> for Refusal {
+impl From<OpenError> for GatewayError {
     fn from(error: OpenError) -> Self {
         match error {
             OpenError::Fetch(error) => error.into(),

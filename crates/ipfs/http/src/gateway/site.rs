@@ -12,14 +12,14 @@ use blockraft_files::AccessError;
 use blockraft_input::shell::ShellCommand;
 use blockraft_node::{Consistency, Node};
 
-use crate::gateway::refusal::Refusal;
+use crate::gateway::refusal::GatewayError;
 
 /// The current root. A node without a leader takes the last one that it knows; only absence needs a leader.
-pub(crate) async fn root(node: &Node, name: &Label) -> Result<Cid, Refusal> {
+pub(crate) async fn root(node: &Node, name: &Label) -> Result<Cid, GatewayError> {
     let read = async |consistency| {
         let reference = node.reference(name.clone(), consistency).await;
         let reference = reference.map_err(|source| AccessError::new("reading the site's reference", source))?;
-        Ok::<_, Refusal>(reference.value.map(|reference| reference.target.0))
+        Ok::<_, GatewayError>(reference.value.map(|reference| reference.target.0))
     };
     if node.current_leader().is_none()
         && let Some(root) = read(Consistency::Local).await?
@@ -29,7 +29,7 @@ pub(crate) async fn root(node: &Node, name: &Label) -> Result<Cid, Refusal> {
     read(Consistency::Linearizable).await?.ok_or_else(|| {
         let add = ShellCommand::new("blockraft add DIRECTORY").option("--ref", name.as_str());
         let text = format!("this site has no content yet: {add}");
-        Refusal::new(StatusCode::NOT_FOUND, text)
+        GatewayError::new(StatusCode::NOT_FOUND, text)
     })
 }
 

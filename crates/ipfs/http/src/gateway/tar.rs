@@ -10,38 +10,38 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use thiserror::Error;
 
-use crate::active_denylist::Denial;
-use crate::archive::head::{Heads, Precision};
+use crate::active_denylist::DenylistMatch;
+use crate::archive::head::{TarHeaderBuilder, TimePrecision};
 use crate::archive::{ArchiveError, archive};
-use crate::gateway::asked::{Asked, Wants};
+use crate::gateway::asked::{GatewayRequest, BodyMode};
 use crate::gateway::block::length;
 use crate::gateway::conditions::unmet;
 use crate::gateway::content::is_unixfs;
-use crate::gateway::headers::Headers;
+use crate::gateway::headers::ResponseHeaders;
 use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::refusal::Refusal;
+use crate::gateway::refusal::GatewayError;
 use crate::gateway::streamed::{streamed, unsent};
-use crate::gateway::trail::Trail;
-use crate::opened::Opened;
+use crate::gateway::trail::PathTraversal;
+use crate::opened::OpenedRoot;
 use crate::read_ahead::EntryAccess;
 
 /// Sends an archive whose top entry has the CID as its name.
-pub(crate) async fn tar(access: &PublicBlocks, asked: &Asked, trail: &Trail) -> Result<Response, Refusal> {
+pub(crate) async fn tar(access: &PublicBlocks, asked: &GatewayRequest, trail: &PathTraversal) -> Result<Response, GatewayError> {
     let end = &trail.end;
     if !is_unixfs(end.codec()) {
         length(access, end).await?;
         let text = format!("{end} has the codec {}, and is not a file or directory; ask for raw or car", end.codec());
-        return Err(Refusal::new(StatusCode::NOT_ACCEPTABLE, text));
+        return Err(GatewayError::new(StatusCode::NOT_ACCEPTABLE, text));
     }
-    let root = Opened::read(EntryAccess::new(access.clone()), end.clone()).await?;
+    let root = OpenedRoot::read(EntryAccess::new(access.clone()), end.clone()).await?;
     // Weak, since entries without a stored time get the present one.
-    let mut headers = Headers::begin(asked, trail, &format!("W/\"{end}.x-tar\""));
+    let mut headers = ResponseHeaders::begin(asked, trail, &format!("W/\"{end}.x-tar\""));
     if let Some(status) = unmet(&asked.headers, &headers) {
         return Ok(headers.unmet(status));
     }
     headers.set(header::CONTENT_TYPE, "application/x-tar");
     headers.attach(asked, &format!("{end}.tar"));
-    let heads = Heads::new(Precision::Seconds, SystemTime::now());
+    let heads = TarHeaderBuilder::new(TimePrecision::Seconds, SystemTime::now());
     let mut pieces = archive(root, end.to_string().into(), heads, check(access.clone(), asked))?.fuse();
     // A status can tell of a fault only in front of the first byte.
     let (mut held, mut bytes) = (Vec::new(), 0);
@@ -52,42 +52,42 @@ pub(crate) async fn tar(access: &PublicBlocks, asked: &Asked, trail: &Trail) -> 
         held.push(Ok(piece));
     }
     Ok(match asked.wants {
-        Wants::Bytes => headers.finish(StatusCode::OK, streamed(stream::iter(held).chain(pieces))),
-        Wants::HeadersOnly => headers.finish(StatusCode::OK, unsent()),
+        BodyMode::Bytes => headers.finish(StatusCode::OK, streamed(stream::iter(held).chain(pieces))),
+        BodyMode::HeadersOnly => headers.finish(StatusCode::OK, unsent()),
     })
 }
 
 /// An entry that no archive of the gateway may hold.
 #[derive(Debug, Error)]
-enum Excluded {
+enum ExcludedEntry {
     #[error("an entry isn't served here")]
-    Denied(Denial),
+    Denied(DenylistMatch),
     #[error("more than {ENTRIES_MAX} entries in one archive; ask for smaller parts")]
     TooMany,
 }
 
 /// Holds the denylist against paths and identity CIDs, which no read of a block would tell.
-fn check(access: PublicBlocks, asked: &Asked) -> impl FnMut(&[Bytes], &Cid) -> Result<(), AccessError> + use<> {
+fn check(access: PublicBlocks, asked: &GatewayRequest) -> impl FnMut(&[Bytes], &Cid) -> Result<(), AccessError> + use<> {
     let (path, mut entries) = (asked.path.clone(), 0);
     move |names, cid| {
         // A hostile graph of 100 blocks can have 2^50 paths.
         entries += 1;
         let names = [path.names.as_slice(), names].concat();
         let denied = access.denial_of(&path.root, &names).or_else(|| access.denial_of_inline(cid));
-        let excluded = denied.map(Excluded::Denied).or((ENTRIES_MAX < entries).then_some(Excluded::TooMany));
+        let excluded = denied.map(ExcludedEntry::Denied).or((ENTRIES_MAX < entries).then_some(ExcludedEntry::TooMany));
         excluded.map_or(Ok(()), |excluded| Err(AccessError::new("writing an archive", excluded)))
     }
 }
 
-impl From<ArchiveError> for Refusal {
+impl From<ArchiveError> for GatewayError {
     fn from(error: ArchiveError) -> Self {
         match error {
             ArchiveError::Open(error) => error.into(),
             ArchiveError::List(error) => error.into(),
             ArchiveError::Cat(error) => error.into(),
             ArchiveError::Refused(error) => match error.source.downcast_ref() {
-                Some(Excluded::Denied(denial)) => Self::denied(denial),
-                Some(Excluded::TooMany) | None => error.into(),
+                Some(ExcludedEntry::Denied(denial)) => Self::denied(denial),
+                Some(ExcludedEntry::TooMany) | None => error.into(),
             },
             ArchiveError::Name(_) | ArchiveError::LinkAndClimb | ArchiveError::LongPath | ArchiveError::ShortFile => {
                 Self::of(StatusCode::UNPROCESSABLE_ENTITY, &error)

@@ -11,17 +11,17 @@ use blockraft_test_inputs::check_parser;
 use bytes::Bytes;
 use tokio::sync::watch;
 
-use crate::bandwidth::Bandwidth;
-use crate::gateway::asked::Asked;
+use crate::bandwidth::BandwidthMeter;
+use crate::gateway::asked::GatewayRequest;
 use crate::gateway::conditions::{allows_range, unmet};
-use crate::gateway::headers::{Headers, disposition};
+use crate::gateway::headers::{ResponseHeaders, disposition};
 use crate::gateway::media_type::{by_bytes, by_name};
 use crate::gateway::named::linked_domain;
-use crate::gateway::origin::{Origin, redirect_from_uri};
+use crate::gateway::origin::{RequestOrigin, redirect_from_uri};
 use crate::gateway::range::announce;
-use crate::gateway::redirects::{Redirects, redirects_mistakes};
-use crate::gateway::trail::{Proof, Trail};
-use crate::served::{HttpConfig, Served};
+use crate::gateway::redirects::{RedirectRules, redirects_mistakes};
+use crate::gateway::trail::{ProofMode, PathTraversal};
+use crate::served::{HttpConfig, HandlerState};
 use crate::tests::mutated::headers;
 use crate::tests::site::node_with;
 
@@ -34,10 +34,10 @@ fn request(text: &[u8]) -> Option<Parts> {
 }
 
 /// The response headers of a file with the ETag `"a"`, modified one second after 1970 began.
-fn response_headers() -> Headers {
-    let asked = Asked::read(request(b"/ipfs/bafkqaaa").unwrap()).unwrap();
-    let trail = Trail::at(asked.path.root.clone(), Proof::Dropped);
-    let mut response = Headers::begin(&asked, &trail, "\"a\"");
+fn response_headers() -> ResponseHeaders {
+    let asked = GatewayRequest::read(request(b"/ipfs/bafkqaaa").unwrap()).unwrap();
+    let trail = PathTraversal::at(asked.path.root.clone(), ProofMode::Dropped);
+    let mut response = ResponseHeaders::begin(&asked, &trail, "\"a\"");
     response.set_modified(Some(UnixFsTime { seconds: 1, nanoseconds: 0 }));
     response
 }
@@ -105,11 +105,11 @@ fn mutated_requests_have_the_same_form_at_their_content_location() {
         "/ipfs/bafkqaaa/%FF?format=tar&download=true\nservice-worker: script",
     ];
     check_parser(&samples, |bytes| {
-        let Some(Ok(asked)) = request(bytes).map(Asked::read) else { return false };
+        let Some(Ok(asked)) = request(bytes).map(GatewayRequest::read) else { return false };
         assert!(asked.path.names.iter().all(|name| !matches!(&name[..], b"" | b"." | b"..")));
         HeaderValue::try_from(disposition("inline", asked.query.get("filename").unwrap_or_default())).unwrap();
         let query = asked.query.with(asked.chosen.missing_in_query.as_deref().unwrap_or_default());
-        let again = Asked::read(request(format!("/ipfs/bafkqaaa?{query}").as_bytes()).unwrap()).unwrap();
+        let again = GatewayRequest::read(request(format!("/ipfs/bafkqaaa?{query}").as_bytes()).unwrap()).unwrap();
         assert_eq!(again.chosen.form, asked.chosen.form);
         true
     });
@@ -119,7 +119,7 @@ fn mutated_requests_have_the_same_form_at_their_content_location() {
 fn mutated_paths_stay_below_the_root_of_their_host() {
     let root: Cid = "bafkqaaa".parse().unwrap();
     check_parser(&["/a/./b/../c%2Fd/", "//example.org/a\\b?x=1", "/a/%2E%2E/%C3%A9"], |bytes| {
-        let Some(Ok(asked)) = request(bytes).map(|request| Asked::below(&root, request)) else { return false };
+        let Some(Ok(asked)) = request(bytes).map(|request| GatewayRequest::below(&root, request)) else { return false };
         assert_eq!(asked.path.root, root);
         assert!(asked.spelled.starts_with('/') && !asked.spelled[1..].starts_with(['/', '\\']));
         true
@@ -130,7 +130,7 @@ fn mutated_paths_stay_below_the_root_of_their_host() {
 fn mutated_targets_are_redirected_only_within_the_gateway() {
     let samples =
         ["/ipfs/?uri=ipfs%3A%2F%2Fbafkqaaa%2Fa+b%23c", "/?uri=IPNS://example.org/%0D%0A", "/ipfs/bafkqaaa/a?b=c"];
-    let origin = Origin { authority: "dweb.test:8080".parse().unwrap(), has_tls: true };
+    let origin = RequestOrigin { authority: "dweb.test:8080".parse().unwrap(), has_tls: true };
     check_parser(&samples, |bytes| {
         let Some(Parts { uri, .. }) = request(bytes) else { return false };
         let Some(Ok(response)) = redirect_from_uri(&uri).or_else(|| origin.redirect_from_path(&uri)) else {
@@ -147,7 +147,7 @@ fn mutated_targets_are_redirected_only_within_the_gateway() {
 
 #[tokio::test]
 async fn mutated_forwarded_hosts_never_replace_the_host_of_a_root() {
-    let served = Served {
+    let served = HandlerState {
         node: node_with(1, Arc::default()).await,
         config: HttpConfig::new("1.2.3"),
         denylist: Default::default(),
@@ -161,7 +161,7 @@ async fn mutated_forwarded_hosts_never_replace_the_host_of_a_root() {
         first_token: Default::default(),
         overloads: Arc::default(),
         traffic: Arc::default(),
-        bandwidth: Bandwidth::since(Instant::now()).into(),
+        bandwidth: BandwidthMeter::since(Instant::now()).into(),
     };
     let samples = [
         "/\nhost: bafkqaaa.ipfs.localhost:8080\nx-forwarded-host: other.test",
@@ -169,12 +169,12 @@ async fn mutated_forwarded_hosts_never_replace_the_host_of_a_root() {
         "http://a.test:8080/a",
     ];
     // The target's host must not stand in for a `Host` that is present but invalid.
-    assert!(Origin::of(&request("http://a.test/\nhost: é".as_bytes()).unwrap(), &served).is_none());
+    assert!(RequestOrigin::of(&request("http://a.test/\nhost: é".as_bytes()).unwrap(), &served).is_none());
     let forwarded = request(b"http://a.test/\nhost: b/\nx-forwarded-host: a.test").unwrap();
-    assert_eq!(linked_domain(&Origin::of(&forwarded, &served).unwrap(), &forwarded), None);
+    assert_eq!(linked_domain(&RequestOrigin::of(&forwarded, &served).unwrap(), &forwarded), None);
     check_parser(&samples, |bytes| {
         let Some(request) = request(bytes) else { return false };
-        let Some(origin) = Origin::of(&request, &served) else { return false };
+        let Some(origin) = RequestOrigin::of(&request, &served) else { return false };
         let host = request.headers.get(header::HOST);
         if host.is_some_and(|host| host == "bafkqaaa.ipfs.localhost:8080") {
             assert_eq!(origin.authority, "bafkqaaa.ipfs.localhost:8080");
@@ -198,7 +198,7 @@ fn mutated_redirects_files_are_explained_or_let_no_path_choose_the_host() {
     let paths = paths.map(|names| Vec::from_iter(names.iter().copied().map(Bytes::from)));
     check_parser(&samples, |bytes| {
         let (text, mistakes) = (String::from_utf8_lossy(bytes), redirects_mistakes(bytes));
-        let Ok(rules) = Redirects::parse(&text) else {
+        let Ok(rules) = RedirectRules::parse(&text) else {
             assert!(!mistakes.is_empty());
             return false;
         };

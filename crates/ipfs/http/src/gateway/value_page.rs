@@ -9,17 +9,17 @@ use blockraft_files::dag::codec;
 use blockraft_files::dag::value::Value;
 use blockraft_files::internal::decode_aside;
 
-use crate::gateway::asked::Asked;
+use crate::gateway::asked::GatewayRequest;
 use crate::gateway::block::read;
 use crate::gateway::conditions::unmet;
 use crate::gateway::headers::is_download;
 use crate::gateway::html::{CLOSING, add_slash, gateway, opening, page_headers, visible};
 use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::refusal::Refusal;
-use crate::gateway::trail::Trail;
+use crate::gateway::refusal::GatewayError;
+use crate::gateway::trail::PathTraversal;
 
 /// Whether a browser asks to see a block of the codec.
-pub(crate) fn wants_page(asked: &Asked, codec: Codec) -> bool {
+pub(crate) fn wants_page(asked: &GatewayRequest, codec: Codec) -> bool {
     let mut accepted = asked.headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
     matches!(codec, Codec::DAG_JSON | Codec::DAG_CBOR)
         && !is_download(asked)
@@ -27,7 +27,7 @@ pub(crate) fn wants_page(asked: &Asked, codec: Codec) -> bool {
 }
 
 /// Shows the block at the end of the path.
-pub(crate) async fn value_page(access: &PublicBlocks, asked: &Asked, trail: &Trail) -> Result<Response, Refusal> {
+pub(crate) async fn value_page(access: &PublicBlocks, asked: &GatewayRequest, trail: &PathTraversal) -> Result<Response, GatewayError> {
     let (cid, codec) = (&trail.end, trail.end.codec());
     let bytes = read(access, cid).await?;
     if !asked.is_folder() {
@@ -39,7 +39,7 @@ pub(crate) async fn value_page(access: &PublicBlocks, asked: &Asked, trail: &Tra
     if let Some(status) = unmet(&asked.headers, &headers) {
         return Ok(headers.unmet(status));
     }
-    let mut page = Page { text: opening(asked, "Value of"), gateway: gateway(asked), depth: 0 };
+    let mut page = ValuePage { text: opening(asked, "Value of"), gateway: gateway(asked), depth: 0 };
     page.text += &format!(
         "<p>{cid} is a block of {codec}. Get it as <a href=\"?format={codec}\">{codec}</a> or \
          <a href=\"?format=raw\">raw</a>, or with all linked blocks as a <a href=\"?format=car\">CAR file</a>.</p>\n"
@@ -47,7 +47,7 @@ pub(crate) async fn value_page(access: &PublicBlocks, asked: &Asked, trail: &Tra
     let text = decode_aside(bytes.len(), move || {
         match codec::decode(codec, &bytes) {
             Ok(value) => page.show(&value),
-            Err(error) => page.text += &visible(&Refusal::of(StatusCode::OK, &error).text),
+            Err(error) => page.text += &visible(&GatewayError::of(StatusCode::OK, &error).text),
         }
         page.text + "\n" + CLOSING
     });
@@ -55,14 +55,14 @@ pub(crate) async fn value_page(access: &PublicBlocks, asked: &Asked, trail: &Tra
     Ok(headers.finish(StatusCode::OK, Body::from(access.memory_budget().charge(text.len()).attach_parked(text.into()))))
 }
 
-struct Page {
+struct ValuePage {
     text: String,
     gateway: Option<String>,
     /// The lists that are open.
     depth: usize,
 }
 
-impl Page {
+impl ValuePage {
     fn show(&mut self, value: &Value) {
         let text = match value {
             Value::List(items) if !items.is_empty() => return self.show_all(items.iter().enumerate()),

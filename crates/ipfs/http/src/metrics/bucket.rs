@@ -3,17 +3,17 @@
 use blockraft_node::{BucketPhase, BucketStatus, BucketTraffic};
 use blockraft_types::NodeId;
 
-use crate::metrics::text::{Kind, Page};
+use crate::metrics::text::{MetricKind, MetricsPage};
 use crate::overview::bucket::PHASES;
 
-impl Page {
+impl MetricsPage {
     /// Writes nothing for a cluster without a bucket.
     pub(super) fn bucket(&mut self, status: &BucketStatus, node: NodeId) {
         const PHASE: &str = "blockraft_bucket_phase";
         if status.phase == BucketPhase::None {
             return;
         }
-        self.family(PHASE, Kind::Gauge, "1 for the bucket's current phase, 0 for the others.");
+        self.family(PHASE, MetricKind::Gauge, "1 for the bucket's current phase, 0 for the others.");
         for (phase, word) in PHASES {
             self.sample(PHASE, &[("phase", &word)], u8::from(phase == status.phase));
         }
@@ -75,7 +75,7 @@ impl Page {
         self.counter("blockraft_bucket_failed_reads_total", "Cold reads that failed.", traffic.failed_reads);
         let help = "Bytes evicted from the node's local storage.";
         self.counter("blockraft_bucket_evicted_bytes_total", help, traffic.evicted_bytes);
-        self.family(REQUESTS, Kind::Counter, "Requests sent to the bucket. A listing counts as one request.");
+        self.family(REQUESTS, MetricKind::Counter, "Requests sent to the bucket. A listing counts as one request.");
         let BucketTraffic { gets, puts, lists, deletes, .. } = traffic;
         for (kind, requests) in [("get", gets), ("put", puts), ("list", lists), ("delete", deletes)] {
             self.sample(REQUESTS, &[("kind", &kind)], requests);

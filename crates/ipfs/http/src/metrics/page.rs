@@ -6,19 +6,19 @@ use std::time::UNIX_EPOCH;
 use blockraft_node::swarm::{FetchCounts, SwarmStatus};
 use blockraft_node::{BucketStatus, CatalogAudit, CertificateEnds, NodeHealth, ScrubStatus, Status, StoreStatus};
 use blockraft_protocol::client::{Histogram, PutTimes};
-use blockraft_protocol::health::{State, Verdict};
+use blockraft_protocol::health::{HealthState, HealthVerdict};
 use blockraft_types::Role;
 
 use crate::dropped_log_lines::dropped_log_lines;
-use crate::metrics::text::{Kind, Page};
+use crate::metrics::text::{MetricKind, MetricsPage};
 use crate::metrics::usage::PinCount;
 use crate::overview::store_word;
-use crate::traffic::Traffic;
+use crate::traffic::TrafficMetrics;
 
 /// What a node measures beside its state.
 #[derive(Debug)]
-pub(crate) struct Measured {
-    pub(crate) verdict: Verdict,
+pub(crate) struct NodeMeasurements {
+    pub(crate) verdict: HealthVerdict,
     pub(crate) put_times: PutTimes,
     pub(crate) scrub: ScrubStatus,
     pub(crate) audit: Option<CatalogAudit>,
@@ -30,7 +30,7 @@ pub(crate) struct Measured {
     pub(crate) is_insecure: bool,
     pub(crate) overloads: u64,
     pub(crate) memory_budget: blockraft_files::internal::MemoryBudget,
-    pub(crate) traffic: Arc<Traffic>,
+    pub(crate) traffic: Arc<TrafficMetrics>,
     pub(crate) pins: Option<PinCount>,
     pub(crate) is_expiry_paused: Option<bool>,
     pub(crate) last_backup: Option<u64>,
@@ -39,12 +39,12 @@ pub(crate) struct Measured {
 }
 
 /// Writes all metrics of a node.
-pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> String {
-    let mut page = Page(String::with_capacity(32 << 10));
+pub(crate) fn page(release: &str, status: &Status, measured: &NodeMeasurements) -> String {
+    let mut page = MetricsPage(String::with_capacity(32 << 10));
     let driver = &status.driver;
-    page.family("blockraft_info", Kind::Gauge, "Always 1. The labels give the blockraft version and the node ID.");
+    page.family("blockraft_info", MetricKind::Gauge, "Always 1. The labels give the blockraft version and the node ID.");
     page.sample("blockraft_info", &[("release", &release), ("node", &status.node())], 1);
-    page.family("blockraft_role", Kind::Gauge, "1 for the node's current Raft role, 0 for the others.");
+    page.family("blockraft_role", MetricKind::Gauge, "1 for the node's current Raft role, 0 for the others.");
     for role in ROLES {
         page.sample("blockraft_role", &[("role", &role)], u8::from(role == status.role()));
     }
@@ -97,11 +97,11 @@ pub(crate) fn page(release: &str, status: &Status, measured: &Measured) -> Strin
     page.0
 }
 
-impl Page {
-    fn verdict(&mut self, verdict: &Verdict) {
+impl MetricsPage {
+    fn verdict(&mut self, verdict: &HealthVerdict) {
         const HEALTH: &str = "blockraft_cluster_health";
-        self.family(HEALTH, Kind::Gauge, "1 for the cluster's health verdict as this node sees it, 0 for the others.");
-        for state in State::ALL {
+        self.family(HEALTH, MetricKind::Gauge, "1 for the cluster's health verdict as this node sees it, 0 for the others.");
+        for state in HealthState::ALL {
             self.sample(HEALTH, &[("verdict", &state.as_str())], u8::from(state == verdict.state));
         }
         let help = "Number of further voter failures that the cluster tolerates.";
@@ -126,7 +126,7 @@ impl Page {
             lost,
         );
         let help = "0 if one more voter failure would pause writes, otherwise 1. Leader only.";
-        self.family(SPARE, Kind::Gauge, help);
+        self.family(SPARE, MetricKind::Gauge, help);
         if let Some(has_spare_voter) = has_spare_voter {
             self.sample(SPARE, &[], u8::from(has_spare_voter));
         }
@@ -134,7 +134,7 @@ impl Page {
 
     fn snapshot(&mut self, blocks: Option<u64>) {
         const NAME: &str = "blockraft_snapshot_imported_blocks";
-        self.family(NAME, Kind::Gauge, "Blocks imported so far while the node catches up from a snapshot.");
+        self.family(NAME, MetricKind::Gauge, "Blocks imported so far while the node catches up from a snapshot.");
         if let Some(blocks) = blocks {
             self.sample(NAME, &[], blocks);
         }
@@ -154,7 +154,7 @@ impl Page {
         self.counter("blockraft_scrub_checked_blocks_total", "Block copies checked by the scrub.", scrub.checked);
         let period = scrub.policy.period.unwrap_or_default().as_secs();
         self.gauge("blockraft_scrub_period_seconds", "The configured scrub period; 0 if disabled.", period);
-        self.family(LAST, Kind::Gauge, "Time when the last full scrub finished; absent before the first.");
+        self.family(LAST, MetricKind::Gauge, "Time when the last full scrub finished; absent before the first.");
         if let Some(end) = scrub.last_pass.and_then(|end| end.duration_since(UNIX_EPOCH).ok()) {
             self.sample(LAST, &[], end.as_secs());
         }
@@ -172,11 +172,11 @@ impl Page {
     fn space(&mut self, status: &Status, free_bytes: Option<u64>) {
         const FREE: &str = "blockraft_disk_free_bytes";
         const STATE: &str = "blockraft_store_state";
-        self.family(FREE, Kind::Gauge, "Free space on the disk that holds the node's blocks.");
+        self.family(FREE, MetricKind::Gauge, "Free space on the disk that holds the node's blocks.");
         if let Some(bytes) = free_bytes {
             self.sample(FREE, &[], bytes);
         }
-        self.family(STATE, Kind::Gauge, "1 for the current state of the node's block store, 0 for the others.");
+        self.family(STATE, MetricKind::Gauge, "1 for the current state of the node's block store, 0 for the others.");
         for store in STORES {
             self.sample(STATE, &[("state", &store_word(store))], u8::from(store == status.exchange.store));
         }
@@ -184,7 +184,7 @@ impl Page {
 
     fn certificates(&mut self, ends: Option<CertificateEnds>, https_end: Option<i64>) {
         const END: &str = "blockraft_certificate_end_timestamp_seconds";
-        self.family(END, Kind::Gauge, "Expiry time of the node, CA and HTTPS certificates.");
+        self.family(END, MetricKind::Gauge, "Expiry time of the node, CA and HTTPS certificates.");
         for (owner, end) in ends.iter().flat_map(|ends| [("node", ends.node), ("authority", ends.authority)]) {
             self.sample(END, &[("owner", &owner)], end.as_secs());
         }
@@ -198,19 +198,19 @@ impl Page {
         const BYTES: &str = "blockraft_member_lag_bytes";
         const CONNECTED: &str = "blockraft_peer_connected";
         const ROUND_TRIP: &str = "blockraft_peer_round_trip_seconds";
-        self.family(ENTRIES, Kind::Gauge, "Replication lag of a member in log entries. Leader only.");
+        self.family(ENTRIES, MetricKind::Gauge, "Replication lag of a member in log entries. Leader only.");
         for debt in status.debts() {
             self.sample(ENTRIES, &[("member", &debt.node)], debt.entries);
         }
-        self.family(BYTES, Kind::Gauge, "Upper estimate of a member's replication lag in block bytes. Leader only.");
+        self.family(BYTES, MetricKind::Gauge, "Upper estimate of a member's replication lag in block bytes. Leader only.");
         for debt in status.debts() {
             self.sample(BYTES, &[("member", &debt.node)], debt.bytes);
         }
-        self.family(CONNECTED, Kind::Gauge, "1 if the node is connected to the member, otherwise 0.");
+        self.family(CONNECTED, MetricKind::Gauge, "1 if the node is connected to the member, otherwise 0.");
         for peer in &status.peers {
             self.sample(CONNECTED, &[("member", &peer.node)], u8::from(peer.connected.is_some()));
         }
-        self.family(ROUND_TRIP, Kind::Gauge, "Round-trip time to a connected member.");
+        self.family(ROUND_TRIP, MetricKind::Gauge, "Round-trip time to a connected member.");
         for peer in &status.peers {
             if let Some(path) = peer.path {
                 self.sample(ROUND_TRIP, &[("member", &peer.node)], path.round_trip.as_secs_f64());
@@ -221,7 +221,7 @@ impl Page {
     fn put_times(&mut self, PutTimes { stages }: &PutTimes) {
         const NAME: &str = "blockraft_put_stage_seconds";
         let help = "Duration of each stage of a block write. The sum is an estimate within 20 percent.";
-        self.family(NAME, Kind::Histogram, help);
+        self.family(NAME, MetricKind::Histogram, help);
         let (bucket, sum, count) = (format!("{NAME}_bucket"), format!("{NAME}_sum"), format!("{NAME}_count"));
         for times in stages {
             let (mut seen, mut seconds) = (0_u64, 0.0);

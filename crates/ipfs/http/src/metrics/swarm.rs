@@ -2,9 +2,9 @@
 
 use blockraft_node::swarm::{FetchCounts, SwarmStatus};
 
-use crate::metrics::text::Page;
+use crate::metrics::text::MetricsPage;
 
-impl Page {
+impl MetricsPage {
     pub(super) fn swarm(&mut self, status: &SwarmStatus, fetches: &FetchCounts) {
         self.gauge("blockraft_swarm_peers", "Connected IPFS peers.", status.peers);
         self.gauge("blockraft_swarm_dht_peers", "Peers in the DHT routing table.", status.dht_peers);

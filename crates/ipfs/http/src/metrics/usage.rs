@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 use blockraft_catalog::PinQuery;
 use blockraft_node::{Consistency, Node};
 
-use crate::metrics::text::{Kind, Page};
-use crate::traffic::{ROUTES, SECONDS, STATUSES, Traffic};
+use crate::metrics::text::{MetricKind, MetricsPage};
+use crate::traffic::{ROUTES, SECONDS, STATUSES, TrafficMetrics};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PinCount {
@@ -24,17 +24,17 @@ impl PinCount {
     }
 }
 
-impl Page {
-    pub(super) fn http_requests(&mut self, traffic: &Traffic) {
+impl MetricsPage {
+    pub(super) fn http_requests(&mut self, traffic: &TrafficMetrics) {
         const REQUESTS: &str = "blockraft_http_requests_total";
         const TIME: &str = "blockraft_http_request_seconds";
-        self.family(REQUESTS, Kind::Counter, "HTTP requests by status class; none if the client disconnected first.");
+        self.family(REQUESTS, MetricKind::Counter, "HTTP requests by status class; none if the client disconnected first.");
         for (route, name) in ROUTES {
             for (status, count) in STATUSES.iter().zip(&traffic.of(route).statuses) {
                 self.sample(REQUESTS, &[("route", &name), ("status", status)], count.load(Ordering::Relaxed));
             }
         }
-        self.family(TIME, Kind::Histogram, "Time until the HTTP response started or the client disconnected.");
+        self.family(TIME, MetricKind::Histogram, "Time until the HTTP response started or the client disconnected.");
         for (route, name) in ROUTES {
             let (counters, mut seen) = (traffic.of(route), 0);
             for (end, count) in SECONDS.iter().map(f64::to_string).chain(["+Inf".to_owned()]).zip(&counters.times) {
@@ -49,7 +49,7 @@ impl Page {
 
     pub(super) fn pins(&mut self, count: Option<PinCount>) {
         const PINS: &str = "blockraft_pins";
-        self.family(PINS, Kind::Gauge, "Pins in the cluster; absent until an upgraded cluster has indexed them.");
+        self.family(PINS, MetricKind::Gauge, "Pins in the cluster; absent until an upgraded cluster has indexed them.");
         if let Some(count) = count {
             self.sample(PINS, &[("state", &"complete")], count.complete);
             self.sample(PINS, &[("state", &"incomplete")], count.incomplete);

@@ -4,17 +4,17 @@ use blockraft_node::{BucketMember, BucketPhase, BucketStatus};
 use serde_json::{Value, json};
 
 use crate::caller::Caller;
-use crate::token::Scope;
+use crate::token::TokenScope;
 
 /// `None` without a bucket. Only administrators get the address, and the texts of failures, which may name it.
 pub(crate) fn describe(status: &BucketStatus, caller: &Caller) -> Option<Value> {
     let (_, phase) = PHASES.into_iter().find(|(phase, _)| *phase == status.phase)?;
     let traffic = &status.traffic;
     let members = status.members.iter().filter_map(|member| member_problem(member, caller));
-    let problems: Vec<Problem> = members.chain(problems(status)).collect();
+    let problems: Vec<BucketProblem> = members.chain(problems(status)).collect();
     Some(json!({
         "phase": phase,
-        "folder": caller.may(Scope::Admin).then_some(&status.folder),
+        "folder": caller.may(TokenScope::Admin).then_some(&status.folder),
         "backlog_bytes": status.backlog_bytes,
         "cold_bytes": status.cold_bytes,
         "last_checkpoint": status.last_checkpoint,
@@ -31,17 +31,17 @@ pub(crate) fn describe(status: &BucketStatus, caller: &Caller) -> Option<Value> 
 }
 
 /// What is wrong, and what to do.
-type Problem = (String, &'static str);
+type BucketProblem = (String, &'static str);
 
-fn member_problem(member: &BucketMember, caller: &Caller) -> Option<Problem> {
+fn member_problem(member: &BucketMember, caller: &Caller) -> Option<BucketProblem> {
     let (node, trouble) = (member.node.0, member.trouble.as_ref()?);
-    let cause = if caller.may(Scope::Admin) { format!(": {}", trouble.trim_end_matches('.')) } else { String::new() };
+    let cause = if caller.may(TokenScope::Admin) { format!(": {}", trouble.trim_end_matches('.')) } else { String::new() };
     let cure =
         "Check the object store, and that node’s credentials and disk. For details, run: blockraft bucket status";
     Some((format!("Node {node} has trouble with the bucket{cause}."), cure))
 }
 
-fn problems(status: &BucketStatus) -> Vec<Problem> {
+fn problems(status: &BucketStatus) -> Vec<BucketProblem> {
     let mut problems = Vec::new();
     if 0 < status.damaged_packs {
         let what = match status.damaged_packs {

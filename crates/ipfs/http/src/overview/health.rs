@@ -1,12 +1,12 @@
 //! The cluster's health verdict and the members' reports, for the web page.
 
 use blockraft_protocol::client::{Connection, MemberReport};
-use blockraft_protocol::health::{Names, Observations, Verdict, member_problems};
+use blockraft_protocol::health::{NodeNames, ClusterObservations, HealthVerdict, member_problems};
 use blockraft_types::NodeId;
 use serde_json::{Value, json};
 
-pub(super) fn describe(seen: &Observations, names: &Names) -> Value {
-    let verdict = Verdict::of(seen).with_names(names.clone());
+pub(super) fn describe(seen: &ClusterObservations, names: &NodeNames) -> Value {
+    let verdict = HealthVerdict::of(seen).with_names(names.clone());
     let problems =
         verdict.findings().into_iter().map(|(node, text)| json!({ "node": node.map(|node| node.0), "text": text }));
     json!({
@@ -19,7 +19,7 @@ pub(super) fn describe(seen: &Observations, names: &Names) -> Value {
 }
 
 /// Adds `report` to a member's object, and `error` if there is no report.
-pub(super) fn add_report(seen: &Observations, node: NodeId, member: &mut Value) {
+pub(super) fn add_report(seen: &ClusterObservations, node: NodeId, member: &mut Value) {
     member["report"] = json!(seen.report(node).and_then(|report| describe_report(seen, report)));
     member["error"] = json!(match seen.of(node).map(|it| &it.report) {
         Some(Ok(_)) => None,
@@ -27,7 +27,7 @@ pub(super) fn add_report(seen: &Observations, node: NodeId, member: &mut Value) 
     });
 }
 
-fn describe_report(seen: &Observations, report: &MemberReport) -> Option<Value> {
+fn describe_report(seen: &ClusterObservations, report: &MemberReport) -> Option<Value> {
     let (group, health) = (report.group()?, report.health?);
     let committed = seen.newest()?.group()?.commit_index;
     let reaches = group.members.iter().filter(|member| member.connection == Connection::Up).map(|member| member.node.0);

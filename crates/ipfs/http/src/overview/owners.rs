@@ -9,16 +9,16 @@ use blockraft_catalog::Label;
 use blockraft_node::{Consistency, Owner};
 use serde_json::json;
 
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::json::json as answer;
-use crate::served::Served;
+use crate::served::HandlerState;
 
 /// A page of the owners whose names follow the parameter `after`. Owners' tokens can't use this route.
-pub(super) async fn list(State(served): State<Arc<Served>>, RawQuery(query): RawQuery) -> Result<Response, Failure> {
+pub(super) async fn list(State(served): State<Arc<HandlerState>>, RawQuery(query): RawQuery) -> Result<Response, RpcError> {
     let mut after = None;
     for (key, value) in form_urlencoded::parse(query.unwrap_or_default().as_bytes()) {
         let owner = Owner::new(value).ok().filter(|_| key == "after");
-        after = Some(owner.ok_or_else(|| Failure::bad_request("the only parameter is after=OWNER"))?);
+        after = Some(owner.ok_or_else(|| RpcError::bad_request("the only parameter is after=OWNER"))?);
     }
     let page = served.node.owners(after, PAGE, Consistency::default()).await?.value;
     let owners = page.items.iter().map(|(owner, record)| {

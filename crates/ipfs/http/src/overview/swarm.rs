@@ -4,14 +4,14 @@ use blockraft_node::Node;
 use serde_json::{Value, json};
 
 use crate::caller::Caller;
-use crate::token::Scope;
+use crate::token::TokenScope;
 
 /// `None` without a swarm. Only administrators get the texts of troubles, which may name files and private peers.
 pub(crate) fn describe(node: &Node, caller: &Caller) -> Option<Value> {
     let (status, fetches) = (node.swarm()?.status(), node.fetch_counts());
     let what = "This node has trouble on the IPFS network.";
     let mut problems: Vec<(&str, &str)> = status.troubles.iter().map(|trouble| (what, trouble.as_str())).collect();
-    if !caller.may(Scope::Admin) && !problems.is_empty() {
+    if !caller.may(TokenScope::Admin) && !problems.is_empty() {
         problems = vec![(what, "Use a token with the admin scope to see the cause.")];
     }
     Some(json!({

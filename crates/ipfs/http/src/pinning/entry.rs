@@ -9,48 +9,48 @@ use blockraft_node::{Consistency, Node, PinInfo, PinSet, ReadError};
 use blockraft_types::LogIndex;
 use serde_json::{Value, json};
 
-use crate::pinning::offer::Offer;
-use crate::pinning::refusal::Refusal;
-use crate::pinning::status::{MISSING_MAX, Status};
-use crate::pinning::when::When;
+use crate::pinning::offer::FetchOffer;
+use crate::pinning::refusal::PinningError;
+use crate::pinning::status::{MISSING_MAX, PinningStatus};
+use crate::pinning::when::CreatedAt;
 
 /// A pin with its status.
 #[derive(Clone, Debug)]
-pub(crate) struct Entry {
+pub(crate) struct PinEntry {
     pub(crate) id: PinId,
     pub(crate) pin: PinInfo,
-    pub(crate) status: Status,
+    pub(crate) status: PinningStatus,
 }
 
 /// Reads a `requestid`, such as `123.0`.
-pub(crate) fn parse_id(text: &str) -> Result<PinId, Refusal> {
+pub(crate) fn parse_id(text: &str) -> Result<PinId, PinningError> {
     let numbers = text.split_once('.').and_then(|(opened, number)| Some((opened.parse().ok()?, number.parse().ok()?)));
     let id = numbers.map(|(opened, number)| PinId { opened: LogIndex(opened), number });
     id.filter(|id| id.to_string() == text).ok_or_else(|| absent(text))
 }
 
-fn absent(id: &str) -> Refusal {
-    Refusal::new(StatusCode::NOT_FOUND, format!("no pin has the requestid {id:?}"))
+fn absent(id: &str) -> PinningError {
+    PinningError::new(StatusCode::NOT_FOUND, format!("no pin has the requestid {id:?}"))
 }
 
-impl Entry {
+impl PinEntry {
     /// Reads a pin as of now, through whichever node the pin was ordered.
-    pub(crate) async fn read(node: &Node, pins: &PinSet, id: PinId) -> Result<Self, Refusal> {
+    pub(crate) async fn read(node: &Node, pins: &PinSet, id: PinId) -> Result<Self, PinningError> {
         let pin = pins.get(id, Consistency::Linearizable).await?;
         let pin = pin.filter(|pin| pin.order_id().is_some()).ok_or_else(|| absent(&id.to_string()))?;
         Ok(Self::with_status(node, id, pin).await?)
     }
 
     pub(crate) async fn with_status(node: &Node, id: PinId, pin: PinInfo) -> Result<Self, ReadError> {
-        let status = Status::of(node, id, &pin, node.cluster_time().now()).await?;
+        let status = PinningStatus::of(node, id, &pin, node.cluster_time().now()).await?;
         Ok(Self { id, pin, status })
     }
 
-    pub(crate) fn created(&self) -> When {
-        When::of(self.id, self.pin.created)
+    pub(crate) fn created(&self) -> CreatedAt {
+        CreatedAt::of(self.id, self.pin.created)
     }
 
-    pub(crate) fn to_json(&self, offer: &Offer) -> Value {
+    pub(crate) fn to_json(&self, offer: &FetchOffer) -> Value {
         let cid = self.pin.ordered_cid().map_or_else(|| self.pin.cid.to_string(), str::to_owned);
         let mut pin = json!({ "cid": cid, "meta": BTreeMap::from_iter(self.pin.meta()) });
         if !self.pin.ordered_name().is_empty() {
@@ -72,22 +72,22 @@ impl Entry {
     }
 
     /// Details for people, and for clients of this release.
-    fn info(&self, offer: &Offer) -> Value {
+    fn info(&self, offer: &FetchOffer) -> Value {
         let (details, missing): (_, &[String]) = match &self.status {
-            Status::Pinned if !self.pin.is_measured => {
+            PinningStatus::Pinned if !self.pin.is_measured => {
                 let details = "all blocks are pinned, and the cluster is still counting them: ask again for the size";
                 (Some(details.to_owned()), &[])
             }
-            Status::Queued | Status::Pinning | Status::Pinned => (None, &[]),
-            Status::Unfit { reason } => return json!({ "status_details": reason }),
-            Status::Fetching { missing, awaited, .. } => (awaited.clone(), missing),
-            Status::FetchFailed { reason, missing } => {
+            PinningStatus::Queued | PinningStatus::Pinning | PinningStatus::Pinned => (None, &[]),
+            PinningStatus::Unfit { reason } => return json!({ "status_details": reason }),
+            PinningStatus::Fetching { missing, awaited, .. } => (awaited.clone(), missing),
+            PinningStatus::FetchFailed { reason, missing } => {
                 (Some(format!("the fetch failed: {reason}; to retry, send the pin request again")), missing)
             }
-            Status::Lost { missing } => {
+            PinningStatus::Lost { missing } => {
                 (Some("the cluster has no good copy of some blocks: upload the content again".to_owned()), missing)
             }
-            Status::Failed { missing } => {
+            PinningStatus::Failed { missing } => {
                 let least = if missing.len() == MISSING_MAX { "at least " } else { "" };
                 (Some(format!("{least}{} blocks are missing, and {}", missing.len(), offer.advice())), missing)
             }

@@ -9,27 +9,27 @@ use blockraft_node::{Node, Owner, PinError, ReadError};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
 
-use crate::connections::crowd::{Client, Counted, Crowd};
+use crate::connections::crowd::{ClientKey, SlotPermit, FairSlots};
 
 /// The pins that this node works on, at most [`PINS_MAX`], shared among their owners.
 ///
 /// Further pins wait for the leader, or until a client asks again: their status says `queued` or `pinning`.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Filling {
+pub(crate) struct ActivePins {
     pins: Arc<Mutex<BTreeSet<PinId>>>,
-    owners: Crowd,
+    owners: FairSlots,
     /// The pins whose last work here ended with a failure of the bucket, at most [`PINS_MAX`].
     stalled: Arc<Mutex<BTreeMap<PinId, ReadError>>>,
 }
 
 /// A place among the pins under way.
-struct Place {
-    filling: Filling,
+struct ActivePinPermit {
+    filling: ActivePins,
     pin: PinId,
-    _slot: Counted,
+    _slot: SlotPermit,
 }
 
-impl Filling {
+impl ActivePins {
     /// Begins the work; `None` if the work is under way, or the pin's owner has used up its share.
     pub(crate) fn begin(
         &self,
@@ -41,7 +41,7 @@ impl Filling {
         if !self.lock().insert(pin) {
             return None;
         }
-        let (place, node) = (Place { filling: self.clone(), pin, _slot: slot }, node.clone());
+        let (place, node) = (ActivePinPermit { filling: self.clone(), pin, _slot: slot }, node.clone());
         Some(tokio::spawn(async move {
             // The closure takes the whole place, which stays taken until the end of the work.
             let place = place;
@@ -57,8 +57,8 @@ impl Filling {
     }
 
     /// Pins without an owner have one share together.
-    fn admit(&self, owner: Option<&Owner>) -> Option<Counted> {
-        let client = owner.cloned().map_or(Client::Address(Ipv4Addr::UNSPECIFIED.into()), Client::Owner);
+    fn admit(&self, owner: Option<&Owner>) -> Option<SlotPermit> {
+        let client = owner.cloned().map_or(ClientKey::Address(Ipv4Addr::UNSPECIFIED.into()), ClientKey::Owner);
         self.owners.admit(&client, PINS_MAX)
     }
 
@@ -78,7 +78,7 @@ impl Filling {
     }
 }
 
-impl Drop for Place {
+impl Drop for ActivePinPermit {
     fn drop(&mut self) {
         self.filling.lock().remove(&self.pin);
     }
@@ -91,11 +91,11 @@ const PINS_MAX: usize = 85;
 mod tests {
     use blockraft_node::Owner;
 
-    use super::Filling;
+    use super::ActivePins;
 
     #[test]
     fn the_pins_of_one_owner_leave_slots_for_others() {
-        let (filling, owner) = (Filling::default(), "alice".parse::<Owner>().unwrap());
+        let (filling, owner) = (ActivePins::default(), "alice".parse::<Owner>().unwrap());
         let held: Vec<_> = std::iter::from_fn(|| filling.admit(Some(&owner))).collect();
         assert!(filling.admit(None).is_some());
         assert_eq!(held.len(), 64);

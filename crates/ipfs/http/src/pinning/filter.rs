@@ -7,13 +7,13 @@ use blockraft_catalog::PinQuery;
 use blockraft_node::PinInfo;
 
 use crate::pinning::order::parse_cid;
-use crate::pinning::refusal::Refusal;
+use crate::pinning::refusal::PinningError;
 use crate::pinning::status::NAMES;
-use crate::pinning::when::When;
+use crate::pinning::when::CreatedAt;
 
 /// The query of `GET /pins`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Filter {
+pub(crate) struct PinListFilter {
     /// The roots; `None` for all.
     pub(crate) roots: Option<Vec<Cid>>,
     /// Name and time.
@@ -24,9 +24,9 @@ pub(crate) struct Filter {
     pub(crate) meta: BTreeMap<String, String>,
 }
 
-impl Filter {
+impl PinListFilter {
     /// Unknown and contradictory filters are refused: a listing without them could have a client remove the wrong pins.
-    pub(crate) fn parse(query: &str) -> Result<Self, Refusal> {
+    pub(crate) fn parse(query: &str) -> Result<Self, PinningError> {
         let mut filter = Self {
             roots: None,
             query: PinQuery::default(),
@@ -38,7 +38,7 @@ impl Filter {
         for (key, value) in form_urlencoded::parse(query.as_bytes()).filter(|(_, value)| !value.is_empty()) {
             let is_list = matches!(&*key, "cid" | "status");
             if !is_list && given.insert(key.clone(), value.clone()).is_some_and(|earlier| earlier != value) {
-                return Err(Refusal::bad_request(format!("`{key}` has two values; give the filter once")));
+                return Err(PinningError::bad_request(format!("`{key}` has two values; give the filter once")));
             }
             match &*key {
                 "cid" => {
@@ -46,7 +46,7 @@ impl Filter {
                     for text in value.split(',') {
                         cids += 1;
                         if CIDS_MAX < cids {
-                            return Err(Refusal::bad_request(format!("a listing takes at most {CIDS_MAX} CIDs")));
+                            return Err(PinningError::bad_request(format!("a listing takes at most {CIDS_MAX} CIDs")));
                         }
                         roots.push(parse_cid(text)?);
                     }
@@ -57,7 +57,7 @@ impl Filter {
                     for status in value.split(',') {
                         if !NAMES.contains(&status) {
                             let names = NAMES.join(", ");
-                            return Err(Refusal::bad_request(format!("{status:?} is not a valid status: use {names}")));
+                            return Err(PinningError::bad_request(format!("{status:?} is not a valid status: use {names}")));
                         }
                         filter.statuses.push(status.to_owned());
                     }
@@ -67,14 +67,14 @@ impl Filter {
                 "limit" => {
                     let limit = value.parse().ok().filter(|limit| (1..=LIMIT_MAX).contains(limit));
                     filter.limit = limit
-                        .ok_or_else(|| Refusal::bad_request(format!("`limit` is a number from 1 to {LIMIT_MAX}")))?;
+                        .ok_or_else(|| PinningError::bad_request(format!("`limit` is a number from 1 to {LIMIT_MAX}")))?;
                 }
                 "meta" => {
                     filter.meta = serde_json::from_str(&value).map_err(|_| {
-                        Refusal::bad_request("`meta` is a JSON object of strings, such as {\"app_id\":\"…\"}")
+                        PinningError::bad_request("`meta` is a JSON object of strings, such as {\"app_id\":\"…\"}")
                     })?;
                 }
-                other => return Err(Refusal::bad_request(format!("there is no filter {other:?}"))),
+                other => return Err(PinningError::bad_request(format!("there is no filter {other:?}"))),
             }
         }
         if filter.statuses.is_empty() {
@@ -85,7 +85,7 @@ impl Filter {
     }
 
     /// Whether a pin passes all filters but those of root and status.
-    pub(crate) fn takes(&self, pin: &PinInfo, created: When) -> bool {
+    pub(crate) fn takes(&self, pin: &PinInfo, created: CreatedAt) -> bool {
         self.query.takes_name(pin.ordered_name())
             && self.query.takes_moment(created.0)
             && self.meta.iter().all(|(key, value)| pin.meta().any(|note| note == (key.as_str(), value.as_str())))
@@ -97,7 +97,7 @@ impl Filter {
 }
 
 /// Whether a part of a name matches, and whether the case is ignored.
-fn matching(text: &str) -> Result<(bool, bool), Refusal> {
+fn matching(text: &str) -> Result<(bool, bool), PinningError> {
     match text {
         "exact" => Ok((false, false)),
         "iexact" => Ok((false, true)),
@@ -105,14 +105,14 @@ fn matching(text: &str) -> Result<(bool, bool), Refusal> {
         "ipartial" => Ok((true, true)),
         other => {
             let refusal = format!("{other:?} is not a valid `match` value: use exact, iexact, partial or ipartial");
-            Err(Refusal::bad_request(refusal))
+            Err(PinningError::bad_request(refusal))
         }
     }
 }
 
-fn moment(text: &str) -> Result<When, Refusal> {
-    When::parse(text)
-        .ok_or_else(|| Refusal::bad_request(format!("{text:?} is not a timestamp such as 2026-01-31T12:00:00Z")))
+fn moment(text: &str) -> Result<CreatedAt, PinningError> {
+    CreatedAt::parse(text)
+        .ok_or_else(|| PinningError::bad_request(format!("{text:?} is not a timestamp such as 2026-01-31T12:00:00Z")))
 }
 
 const CIDS_MAX: usize = 10;

@@ -14,37 +14,37 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use blockraft_catalog::PinPlace;
+use blockraft_catalog::PinListPosition;
 use blockraft_node::{Consistency, Node, PinInfo, PinSet};
 use serde_json::{Value, json};
 
-use crate::pinning::entry::Entry;
-use crate::pinning::filter::Filter;
-use crate::pinning::offer::Offer;
-use crate::pinning::refusal::Refusal;
-use crate::pinning::when::When;
+use crate::pinning::entry::PinEntry;
+use crate::pinning::filter::PinListFilter;
+use crate::pinning::offer::FetchOffer;
+use crate::pinning::refusal::PinningError;
+use crate::pinning::when::CreatedAt;
 
 /// A page of a listing.
 #[derive(Debug)]
-pub(crate) struct Listing {
+pub(crate) struct PinListPage {
     /// All matches, also behind the page.
     count: u64,
     /// The newest first.
-    pub(crate) entries: Vec<Entry>,
+    pub(crate) entries: Vec<PinEntry>,
 }
 
-struct Newest<'a> {
+struct NewestPins<'a> {
     node: &'a Node,
-    filter: &'a Filter,
+    filter: &'a PinListFilter,
     count: u64,
     /// By the millisecond.
-    entries: BTreeMap<u64, Vec<Entry>>,
+    entries: BTreeMap<u64, Vec<PinEntry>>,
     /// The number of pins in `entries`.
     kept: usize,
 }
 
-pub(crate) async fn list(node: &Node, pins: &PinSet, filter: &Filter) -> Result<Listing, Refusal> {
-    let mut newest = Newest { node, filter, count: 0, entries: BTreeMap::new(), kept: 0 };
+pub(crate) async fn list(node: &Node, pins: &PinSet, filter: &PinListFilter) -> Result<PinListPage, PinningError> {
+    let mut newest = NewestPins { node, filter, count: 0, entries: BTreeMap::new(), kept: 0 };
     if let Some(roots) = &filter.roots {
         // An older pin answers to both spellings of its root.
         let mut met = BTreeSet::new();
@@ -65,15 +65,15 @@ pub(crate) async fn list(node: &Node, pins: &PinSet, filter: &Filter) -> Result<
             newest.search(pins, &[PINNED]).await?;
         }
     }
-    let Newest { count, entries, .. } = newest;
-    let mut entries: Vec<Entry> = entries.into_values().flatten().collect();
+    let NewestPins { count, entries, .. } = newest;
+    let mut entries: Vec<PinEntry> = entries.into_values().flatten().collect();
     entries.sort_unstable_by_key(|entry| Reverse((entry.created(), entry.id)));
-    Ok(Listing { count, entries })
+    Ok(PinListPage { count, entries })
 }
 
-impl Newest<'_> {
+impl NewestPins<'_> {
     /// Takes in the complete pins, or the unfinished pins: those that may have one of these statuses.
-    async fn search(&mut self, pins: &PinSet, statuses: &[&str]) -> Result<(), Refusal> {
+    async fn search(&mut self, pins: &PinSet, statuses: &[&str]) -> Result<(), PinningError> {
         let (filter, earlier) = (self.filter, self.count);
         let mut query = filter.query.clone();
         (query.only_orders, query.is_complete) = (true, Some(statuses == [PINNED]));
@@ -81,7 +81,7 @@ impl Newest<'_> {
         let total = total.filter(|_| filter.meta.is_empty() && statuses.iter().all(|status| filter.wants(status)));
         let reads_all =
             !filter.meta.is_empty() && query.name.is_none() && pins.owner().is_none() && statuses == [PINNED];
-        let mut after = reads_all.then_some(PinPlace::UNSORTED);
+        let mut after = reads_all.then_some(PinListPosition::UNSORTED);
         let limit = if total.is_some() { filter.limit + SURPLUS } else { PAGE };
         loop {
             let page = pins.search(&query, after, limit, Consistency::Local).await?.value;
@@ -101,13 +101,13 @@ impl Newest<'_> {
     }
 
     fn ends_before(&self, pin: &PinInfo) -> bool {
-        let millisecond = pin.id.map(|id| When::of(id, pin.created).millisecond());
+        let millisecond = pin.id.map(|id| CreatedAt::of(id, pin.created).millisecond());
         self.filter.limit <= self.kept && millisecond < self.entries.keys().next().copied()
     }
 
-    async fn look_at(&mut self, pin: PinInfo) -> Result<(), Refusal> {
+    async fn look_at(&mut self, pin: PinInfo) -> Result<(), PinningError> {
         let Some(id) = pin.order_id() else { return Ok(()) };
-        let created = When::of(id, pin.created);
+        let created = CreatedAt::of(id, pin.created);
         let mut alike = self.entries.get(&created.millisecond()).into_iter().flatten();
         if !self.filter.takes(&pin, created) || alike.any(|entry| entry.id == id) {
             return Ok(());
@@ -115,7 +115,7 @@ impl Newest<'_> {
         if !pin.is_complete && !UNFINISHED.iter().any(|status| self.filter.wants(status)) {
             return Ok(());
         }
-        let entry = Entry::with_status(self.node, id, pin).await?;
+        let entry = PinEntry::with_status(self.node, id, pin).await?;
         if self.filter.wants(entry.status.name()) {
             self.count += 1;
             self.entries.entry(created.millisecond()).or_default().push(entry);
@@ -130,8 +130,8 @@ impl Newest<'_> {
     }
 }
 
-impl Listing {
-    pub(crate) fn to_json(&self, offer: &Offer) -> Value {
+impl PinListPage {
+    pub(crate) fn to_json(&self, offer: &FetchOffer) -> Value {
         json!({ "count": self.count, "results": self.entries.iter().map(|entry| entry.to_json(offer)).collect::<Vec<_>>() })
     }
 }

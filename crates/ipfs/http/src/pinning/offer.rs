@@ -6,13 +6,13 @@ use crate::own_addresses::with_peer_id;
 
 /// The same for all pins of an answer.
 #[derive(Debug)]
-pub(crate) struct Offer {
+pub(crate) struct FetchOffer {
     pub(crate) fetches: bool,
     /// The addresses that a client with the blocks should dial. Kubo dials any, so only a node that fetches has some.
     pub(crate) delegates: Vec<String>,
 }
 
-impl Offer {
+impl FetchOffer {
     pub(crate) fn of(node: &Node) -> Self {
         let swarm = node.swarm().filter(|_| node.fetches());
         let mut delegates = swarm.as_ref().map(|swarm| with_peer_id(&swarm.status())).unwrap_or_default();

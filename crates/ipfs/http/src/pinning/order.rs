@@ -8,20 +8,20 @@ use blockraft_catalog::Label;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_input::shown::escaped;
 use blockraft_node::swarm::FetchRequest;
-use blockraft_node::{Node, Order, OrderError, PinError, PinExtent, PinSet};
+use blockraft_node::{Node, PinRequest, PinRequestError, PinError, PinExtent, PinSet};
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::caller::Caller;
 use crate::expiry::{self, META_KEY};
 use crate::fetching::request_of;
-use crate::pinning::refusal::Refusal;
+use crate::pinning::refusal::PinningError;
 use crate::pinning::when;
 
 /// A checked order.
 #[derive(Clone, Debug)]
-pub(crate) struct Posted {
-    pub(crate) order: Order,
+pub(crate) struct ParsedPinRequest {
+    pub(crate) order: PinRequest,
     pub(crate) cid: Cid,
     pub(crate) expires: Option<u64>,
     /// A notice about the fields and origins without effect, if the order has any.
@@ -29,7 +29,7 @@ pub(crate) struct Posted {
 }
 
 #[derive(Deserialize)]
-struct Body {
+struct PinRequestBody {
     cid: String,
     name: Option<String>,
     meta: Option<BTreeMap<String, String>>,
@@ -38,21 +38,21 @@ struct Body {
     others: BTreeMap<String, Value>,
 }
 
-impl Posted {
-    pub(crate) fn parse(bytes: &[u8], node: &Node, caller: &Caller) -> Result<Self, Refusal> {
-        let mut body: Body = serde_json::from_slice(bytes).map_err(|error| {
-            Refusal::bad_request(format!("the body must be a pin such as {{\"cid\":\"…\"}}: {error}"))
+impl ParsedPinRequest {
+    pub(crate) fn parse(bytes: &[u8], node: &Node, caller: &Caller) -> Result<Self, PinningError> {
+        let mut body: PinRequestBody = serde_json::from_slice(bytes).map_err(|error| {
+            PinningError::bad_request(format!("the body must be a pin such as {{\"cid\":\"…\"}}: {error}"))
         })?;
         let cid = parse_cid(&body.cid)?;
         let label = |what: &str, text: String| {
             let refusal = format!("{what} has at most {LABEL_BYTES_MAX} bytes");
-            Label::new(text).map_err(|_| Refusal::bad_request(refusal))
+            Label::new(text).map_err(|_| PinningError::bad_request(refusal))
         };
         let name = label("a name", body.name.unwrap_or_default())?;
         let expires = body.meta.as_ref().and_then(|meta| meta.get(META_KEY));
         let time = node.cluster_time();
         let expires =
-            expires.map(|text| expiry::parse(META_KEY, text, time)).transpose().map_err(Refusal::bad_request)?;
+            expires.map(|text| expiry::parse(META_KEY, text, time)).transpose().map_err(PinningError::bad_request)?;
         let mut meta = BTreeMap::new();
         for (key, value) in body.meta.unwrap_or_default() {
             meta.insert(label("a key of `meta`", key)?, label("a value of `meta`", value)?);
@@ -61,50 +61,50 @@ impl Posted {
         let notices = [notice_of(&body.others, fetch.is_some()), fetch.as_ref().and_then(notice_of_surplus)];
         let ignored = notices.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"));
         let order =
-            Order::new(cid.clone(), name, meta, when::next(time.now())).map_err(|error| refusal_of(error, &cid))?;
-        Ok(Self { order: fetch.into_iter().fold(order, Order::fetching), cid, expires, ignored })
+            PinRequest::new(cid.clone(), name, meta, when::next(time.now())).map_err(|error| refusal_of(error, &cid))?;
+        Ok(Self { order: fetch.into_iter().fold(order, PinRequest::fetching), cid, expires, ignored })
     }
 }
 
 /// The result of placing an order for `cid` in `pins`. A refusal for the quota gives the owner's usage.
-pub(crate) async fn placed<T>(pins: &PinSet, result: Result<T, OrderError>, cid: &Cid) -> Result<T, Refusal> {
-    if let Err(error @ OrderError::Pin(PinError::OverQuota)) = &result
+pub(crate) async fn placed<T>(pins: &PinSet, result: Result<T, PinRequestError>, cid: &Cid) -> Result<T, PinningError> {
+    if let Err(error @ PinRequestError::Pin(PinError::OverQuota)) = &result
         && let Some(usage) = pins.quota_usage(Some((cid, PinExtent::Recursive))).await
     {
-        return Err(Refusal::new(StatusCode::INSUFFICIENT_STORAGE, format!("{error} ({usage})")));
+        return Err(PinningError::new(StatusCode::INSUFFICIENT_STORAGE, format!("{error} ({usage})")));
     }
     result.map_err(|error| refusal_of(error, cid))
 }
 
 /// Tells the failure of an order for `cid` in the terms of this API.
-fn refusal_of(error: OrderError, cid: &Cid) -> Refusal {
+fn refusal_of(error: PinRequestError, cid: &Cid) -> PinningError {
     match error {
-        OrderError::NameTaken(_) | OrderError::KeyTaken | OrderError::TooMuchMeta => {
-            Refusal::bad_request(escaped(&error.to_string()).to_string())
+        PinRequestError::NameTaken(_) | PinRequestError::KeyTaken | PinRequestError::TooMuchMeta => {
+            PinningError::bad_request(escaped(&error.to_string()).to_string())
         }
-        OrderError::OtherMeta(pin) => Refusal::bad_request(format!(
+        PinRequestError::OtherMeta(pin) => PinningError::bad_request(format!(
             "{cid} is pinned under this name with other `meta`: post to /pins/{pin} to replace that pin, or choose another name"
         )),
-        OrderError::Pin(PinError::Incomplete { .. }) => Refusal::new(
+        PinRequestError::Pin(PinError::Incomplete { .. }) => PinningError::new(
             StatusCode::CONFLICT,
             format!("blocks of {cid} are lost, so the pin wasn't replaced: upload them again, and repeat the request"),
         ),
-        OrderError::Pin(PinError::Gone { .. }) => Refusal::new(StatusCode::NOT_FOUND, error.to_string()),
-        OrderError::Pin(PinError::OverQuota) => Refusal::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
-        OrderError::Pin(PinError::NotAllowed | PinError::OwnerAbsent) => {
-            Refusal::new(StatusCode::FORBIDDEN, error.to_string())
+        PinRequestError::Pin(PinError::Gone { .. }) => PinningError::new(StatusCode::NOT_FOUND, error.to_string()),
+        PinRequestError::Pin(PinError::OverQuota) => PinningError::new(StatusCode::INSUFFICIENT_STORAGE, error.to_string()),
+        PinRequestError::Pin(PinError::NotAllowed | PinError::OwnerAbsent) => {
+            PinningError::new(StatusCode::FORBIDDEN, error.to_string())
         }
         error => error.into(),
     }
 }
 
 /// The request for a fetch from these origins.
-fn request(origins: Option<Value>, node: &Node, caller: &Caller) -> Result<FetchRequest, Refusal> {
+fn request(origins: Option<Value>, node: &Node, caller: &Caller) -> Result<FetchRequest, PinningError> {
     let origins: Option<Vec<String>> = serde_json::from_value(origins.unwrap_or_default()).map_err(|_| {
-        Refusal::bad_request("`origins` is a list of addresses such as \"/ip4/192.0.2.7/tcp/4001/p2p/ID\"")
+        PinningError::bad_request("`origins` is a list of addresses such as \"/ip4/192.0.2.7/tcp/4001/p2p/ID\"")
     })?;
     let request = request_of(caller).with_origins(node, &origins.unwrap_or_default());
-    request.map_err(|error| Refusal::bad_request(format!("`origins`: {error}")))
+    request.map_err(|error| PinningError::bad_request(format!("`origins`: {error}")))
 }
 
 /// Names the fields that have content and no effect.
@@ -130,8 +130,8 @@ fn notice_of_surplus(request: &FetchRequest) -> Option<String> {
     (!named.is_empty()).then(|| format!("{}{more}: too many origins for one fetch", named.join(", ")))
 }
 
-pub(crate) fn parse_cid(text: &str) -> Result<Cid, Refusal> {
-    text.parse().map_err(|_| Refusal::bad_request(format!("{text:?} is not a valid CID")))
+pub(crate) fn parse_cid(text: &str) -> Result<Cid, PinningError> {
+    text.parse().map_err(|_| PinningError::bad_request(format!("{text:?} is not a valid CID")))
 }
 
 /// The most origins that a notice names.

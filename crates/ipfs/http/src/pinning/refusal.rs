@@ -13,18 +13,18 @@ use blockraft_node::ErrorKind;
 use serde_json::json;
 
 use crate::quorum_failure::marked;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::json::json as answer;
 
 /// A refused or failed request.
 #[derive(Debug)]
-pub(crate) struct Refusal {
+pub(crate) struct PinningError {
     status: StatusCode,
     kind: ErrorKind,
     details: String,
 }
 
-impl Refusal {
+impl PinningError {
     pub(crate) fn new(status: StatusCode, details: impl Into<String>) -> Self {
         Self { status, kind: ErrorKind::Failed, details: details.into() }
     }
@@ -35,14 +35,14 @@ impl Refusal {
 }
 
 /// The cluster can't answer now. Takes the text of any error with all causes.
-impl<E: Error + Send + Sync + 'static> From<E> for Refusal {
+impl<E: Error + Send + Sync + 'static> From<E> for PinningError {
     fn from(error: E) -> Self {
-        let failure = Failure::from(error);
+        let failure = RpcError::from(error);
         Self { kind: failure.kind(), ..Self::new(StatusCode::SERVICE_UNAVAILABLE, failure.message()) }
     }
 }
 
-impl IntoResponse for Refusal {
+impl IntoResponse for PinningError {
     fn into_response(self) -> Response {
         // Such as NOT_FOUND, as the specification writes reasons.
         let status = self.status;
@@ -64,7 +64,7 @@ pub(crate) fn explained(router: Router) -> Router {
         let (mut parts, body) = response.into_parts();
         let text = to_bytes(body, TEXT_BYTES_MAX).await.unwrap_or_default();
         let details = String::from_utf8_lossy(&text).trim().to_owned();
-        let mut explained = Refusal::new(parts.status, details).into_response();
+        let mut explained = PinningError::new(parts.status, details).into_response();
         parts.headers.remove(CONTENT_TYPE);
         parts.headers.remove(CONTENT_LENGTH);
         explained.headers_mut().extend(parts.headers);

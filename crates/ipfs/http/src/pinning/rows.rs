@@ -10,22 +10,22 @@ use blockraft_catalog::PinQuery;
 use blockraft_node::{Consistency, PinExtent, PinRow, PinSearch, UnpinExtents, UnpinOptions};
 use serde_json::{Value, json};
 
-use crate::audit::Audited;
+use crate::audit::AuditLogRecord;
 use crate::caller::Caller;
 use crate::pinning::entry::parse_id;
 use crate::pinning::order::parse_cid;
-use crate::pinning::refusal::Refusal;
+use crate::pinning::refusal::PinningError;
 use crate::rpc::json::json as answer;
-use crate::served::Served;
-use crate::token::Scope;
+use crate::served::HandlerState;
+use crate::token::TokenScope;
 
 /// A page of the caller's pins, with their number, and the caller's scope and usage. A page may be empty without being
 /// the last.
 pub(super) async fn list(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Extension(caller): Extension<Caller>,
     RawQuery(query): RawQuery,
-) -> Result<Response, Refusal> {
+) -> Result<Response, PinningError> {
     let mut search = PinSearch::default();
     let mut cid_part = String::new();
     for (key, value) in form_urlencoded::parse(query.unwrap_or_default().as_bytes()) {
@@ -34,7 +34,7 @@ pub(super) async fn list(
             ("cid_part", text) => cid_part = text.to_owned(),
             ("stuck", "true" | "false") => search.is_stuck = value == "true",
             ("after", place) => search.after = Some(place.to_owned()),
-            _ => return Err(Refusal::bad_request(PARAMETERS)),
+            _ => return Err(PinningError::bad_request(PARAMETERS)),
         }
     }
     let pins = caller.pins(&served.node);
@@ -42,7 +42,7 @@ pub(super) async fn list(
     let mut limit = if cid_part.is_empty() { PAGE } else { SCANNED_MAX };
     let page = loop {
         let page = pins.rows(&search, limit).await?;
-        let page = page.ok_or_else(|| Refusal::bad_request("`after` must be the `next` of an earlier response"))?;
+        let page = page.ok_or_else(|| PinningError::bad_request("`after` must be the `next` of an earlier response"))?;
         let mut page = page.value;
         page.pins.retain(|pin| cid_part.is_empty() || pin.cid.to_string().contains(&cid_part));
         if page.pins.len() <= PAGE || limit == PAGE {
@@ -56,8 +56,8 @@ pub(super) async fn list(
     let unfinished = pins.count(&unfinished, Consistency::Local).await?;
     let rows: Vec<Value> = page.pins.iter().map(to_json).collect();
     let mut body = json!({ "pins": rows, "next": page.next, "total": total, "unfinished": unfinished });
-    let scope = [Scope::Admin, Scope::Pin, Scope::Write].into_iter().find(|scope| caller.may(*scope));
-    body["scope"] = json!(scope.unwrap_or(Scope::Read).to_string());
+    let scope = [TokenScope::Admin, TokenScope::Pin, TokenScope::Write].into_iter().find(|scope| caller.may(*scope));
+    body["scope"] = json!(scope.unwrap_or(TokenScope::Read).to_string());
     if let Some(owner) = caller.owner() {
         let record = served.node.owner(owner, Consistency::Local).await?.value.unwrap_or_default();
         body["owner"] = json!({ "name": owner.as_str(), "used": record.usage.bytes(), "quota": record.quota });
@@ -67,13 +67,13 @@ pub(super) async fn list(
 
 /// Removes the pin of one row.
 pub(super) async fn remove(
-    State(served): State<Arc<Served>>,
+    State(served): State<Arc<HandlerState>>,
     Path(id): Path<String>,
     Extension(caller): Extension<Caller>,
-    Extension(Audited(record)): Extension<Audited>,
-) -> Result<StatusCode, Refusal> {
+    Extension(AuditLogRecord(record)): Extension<AuditLogRecord>,
+) -> Result<StatusCode, PinningError> {
     let pins = caller.pins(&served.node);
-    let absent = || Refusal::new(StatusCode::NOT_FOUND, "there is no such pin; reload the list");
+    let absent = || PinningError::new(StatusCode::NOT_FOUND, "there is no such pin; reload the list");
     for extent in [PinExtent::Direct, PinExtent::Recursive] {
         if let Some(cid) = id.strip_prefix(word(extent)).and_then(|rest| rest.strip_prefix('-')) {
             let options = UnpinOptions::new(UnpinExtents::Only(extent)).named("");
@@ -95,7 +95,7 @@ pub(super) async fn remove(
         && pins.get(id, Consistency::Linearizable).await?.is_some()
     {
         let refusal = format!("the pin keeps a version of the reference {reference:?}; see `blockraft ref keep`");
-        return Err(Refusal::new(StatusCode::CONFLICT, refusal));
+        return Err(PinningError::new(StatusCode::CONFLICT, refusal));
     }
     Ok(StatusCode::ACCEPTED)
 }

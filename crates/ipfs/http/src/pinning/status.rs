@@ -13,7 +13,7 @@ mod tests;
 
 /// The states that the API knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Status {
+pub(crate) enum PinningStatus {
     /// No step has looked at the pin yet.
     Queued,
     /// Steps take hold of the blocks.
@@ -52,7 +52,7 @@ pub(crate) enum Status {
     },
 }
 
-impl Status {
+impl PinningStatus {
     /// Reads the status of a pin. A complete pin costs nothing while no block is lost.
     ///
     /// The replica is at least as new as `pin`. `now` is in milliseconds since 1970.

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 use crate::caller::Caller;
 use crate::pinning::entry::parse_id;
-use crate::pinning::filter::Filter;
-use crate::pinning::order::Posted;
-use crate::pinning::when::When;
+use crate::pinning::filter::PinListFilter;
+use crate::pinning::order::ParsedPinRequest;
+use crate::pinning::when::CreatedAt;
 use crate::tests::site::node_with;
 
 #[tokio::test]
@@ -20,7 +20,7 @@ async fn mutated_pin_requests_keep_their_cid_and_expiry() {
         json!({ "cid": "bafkqaaa", "meta": { "app": "1", "blockraft.expires": "2999-01-31T12:00:00Z" }, "x": 1 }),
     ];
     check_parser(&samples.map(|sample| sample.to_string()), |bytes| {
-        let Ok(posted) = Posted::parse(bytes, &node, &Caller::Local) else { return false };
+        let Ok(posted) = ParsedPinRequest::parse(bytes, &node, &Caller::Local) else { return false };
         let sent: Value = serde_json::from_slice(bytes).unwrap();
         assert_eq!(sent["cid"].as_str().unwrap().parse(), Ok(posted.cid));
         assert_eq!(posted.expires.is_some(), sent["meta"]["blockraft.expires"].is_string());
@@ -36,12 +36,12 @@ fn mutated_filters_stay_within_their_limits_and_their_times_survive_printing() {
         "before=2026-01-31T12:00:00.000003001Z&after=1969-12-31T23:59:59+01:00",
     ];
     check_parser(&samples, |bytes| {
-        let Ok(filter) = Filter::parse(&String::from_utf8_lossy(bytes)) else { return false };
+        let Ok(filter) = PinListFilter::parse(&String::from_utf8_lossy(bytes)) else { return false };
         assert!(
             (1..=1_000).contains(&filter.limit) && filter.roots.is_none_or(|roots| (1..=10).contains(&roots.len()))
         );
-        for time in filter.query.before.into_iter().chain(filter.query.after).map(When) {
-            assert_eq!(When::parse(&time.text()), Some(time));
+        for time in filter.query.before.into_iter().chain(filter.query.after).map(CreatedAt) {
+            assert_eq!(CreatedAt::parse(&time.text()), Some(time));
         }
         true
     });

@@ -9,14 +9,14 @@ use crate::connections::admission::is_local;
 
 /// A client.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Asker {
+pub(crate) struct RoutingClient {
     /// Whether the client is on this machine.
     pub(crate) is_near: bool,
     /// Whether the client is more than a reader of a public gateway.
     pub(crate) is_trusted: bool,
 }
 
-impl Asker {
+impl RoutingClient {
     pub(crate) fn of(caller: &Caller, request: &Parts) -> Self {
         let is_near = is_local(&request.headers) && !is_forwarded(&request.headers);
         let is_near = is_near && request.uri.authority().is_none_or(is_loopback);

@@ -4,11 +4,11 @@ use blockraft_blocks::Cid;
 use blockraft_node::Node;
 use serde_json::{Value, json};
 
-use crate::routing::asker::Asker;
+use crate::routing::asker::RoutingClient;
 use crate::routing::filters::passes;
 
 /// The record of the node's peer; `None` unless peers get the block, at an address that the client may learn and wants.
-pub(crate) async fn provider(node: &Node, cid: &Cid, asker: Asker, query: &str) -> Option<Value> {
+pub(crate) async fn provider(node: &Node, cid: &Cid, asker: RoutingClient, query: &str) -> Option<Value> {
     let (swarm, name) = (node.swarm()?, *cid.multihash()?);
     if !swarm.shares(name).await {
         return None;

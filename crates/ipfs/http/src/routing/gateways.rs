@@ -4,14 +4,14 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::http::uri::Authority;
-use blockraft_catalog::{Label, ReferenceChange, Reserved, Target};
+use blockraft_catalog::{Label, ReferenceChange, Reserved, ReferenceTarget};
 use blockraft_node::Consistency;
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 use tracing::debug;
 
 use crate::gateway_url::GatewayUrl;
-use crate::served::Served;
+use crate::served::HandlerState;
 
 /// The gateway of another member.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub(crate) struct MemberGateway {
 
 /// The stored form. The host may be an unspecified address.
 #[derive(Debug, Serialize, Deserialize)]
-struct Record {
+struct GatewayRecord {
     #[serde(with = "StoredUrl")]
     url: GatewayUrl,
     is_open: bool,
@@ -39,7 +39,7 @@ struct StoredUrl {
 }
 
 /// The address of this node's gateway, as far as the configuration tells.
-pub(crate) fn own(served: &Served) -> Option<GatewayUrl> {
+pub(crate) fn own(served: &HandlerState) -> Option<GatewayUrl> {
     let (config, has_tls) = (&served.config, served.has_tls_at_gateway);
     let bound = config.gateway?;
     config
@@ -49,14 +49,14 @@ pub(crate) fn own(served: &Served) -> Option<GatewayUrl> {
 }
 
 /// The gateways of the other members that this machine can reach, as far as this replica knows.
-pub(crate) async fn others(served: &Served) -> Vec<MemberGateway> {
+pub(crate) async fn others(served: &HandlerState) -> Vec<MemberGateway> {
     let membership = served.node.memberships().borrow().membership.clone();
     let (own, mut gateways) = (served.peer_id(), Vec::new());
     for (node, incarnation) in membership.members() {
         let peer_id = served.peer_id_of(node, incarnation);
         let Ok(reference) = served.node.reference(label(&peer_id), Consistency::Local).await else { continue };
         let record = reference.value.and_then(|reference| reference.target.record().ok());
-        let Some(Record { mut url, is_open }) = record.filter(|_| peer_id != own) else { continue };
+        let Some(GatewayRecord { mut url, is_open }) = record.filter(|_| peer_id != own) else { continue };
         let member = membership.addresses.get(&node).and_then(|address| address.parse::<Authority>().ok());
         let member = member.map(|member| GatewayUrl::of(&member, url.has_tls));
         // Members without addresses share a process.
@@ -73,10 +73,10 @@ pub(crate) async fn others(served: &Served) -> Vec<MemberGateway> {
 }
 
 /// Keeps this node's record true. Nothing is written while the record is right, or while the node is the only member.
-pub(crate) async fn announce(served: &Served) -> Infallible {
+pub(crate) async fn announce(served: &HandlerState) -> Infallible {
     let (node, config) = (&served.node, &served.config);
-    let record = own(served).map(|url| Record { url, is_open: config.public_reads || config.insecure });
-    let target = record.and_then(|record| Target::of_record(&record).ok());
+    let record = own(served).map(|url| GatewayRecord { url, is_open: config.public_reads || config.insecure });
+    let target = record.and_then(|record| ReferenceTarget::of_record(&record).ok());
     let name = label(&served.peer_id());
     let (mut memberships, mut roles) = (node.memberships(), node.roles());
     loop {

@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 
 use crate::own_addresses::with_peer_id;
 use crate::routing::gateways;
-use crate::rpc::call::{Call, json};
-use crate::rpc::failure::Failure;
-use crate::rpc::options::{COMMANDS, Treatment};
+use crate::rpc::call::{RpcCall, json};
+use crate::rpc::failure::RpcError;
+use crate::rpc::options::{COMMANDS, OptionSupport};
 
-pub(crate) fn version(call: &Call) -> Response {
+pub(crate) fn version(call: &RpcCall) -> Response {
     let config = &call.served.config;
     json(&json!({
         "Version": config.release_for_kubo.as_ref().filter(|_| call.is_from_kubo()).unwrap_or(&config.release),
@@ -23,12 +23,12 @@ pub(crate) fn version(call: &Call) -> Response {
     }))
 }
 
-pub(crate) fn id(call: &Call) -> Result<Response, Failure> {
+pub(crate) fn id(call: &RpcCall) -> Result<Response, RpcError> {
     let status = call.node().swarm().map(|swarm| swarm.status());
     let own = status.as_ref().map_or_else(|| call.served.peer_id(), |status| status.id.clone());
     let status = status.unwrap_or_default();
     if let Some(peer) = call.query.arguments().find(|peer| !peer.is_empty() && *peer != own) {
-        return Err(Failure::bad_request(format!("a node knows only its own id, and not the peer {peer:?}")));
+        return Err(RpcError::bad_request(format!("a node knows only its own id, and not the peer {peer:?}")));
     }
     Ok(json(&json!({
         "ID": own,
@@ -50,7 +50,7 @@ fn command_tree(name: &str, prefix: &str) -> Value {
         COMMANDS.keys().filter_map(|path| path.strip_prefix(prefix)?.split('/').next()).collect();
     let children = children.into_iter().map(|child| command_tree(child, &format!("{prefix}{child}/")));
     let rules = COMMANDS.get(prefix.trim_end_matches('/')).into_iter().flat_map(|signature| &signature.options);
-    let options = rules.filter(|rule| matches!(rule.treatment, Treatment::Honoured | Treatment::Inert)).map(|rule| {
+    let options = rules.filter(|rule| matches!(rule.treatment, OptionSupport::Honoured | OptionSupport::Inert)).map(|rule| {
         let names = [&[rule.name], rule.aliases.as_slice()].concat();
         json!({ "Names": names })
     });
@@ -58,7 +58,7 @@ fn command_tree(name: &str, prefix: &str) -> Value {
 }
 
 /// The part of Kubo's configuration by which programs find the node.
-pub(crate) fn config(call: &Call) -> Response {
+pub(crate) fn config(call: &RpcCall) -> Response {
     let id = call.node().swarm().map_or_else(|| call.served.peer_id(), |swarm| swarm.status().id);
     let gateway = gateways::own(&call.served).map(|url| {
         format!("/{}/{}/tcp/{}{}", url.family(), url.host, url.port, if url.has_tls { "/https" } else { "" })

@@ -13,39 +13,39 @@ use blockraft_files::{
     write,
 };
 use blockraft_node::internal::UploadKind;
-use blockraft_node::swarm::{SHARED_PREFIX, Sharing};
+use blockraft_node::swarm::{SHARED_PREFIX, SharingPolicy};
 use blockraft_node::{Node, PinExtent, PinOptions};
 use bytes::Bytes;
 
 use crate::rpc::add_limits::{PartCount, check_directories, clean_path};
-use crate::rpc::add_lines::{Line, ProgressLines};
+use crate::rpc::add_lines::{AddOutputLine, ProgressLines};
 use crate::rpc::add_options::tree_options;
 use crate::rpc::block::whole;
-use crate::rpc::call::Call;
+use crate::rpc::call::RpcCall;
 use crate::rpc::cid_text::CidText;
-use crate::rpc::failure::Failure;
-use crate::rpc::files::destination::Destination;
-use crate::rpc::output::Output;
+use crate::rpc::failure::RpcError;
+use crate::rpc::files::destination::MfsDestination;
+use crate::rpc::output::RpcOutput;
 use crate::rpc::part_headers::{PartKind, PartStat};
-use crate::rpc::payer::Payer;
+use crate::rpc::payer::UploadFactory;
 use crate::rpc::pins;
-use crate::rpc::upload::Upload;
-use crate::token::Scope;
+use crate::rpc::upload::MultipartUpload;
+use crate::token::TokenScope;
 
-pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn add(call: RpcCall) -> Result<Response, RpcError> {
     let (keep, pin_name) = (call.query.flag("pin", true)?, call.query.text("pin-name").unwrap_or_default());
     if !keep && !pin_name.is_empty() {
-        return Err(Failure::bad_request("option pin-name needs a pin; leave out pin=false"));
+        return Err(RpcError::bad_request("option pin-name needs a pin; leave out pin=false"));
     }
-    let obeys_marks = call.node().sharing() == Sharing::Marked || call.served.config.public_shared;
-    if pin_name.starts_with(SHARED_PREFIX) && obeys_marks && !call.caller.may(Scope::Pin) {
-        return Err(Failure::forbidden(format!(
+    let obeys_marks = call.node().sharing() == SharingPolicy::Marked || call.served.config.public_shared;
+    if pin_name.starts_with(SHARED_PREFIX) && obeys_marks && !call.caller.may(TokenScope::Pin) {
+        return Err(RpcError::forbidden(format!(
             "a pin-name that begins with {SHARED_PREFIX} shares the upload with everybody, which needs a token with the scope {}",
-            Scope::Pin
+            TokenScope::Pin
         )));
     }
-    let (payer, destination) = (call.payer(keep)?, Destination::open(&call).await?);
-    let adding = Adding {
+    let (payer, destination) = (call.payer(keep)?, MfsDestination::open(&call).await?);
+    let adding = AddOperation {
         node: call.node().clone(),
         options: tree_options(
             &call.query,
@@ -64,7 +64,7 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
     call.receive(|mut upload, output| async move { adding.run(payer, destination, &mut upload, output).await }).await
 }
 
-struct Adding {
+struct AddOperation {
     node: Node,
     options: TreeOptions,
     text: CidText,
@@ -79,28 +79,28 @@ struct Adding {
 
 /// What the answer tells.
 #[derive(Default)]
-struct Added {
+struct AddResult {
     entries: Vec<AddedEntry>,
     /// By the name of a root. As in Kubo, all lines below a root have the mode and the time of the root's part.
     stats: HashMap<Bytes, PartStat>,
 }
 
-impl Added {
+impl AddResult {
     fn stat_of(&self, path: &[u8]) -> PartStat {
         let root = path.split(|byte| *byte == b'/').next().unwrap_or_default();
         self.stats.get(root).copied().unwrap_or_default()
     }
 }
 
-impl Adding {
+impl AddOperation {
     /// Files are told of only when all blocks are stored, and pinned if wished.
     async fn run(
         &self,
-        payer: Payer,
-        destination: Option<Destination>,
-        upload: &mut Upload,
-        output: Output,
-    ) -> Result<(), Failure> {
+        payer: UploadFactory,
+        destination: Option<MfsDestination>,
+        upload: &mut MultipartUpload,
+        output: RpcOutput,
+    ) -> Result<(), RpcError> {
         let output = Arc::new(output);
         let produce = |sink: BlockSink| {
             let output = Arc::clone(&output);
@@ -113,9 +113,9 @@ impl Adding {
             let access: &dyn BlockAccess = if self.only_hash { &hash_only } else { &blocks };
             let (added, roots) = write(access, &|_| {}, produce).await?.0?;
             if pins {
-                pins::explained(&payer.pins, None, blocks.pin(roots, &self.pin).await?, Failure::from).await?;
+                pins::explained(&payer.pins, None, blocks.pin(roots, &self.pin).await?, RpcError::from).await?;
             }
-            Ok::<_, Failure>(added)
+            Ok::<_, RpcError>(added)
         };
         let stored = stored.await;
         let added = blocks.finish(stored).await?;
@@ -123,7 +123,7 @@ impl Adding {
             destination.take(&added.entries).await?;
         }
         for AddedEntry { path, cid, total_size, .. } in added.entries.iter().filter(|_| !self.silent) {
-            output.line(&Line::new(path, added.stat_of(path)).added(self.text.text(cid), *total_size)).await?;
+            output.line(&AddOutputLine::new(path, added.stat_of(path)).added(self.text.text(cid), *total_size)).await?;
         }
         Ok(())
     }
@@ -132,10 +132,10 @@ impl Adding {
     async fn read(
         &self,
         sink: &BlockSink,
-        upload: &mut Upload,
-        output: Arc<Output>,
-    ) -> Result<(Added, Vec<Cid>), Failure> {
-        let mut added = Added::default();
+        upload: &mut MultipartUpload,
+        output: Arc<RpcOutput>,
+    ) -> Result<(AddResult, Vec<Cid>), RpcError> {
+        let mut added = AddResult::default();
         let mut next = upload.next().await?;
         let Some(first) = &next else { return Ok((added, Vec::new())) };
         // As in Kubo, a directory without a name holds all parts behind it.
@@ -148,7 +148,7 @@ impl Adding {
             count.admit(&part.path)?;
             let path = clean_path(&part.path)?;
             if self.needs_names && path.is_empty() {
-                return Err(Failure::bad_request(
+                return Err(RpcError::bad_request(
                     "to-files: cannot add unnamed files; name the file with --stdin-name",
                 ));
             }
@@ -162,7 +162,7 @@ impl Adding {
                     if !part.into_bytes(BLANK_BYTES_MAX).await?.is_some_and(|content| content.trim_ascii().is_empty()) {
                         let shown = String::from_utf8_lossy(&path);
                         let advice = "send each file as a part of its own, with its whole path";
-                        return Err(Failure::bad_request(format!(
+                        return Err(RpcError::bad_request(format!(
                             "the part of directory {shown:?} has content: {advice}"
                         )));
                     }
@@ -180,7 +180,7 @@ impl Adding {
                     tree.insert_link(path, target, own).await.map_err(refusal)?;
                 }
                 PartKind::File => {
-                    let line = || Line::new(&path, added.stat_of(&path));
+                    let line = || AddOutputLine::new(&path, added.stat_of(&path));
                     let progress = self.progress.then(|| ProgressLines::new(line(), Arc::clone(&output)));
                     let watcher = progress.clone();
                     let content = part.into_read(move |bytes| watcher.iter().for_each(|lines| lines.advance(bytes)));
@@ -196,7 +196,7 @@ impl Adding {
             next = upload.next().await?;
         }
         let tree = tree.finish().await?;
-        Ok((Added { entries: tree.entries, ..added }, tree.roots))
+        Ok((AddResult { entries: tree.entries, ..added }, tree.roots))
     }
 }
 
@@ -222,8 +222,8 @@ impl BlockAccess for BudgetedHashOnly {
     }
 }
 
-fn refusal(error: TreeError) -> Failure {
-    Failure::bad_request(format!("{error} in the upload"))
+fn refusal(error: TreeError) -> RpcError {
+    RpcError::bad_request(format!("{error} in the upload"))
 }
 
 /// The most white space in the part of a directory.

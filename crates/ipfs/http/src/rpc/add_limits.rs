@@ -3,7 +3,7 @@
 use blockraft_files::TreeBuilder;
 use bytes::Bytes;
 
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 
 /// The parts of an upload so far.
 #[derive(Debug, Default)]
@@ -13,40 +13,40 @@ pub(crate) struct PartCount {
 }
 
 impl PartCount {
-    pub(crate) fn admit(&mut self, path: &[u8]) -> Result<(), Failure> {
+    pub(crate) fn admit(&mut self, path: &[u8]) -> Result<(), RpcError> {
         self.parts += 1;
         if PARTS_MAX < self.parts {
-            return Err(Failure::new(format!("more than {PARTS_MAX} files in one upload")));
+            return Err(RpcError::new(format!("more than {PARTS_MAX} files in one upload")));
         }
         self.name_bytes += path.len();
         if NAME_BYTES_MAX < self.name_bytes {
-            return Err(Failure::bad_request(format!("more than {NAME_BYTES_MAX} bytes of names in one upload")));
+            return Err(RpcError::bad_request(format!("more than {NAME_BYTES_MAX} bytes of names in one upload")));
         }
         Ok(())
     }
 }
 
 /// A path within the limits, without empty names and `.`.
-pub(crate) fn clean_path(path: &[u8]) -> Result<Bytes, Failure> {
+pub(crate) fn clean_path(path: &[u8]) -> Result<Bytes, RpcError> {
     if PATH_BYTES_MAX < path.len() {
-        return Err(Failure::bad_request(format!("a path of an upload has at most {PATH_BYTES_MAX} bytes")));
+        return Err(RpcError::bad_request(format!("a path of an upload has at most {PATH_BYTES_MAX} bytes")));
     }
     let names: Vec<&[u8]> = path.split(|byte| *byte == b'/').filter(|name| !matches!(*name, b"" | b".")).collect();
     if names.contains(&&b".."[..]) || DEPTH_MAX < names.len() {
         let path = String::from_utf8_lossy(path);
-        return Err(Failure::bad_request(format!("{path:?} can't be the path of an upload")));
+        return Err(RpcError::bad_request(format!("{path:?} can't be the path of an upload")));
     }
     Ok(names.join(&b'/').into())
 }
 
 /// Bounds the directories, also those without a part. Each takes far more memory than its name, and a line of the answer.
-pub(crate) fn check_directories(tree: &TreeBuilder<'_>) -> Result<(), Failure> {
+pub(crate) fn check_directories(tree: &TreeBuilder<'_>) -> Result<(), RpcError> {
     if DIRECTORIES_MAX < tree.folder_count() {
-        return Err(Failure::bad_request(format!("more than {DIRECTORIES_MAX} directories in one upload")));
+        return Err(RpcError::bad_request(format!("more than {DIRECTORIES_MAX} directories in one upload")));
     }
     if ALL_PATH_BYTES_MAX < tree.folder_path_bytes() {
         let refusal = format!("more than {ALL_PATH_BYTES_MAX} bytes of paths of directories in one upload");
-        return Err(Failure::bad_request(refusal));
+        return Err(RpcError::bad_request(refusal));
     }
     Ok(())
 }

@@ -6,13 +6,13 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::task::yield_now;
 
-use crate::rpc::output::Output;
+use crate::rpc::output::RpcOutput;
 use crate::rpc::part_headers::PartStat;
 
 /// A line about progress, or about a finished entry. As in Kubo, zeros are left out.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct Line {
+pub(crate) struct AddOutputLine {
     name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     hash: Option<String>,
@@ -28,7 +28,7 @@ pub(crate) struct Line {
     mtime_nsecs: Option<u32>,
 }
 
-impl Line {
+impl AddOutputLine {
     pub(crate) fn new(path: &[u8], PartStat { mode, modified }: PartStat) -> Self {
         Self {
             name: String::from_utf8_lossy(path).into_owned(),
@@ -50,12 +50,12 @@ impl Line {
 #[derive(Clone)]
 pub(crate) struct ProgressLines {
     /// The last line, and the bytes so far.
-    state: Arc<Mutex<(Line, u64)>>,
-    output: Arc<Output>,
+    state: Arc<Mutex<(AddOutputLine, u64)>>,
+    output: Arc<RpcOutput>,
 }
 
 impl ProgressLines {
-    pub(crate) fn new(line: Line, output: Arc<Output>) -> Self {
+    pub(crate) fn new(line: AddOutputLine, output: Arc<RpcOutput>) -> Self {
         Self { state: Arc::new(Mutex::new((line, 0))), output }
     }
 
@@ -72,7 +72,7 @@ impl ProgressLines {
     pub(crate) async fn finish(self) {
         let (line, bytes) = self.state.lock().clone();
         if line.bytes != Some(bytes) {
-            self.output.line_if_room(&Line { bytes: (bytes != 0).then_some(bytes), ..line });
+            self.output.line_if_room(&AddOutputLine { bytes: (bytes != 0).then_some(bytes), ..line });
         }
         // Small files never wait, and the connection takes lines only while the command waits.
         yield_now().await;

@@ -4,20 +4,20 @@ use blockraft_blocks::HashCode;
 use blockraft_blocks::cid::CidVersion;
 use blockraft_files::TreeOptions;
 use blockraft_files::dag::metadata::Metadata;
-use blockraft_files::dag::profile::Leaves;
-use blockraft_files::dag::recipe::{Layout, Recipe, RecipeError};
+use blockraft_files::dag::profile::LeafFormat;
+use blockraft_files::dag::recipe::{DagLayout, UnixFsOptions, UnixFsOptionsError};
 use blockraft_files::dag::unixfs::UnixFsTime;
 
 use crate::add_defaults::AddDefaults;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::go_mode::GoMode;
-use crate::rpc::query::Query;
+use crate::rpc::query::RpcQuery;
 
 pub(crate) fn tree_options(
-    query: &Query,
+    query: &RpcQuery,
     defaults: &AddDefaults,
     block_bytes_max: usize,
-) -> Result<TreeOptions, Failure> {
+) -> Result<TreeOptions, RpcError> {
     let mut recipe = recipe(query, defaults, block_bytes_max)?;
     let metadata = Metadata::new(mode(query)?, modified(query)?);
     let (keeps_mode, keeps_time) = (query.flag("preserve-mode", false)?, query.flag("preserve-mtime", false)?);
@@ -25,28 +25,28 @@ pub(crate) fn tree_options(
     let raw_by_default = defaults.raw_leaves.unwrap_or(recipe.profile.cid_version == CidVersion::V1);
     let has_raw_leaves = query.flag("raw-leaves", raw_by_default && !has_metadata)?;
     if has_raw_leaves && has_metadata {
-        return Err(Failure::bad_request("raw-leaves can't hold a mode or a modification time: leave the option out"));
+        return Err(RpcError::bad_request("raw-leaves can't hold a mode or a modification time: leave the option out"));
     }
-    recipe.profile.leaves = if has_raw_leaves { Leaves::Raw } else { Leaves::DagPb };
+    recipe.profile.leaves = if has_raw_leaves { LeafFormat::Raw } else { LeafFormat::DagPb };
     let options =
         TreeOptions::with_recipe(recipe).metadata(metadata).preserve_mode(keeps_mode).preserve_time(keeps_time);
     Ok(options.skip_empty_folders(!query.flag("empty-dirs", true)?).list_folders_last(true))
 }
 
-fn recipe(query: &Query, defaults: &AddDefaults, block_bytes_max: usize) -> Result<Recipe, Failure> {
-    let refusal = |error: RecipeError| Failure::bad_request(error.to_string());
+fn recipe(query: &RpcQuery, defaults: &AddDefaults, block_bytes_max: usize) -> Result<UnixFsOptions, RpcError> {
+    let refusal = |error: UnixFsOptionsError| RpcError::bad_request(error.to_string());
     let hash = query.text("hash").filter(|name| !name.is_empty()).map(|name| name.to_lowercase().parse::<HashCode>());
     let mut recipe = defaults.recipe;
-    recipe.hash = hash.transpose().map_err(|error| Failure::bad_request(error.to_string()))?.unwrap_or(recipe.hash);
+    recipe.hash = hash.transpose().map_err(|error| RpcError::bad_request(error.to_string()))?.unwrap_or(recipe.hash);
     let default_version = defaults.cid_version.map(|version| u64::from(version == CidVersion::V1));
     recipe.profile.cid_version = match query.number("cid-version")?.or(default_version) {
         None | Some(0) if recipe.hash == HashCode::Sha2_256 => CidVersion::V0,
-        Some(0) => return Err(Failure::bad_request("CIDv0 only supports sha2-256: use cid-version 1")),
+        Some(0) => return Err(RpcError::bad_request("CIDv0 only supports sha2-256: use cid-version 1")),
         None | Some(1) => CidVersion::V1,
-        Some(other) => return Err(Failure::bad_request(format!("unknown cid-version {other}"))),
+        Some(other) => return Err(RpcError::bad_request(format!("unknown cid-version {other}"))),
     };
-    let is_trickle = query.flag("trickle", recipe.layout == Layout::Trickle)?;
-    recipe.layout = if is_trickle { Layout::Trickle } else { Layout::Balanced };
+    let is_trickle = query.flag("trickle", recipe.layout == DagLayout::Trickle)?;
+    recipe.layout = if is_trickle { DagLayout::Trickle } else { DagLayout::Balanced };
     // In Kubo, `default` and 0 mean the built-in values, and not the configured ones.
     let built_in = AddDefaults::default().recipe;
     match query.text("chunker").unwrap_or_default() {
@@ -72,26 +72,26 @@ fn recipe(query: &Query, defaults: &AddDefaults, block_bytes_max: usize) -> Resu
 }
 
 /// A number as Go reads it: octal behind `0` or `0o`. The mode 0 is none.
-fn mode(query: &Query) -> Result<Option<u32>, Failure> {
+fn mode(query: &RpcQuery) -> Result<Option<u32>, RpcError> {
     let Some(text) = query.text("mode") else { return Ok(None) };
     let mode = if text.starts_with('0') {
         u32::from_str_radix(text.strip_prefix("0o").unwrap_or(text), 8)
     } else {
         text.parse()
     };
-    let mode = mode.map_err(|_| Failure::bad_request(format!("option mode is a number such as 0644, not {text:?}")))?;
+    let mode = mode.map_err(|_| RpcError::bad_request(format!("option mode is a number such as 0644, not {text:?}")))?;
     Ok(GoMode(mode).posix())
 }
 
 /// The time 0 is none.
-fn modified(query: &Query) -> Result<Option<UnixFsTime>, Failure> {
+fn modified(query: &RpcQuery) -> Result<Option<UnixFsTime>, RpcError> {
     let text = query.text("mtime").unwrap_or("0");
     let seconds =
-        text.parse().map_err(|_| Failure::bad_request(format!("option mtime is seconds since 1970, not {text:?}")))?;
+        text.parse().map_err(|_| RpcError::bad_request(format!("option mtime is seconds since 1970, not {text:?}")))?;
     match (seconds, u32::try_from(query.number("mtime-nsecs")?.unwrap_or(0))) {
         (0, Ok(0)) => Ok(None),
-        (0, _) => Err(Failure::bad_request("option mtime-nsecs needs the option mtime as well")),
+        (0, _) => Err(RpcError::bad_request("option mtime-nsecs needs the option mtime as well")),
         (_, Ok(nanoseconds @ ..1_000_000_000)) => Ok(Some(UnixFsTime { seconds, nanoseconds })),
-        _ => Err(Failure::bad_request("option mtime-nsecs is at most 999999999")),
+        _ => Err(RpcError::bad_request("option mtime-nsecs is at most 999999999")),
     }
 }

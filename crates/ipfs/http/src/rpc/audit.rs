@@ -2,34 +2,34 @@
 
 use axum::http::Method;
 use axum::http::request::Parts;
-use blockraft_node::internal::{Log, RequestRecord};
+use blockraft_node::internal::{RequestLog, RequestRecord};
 
-use crate::audit::{self, Logged};
+use crate::audit::{self, RequestLogRecord};
 use crate::caller::Caller;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::options::COMMANDS;
-use crate::rpc::query::Query;
+use crate::rpc::query::RpcQuery;
 
 /// Begins the audit record, and gives the arguments to the request log.
-pub(crate) fn begin(request: &Parts, caller: &Caller, command: &str, query: &Query) -> RequestRecord {
+pub(crate) fn begin(request: &Parts, caller: &Caller, command: &str, query: &RpcQuery) -> RequestRecord {
     // Other commands of Kubo, such as `config`, have secrets among their arguments.
     if !COMMANDS.contains_key(command) {
         return RequestRecord::default();
     }
     let arguments = || Vec::from_iter(query.arguments().map(str::to_owned));
-    if let Some(Logged(record)) = request.extensions.get() {
+    if let Some(RequestLogRecord(record)) = request.extensions.get() {
         record.about(arguments);
     }
     if request.method != Method::POST || is_audited(command) == Some(false) {
         return RequestRecord::default();
     }
-    let record = audit::begin(Log::Audit, &request.extensions, || command.to_owned());
+    let record = audit::begin(RequestLog::Audit, &request.extensions, || command.to_owned());
     audit::name(&record, caller);
     record.about(arguments);
     record
 }
 
-pub(crate) fn outcome<T>(result: &Result<T, Failure>) -> String {
+pub(crate) fn outcome<T>(result: &Result<T, RpcError>) -> String {
     result.as_ref().map_or_else(|failure| format!("error: {}", failure.message()), |_| "done".to_owned())
 }
 

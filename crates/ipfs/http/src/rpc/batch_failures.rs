@@ -1,10 +1,10 @@
 //! Lets a command continue after a failed argument, and reports all failures in its one error.
 
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 
 pub(crate) struct BatchFailures {
     arguments: usize,
-    failures: Vec<Failure>,
+    failures: Vec<RpcError>,
 }
 
 impl BatchFailures {
@@ -13,7 +13,7 @@ impl BatchFailures {
     }
 
     /// Returns `None` for a failed argument, and an error if the command must stop.
-    pub(crate) fn note<T>(&mut self, argument: &str, result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    pub(crate) fn note<T>(&mut self, argument: &str, result: Result<T, RpcError>) -> Result<Option<T>, RpcError> {
         match result {
             Ok(value) => return Ok(Some(value)),
             // Clients match on Kubo's messages.
@@ -27,13 +27,13 @@ impl BatchFailures {
         Ok(None)
     }
 
-    pub(crate) fn finish(mut self) -> Result<(), Failure> {
+    pub(crate) fn finish(mut self) -> Result<(), RpcError> {
         let summary = format!("{} of {} arguments succeeded", self.arguments - self.failures.len(), self.arguments);
         self.report(&summary)
     }
 
     /// The last failure decides the status code.
-    fn report(&mut self, summary: &str) -> Result<(), Failure> {
+    fn report(&mut self, summary: &str) -> Result<(), RpcError> {
         let Some(last) = self.failures.pop() else { return Ok(()) };
         let earlier: String = self.failures.iter().flat_map(|failure| ["; failed: ", failure.message()]).collect();
         Err(last.about(&format!("{summary}{earlier}; failed")))

@@ -6,24 +6,24 @@ use blockraft_files::BlockAccess;
 use blockraft_files::dag::dag_jose;
 use blockraft_files::internal::download_block;
 use blockraft_node::internal::UploadKind;
-use blockraft_node::{DeleteOutcome, Node, Obstacle, PinExtent, WriteError};
+use blockraft_node::{DeleteOutcome, Node, NotProposedReason, PinExtent, WriteError};
 use futures::{StreamExt, stream};
 use serde_json::json;
 
 use crate::empty_folder;
-use crate::rpc::call::{Call, bytes_of, json};
+use crate::rpc::call::{RpcCall, bytes_of, json};
 use crate::rpc::cid_text::CidText;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::follow::{block_at, readable_at};
-use crate::rpc::output::Form;
-use crate::rpc::payer::Payer;
+use crate::rpc::output::StreamFormat;
+use crate::rpc::payer::UploadFactory;
 use crate::rpc::pin::name_of;
 use crate::rpc::pins;
-use crate::rpc::query::Query;
-use crate::rpc::upload::Part;
-use crate::token::Scope;
+use crate::rpc::query::RpcQuery;
+use crate::rpc::upload::UploadPart;
+use crate::token::TokenScope;
 
-pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn put(call: RpcCall) -> Result<Response, RpcError> {
     let (form, text, keep) = (BlockForm::of(&call.query)?, call.cid_text()?, call.query.flag("pin", false)?);
     let (payer, node) = (call.payer(keep)?, call.node().clone());
     call.receive(|mut upload, output| async move {
@@ -39,11 +39,11 @@ pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
 }
 
 /// The bytes of a part that becomes one block.
-pub(crate) async fn whole(node: &Node, part: Part) -> Result<bytes::Bytes, Failure> {
+pub(crate) async fn whole(node: &Node, part: UploadPart) -> Result<bytes::Bytes, RpcError> {
     let bytes_max = node.block_limits().block_bytes_max() as usize;
     part.into_bytes_within(node.memory_budget(), bytes_max).await?.ok_or_else(|| {
         let limit = if bytes_max == 2 << 20 { "2MiB".to_owned() } else { format!("{bytes_max} bytes") };
-        Failure::new(format!(
+        RpcError::new(format!(
             "produced block is over {limit}: big blocks can't be exchanged with other peers. consider using UnixFS for \
              automatic chunking of bigger files"
         ))
@@ -51,7 +51,7 @@ pub(crate) async fn whole(node: &Node, part: Part) -> Result<bytes::Bytes, Failu
 }
 
 /// Puts a block, and pins it recursively if wished.
-pub(crate) async fn store(payer: &Payer, block: Block, cid: &Cid, keep: bool) -> Result<(), Failure> {
+pub(crate) async fn store(payer: &UploadFactory, block: Block, cid: &Cid, keep: bool) -> Result<(), RpcError> {
     let upload = payer.upload(if keep { UploadKind::Pinned } else { UploadKind::Unpinned });
     let stored = async {
         upload.put_blocks(vec![block]).await?;
@@ -61,11 +61,11 @@ pub(crate) async fn store(payer: &Payer, block: Block, cid: &Cid, keep: bool) ->
                 &payer.pins,
                 Some((cid, options.extent)),
                 upload.pin(vec![cid.clone()], &options).await?,
-                Failure::from,
+                RpcError::from,
             )
             .await?;
         }
-        Ok::<_, Failure>(())
+        Ok::<_, RpcError>(())
     };
     let stored = stored.await;
     upload.finish(stored).await
@@ -80,7 +80,7 @@ struct BlockForm {
 }
 
 impl BlockForm {
-    fn of(query: &Query) -> Result<Self, Failure> {
+    fn of(query: &RpcQuery) -> Result<Self, RpcError> {
         let hash: HashCode = match query.text("mhtype") {
             Some(name) if !name.is_empty() => name.parse().map_err(bad_option)?,
             _ => HashCode::default(),
@@ -89,7 +89,7 @@ impl BlockForm {
             && length.parse() != Ok(hash.digest_bytes())
         {
             let digest = hash.digest_bytes();
-            return Err(Failure::bad_request(format!(
+            return Err(RpcError::bad_request(format!(
                 "mhlen: {hash} has {digest} bytes, and truncated digests are not supported"
             )));
         }
@@ -103,10 +103,10 @@ impl BlockForm {
             None => (named, false),
         };
         if named != Codec::RAW && named != codec {
-            return Err(Failure::bad_request("options format and cid-codec name different codecs; send one"));
+            return Err(RpcError::bad_request("options format and cid-codec name different codecs; send one"));
         }
         if is_v0 && hash != HashCode::Sha2_256 {
-            return Err(Failure::bad_request("format=v0 needs mhtype=sha2-256"));
+            return Err(RpcError::bad_request("format=v0 needs mhtype=sha2-256"));
         }
         Ok(Self { codec, hash, is_v0 })
     }
@@ -118,7 +118,7 @@ impl BlockForm {
 }
 
 /// A codec among the options.
-pub(crate) fn codec(query: &Query, name: &str, default: Codec) -> Result<Codec, Failure> {
+pub(crate) fn codec(query: &RpcQuery, name: &str, default: Codec) -> Result<Codec, RpcError> {
     match query.text(name).filter(|codec| !codec.is_empty()) {
         Some("dag-jose") => Ok(dag_jose::CODEC),
         Some(codec) => codec.parse().map_err(bad_option),
@@ -126,18 +126,18 @@ pub(crate) fn codec(query: &Query, name: &str, default: Codec) -> Result<Codec, 
     }
 }
 
-pub(crate) fn bad_option(error: impl std::error::Error) -> Failure {
-    Failure::bad_request(error.to_string())
+pub(crate) fn bad_option(error: impl std::error::Error) -> RpcError {
+    RpcError::bad_request(error.to_string())
 }
 
-pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
     let cid = readable_at(&call.access(), call.query.argument()?).await?;
     let bytes = bytes_of(call.node(), &cid).await?;
     let mut pieces = match cid.multihash() {
         Some(name) => download_block(call.access(), *name, bytes),
         None => stream::iter([Ok(bytes)]).boxed(),
     };
-    call.stream(Form::Bytes("application/vnd.ipld.raw"), |output| async move {
+    call.stream(StreamFormat::Bytes("application/vnd.ipld.raw"), |output| async move {
         while let Some(piece) = pieces.next().await {
             output.bytes(piece?).await;
         }
@@ -146,24 +146,24 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
     .await
 }
 
-pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     let text = call.cid_text()?;
     let cid = readable_at(&call.access(), call.query.argument()?).await?;
     // A writer may skip the upload of a block that it finds here, and then link to the block.
-    if call.caller.may(Scope::Write) {
+    if call.caller.may(TokenScope::Write) {
         let _is_readable_anyway = empty_folder::store(call.unpinned_upload(), &cid).await;
     }
     Ok(json(&json!({ "Key": text.text(&cid), "Size": size_of(call.node(), &cid).await? })))
 }
 
 /// The length of a block, without its bytes.
-pub(crate) async fn size_of(node: &Node, cid: &Cid) -> Result<u64, Failure> {
+pub(crate) async fn size_of(node: &Node, cid: &Cid) -> Result<u64, RpcError> {
     let Some(multihash) = cid.multihash() else { return Ok(bytes_of(node, cid).await?.len() as u64) };
     let row = node.stat(*multihash, blockraft_node::Consistency::default()).await?.value;
-    row.map(|row| u64::from(row.length)).or_else(|| empty_folder::length(multihash)).ok_or_else(|| Failure::absent(cid))
+    row.map(|row| u64::from(row.length)).or_else(|| empty_folder::length(multihash)).ok_or_else(|| RpcError::absent(cid))
 }
 
-pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     let (text, access, record) = (call.cid_text()?, call.access(), call.record.clone());
     let (force, quiet) = (call.query.flag("force", false)?, call.query.flag("quiet", false)?);
     // All paths are resolved first, since one may lead through a block that another removes.
@@ -172,7 +172,7 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
         cids.push(block_at(&access, path).await);
     }
     let has_block = cids.iter().any(Result::is_ok);
-    call.stream(Form::Lines, |output| async move {
+    call.stream(StreamFormat::Lines, |output| async move {
         for (path, cid) in paths.into_iter().zip(cids) {
             let cid = match cid {
                 Err(failure) if has_block => {
@@ -208,22 +208,22 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
     .await
 }
 
-async fn remove(node: &Node, cid: &Cid) -> Result<DeleteOutcome, Failure> {
+async fn remove(node: &Node, cid: &Cid) -> Result<DeleteOutcome, RpcError> {
     let Some(multihash) = cid.multihash() else { return Ok(DeleteOutcome::Absent) };
     Ok(DeleteOutcome::try_from(node.delete_once(*multihash).await.map_err(not_deleted)?.outcome)?)
 }
 
 /// A node reports the wait for an incomplete pin as an overload, which is all that clients of the last release understand.
-fn not_deleted(error: WriteError) -> Failure {
+fn not_deleted(error: WriteError) -> RpcError {
     match error {
-        WriteError::NotProposed { within, reason: Obstacle::Overloaded, .. } => Failure::new(format!(
+        WriteError::NotProposed { within, reason: NotProposedReason::Overloaded, .. } => RpcError::new(format!(
             "not deleted within {within:?}: an unfinished pin may need the block, or the leader is overloaded; try again later"
         )),
         error => error.into(),
     }
 }
 
-async fn why_held(node: &Node, cid: &Cid, text: CidText) -> Result<String, Failure> {
+async fn why_held(node: &Node, cid: &Cid, text: CidText) -> Result<String, RpcError> {
     if let Some(extent) = node.pin_set().of(cid).await?.iter().filter(|pin| pin.is_complete).map(|pin| pin.extent).max()
     {
         return Ok(format!("pinned: {}", name_of(extent)));
@@ -239,14 +239,14 @@ async fn why_held(node: &Node, cid: &Cid, text: CidText) -> Result<String, Failu
 mod tests {
     use std::time::Duration;
 
-    use blockraft_node::{Obstacle, WriteError};
+    use blockraft_node::{NotProposedReason, WriteError};
 
     use super::not_deleted;
 
     #[test]
     fn a_deletion_that_may_have_waited_for_a_pin_says_so() {
         let failure = |reason| not_deleted(WriteError::NotProposed { within: Duration::ZERO, reason, leader: None });
-        assert!(failure(Obstacle::Overloaded).message().contains("an unfinished pin may need the block"));
-        assert!(failure(Obstacle::NoLeader).message().contains("no leader is known"));
+        assert!(failure(NotProposedReason::Overloaded).message().contains("an unfinished pin may need the block"));
+        assert!(failure(NotProposedReason::NoLeader).message().contains("no leader is known"));
     }
 }

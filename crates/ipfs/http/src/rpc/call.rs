@@ -11,7 +11,7 @@ use blockraft_blocks::{Cid, CidTarget};
 use blockraft_input::text;
 use blockraft_node::internal::{RequestRecord, UploadKind};
 use blockraft_node::swarm::Swarm;
-use blockraft_node::{Account, Consistency, Node, PinSet};
+use blockraft_node::{QuotaAccount, Consistency, Node, PinSet};
 use bytes::Bytes;
 use futures::FutureExt;
 use serde_json::Value;
@@ -24,36 +24,36 @@ use crate::read_filter::ReadFilter;
 use crate::rpc::audit::outcome;
 use crate::rpc::cid_text::CidText;
 use crate::rpc::counterparts::NO_SWARM;
-use crate::rpc::deadline::Deadline;
-use crate::rpc::failure::Failure;
+use crate::rpc::deadline::RequestDeadline;
+use crate::rpc::failure::RpcError;
 use crate::rpc::json::json as answer;
-use crate::rpc::output::{Form, LateFailure, Output, stream};
-use crate::rpc::payer::Payer;
-use crate::rpc::query::Query;
+use crate::rpc::output::{StreamFormat, LateFailure, RpcOutput, stream};
+use crate::rpc::payer::UploadFactory;
+use crate::rpc::query::RpcQuery;
 use crate::rpc::revocation::until_revoked;
-use crate::rpc::upload::{Pieces, Upload};
-use crate::served::Served;
+use crate::rpc::upload::{BodyChunks, MultipartUpload};
+use crate::served::HandlerState;
 
 /// A request for a command.
-pub(crate) struct Call {
-    pub(crate) served: Arc<Served>,
-    pub(crate) query: Query,
+pub(crate) struct RpcCall {
+    pub(crate) served: Arc<HandlerState>,
+    pub(crate) query: RpcQuery,
     pub(crate) caller: Caller,
     /// For the audit log. Its objects are the arguments.
     pub(crate) record: RequestRecord,
-    pub(crate) deadline: Deadline,
-    pub(crate) account: Option<Arc<Account>>,
+    pub(crate) deadline: RequestDeadline,
+    pub(crate) account: Option<Arc<QuotaAccount>>,
     late: LateFailure,
     headers: HeaderMap,
-    pub(crate) body: Pieces,
+    pub(crate) body: BodyChunks,
 }
 
-impl Call {
+impl RpcCall {
     pub(crate) fn new(
-        served: Arc<Served>,
+        served: Arc<HandlerState>,
         caller: Caller,
         record: RequestRecord,
-        query: Query,
+        query: RpcQuery,
         request: Request<Body>,
     ) -> Self {
         let (parts, body) = request.into_parts();
@@ -64,22 +64,22 @@ impl Call {
             query,
             caller,
             record,
-            deadline: Deadline::default(),
+            deadline: RequestDeadline::default(),
             late: late_failure(&parts),
             headers: parts.headers,
-            body: Pieces::of(body, UPLOAD_PATIENCE),
+            body: BodyChunks::of(body, UPLOAD_PATIENCE),
         }
     }
 
     /// Takes further arguments from a part called `stdin`, one a line.
     ///
     /// `ipfs pin add < list` sends the first line in the address, and the others in such a part.
-    pub(crate) async fn with_sent_arguments(mut self) -> Result<Self, Failure> {
-        let Ok(mut upload) = Upload::of(&self.headers, self.body.clone()) else { return Ok(self) };
+    pub(crate) async fn with_sent_arguments(mut self) -> Result<Self, RpcError> {
+        let Ok(mut upload) = MultipartUpload::of(&self.headers, self.body.clone()) else { return Ok(self) };
         if let Some(part) = upload.next().await?.filter(|part| part.path == "stdin") {
-            let too_long = || Failure::bad_request(format!("more than {ARGUMENT_BYTES_MAX} bytes of arguments"));
+            let too_long = || RpcError::bad_request(format!("more than {ARGUMENT_BYTES_MAX} bytes of arguments"));
             let bytes = part.into_bytes(ARGUMENT_BYTES_MAX).await?.ok_or_else(too_long)?;
-            let text = text::decode(&bytes).map_err(|_| Failure::bad_request("the arguments are not valid UTF-8"))?;
+            let text = text::decode(&bytes).map_err(|_| RpcError::bad_request("the arguments are not valid UTF-8"))?;
             self.query.add_arguments(&text)?;
             self.record.about(|| self.query.arguments());
         }
@@ -97,8 +97,8 @@ impl Call {
         &self.served.node
     }
 
-    pub(crate) fn swarm(&self) -> Result<Arc<dyn Swarm>, Failure> {
-        self.node().swarm().ok_or_else(|| Failure::new(NO_SWARM))
+    pub(crate) fn swarm(&self) -> Result<Arc<dyn Swarm>, RpcError> {
+        self.node().swarm().ok_or_else(|| RpcError::new(NO_SWARM))
     }
 
     /// The blocks that no denylist has.
@@ -113,53 +113,53 @@ impl Call {
     }
 
     /// The caller's pins and account, for uploads that end with pins if `pins` holds.
-    pub(crate) fn payer(&self, pins: bool) -> Result<Payer, Failure> {
+    pub(crate) fn payer(&self, pins: bool) -> Result<UploadFactory, RpcError> {
         if !pins && let Some(name) = expiry::OPTIONS.iter().find(|name| self.query.bytes(name).next().is_some()) {
-            return Err(Failure::bad_request(format!(
+            return Err(RpcError::bad_request(format!(
                 "option {name} needs a pin; ask for one, or leave the option out"
             )));
         }
-        Ok(Payer { pins: self.pins()?, account: self.account.clone() })
+        Ok(UploadFactory { pins: self.pins()?, account: self.account.clone() })
     }
 
     /// The pins of the caller.
-    pub(crate) fn pins(&self) -> Result<PinSet, Failure> {
+    pub(crate) fn pins(&self) -> Result<PinSet, RpcError> {
         Ok(self.caller.pins(self.node()).expiring(self.expiry()?))
     }
 
     /// The requested expiry of pins.
-    pub(crate) fn expiry(&self) -> Result<Option<u64>, Failure> {
+    pub(crate) fn expiry(&self) -> Result<Option<u64>, RpcError> {
         let [at, within] = expiry::OPTIONS.map(|name| self.query.bytes(name).next().map(String::from_utf8_lossy));
-        expiry::of_options(at.as_deref(), within.as_deref(), self.node().cluster_time()).map_err(Failure::bad_request)
+        expiry::of_options(at.as_deref(), within.as_deref(), self.node().cluster_time()).map_err(RpcError::bad_request)
     }
 
-    pub(crate) fn cid_text(&self) -> Result<CidText, Failure> {
+    pub(crate) fn cid_text(&self) -> Result<CidText, RpcError> {
         CidText::of(&self.query)
     }
 
     /// Answers with a stream.
     pub(crate) fn stream<F, C>(
         &self,
-        form: Form,
+        form: StreamFormat,
         command: C,
-    ) -> impl Future<Output = Result<Response, Failure>> + use<F, C>
+    ) -> impl Future<Output = Result<Response, RpcError>> + use<F, C>
     where
-        C: FnOnce(Output) -> F,
-        F: Future<Output = Result<(), Failure>> + Send + 'static,
+        C: FnOnce(RpcOutput) -> F,
+        F: Future<Output = Result<(), RpcError>> + Send + 'static,
     {
         let (deadline, record) = (self.deadline.clone(), self.record.clone());
-        let note = move |done: &Result<(), Failure>| record.end(|| outcome(done));
+        let note = move |done: &Result<(), RpcError>| record.end(|| outcome(done));
         stream(self.late, form, move |output| deadline.bound(command(output)).inspect(note))
     }
 
     /// Answers an upload with lines.
-    pub(crate) async fn receive<F>(self, command: impl FnOnce(Upload, Output) -> F) -> Result<Response, Failure>
+    pub(crate) async fn receive<F>(self, command: impl FnOnce(MultipartUpload, RpcOutput) -> F) -> Result<Response, RpcError>
     where
-        F: Future<Output = Result<(), Failure>> + Send + 'static,
+        F: Future<Output = Result<(), RpcError>> + Send + 'static,
     {
         let (late, deadline, record) = (self.late, self.deadline.clone(), self.record);
-        let (upload, rest) = (Upload::of(&self.headers, self.body.clone())?, self.body);
-        stream(late, Form::Lines, |output| {
+        let (upload, rest) = (MultipartUpload::of(&self.headers, self.body.clone())?, self.body);
+        stream(late, StreamFormat::Lines, |output| {
             let command = Box::pin(deadline.bound(command(upload, output)));
             async move {
                 let done = command.await;
@@ -188,15 +188,15 @@ pub(crate) fn json(value: &Value) -> Response {
 }
 
 /// The bytes of a block, or the bytes inside of an identity CID.
-pub(crate) async fn bytes_of(node: &Node, cid: &Cid) -> Result<Bytes, Failure> {
+pub(crate) async fn bytes_of(node: &Node, cid: &Cid) -> Result<Bytes, RpcError> {
     match cid.target() {
         CidTarget::Inline(bytes) => Ok(bytes.clone()),
         CidTarget::Stored(multihash) => {
             let read = move || async move {
                 let found = node.get(*multihash, Consistency::default()).await?.value;
-                let block = found.or_else(|| empty_folder::block(multihash)).ok_or_else(|| Failure::absent(cid))?;
+                let block = found.or_else(|| empty_folder::block(multihash)).ok_or_else(|| RpcError::absent(cid))?;
                 let length = block.bytes().len();
-                Ok::<_, Failure>((block.into_bytes(), length))
+                Ok::<_, RpcError>((block.into_bytes(), length))
             };
             let (bytes, reservation) = node.memory_budget().load(0, read).await?;
             Ok(reservation.attach(bytes))

@@ -13,30 +13,30 @@ use futures::StreamExt;
 use serde_json::{Value, json};
 
 use crate::rpc::block::size_of;
-use crate::rpc::call::Call;
+use crate::rpc::call::RpcCall;
 use crate::rpc::cid_text::CidText;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::follow::readable_at;
-use crate::rpc::output::{Form, Output};
+use crate::rpc::output::{StreamFormat, RpcOutput};
 use crate::rpc::pins;
-use crate::rpc::upload::Upload;
+use crate::rpc::upload::MultipartUpload;
 use crate::rpc::uploaded_names::UploadedNames;
-use crate::token::Scope;
+use crate::token::TokenScope;
 
-pub(crate) async fn import(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn import(call: RpcCall) -> Result<Response, RpcError> {
     // The option announces graphs with gaps, which can't be pinned.
     let is_partial = call.query.flag("local-only", false)?;
     let pin_roots = call.query.flag("pin-roots", !is_partial)?;
     if is_partial && pin_roots {
-        return Err(Failure::bad_request("option pin-roots is not supported together with local-only"));
+        return Err(RpcError::bad_request("option pin-roots is not supported together with local-only"));
     }
     let blocks = call.payer(pin_roots)?.upload(if pin_roots { UploadKind::PartlyPinned } else { UploadKind::Unpinned });
     let stats = call.query.flag("stats", false)?;
-    let importing = Importing {
+    let importing = CarImportOptions {
         block_bytes_max: call.node().block_limits().block_bytes_max() as usize,
         text: call.cid_text()?,
         pin_roots,
-        may_pin_any: call.caller.may(Scope::Pin),
+        may_pin_any: call.caller.may(TokenScope::Pin),
         silent: call.query.flag("silent", false)?,
     };
     call.receive(|mut upload, output| async move {
@@ -50,7 +50,7 @@ pub(crate) async fn import(call: Call) -> Result<Response, Failure> {
     .await
 }
 
-struct Importing {
+struct CarImportOptions {
     block_bytes_max: usize,
     text: CidText,
     pin_roots: bool,
@@ -59,14 +59,14 @@ struct Importing {
     silent: bool,
 }
 
-impl Importing {
+impl CarImportOptions {
     /// Returns the line with the statistics.
     async fn run(
         &self,
         access: &blockraft_node::internal::Upload,
-        upload: &mut Upload,
-        output: &Output,
-    ) -> Result<Value, Failure> {
+        upload: &mut MultipartUpload,
+        output: &RpcOutput,
+    ) -> Result<Value, RpcError> {
         if self.pin_roots {
             access.open_import().await?;
         }
@@ -86,7 +86,7 @@ impl Importing {
                 }
             }
             if ROOTS_MAX < roots.len() {
-                return Err(Failure::new(format!("more than {ROOTS_MAX} roots in one upload")));
+                return Err(RpcError::new(format!("more than {ROOTS_MAX} roots in one upload")));
             }
         }
         let options = pins::options(PinExtent::Recursive, None)?;
@@ -98,9 +98,9 @@ impl Importing {
                 })
                 .await
             } else {
-                Err(Failure::new("pinning a root without its block in the upload needs a token with the scope pin"))
+                Err(RpcError::new("pinning a root without its block in the upload needs a token with the scope pin"))
             };
-            let error = pinned.as_ref().err().map_or("", Failure::message);
+            let error = pinned.as_ref().err().map_or("", RpcError::message);
             if !self.silent || !error.is_empty() {
                 let root = json!({ "Cid": { "/": self.text.text(root) }, "PinErrorMsg": error });
                 output.line(&json!({ "Root": root })).await?;
@@ -110,7 +110,7 @@ impl Importing {
     }
 }
 
-pub(crate) async fn export(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn export(call: RpcCall) -> Result<Response, RpcError> {
     let access = call.access();
     let root = readable_at(&access, call.query.argument()?).await?;
     // An absent root is reported before the first byte of the file.
@@ -119,7 +119,7 @@ pub(crate) async fn export(call: Call) -> Result<Response, Failure> {
     if let Some(&name) = root.multihash().filter(|_| access.node.bucket_status().phase != BucketPhase::None) {
         access.node.get(name, access.consistency).await?;
     }
-    call.stream(Form::Bytes("application/vnd.ipld.car"), |output| async move {
+    call.stream(StreamFormat::Bytes("application/vnd.ipld.car"), |output| async move {
         let (mut pieces, mut gathered) = (export_pieces(access, vec![root]), Vec::new());
         while let Some(piece) = pieces.next().await {
             match piece {

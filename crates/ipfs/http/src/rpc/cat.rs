@@ -6,12 +6,12 @@ use blockraft_files::internal::download;
 use blockraft_files::{Content, OpenError, open};
 use futures::StreamExt;
 
-use crate::rpc::call::Call;
-use crate::rpc::failure::Failure;
+use crate::rpc::call::RpcCall;
+use crate::rpc::failure::RpcError;
 use crate::rpc::follow::readable_at;
-use crate::rpc::output::Form;
+use crate::rpc::output::StreamFormat;
 
-pub(crate) async fn cat(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn cat(call: RpcCall) -> Result<Response, RpcError> {
     let access = call.access();
     let paths = call.query.some_arguments()?;
     let mut skip = call.query.number("offset")?.unwrap_or(0);
@@ -21,12 +21,12 @@ pub(crate) async fn cat(call: Call) -> Result<Response, Failure> {
     for path in paths {
         let cid = readable_at(&access, &path).await?;
         let content = open(&access, &cid).await.map_err(|error| match error {
-            OpenError::Node(_) if cid.codec() != Codec::DAG_PB => Failure::from(error).about("unknown node type"),
+            OpenError::Node(_) if cid.codec() != Codec::DAG_PB => RpcError::from(error).about("unknown node type"),
             error => error.into(),
         });
         let (bytes, target) = match content? {
             Content::File { bytes } => (bytes, None),
-            Content::Directory => return Err(Failure::new("this dag node is a directory")),
+            Content::Directory => return Err(RpcError::new("this dag node is a directory")),
             // As in Kubo, the content of a symbolic link is its target.
             Content::Symlink { target } => (target.len() as u64, Some(target)),
         };
@@ -43,9 +43,9 @@ pub(crate) async fn cat(call: Call) -> Result<Response, Failure> {
         }
     }
     if i64::try_from(total).is_err() {
-        return Err(Failure::new("the files are too long for one response; ask for a part with the option length"));
+        return Err(RpcError::new("the files are too long for one response; ask for a part with the option length"));
     }
-    call.stream(Form::Files(total), |output| async move {
+    call.stream(StreamFormat::Files(total), |output| async move {
         for (cid, target, range) in parts {
             if let Some(target) = target {
                 output.bytes(target.slice(range.start as usize..range.end as usize)).await;

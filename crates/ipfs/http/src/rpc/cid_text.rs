@@ -2,11 +2,11 @@
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::cid::CidVersion;
-use blockraft_catalog::{PinRoot, Vertex};
+use blockraft_catalog::{PinRoot, DagNodeId};
 use multibase::Base;
 
-use crate::rpc::failure::Failure;
-use crate::rpc::query::Query;
+use crate::rpc::failure::RpcError;
+use crate::rpc::query::RpcQuery;
 
 /// The options `cid-base` and `upgrade-cidv0-in-output`.
 #[derive(Clone, Copy, Debug)]
@@ -16,8 +16,8 @@ pub(crate) struct CidText {
 }
 
 impl CidText {
-    pub(crate) fn of(query: &Query) -> Result<Self, Failure> {
-        let named = |name| base_named(name).ok_or_else(|| Failure::bad_request(format!("unknown cid-base {name:?}")));
+    pub(crate) fn of(query: &RpcQuery) -> Result<Self, RpcError> {
+        let named = |name| base_named(name).ok_or_else(|| RpcError::bad_request(format!("unknown cid-base {name:?}")));
         let base = query.text("cid-base").filter(|name| !name.is_empty()).map(named).transpose()?;
         // A CIDv0 has only one base, and gets version 1 in any other.
         let upgrades = query.flag("upgrade-cidv0-in-output", base.is_some_and(|base| base != Base::Base58Btc))?;
@@ -38,7 +38,7 @@ pub(crate) fn base_named(name: &str) -> Option<Base> {
 }
 
 /// The usual CID of a vertex.
-pub(crate) fn cid_of(vertex: &Vertex) -> Cid {
+pub(crate) fn cid_of(vertex: &DagNodeId) -> Cid {
     PinRoot::any(*vertex).cid()
 }
 

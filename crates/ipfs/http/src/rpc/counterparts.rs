@@ -3,12 +3,12 @@
 use axum::http::StatusCode;
 use axum::response::Response;
 
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::json::json;
 
 /// The refusal of a command that Kubo has. Kubo's command line would drop the text of an answer with status 404.
 pub(crate) fn refusal(command: &str) -> Option<Response> {
-    let failure = Failure::new(format!("blockraft has no `ipfs {}`: {}", command.replace('/', " "), advice(command)?));
+    let failure = RpcError::new(format!("blockraft has no `ipfs {}`: {}", command.replace('/', " "), advice(command)?));
     Some(json(StatusCode::NOT_IMPLEMENTED, &failure.to_json()))
 }
 

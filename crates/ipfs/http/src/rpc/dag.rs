@@ -5,19 +5,19 @@ use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::PinRoot;
 use blockraft_files::BlockAccess;
 use blockraft_files::dag::codec as values;
-use blockraft_files::internal::{CidMap, Reservation, decode_aside};
+use blockraft_files::internal::{CidMap, MemoryReservation, decode_aside};
 use bytes::Bytes;
 use serde_json::json;
 
 use crate::empty_folder::ReadAccess;
 use crate::rpc::block::{bad_option, codec, size_of, store, whole};
-use crate::rpc::call::{Call, bytes_of, json};
-use crate::rpc::descent::{Descent, Repeats};
-use crate::rpc::failure::Failure;
+use crate::rpc::call::{RpcCall, bytes_of, json};
+use crate::rpc::descent::{LinkWalk, RepeatPolicy};
+use crate::rpc::failure::RpcError;
 use crate::rpc::follow::{follow, readable_at};
-use crate::rpc::output::Form;
+use crate::rpc::output::StreamFormat;
 
-pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn put(call: RpcCall) -> Result<Response, RpcError> {
     let (text, keep) = (call.cid_text()?, call.query.flag("pin", false)?);
     let (payer, node) = (call.payer(keep)?, call.node().clone());
     let input = codec(&call.query, "input-codec", Codec::DAG_JSON)?;
@@ -29,7 +29,7 @@ pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
     call.receive(|mut upload, output| async move {
         while let Some(part) = upload.next().await? {
             let bytes = whole(&node, part).await?;
-            let block = decode_aside(bytes.len(), move || -> Result<Block, Failure> {
+            let block = decode_aside(bytes.len(), move || -> Result<Block, RpcError> {
                 Ok(Block::hash(hash, values::encode(stored, &values::decode(input, &bytes)?)?))
             });
             let block = block.await?;
@@ -43,11 +43,11 @@ pub(crate) async fn put(call: Call) -> Result<Response, Failure> {
     .await
 }
 
-pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
     let shown = codec(&call.query, "output-codec", Codec::DAG_JSON)?;
     let place = follow(&call.access(), call.query.argument()?).await?;
     let (block, mut memory) = block_with_memory(&call.access(), &place.cid).await?;
-    let bytes = decode_aside(block.len(), move || -> Result<Vec<u8>, Failure> {
+    let bytes = decode_aside(block.len(), move || -> Result<Vec<u8>, RpcError> {
         let value = values::decode(place.cid.codec(), &block)?;
         let steps: Vec<&str> = place.steps.iter().map(String::as_str).collect();
         Ok(values::encode(shown, value.resolve(&steps)?.value)?)
@@ -58,7 +58,7 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
     // Kubo's command line would add a line feed to `application/json`.
     let text_type = if call.is_from_kubo() { "text/plain" } else { "application/json" };
     let content_type = if shown == Codec::DAG_JSON { text_type } else { "application/octet-stream" };
-    call.stream(Form::Bytes(content_type), |output| async move {
+    call.stream(StreamFormat::Bytes(content_type), |output| async move {
         output.bytes(bytes).await;
         Ok(())
     })
@@ -66,7 +66,7 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
 }
 
 /// Reads a block, and reserves memory for it and for its text. Holds nothing while it waits for the memory.
-async fn block_with_memory(access: &ReadAccess, cid: &Cid) -> Result<(Bytes, Reservation), Failure> {
+async fn block_with_memory(access: &ReadAccess, cid: &Cid) -> Result<(Bytes, MemoryReservation), RpcError> {
     access.filter.check_cid(cid)?;
     let (budget, block) = (access.node.memory_budget(), bytes_of(&access.node, cid).await?);
     let bytes = block.len() * MEMORY_PER_BYTE;
@@ -76,27 +76,27 @@ async fn block_with_memory(access: &ReadAccess, cid: &Cid) -> Result<(Bytes, Res
     drop(block);
     let (memory, names) = (budget.reserve(bytes).await, Vec::from_iter(cid.multihash().copied()));
     let found = access.get_blocks(&names).await?.pop().flatten();
-    Ok((found.ok_or_else(|| Failure::absent(cid))?.into_bytes(), memory))
+    Ok((found.ok_or_else(|| RpcError::absent(cid))?.into_bytes(), memory))
 }
 
-pub(crate) async fn resolve(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
     let place = follow(&call.access(), call.query.argument()?).await?;
     let cid = call.cid_text()?.text(&place.cid);
     Ok(json(&json!({ "Cid": { "/": cid }, "RemPath": place.steps.join("/") })))
 }
 
 /// Counts the blocks of graphs, and what the graphs share.
-pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     let (text, access) = (call.cid_text()?, call.access());
     let paths = call.query.some_arguments()?;
-    call.stream(Form::Lines, |output| async move {
+    call.stream(StreamFormat::Lines, |output| async move {
         let (mut all, mut stats) = (CidMap::new(access.node.memory_budget()), Vec::new());
         let (mut unique_blocks, mut unique_bytes, mut all_bytes) = (0_u64, 0_u64, 0_u64);
         for path in paths {
             let root = readable_at(&access, &path).await?;
             let (mut blocks, mut bytes) = (0_u64, 0_u64);
             let mut descent =
-                Descent::new(access.node.clone(), Repeats::Skipped, u64::MAX).filtered(access.filter.clone());
+                LinkWalk::new(access.node.clone(), RepeatPolicy::Skipped, u64::MAX).filtered(access.filter.clone());
             descent.begin(&root)?;
             while let Some(found) = descent.next().await? {
                 let size = size_of(&access.node, &found.cid).await?;

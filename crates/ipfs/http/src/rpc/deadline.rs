@@ -7,16 +7,16 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 
 /// The end of a client's patience; by default, never.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Deadline {
+pub(crate) struct RequestDeadline {
     end: Option<Instant>,
     remark: Arc<Mutex<Option<String>>>,
 }
 
-impl Deadline {
+impl RequestDeadline {
     pub(crate) fn after(patience: Option<Duration>) -> Self {
         Self { end: patience.and_then(|patience| Instant::now().checked_add(patience)), remark: Arc::default() }
     }
@@ -33,18 +33,18 @@ impl Deadline {
     }
 
     /// Drops `work` at the deadline.
-    pub(crate) fn bound<T, F>(self, work: F) -> impl Future<Output = Result<T, Failure>>
+    pub(crate) fn bound<T, F>(self, work: F) -> impl Future<Output = Result<T, RpcError>>
     where
-        F: Future<Output = Result<T, Failure>>,
+        F: Future<Output = Result<T, RpcError>>,
     {
         let left = self.end.map_or(Duration::MAX, |end| end.saturating_duration_since(Instant::now()));
         timeout(left, work).map(move |done| done.map_err(|_| self.failure())?)
     }
 
-    fn failure(&self) -> Failure {
+    fn failure(&self) -> RpcError {
         let remark = self.remark.lock().as_ref().map(|remark| format!(": {remark}")).unwrap_or_default();
         // The words by which clients know a timeout.
-        Failure::new(format!("context deadline exceeded{remark}"))
+        RpcError::new(format!("context deadline exceeded{remark}"))
     }
 }
 
@@ -57,11 +57,11 @@ mod tests {
 
     use tokio::time::Instant;
 
-    use super::Deadline;
+    use super::RequestDeadline;
 
     #[tokio::test(start_paused = true)]
     async fn a_remark_comes_before_the_clients_own_timer() {
-        let (start, deadline) = (Instant::now(), Deadline::after(Some(Duration::from_secs(60))));
+        let (start, deadline) = (Instant::now(), RequestDeadline::after(Some(Duration::from_secs(60))));
         deadline.remark(Some("why".to_owned()));
         let failure = deadline.slightly_earlier().bound::<(), _>(pending()).await.unwrap_err();
         assert_eq!((failure.message(), start.elapsed().as_secs()), ("context deadline exceeded: why", 59));

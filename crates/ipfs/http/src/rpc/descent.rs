@@ -13,23 +13,23 @@ use tokio::task::coop::consume_budget;
 
 use crate::read_filter::ReadFilter;
 use crate::rpc::call::bytes_of;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::repeat_limit::RepeatLimit;
 
 /// A walk as a sequence of links. Its state moves to temporary files as it grows.
-pub(crate) struct Descent {
+pub(crate) struct LinkWalk {
     node: Node,
     filter: ReadFilter,
     /// Links with their depths. Below the links of a block is the previous `parent`, with [`RETURN`] as its depth.
     pending: LinkStack,
     /// The block that has the next link.
     parent: Option<Cid>,
-    seen: Seen,
+    seen: VisitedBlocks,
     depth_max: u64,
     has_names: bool,
 }
 
-enum Seen {
+enum VisitedBlocks {
     /// The least depth at which each block was met.
     Depths(CidMap),
     /// Each link to a block is followed again.
@@ -38,7 +38,7 @@ enum Seen {
 
 /// A link, or a root.
 #[derive(Clone, Debug)]
-pub(crate) struct Found {
+pub(crate) struct FoundLink {
     pub(crate) cid: Cid,
     /// The block with the link; `None` for a root.
     pub(crate) parent: Option<Cid>,
@@ -48,17 +48,17 @@ pub(crate) struct Found {
 
 /// The treatment of a second link to a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Repeats {
+pub(crate) enum RepeatPolicy {
     Skipped,
     /// Up to the [`RepeatLimit`].
     Followed,
 }
 
-impl Descent {
-    pub(crate) fn new(node: Node, repeats: Repeats, depth_max: u64) -> Self {
+impl LinkWalk {
+    pub(crate) fn new(node: Node, repeats: RepeatPolicy, depth_max: u64) -> Self {
         let seen = match repeats {
-            Repeats::Skipped => Seen::Depths(CidMap::new(node.memory_budget())),
-            Repeats::Followed => Seen::Counted(RepeatLimit::new(node.memory_budget())),
+            RepeatPolicy::Skipped => VisitedBlocks::Depths(CidMap::new(node.memory_budget())),
+            RepeatPolicy::Followed => VisitedBlocks::Counted(RepeatLimit::new(node.memory_budget())),
         };
         Self {
             node,
@@ -81,12 +81,12 @@ impl Descent {
     }
 
     /// Makes `root` the next to be found. The walk still remembers the blocks below earlier roots.
-    pub(crate) fn begin(&mut self, root: &Cid) -> Result<(), Failure> {
+    pub(crate) fn begin(&mut self, root: &Cid) -> Result<(), RpcError> {
         Ok(self.pending.push(root, &[], 0)?)
     }
 
     /// The next link or root, in the order of the links.
-    pub(crate) async fn next(&mut self) -> Result<Option<Found>, Failure> {
+    pub(crate) async fn next(&mut self) -> Result<Option<FoundLink>, RpcError> {
         while let Some((cid, name, depth)) = self.pending.pop()? {
             // Leaves and repeats need no read, so nothing else would let other tasks run.
             consume_budget().await;
@@ -95,8 +95,8 @@ impl Descent {
                 continue;
             }
             let before = match &mut self.seen {
-                Seen::Depths(depths) => depths.set_min(&key_of(&cid), depth)?,
-                Seen::Counted(limit) => limit.count(&cid).map(|()| None)?,
+                VisitedBlocks::Depths(depths) => depths.set_min(&key_of(&cid), depth)?,
+                VisitedBlocks::Counted(limit) => limit.count(&cid).map(|()| None)?,
             };
             // Met nearer to the root, a block leads further within the limit.
             if before.is_some_and(|before| self.depth_max == u64::MAX || before <= depth) {
@@ -112,7 +112,7 @@ impl Descent {
                 push_links(&self.node, &mut self.pending, &cid, depth + 1, self.has_names).await?;
             }
             if before.is_none() {
-                return Ok(Some(Found { cid, parent, name }));
+                return Ok(Some(FoundLink { cid, parent, name }));
             }
         }
         Ok(None)
@@ -132,10 +132,10 @@ pub(crate) async fn push_links(
     cid: &Cid,
     number: u64,
     has_names: bool,
-) -> Result<(), Failure> {
+) -> Result<(), RpcError> {
     let (codec, bytes) = (cid.codec(), bytes_of(node, cid).await?);
     let mut stack = mem::take(pending);
-    *pending = decode_aside(decoding_cost(codec, &bytes), move || -> Result<LinkStack, Failure> {
+    *pending = decode_aside(decoding_cost(codec, &bytes), move || -> Result<LinkStack, RpcError> {
         if codec == Codec::DAG_PB {
             for link in PbNode::decode_shared(&bytes)?.links.into_iter().rev() {
                 stack.push(&link.cid, &link.name.filter(|_| has_names).unwrap_or_default(), number)?;

@@ -18,15 +18,15 @@ use crate::rpc::pace::is_too_slow;
 
 /// A failed command.
 #[derive(Debug)]
-pub(crate) struct Failure {
-    fault: Fault,
+pub(crate) struct RpcError {
+    fault: RpcErrorKind,
     kind: ErrorKind,
     message: String,
 }
 
 /// Who can mend a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fault {
+enum RpcErrorKind {
     /// The client: bad arguments.
     Request,
     /// The cluster, or the client with another block.
@@ -39,21 +39,21 @@ enum Fault {
     Scope,
 }
 
-impl Failure {
+impl RpcError {
     pub(crate) fn new(message: impl Into<String>) -> Self {
-        Self { fault: Fault::Answer, kind: ErrorKind::Failed, message: message.into() }
+        Self { fault: RpcErrorKind::Answer, kind: ErrorKind::Failed, message: message.into() }
     }
 
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {
-        Self { fault: Fault::Request, kind: ErrorKind::Invalid, message: message.into() }
+        Self { fault: RpcErrorKind::Request, kind: ErrorKind::Invalid, message: message.into() }
     }
 
     pub(crate) fn too_slow(message: impl Into<String>) -> Self {
-        Self { fault: Fault::Pace, kind: ErrorKind::Failed, message: message.into() }
+        Self { fault: RpcErrorKind::Pace, kind: ErrorKind::Failed, message: message.into() }
     }
 
     pub(crate) fn forbidden(message: impl Into<String>) -> Self {
-        Self { fault: Fault::Scope, kind: ErrorKind::Forbidden, message: message.into() }
+        Self { fault: RpcErrorKind::Scope, kind: ErrorKind::Forbidden, message: message.into() }
     }
 
     /// Names what the failure concerns.
@@ -83,15 +83,15 @@ impl Failure {
     /// The error as clients of Kubo read one, in an answer of its own or as the last line of another.
     pub(crate) fn to_json(&self) -> Value {
         let code = match self.fault {
-            Fault::Request => 1,
-            Fault::Answer | Fault::Space | Fault::Pace | Fault::Scope => 0,
+            RpcErrorKind::Request => 1,
+            RpcErrorKind::Answer | RpcErrorKind::Space | RpcErrorKind::Pace | RpcErrorKind::Scope => 0,
         };
         json!({ "Message": self.message, "Code": code, "Type": "error" })
     }
 }
 
 /// Takes the text of any error with all causes.
-impl<E: Error + Send + Sync + 'static> From<E> for Failure {
+impl<E: Error + Send + Sync + 'static> From<E> for RpcError {
     fn from(error: E) -> Self {
         if let Some(cid) = absent_block(&error) {
             return Self::absent(cid);
@@ -101,7 +101,7 @@ impl<E: Error + Send + Sync + 'static> From<E> for Failure {
         {
             return Self::absent(&PinRoot::any(first.vertex).cid());
         }
-        let mut fault = fault_of(&error).unwrap_or(Fault::Answer);
+        let mut fault = fault_of(&error).unwrap_or(RpcErrorKind::Answer);
         let mut message = error.to_string();
         let mut cause = error.source();
         while let Some(error) = cause {
@@ -111,22 +111,22 @@ impl<E: Error + Send + Sync + 'static> From<E> for Failure {
         }
         let kind = error_kind(&error);
         if matches!(kind, ErrorKind::StorageFull | ErrorKind::QuotaExceeded) {
-            fault = Fault::Space;
+            fault = RpcErrorKind::Space;
         }
         Self { fault, kind, message }
     }
 }
 
-impl IntoResponse for Failure {
+impl IntoResponse for RpcError {
     fn into_response(self) -> Response {
         let status = match self.fault {
-            Fault::Request => StatusCode::BAD_REQUEST,
-            Fault::Answer => StatusCode::INTERNAL_SERVER_ERROR,
+            RpcErrorKind::Request => StatusCode::BAD_REQUEST,
+            RpcErrorKind::Answer => StatusCode::INTERNAL_SERVER_ERROR,
             // The status for a sound request without room for the result. 413 is about the length of the request alone, and
             // 429 promises that waiting helps.
-            Fault::Space => StatusCode::INSUFFICIENT_STORAGE,
-            Fault::Pace => StatusCode::REQUEST_TIMEOUT,
-            Fault::Scope => StatusCode::FORBIDDEN,
+            RpcErrorKind::Space => StatusCode::INSUFFICIENT_STORAGE,
+            RpcErrorKind::Pace => StatusCode::REQUEST_TIMEOUT,
+            RpcErrorKind::Scope => StatusCode::FORBIDDEN,
         };
         let Self { fault, kind, message } = self;
         marked(kind, message, move |message| {
@@ -136,14 +136,14 @@ impl IntoResponse for Failure {
 }
 
 /// What an error in a chain of causes says about the whole.
-fn fault_of(error: &(dyn Error + 'static)) -> Option<Fault> {
+fn fault_of(error: &(dyn Error + 'static)) -> Option<RpcErrorKind> {
     if let Some(SwarmError { kind: SwarmErrorKind::Invalid, .. }) = error.downcast_ref() {
-        return Some(Fault::Request);
+        return Some(RpcErrorKind::Request);
     }
     if matches!(error.downcast_ref(), Some(PinError::NotAllowed | PinError::OwnerAbsent)) {
-        return Some(Fault::Scope);
+        return Some(RpcErrorKind::Scope);
     }
-    is_too_slow(error).then_some(Fault::Pace)
+    is_too_slow(error).then_some(RpcErrorKind::Pace)
 }
 
 /// The absent block behind an error of `blockraft-files`.
@@ -167,27 +167,27 @@ mod tests {
 
     use axum::response::IntoResponse;
     use blockraft_files::{AccessError, ImportError};
-    use blockraft_node::{ChargeError, Obstacle, PinError, WriteError};
+    use blockraft_node::{ChargeError, NotProposedReason, PinError, WriteError};
 
-    use super::Failure;
+    use super::RpcError;
 
     #[test]
     fn an_import_beyond_the_quota_gets_status_507() {
         let error = ImportError::from(AccessError::new("putting", ChargeError::OverQuota));
-        assert_eq!(Failure::from(error).into_response().status(), 507);
+        assert_eq!(RpcError::from(error).into_response().status(), 507);
     }
 
     #[test]
     fn a_message_that_only_quotes_a_full_disk_gets_status_500() {
-        let error = std::io::Error::other(Obstacle::DiskFull.to_string());
-        assert_eq!(Failure::from(error).into_response().status(), 500);
+        let error = std::io::Error::other(NotProposedReason::DiskFull.to_string());
+        assert_eq!(RpcError::from(error).into_response().status(), 500);
     }
 
     #[test]
     fn a_full_disk_gets_status_507_and_names_no_time_limit() {
         let full =
-            WriteError::NotProposed { within: Duration::from_secs(10), reason: Obstacle::DiskFull, leader: None };
-        for failure in [Failure::from(AccessError::new("putting", full.clone())), PinError::from(full).into()] {
+            WriteError::NotProposed { within: Duration::from_secs(10), reason: NotProposedReason::DiskFull, leader: None };
+        for failure in [RpcError::from(AccessError::new("putting", full.clone())), PinError::from(full).into()] {
             assert!(failure.message().contains("not written: a member's disk is full"), "{failure:?}");
             assert_eq!(failure.into_response().status(), 507);
         }

@@ -14,34 +14,34 @@ use bytes::Bytes;
 use crate::empty_folder::ReadAccess;
 use crate::gateway::trail::no_link;
 use crate::rpc::call::bytes_of;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 
 /// The end of a path: a block, or a value inside.
 #[derive(Clone, Debug)]
-pub(crate) struct Place {
+pub(crate) struct PathTarget {
     pub(crate) cid: Cid,
     /// The steps inside of the block.
     pub(crate) steps: Vec<String>,
 }
 
 /// Follows `CID`, `/ipfs/CID/a/b`, `ipfs://CID/a/b` or `/ipns/NAME/a/b` to a block.
-pub(crate) async fn block_at(access: &ReadAccess, path: &str) -> Result<Cid, Failure> {
+pub(crate) async fn block_at(access: &ReadAccess, path: &str) -> Result<Cid, RpcError> {
     let place = follow(access, path).await?;
     if place.steps.is_empty() {
         return Ok(place.cid);
     }
-    Err(Failure::new(format!("{path:?} leads to a value inside of {}, and not to a block", place.cid)))
+    Err(RpcError::new(format!("{path:?} leads to a value inside of {}, and not to a block", place.cid)))
 }
 
 /// Like [`block_at`], for a command that reads the block. Fails if a denylist has it.
-pub(crate) async fn readable_at(access: &ReadAccess, path: &str) -> Result<Cid, Failure> {
+pub(crate) async fn readable_at(access: &ReadAccess, path: &str) -> Result<Cid, RpcError> {
     let cid = block_at(access, path).await?;
     access.filter.check_cid(&cid)?;
     Ok(cid)
 }
 
 /// The path with the value of its name in place of `/ipns/NAME`. Without a swarm, every path stays as it is.
-pub(crate) async fn immutable(access: &ReadAccess, path: &str) -> Result<String, Failure> {
+pub(crate) async fn immutable(access: &ReadAccess, path: &str) -> Result<String, RpcError> {
     access.filter.check_name(path, &[])?;
     match path.strip_prefix("/ipns/").and_then(|below| Some((access.node.swarm()?, below))) {
         Some((swarm, below)) => resolved(&*swarm, below, true).await,
@@ -50,7 +50,7 @@ pub(crate) async fn immutable(access: &ReadAccess, path: &str) -> Result<String,
 }
 
 /// The path under `/ipfs/` for `NAME` or `NAME/a/b`.
-pub(crate) async fn resolved(swarm: &dyn Swarm, path: &str, may_be_cached: bool) -> Result<String, Failure> {
+pub(crate) async fn resolved(swarm: &dyn Swarm, path: &str, may_be_cached: bool) -> Result<String, RpcError> {
     let (name, rest) = path.split_at(path.find('/').unwrap_or(path.len()));
     let value = swarm.resolve(name, may_be_cached).await?.path;
     Ok(if rest.is_empty() { value } else { format!("{}{rest}", value.trim_end_matches('/')) })
@@ -59,15 +59,15 @@ pub(crate) async fn resolved(swarm: &dyn Swarm, path: &str, may_be_cached: bool)
 /// Follows a path to a block or a value. Below `/ipld/`, a directory is data like any other block.
 ///
 /// A denied path fails. A bare CID passes, so that denied content can be unpinned and deleted: its reader checks it.
-pub(crate) async fn follow(access: &ReadAccess, path: &str) -> Result<Place, Failure> {
+pub(crate) async fn follow(access: &ReadAccess, path: &str) -> Result<PathTarget, RpcError> {
     let path = &*immutable(access, path).await?;
     let as_data = path.strip_prefix("/ipld/");
     let parsed: ContentPath = as_data.unwrap_or(path).parse().map_err(|error| {
         let failure = match error {
-            ParsePathError::Cid { .. } => Failure::from(error).about("invalid cid"),
-            error => Failure::from(error),
+            ParsePathError::Cid { .. } => RpcError::from(error).about("invalid cid"),
+            error => RpcError::from(error),
         };
-        Failure::bad_request(format!("invalid path {path:?}: {}", failure.message()))
+        RpcError::bad_request(format!("invalid path {path:?}: {}", failure.message()))
     })?;
     let (mut cid, mut names) = (parsed.root, parsed.names);
     if !names.is_empty() {
@@ -90,11 +90,11 @@ pub(crate) async fn follow(access: &ReadAccess, path: &str) -> Result<Place, Fai
         let steps: Vec<String> = names.iter().map(|name| String::from_utf8_lossy(name).into_owned()).collect();
         let (codec, bytes, inside) = (cid.codec(), bytes_of(&access.node, &cid).await?, steps.clone());
         let link = decode_aside(bytes.len(), move || link_inside(codec, &bytes, &inside, failure)).await?;
-        let Some((next, taken)) = link else { return Ok(Place { cid, steps }) };
+        let Some((next, taken)) = link else { return Ok(PathTarget { cid, steps }) };
         names.drain(..taken);
         cid = next;
     }
-    Ok(Place { cid, steps: Vec::new() })
+    Ok(PathTarget { cid, steps: Vec::new() })
 }
 
 /// The link behind the first steps, and their number; `None` if all lead to a value. `failure` replaces a missing key.
@@ -102,24 +102,24 @@ fn link_inside(
     codec: Codec,
     bytes: &[u8],
     steps: &[String],
-    failure: Option<Failure>,
-) -> Result<Option<(Cid, usize)>, Failure> {
+    failure: Option<RpcError>,
+) -> Result<Option<(Cid, usize)>, RpcError> {
     let value = codec::decode(codec, bytes)?;
     let steps: Vec<&str> = steps.iter().map(String::as_str).collect();
     let found = value.resolve(&steps).map_err(|missing| {
-        failure.unwrap_or_else(|| Failure::new(format!("key not found: {:?} ({missing})", missing.step)))
+        failure.unwrap_or_else(|| RpcError::new(format!("key not found: {:?} ({missing})", missing.step)))
     })?;
     let Value::Link(next) = found.value else { return Ok(None) };
     Ok(Some(((**next).clone(), steps.len() - found.rest.len())))
 }
 
 /// The entry of a directory, or the link of a dag-pb node without UnixFS.
-async fn link_named(access: &ReadAccess, cid: &Cid, name: &Bytes) -> Result<Cid, Failure> {
+async fn link_named(access: &ReadAccess, cid: &Cid, name: &Bytes) -> Result<Cid, RpcError> {
     let found = match resolve(access, ContentPath { root: cid.clone(), names: vec![name.clone()] }).await {
         Err(ResolvePathError::Path(ResolveError::Absent { .. })) => None,
         Err(ResolvePathError::Path(error)) => {
             let (bytes, cid, name) = (bytes_of(&access.node, cid).await?, cid.clone(), name.clone());
-            let found = decode_aside(bytes.len(), move || -> Result<Option<Cid>, Failure> {
+            let found = decode_aside(bytes.len(), move || -> Result<Option<Cid>, RpcError> {
                 if UnixFsNode::read(&cid, &bytes).is_ok() {
                     return Err(error.into());
                 }
@@ -130,5 +130,5 @@ async fn link_named(access: &ReadAccess, cid: &Cid, name: &Bytes) -> Result<Cid,
         }
         resolved => Some(resolved?),
     };
-    found.ok_or_else(|| Failure::new(no_link(name, cid)))
+    found.ok_or_else(|| RpcError::new(no_link(name, cid)))
 }

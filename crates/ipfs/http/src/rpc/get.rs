@@ -15,19 +15,19 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use tokio::task::yield_now;
 
-use crate::archive::head::{Heads, Precision};
+use crate::archive::head::{TarHeaderBuilder, TimePrecision};
 use crate::archive::{ArchiveError, archive};
 use crate::empty_folder::ReadAccess;
-use crate::opened::Opened;
+use crate::opened::OpenedRoot;
 use crate::read_ahead::EntryAccess;
-use crate::rpc::call::Call;
-use crate::rpc::failure::Failure;
+use crate::rpc::call::RpcCall;
+use crate::rpc::failure::RpcError;
 use crate::rpc::follow::{immutable, readable_at};
-use crate::rpc::output::{Form, Output};
-use crate::rpc::query::Query;
+use crate::rpc::output::{StreamFormat, RpcOutput};
+use crate::rpc::query::RpcQuery;
 use crate::rpc::repeat_limit::RepeatLimit;
 
-pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
     let access = call.access();
     let asked = call.query.argument()?.to_owned();
     let path = immutable(&access, &asked).await?;
@@ -36,13 +36,13 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
     let parsed: ContentPath = path.parse()?;
     let name = parsed.names.last().cloned().unwrap_or_else(|| parsed.root.to_string().into());
     let filter = access.filter.clone();
-    let root = Opened::read(EntryAccess::new(access), root).await?;
+    let root = OpenedRoot::read(EntryAccess::new(access), root).await?;
     let bytes = root.bytes;
-    let mut pieces: Pieces = if compression.is_some() && !is_archive {
+    let mut pieces: ArchiveStream = if compression.is_some() && !is_archive {
         bare(root)?
     } else {
         // Without the option the client unpacks the archive.
-        let precision = if is_archive { Precision::Seconds } else { Precision::Nanoseconds };
+        let precision = if is_archive { TimePrecision::Seconds } else { TimePrecision::Nanoseconds };
         // Other clients get the same archive each time.
         let unstored = if call.is_from_kubo() { SystemTime::now() } else { UNIX_EPOCH };
         let mut limit = RepeatLimit::new(call.node().memory_budget());
@@ -54,9 +54,9 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
                 .map_err(|blocked| AccessError::new("writing an archive", blocked))?;
             limit.count(cid).map_err(|error| AccessError::new("writing an archive", error))
         };
-        archive(root, name, Heads::new(precision, unstored), check).map_err(failure)?.map_err(failure).boxed()
+        archive(root, name, TarHeaderBuilder::new(precision, unstored), check).map_err(failure)?.map_err(failure).boxed()
     };
-    let form = Form::Bytes(if compression.is_some() { "application/gzip" } else { "application/x-tar" });
+    let form = StreamFormat::Bytes(if compression.is_some() { "application/gzip" } else { "application/x-tar" });
     let answer = call.stream(form, move |output| async move {
         if let Some(level) = compression {
             return compress(pieces, level, output).await;
@@ -72,29 +72,29 @@ pub(crate) async fn get(call: Call) -> Result<Response, Failure> {
     Ok(response)
 }
 
-type Pieces = BoxStream<'static, Result<Bytes, Failure>>;
+type ArchiveStream = BoxStream<'static, Result<Bytes, RpcError>>;
 
-fn compression(query: &Query) -> Result<Option<Compression>, Failure> {
+fn compression(query: &RpcQuery) -> Result<Option<Compression>, RpcError> {
     if !query.flag("compress", false)? {
         return Ok(None);
     }
     match query.text("compression-level").map(str::parse) {
         None => Ok(Some(Compression::default())),
         Some(Ok(level @ 1..=9)) => Ok(Some(Compression::new(level))),
-        Some(_) => Err(Failure::new("compression level must be between 1 and 9")),
+        Some(_) => Err(RpcError::new("compression level must be between 1 and 9")),
     }
 }
 
 /// The bytes of a file, without an archive around them.
-fn bare(root: Opened<ReadAccess>) -> Result<Pieces, Failure> {
+fn bare(root: OpenedRoot<ReadAccess>) -> Result<ArchiveStream, RpcError> {
     match root.content {
-        Content::File { bytes } => Ok(root.access.download(root.cid, 0..bytes).map_err(Failure::from).boxed()),
+        Content::File { bytes } => Ok(root.access.download(root.cid, 0..bytes).map_err(RpcError::from).boxed()),
         Content::Symlink { target } => Ok(stream::iter([Ok(target)]).boxed()),
-        Content::Directory => Err(Failure::new("file is not regular; compress a directory with the option archive")),
+        Content::Directory => Err(RpcError::new("file is not regular; compress a directory with the option archive")),
     }
 }
 
-async fn compress(mut pieces: Pieces, level: Compression, output: Output) -> Result<(), Failure> {
+async fn compress(mut pieces: ArchiveStream, level: Compression, output: RpcOutput) -> Result<(), RpcError> {
     let mut encoder = GzEncoder::new(Vec::new(), level);
     while let Some(piece) = pieces.try_next().await? {
         for part in piece.chunks(TURN_BYTES) {
@@ -107,8 +107,8 @@ async fn compress(mut pieces: Pieces, level: Compression, output: Output) -> Res
     Ok(())
 }
 
-/// `Failure` knows an absent block by the type of the error.
-fn failure(error: ArchiveError) -> Failure {
+/// `RpcError` knows an absent block by the type of the error.
+fn failure(error: ArchiveError) -> RpcError {
     match error {
         ArchiveError::Open(error) => error.into(),
         ArchiveError::List(error) => error.into(),

@@ -8,15 +8,15 @@ use axum::http::uri::Authority;
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 
-use crate::api_origin::Listed;
+use crate::api_origin::ListedOrigin;
 use crate::caller::{Caller, address_of, is_browser, is_loopback};
 use crate::owner_access::allows_command;
 use crate::rpc::counterparts;
 use crate::rpc::options::COMMANDS;
-use crate::token::Scope;
+use crate::token::TokenScope;
 
 /// The refusal of a request that needs `scope`; `None` if the request may go on.
-pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: Scope) -> Option<Response> {
+pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: TokenScope) -> Option<Response> {
     let is_post = request.method == Method::POST;
     if !is_post && request.method != Method::OPTIONS {
         let refusal = (StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, METHODS)], "405 - Method Not Allowed\n");
@@ -24,8 +24,8 @@ pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: Sc
     }
     if let Some(distrust) = distrust(request, caller) {
         let refusal = match distrust {
-            Distrust::Name => format!("403 - Forbidden: {BY_ADDRESS}\n"),
-            Distrust::Page => "403 - Forbidden: a page needs its origin in the setting http_api_origins\n".to_owned(),
+            CrossOriginReason::Name => format!("403 - Forbidden: {BY_ADDRESS}\n"),
+            CrossOriginReason::Page => "403 - Forbidden: a page needs its origin in the setting http_api_origins\n".to_owned(),
         };
         return Some((StatusCode::FORBIDDEN, refusal).into_response());
     }
@@ -34,7 +34,7 @@ pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: Sc
         return Some((StatusCode::FORBIDDEN, refusal).into_response());
     }
     // An owner's GC deletes only its own uploads, which it could also give up by pinning and unpinning them.
-    let scope = if caller.owner().is_some() && command == "repo/gc" { Scope::Pin } else { scope };
+    let scope = if caller.owner().is_some() && command == "repo/gc" { TokenScope::Pin } else { scope };
     if !caller.may(scope) {
         let refusal = format!("403 - Forbidden: {command} needs a token with the scope {scope}\n");
         return Some((StatusCode::FORBIDDEN, refusal).into_response());
@@ -57,29 +57,29 @@ pub(crate) fn command_in(path: &str) -> (&str, Option<&str>) {
 }
 
 /// The scope that a command needs.
-pub(crate) fn scope_of(command: &str) -> Scope {
+pub(crate) fn scope_of(command: &str) -> TokenScope {
     match command {
         "block/get" | "block/stat" | "cat" | "dag/export" | "dag/get" | "dag/resolve" | "dag/stat" | "get" | "id"
         | "ls" | "pin/ls" | "pin/verify" | "refs" | "refs/local" | "repo/stat" | "repo/version" | "resolve"
-        | "version" => Scope::Read,
-        "files/flush" | "files/ls" | "files/read" | "files/stat" | "stats/repo" => Scope::Read,
+        | "version" => TokenScope::Read,
+        "files/flush" | "files/ls" | "files/read" | "files/stat" | "stats/repo" => TokenScope::Read,
         // To replace an entry, these commands need the scope of the next line.
-        "files/cp" | "files/mkdir" | "files/write" => Scope::Write,
-        "files/chcid" | "files/chmod" | "files/mv" | "files/rm" | "files/touch" => Scope::Pin,
-        "add" | "block/put" | "dag/import" | "dag/put" => Scope::Write,
-        "pin/add" | "pin/rm" | "pin/update" => Scope::Pin,
+        "files/cp" | "files/mkdir" | "files/write" => TokenScope::Write,
+        "files/chcid" | "files/chmod" | "files/mv" | "files/rm" | "files/touch" => TokenScope::Pin,
+        "add" | "block/put" | "dag/import" | "dag/put" => TokenScope::Write,
+        "pin/add" | "pin/rm" | "pin/update" => TokenScope::Pin,
         "commands" | "config/show" | "name/resolve" | "pin/remote/service/ls" | "stats/bw" | "swarm/peers" => {
-            Scope::Read
+            TokenScope::Read
         }
-        command if !COMMANDS.contains_key(command) && counterparts::advice(command).is_some() => Scope::Read,
+        command if !COMMANDS.contains_key(command) && counterparts::advice(command).is_some() => TokenScope::Read,
         // New commands as well, until they get a scope here.
-        _ => Scope::Admin,
+        _ => TokenScope::Admin,
     }
 }
 
 /// Why a sender may be a web page from elsewhere.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Distrust {
+pub(crate) enum CrossOriginReason {
     /// The request may come from a page of another address.
     Page,
     /// A browser reached a node without tokens under a host name.
@@ -87,8 +87,8 @@ pub(crate) enum Distrust {
 }
 
 /// The reason to refuse a sender; `None` if the sender is listed, or no web page from elsewhere.
-pub(crate) fn distrust(request: &Parts, caller: &Caller) -> Option<Distrust> {
-    if request.extensions.get::<Listed>().is_some() {
+pub(crate) fn distrust(request: &Parts, caller: &Caller) -> Option<CrossOriginReason> {
+    if request.extensions.get::<ListedOrigin>().is_some() {
         return None;
     }
     let text = |name| request.headers.get(name).map(|value| value.to_str().unwrap_or_default());
@@ -96,7 +96,7 @@ pub(crate) fn distrust(request: &Parts, caller: &Caller) -> Option<Distrust> {
         Some(host) => host.parse().ok(),
         None => request.uri.authority().cloned(),
     };
-    let Some(host): Option<Authority> = host else { return Some(Distrust::Page) };
+    let Some(host): Option<Authority> = host else { return Some(CrossOriginReason::Page) };
     let page = text(ORIGIN).or_else(|| text(REFERER));
     let is_browser = is_browser(&request.headers);
     if let Some(page) = page {
@@ -105,21 +105,21 @@ pub(crate) fn distrust(request: &Parts, caller: &Caller) -> Option<Distrust> {
         let is_own =
             |page: Authority| page.host().eq_ignore_ascii_case(host.host()) && page.port_u16() == host.port_u16();
         if !page.is_some_and(is_own) {
-            return Some(Distrust::Page);
+            return Some(CrossOriginReason::Page);
         }
     } else if is_browser {
         // Browsers send neither with some requests of pages.
-        return Some(Distrust::Page);
+        return Some(CrossOriginReason::Page);
     }
     // A name that leads here may belong to a page from elsewhere (DNS rebinding). Such a page has no token.
     match caller {
-        Caller::Local => (!is_loopback(&host)).then_some(Distrust::Page),
-        Caller::Anybody => (is_browser && !is_loopback(&host) && address_of(&host).is_none()).then_some(Distrust::Name),
+        Caller::Local => (!is_loopback(&host)).then_some(CrossOriginReason::Page),
+        Caller::Anybody => (is_browser && !is_loopback(&host) && address_of(&host).is_none()).then_some(CrossOriginReason::Name),
         Caller::Holder(..) | Caller::Reader => None,
     }
 }
 
-/// What a user can do about [`Distrust::Name`].
+/// What a user can do about [`CrossOriginReason::Name`].
 pub(crate) const BY_ADDRESS: &str =
     "open the page by the IP address of the node, such as http://192.0.2.1:5001/, or send a token";
 

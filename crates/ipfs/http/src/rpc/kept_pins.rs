@@ -4,32 +4,32 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Multihash};
-use blockraft_catalog::{PinPlace, PinQuery, Vertex};
+use blockraft_catalog::{PinListPosition, PinQuery, DagNodeId};
 use blockraft_node::{Consistency, PinInfo, PinSet};
 
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 
 /// A listing, page by page.
-pub(crate) struct KeptPins {
+pub(crate) struct PinsByCid {
     pins: PinSet,
     after: Option<Multihash>,
     /// The place in the index of an owner.
-    place: Option<PinPlace>,
+    place: Option<PinListPosition>,
     /// The listed roots that have pins on other pages of that index. Beyond [`ROOTS_MAX`], a root is listed again.
-    listed: BTreeSet<Vertex>,
+    listed: BTreeSet<DagNodeId>,
     is_over: bool,
 }
 
 /// The pins of each CID, the oldest first.
-pub(crate) type Page = BTreeMap<Cid, Vec<PinInfo>>;
+pub(crate) type PinsByCidPage = BTreeMap<Cid, Vec<PinInfo>>;
 
-impl KeptPins {
+impl PinsByCid {
     pub(crate) fn new(pins: &PinSet) -> Self {
         Self { pins: pins.clone(), after: None, place: None, listed: BTreeSet::new(), is_over: false }
     }
 
     /// The next page, which may be empty; `None` behind the last.
-    pub(crate) async fn next_page(&mut self) -> Result<Option<Page>, Failure> {
+    pub(crate) async fn next_page(&mut self) -> Result<Option<PinsByCidPage>, RpcError> {
         if self.is_over {
             return Ok(None);
         }
@@ -42,7 +42,7 @@ impl KeptPins {
     }
 
     /// All pins of the next roots in the owner's index. The listing by root would read the pins of all owners.
-    async fn next_of_owner(&mut self, limit: usize) -> Result<Vec<PinInfo>, Failure> {
+    async fn next_of_owner(&mut self, limit: usize) -> Result<Vec<PinInfo>, RpcError> {
         let page =
             self.pins.search(&PinQuery::default(), self.place.take(), limit, Consistency::default()).await?.value;
         (self.is_over, self.place) = (page.next.is_none(), page.next);
@@ -55,8 +55,8 @@ impl KeptPins {
     }
 }
 
-fn by_cid(pins: Vec<PinInfo>) -> Page {
-    let mut page = Page::new();
+fn by_cid(pins: Vec<PinInfo>) -> PinsByCidPage {
+    let mut page = PinsByCidPage::new();
     for pin in pins {
         page.entry(pin.cid.clone()).or_default().push(pin);
     }
@@ -64,7 +64,7 @@ fn by_cid(pins: Vec<PinInfo>) -> Page {
 }
 
 /// The CIDs with a complete recursive pin.
-pub(crate) fn whole_graphs(page: Page) -> Vec<Cid> {
+pub(crate) fn whole_graphs(page: PinsByCidPage) -> Vec<Cid> {
     page.into_iter().filter(|(_, pins)| pins.iter().any(PinInfo::keeps_graph)).map(|(cid, _)| cid).collect()
 }
 
@@ -76,7 +76,7 @@ mod tests {
     use blockraft_blocks::Codec;
     use blockraft_node::{Owner, OwnerUpdate, PinOptions};
 
-    use super::KeptPins;
+    use super::PinsByCid;
     use crate::tests::site::Site;
 
     #[tokio::test]
@@ -87,7 +87,7 @@ mod tests {
         for (set, bytes, name) in [(&own, "1", "a"), (&own, "2", "b"), (&own, "1", "c"), (&all, "1", "d")] {
             set.add(&site.add_block(Codec::RAW, bytes).await, &PinOptions::default().named(name)).await.unwrap();
         }
-        let (mut listing, mut pages) = (KeptPins::new(&own), Vec::<String>::new());
+        let (mut listing, mut pages) = (PinsByCid::new(&own), Vec::<String>::new());
         while !listing.is_over {
             let page = listing.next_of_owner(1).await.unwrap();
             pages.push(page.iter().map(|pin| pin.name.as_str()).collect());

@@ -7,19 +7,19 @@ use serde_json::json;
 
 use crate::rpc::audit::outcome;
 use crate::rpc::batch_failures::BatchFailures;
-use crate::rpc::call::{Call, json};
+use crate::rpc::call::{RpcCall, json};
 use crate::rpc::cid_text::base_named;
-use crate::rpc::failure::Failure;
-use crate::rpc::query::Query;
+use crate::rpc::failure::RpcError;
+use crate::rpc::query::RpcQuery;
 
-pub(crate) async fn generate(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn generate(call: RpcCall) -> Result<Response, RpcError> {
     let text = NameText::of(&call.query)?;
     let key = call.swarm()?.add_key(call.query.argument()?, None).await?;
     Ok(json(&json!({ "Name": key.name, "Id": text.text(&key)? })))
 }
 
 /// Leaves out the keys that only other members have.
-pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
     let (text, mut told) = (NameText::of(&call.query)?, Vec::new());
     let mut keys = if let Some(swarm) = call.node().swarm() { swarm.keys().await? } else { Vec::new() };
     keys.retain(|key| key.name.is_some());
@@ -30,10 +30,10 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
     Ok(json(&json!({ "Keys": told })))
 }
 
-pub(crate) async fn rename(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn rename(call: RpcCall) -> Result<Response, RpcError> {
     let (text, force, swarm) = (NameText::of(&call.query)?, call.query.flag("force", false)?, call.swarm()?);
     let (names, keys) = (call.query.some_arguments()?, swarm.keys().await?);
-    let [old, new] = names.as_slice() else { return Err(Failure::bad_request("an old and a new name are required")) };
+    let [old, new] = names.as_slice() else { return Err(RpcError::bad_request("an old and a new name are required")) };
     changeable(&keys, old)?;
     let overwrites = force && old != new && changeable(&keys, new).is_ok();
     if overwrites {
@@ -44,7 +44,7 @@ pub(crate) async fn rename(call: Call) -> Result<Response, Failure> {
 }
 
 /// A key that can't be removed doesn't stop the others.
-pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     let (text, swarm) = (NameText::of(&call.query)?, call.swarm()?);
     let (names, keys) = (call.query.some_arguments()?, swarm.keys().await?);
     let (mut removed, mut failures) = (Vec::new(), BatchFailures::of(names.len()));
@@ -60,7 +60,7 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
 }
 
 /// Kubo's clients have no command to unpublish a name: removing the key does that.
-async fn remove(swarm: &dyn Swarm, keys: &[SwarmKey], name: &str) -> Result<SwarmKey, Failure> {
+async fn remove(swarm: &dyn Swarm, keys: &[SwarmKey], name: &str) -> Result<SwarmKey, RpcError> {
     let key = changeable(keys, name)?;
     // The name of `self` stays published, even if that key has a second name.
     if key.reference.is_some() && keys.iter().filter(|other| other.id == key.id).count() == 1 {
@@ -69,12 +69,12 @@ async fn remove(swarm: &dyn Swarm, keys: &[SwarmKey], name: &str) -> Result<Swar
     Ok(swarm.remove_key(name).await?)
 }
 
-fn changeable<'a>(keys: &'a [SwarmKey], name: &str) -> Result<&'a SwarmKey, Failure> {
+fn changeable<'a>(keys: &'a [SwarmKey], name: &str) -> Result<&'a SwarmKey, RpcError> {
     if name == OWN_KEY {
-        return Err(Failure::new("the key self is the node's peer ID, and can't be removed or renamed"));
+        return Err(RpcError::new("the key self is the node's peer ID, and can't be removed or renamed"));
     }
     let found = keys.iter().find(|key| key.name.as_deref() == Some(name));
-    found.ok_or_else(|| Failure::new(format!("no key named {name} was found")))
+    found.ok_or_else(|| RpcError::new(format!("no key named {name} was found")))
 }
 
 /// The option `ipns-base`.
@@ -85,18 +85,18 @@ pub(crate) enum NameText {
 }
 
 impl NameText {
-    pub(crate) fn of(query: &Query) -> Result<Self, Failure> {
+    pub(crate) fn of(query: &RpcQuery) -> Result<Self, RpcError> {
         match query.text("ipns-base") {
             None | Some("") => Ok(Self::Cid(Base::Base36Lower)),
             Some("b58mh" | "v0") => Ok(Self::PeerId),
             Some(name) => base_named(name).map(Self::Cid).ok_or_else(|| {
-                Failure::bad_request(format!("unknown ipns-base {name:?}: use base36, base32 or b58mh"))
+                RpcError::bad_request(format!("unknown ipns-base {name:?}: use base36, base32 or b58mh"))
             }),
         }
     }
 
     /// The IPNS name of a key.
-    pub(crate) fn text(self, key: &SwarmKey) -> Result<String, Failure> {
+    pub(crate) fn text(self, key: &SwarmKey) -> Result<String, RpcError> {
         match self {
             Self::PeerId => Ok(key.peer_id.clone()),
             Self::Cid(base) => Ok(multibase::encode(base, multibase::decode(&key.id)?.1)),

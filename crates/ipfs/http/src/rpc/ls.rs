@@ -7,7 +7,7 @@ use blockraft_files::dag::entry::Entry;
 use blockraft_files::dag::links::{LinksLimits, links};
 use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::dag::unixfs::UnixFsTime;
-use blockraft_files::internal::{Reservation, decode_aside, decoding_cost};
+use blockraft_files::internal::{MemoryReservation, decode_aside, decoding_cost};
 use blockraft_files::{Content, OpenError, list, open, open_with_metadata};
 use blockraft_input::date;
 use bytes::Bytes;
@@ -18,15 +18,15 @@ use serde_json::{Value, json};
 
 use crate::empty_folder::ReadAccess;
 use crate::rpc::batch_failures::BatchFailures;
-use crate::rpc::call::{Call, bytes_of};
+use crate::rpc::call::{RpcCall, bytes_of};
 use crate::rpc::cid_text::CidText;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::follow::readable_at;
 use crate::rpc::go_mode::GoMode;
-use crate::rpc::output::{Form, Output};
+use crate::rpc::output::{StreamFormat, RpcOutput};
 
-pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
-    let lister = Lister {
+pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
+    let lister = DirectoryLister {
         access: call.access(),
         text: call.cid_text()?,
         offset: usize::try_from(call.query.number("offset")?.unwrap_or(0)).unwrap_or(usize::MAX),
@@ -34,7 +34,7 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
         reads_children: call.query.flag("resolve-type", true)? || call.query.flag("size", true)?,
     };
     let paths = call.query.some_arguments()?;
-    call.stream(Form::Lines, |output| async move {
+    call.stream(StreamFormat::Lines, |output| async move {
         if lister.is_streamed {
             let mut failures = BatchFailures::of(paths.len());
             for path in paths {
@@ -51,7 +51,7 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
     .await
 }
 
-struct Lister {
+struct DirectoryLister {
     access: ReadAccess,
     text: CidText,
     /// Entries to leave out at the beginning of each directory. Kubo has no such option.
@@ -62,9 +62,9 @@ struct Lister {
     is_streamed: bool,
 }
 
-impl Lister {
+impl DirectoryLister {
     /// Writes one JSON value, piece by piece.
-    async fn object(&self, paths: Vec<String>, output: &Output) -> Result<(), Failure> {
+    async fn object(&self, paths: Vec<String>, output: &RpcOutput) -> Result<(), RpcError> {
         let mut before = r#"{"Objects":["#.to_owned();
         for path in paths {
             let entries = self.entries(&path).await?;
@@ -84,12 +84,12 @@ impl Lister {
         Ok(())
     }
 
-    async fn entries(&self, path: &str) -> Result<impl Stream<Item = Result<Value, Failure>>, Failure> {
+    async fn entries(&self, path: &str) -> Result<impl Stream<Item = Result<Value, RpcError>>, RpcError> {
         let cid = readable_at(&self.access, path).await?;
         let is_directory =
             cid.codec() == Codec::DAG_PB && matches!(open(&self.access, &cid).await?, Content::Directory);
         let mut entries = if is_directory {
-            list(self.access.clone(), cid).map_err(Failure::from).boxed()
+            list(self.access.clone(), cid).map_err(RpcError::from).boxed()
         } else {
             stream::iter(self.links(&cid).await?).map(Ok).boxed()
         };
@@ -102,7 +102,7 @@ impl Lister {
     }
 
     /// The links in the root of a file, or in a block of another codec. The latter have no names or sizes, as in Kubo.
-    async fn links(&self, cid: &Cid) -> Result<Vec<Entry>, Failure> {
+    async fn links(&self, cid: &Cid) -> Result<Vec<Entry>, RpcError> {
         let codec = cid.codec();
         let bytes = bytes_of(&self.access.node, cid).await?;
         if codec != Codec::DAG_PB {
@@ -116,7 +116,7 @@ impl Lister {
         Ok(links.map(entry).collect())
     }
 
-    async fn link(&self, entry: Entry) -> Result<Value, Failure> {
+    async fn link(&self, entry: Entry) -> Result<Value, RpcError> {
         let (content, metadata) = self.content(&entry).await?.unzip();
         let Metadata { mode, modified, .. } = metadata.unwrap_or_default();
         // The numbers of UnixFS.
@@ -138,7 +138,7 @@ impl Lister {
     }
 
     /// The content of an entry; `None` for blocks of other formats, and for blocks that aren't read.
-    async fn content(&self, entry: &Entry) -> Result<Option<(Content, Metadata)>, Failure> {
+    async fn content(&self, entry: &Entry) -> Result<Option<(Content, Metadata)>, RpcError> {
         match entry.cid.codec() {
             Codec::RAW => Ok(Some((Content::File { bytes: entry.total_size }, Metadata::NONE))),
             Codec::DAG_PB if self.reads_children => match open_with_metadata(&self.access, &entry.cid).await {
@@ -151,10 +151,10 @@ impl Lister {
     }
 }
 
-type Entries = BoxStream<'static, Result<Entry, Failure>>;
+type EntryStream = BoxStream<'static, Result<Entry, RpcError>>;
 
 /// Sorts the entries that fit [`SORTED_BYTES_MAX`] by name. The others follow as they are stored.
-async fn sorted(mut entries: Entries, mut memory: Reservation) -> Result<Entries, Failure> {
+async fn sorted(mut entries: EntryStream, mut memory: MemoryReservation) -> Result<EntryStream, RpcError> {
     let (mut first, mut bytes) = (Vec::new(), 0);
     while bytes < SORTED_BYTES_MAX {
         let Some(entry) = entries.try_next().await? else {

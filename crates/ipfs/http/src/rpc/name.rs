@@ -6,26 +6,26 @@
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::swarm::{Publishing, SwarmErrorKind, SwarmKey};
 use blockraft_node::{Consistency, Node, ReferenceError};
 use serde_json::json;
 
 use crate::empty_folder;
-use crate::rpc::call::{Call, json};
-use crate::rpc::deadline::Deadline;
-use crate::rpc::failure::Failure;
+use crate::rpc::call::{RpcCall, json};
+use crate::rpc::deadline::RequestDeadline;
+use crate::rpc::failure::RpcError;
 use crate::rpc::follow::{block_at, resolved};
 use crate::rpc::key::{NameText, OWN_KEY};
-use crate::rpc::output::Form;
+use crate::rpc::output::StreamFormat;
 
 /// Sets the key's reference, and publishes the reference.
-pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn publish(call: RpcCall) -> Result<Response, RpcError> {
     let (swarm, query, node) = (call.swarm()?, &call.query, call.node());
     let path = query.argument()?;
     if path.starts_with("/ipns/") {
         let advice = "to publish its present value, use the output of `ipfs resolve`";
-        return Err(Failure::bad_request(format!("a name can't follow another name, such as {path:?}; {advice}")));
+        return Err(RpcError::bad_request(format!("a name can't follow another name, such as {path:?}; {advice}")));
     }
     let (name_text, cid_text) = (NameText::of(query)?, call.cid_text()?);
     let (allows_offline, needs_block) = (query.flag("allow-offline", false)?, query.flag("resolve", true)?);
@@ -41,7 +41,7 @@ pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
         && !node.has(*name, Consistency::default()).await?.value
     {
         let advice = "pin it first, or publish with --resolve=false";
-        return Err(Failure::new(format!("{}; {advice}", Failure::absent(&cid).message())));
+        return Err(RpcError::new(format!("{}; {advice}", RpcError::absent(&cid).message())));
     }
     let reference = Label::new(reference_of(key, key_name, &keys))?;
     call.record.about(|| [key_name, reference.as_str(), path]);
@@ -51,7 +51,7 @@ pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
         Err(error) if error.kind == SwarmErrorKind::Unreachable && allows_offline => {}
         Err(error) if error.kind == SwarmErrorKind::Unreachable => {
             let advice = "the record will be published once a peer responds; --allow-offline treats that as success";
-            return Err(Failure::new(format!("{error}; the reference {reference} is set, {advice}")));
+            return Err(RpcError::new(format!("{error}; the reference {reference} is set, {advice}")));
         }
         Err(error) => {
             // A refused request moves no name. After a failure of the cluster, the outcome is unknown.
@@ -66,12 +66,12 @@ pub(crate) async fn publish(call: Call) -> Result<Response, Failure> {
 }
 
 /// The key with this name or id, and its name.
-fn find<'a>(keys: &'a [SwarmKey], wanted: &str) -> Result<(&'a SwarmKey, &'a str), Failure> {
+fn find<'a>(keys: &'a [SwarmKey], wanted: &str) -> Result<(&'a SwarmKey, &'a str), RpcError> {
     let named = keys.iter().find(|key| key.name.as_deref() == Some(wanted));
     let Some(key) = named.or_else(|| keys.iter().find(|key| key.id == wanted || key.peer_id == wanted)) else {
-        return Err(Failure::new(format!("no key by the given name was found: {wanted:?}; see `ipfs key ls`")));
+        return Err(RpcError::new(format!("no key by the given name was found: {wanted:?}; see `ipfs key ls`")));
     };
-    let lacking = || Failure::new(format!("this node lacks the key {wanted}: see `blockraft key list`"));
+    let lacking = || RpcError::new(format!("this node lacks the key {wanted}: see `blockraft key list`"));
     Ok((key, key.name.as_deref().ok_or_else(lacking)?))
 }
 
@@ -83,31 +83,31 @@ fn reference_of(key: &SwarmKey, name: &str, keys: &[SwarmKey]) -> String {
 }
 
 /// Sets a reference, whatever its target is. Returns the change.
-async fn set(node: &Node, name: &Label, cid: &Cid) -> Result<ReferenceChange, Failure> {
+async fn set(node: &Node, name: &Label, cid: &Cid) -> Result<ReferenceChange, RpcError> {
     for _ in 0..ATTEMPTS {
         let expected = node.reference(name.clone(), Consistency::Linearizable).await?.value.map(|known| known.target);
-        let change = ReferenceChange { name: name.clone(), expected, target: Some(Target(cid.clone())) };
+        let change = ReferenceChange { name: name.clone(), expected, target: Some(ReferenceTarget(cid.clone())) };
         match node.change_reference(change.clone()).await {
             Ok(_) => return Ok(change),
             Err(ReferenceError::Differs { .. }) => {}
             Err(error) => return Err(error.into()),
         }
     }
-    Err(Failure::new(format!("others keep changing the reference {name}; publish again")))
+    Err(RpcError::new(format!("others keep changing the reference {name}; publish again")))
 }
 
-pub(crate) async fn resolve(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
     let (swarm, text) = (call.swarm()?, call.cid_text()?);
     let name = call.query.arguments().find(|name| !name.is_empty()).map_or_else(|| swarm.status().id, str::to_owned);
     let name = name.strip_prefix("/ipns/").unwrap_or(&name);
-    let patience = Deadline::after(call.query.duration("dht-timeout")?.filter(|time| !time.is_zero()));
+    let patience = RequestDeadline::after(call.query.duration("dht-timeout")?.filter(|time| !time.is_zero()));
     let (may_be_cached, is_stream) = (!call.query.flag("nocache", false)?, call.query.flag("stream", false)?);
     let path = if call.query.flag("offline", false)? || call.query.flag("local", false)? {
         let (name, rest) = name.split_at(name.find('/').unwrap_or(name.len()));
         match swarm.resolve_offline(name).await {
             // As in Kubo. IPFS WebUI takes an empty stream for an unpublished key, and lists no key after an error.
             Err(error) if error.kind == SwarmErrorKind::Absent && is_stream => {
-                return call.stream(Form::Lines, |_| async { Ok(()) }).await;
+                return call.stream(StreamFormat::Lines, |_| async { Ok(()) }).await;
             }
             found => found?.path + rest,
         }

@@ -3,26 +3,26 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use crate::rpc::failure::Failure;
-use crate::rpc::query::{Query, truth};
+use crate::rpc::failure::RpcError;
+use crate::rpc::query::{RpcQuery, truth};
 
 /// The lines of the table for a command.
 #[derive(Debug, Default)]
-pub(crate) struct Signature {
+pub(crate) struct CommandSignature {
     pub(crate) arguments_max: Option<usize>,
-    pub(crate) options: Vec<Rule>,
+    pub(crate) options: Vec<OptionRule>,
 }
 
 /// An option.
 #[derive(Clone, Debug)]
-pub(crate) struct Rule {
+pub(crate) struct OptionRule {
     pub(crate) name: &'static str,
     pub(crate) aliases: Vec<&'static str>,
-    pub(crate) treatment: Treatment,
+    pub(crate) treatment: OptionSupport,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Treatment {
+pub(crate) enum OptionSupport {
     Honoured,
     /// With the harmless values between bars; `None` for false and 0.
     Refused(Option<&'static str>),
@@ -31,49 +31,49 @@ pub(crate) enum Treatment {
     Ignored,
 }
 
-impl Signature {
+impl CommandSignature {
     /// Keeps the arguments, and the honoured options under their long names.
     ///
     /// Unknown names are left out, as in Kubo: clients send their own settings along.
-    pub(crate) fn admit(&self, sent: &Query) -> Result<Query, Failure> {
+    pub(crate) fn admit(&self, sent: &RpcQuery) -> Result<RpcQuery, RpcError> {
         let mut options = BTreeMap::new();
         for (name, value) in sent.pairs() {
-            let Some(Rule { name, treatment, .. }) = self.rule(name) else { continue };
+            let Some(OptionRule { name, treatment, .. }) = self.rule(name) else { continue };
             match treatment {
-                Treatment::Honoured => {
+                OptionSupport::Honoured => {
                     if options.insert(*name, value).is_some_and(|before| before != value) {
-                        return Err(Failure::bad_request(format!("option {name} has several values; send one")));
+                        return Err(RpcError::bad_request(format!("option {name} has several values; send one")));
                     }
                 }
-                Treatment::Refused(Some(harmless)) if harmless.split('|').any(|known| known.as_bytes() == value) => {}
-                Treatment::Refused(None) if str::from_utf8(value).ok().and_then(truth) == Some(false) => {}
-                Treatment::Refused(_) => {
-                    return Err(Failure::bad_request(format!(
+                OptionSupport::Refused(Some(harmless)) if harmless.split('|').any(|known| known.as_bytes() == value) => {}
+                OptionSupport::Refused(None) if str::from_utf8(value).ok().and_then(truth) == Some(false) => {}
+                OptionSupport::Refused(_) => {
+                    return Err(RpcError::bad_request(format!(
                         "option {name} is not supported here with this value; leave it out"
                     )));
                 }
-                Treatment::Inert | Treatment::Ignored => {}
+                OptionSupport::Inert | OptionSupport::Ignored => {}
             }
         }
         Ok(options.into_iter().chain(sent.bytes("arg").map(|argument| ("arg", argument))).collect())
     }
 
     /// The first unknown and ignored options of a request, as the value of a header.
-    pub(crate) fn ignored(&self, sent: &Query) -> Option<String> {
+    pub(crate) fn ignored(&self, sent: &RpcQuery) -> Option<String> {
         // Reads need the network only to resolve a name.
         let has_name = sent.arguments().any(|path| path.starts_with("/ipns/"));
-        let has_no_effect = |rule: &Rule| match rule.treatment {
-            Treatment::Ignored => true,
-            Treatment::Inert => has_name && matches!(rule.name, "offline" | "local"),
-            Treatment::Honoured => self.lacks_parent(rule.name, sent),
-            Treatment::Refused(_) => false,
+        let has_no_effect = |rule: &OptionRule| match rule.treatment {
+            OptionSupport::Ignored => true,
+            OptionSupport::Inert => has_name && matches!(rule.name, "offline" | "local"),
+            OptionSupport::Honoured => self.lacks_parent(rule.name, sent),
+            OptionSupport::Refused(_) => false,
         };
         let is_ignored = |name: &&str| *name != "arg" && self.rule(name).is_none_or(has_no_effect);
         ignored_header(sent.pairs().map(|(name, _)| name).filter(is_ignored))
     }
 
     /// Whether `option` has a value other than its default, but the flag that enables it is off.
-    fn lacks_parent(&self, option: &str, sent: &Query) -> bool {
+    fn lacks_parent(&self, option: &str, sent: &RpcQuery) -> bool {
         let value = |wanted: &str| {
             let pair = sent.pairs().find(|(name, _)| self.rule(name).is_some_and(|rule| rule.name == wanted));
             pair.and_then(|(_, value)| str::from_utf8(value).ok())
@@ -84,17 +84,17 @@ impl Signature {
     }
 
     /// Refuses surplus arguments.
-    pub(crate) fn count_arguments(&self, query: &Query) -> Result<(), Failure> {
+    pub(crate) fn count_arguments(&self, query: &RpcQuery) -> Result<(), RpcError> {
         let sent = query.arguments().filter(|argument| !argument.is_empty()).count();
         match self.arguments_max.filter(|most| *most < sent) {
             Some(most) => {
-                Err(Failure::bad_request(format!("too many arguments: the command takes {most}, not {sent}")))
+                Err(RpcError::bad_request(format!("too many arguments: the command takes {most}, not {sent}")))
             }
             None => Ok(()),
         }
     }
 
-    fn rule(&self, name: &str) -> Option<&Rule> {
+    fn rule(&self, name: &str) -> Option<&OptionRule> {
         self.options.iter().find(|rule| rule.name == name || rule.aliases.contains(&name))
     }
 }
@@ -107,8 +107,8 @@ pub(crate) fn ignored_header<'a>(names: impl Iterator<Item = &'a str>) -> Option
 }
 
 /// `None` for a malformed table.
-fn parse(table: &'static str) -> Option<BTreeMap<&'static str, Signature>> {
-    let mut commands = BTreeMap::<_, Signature>::new();
+fn parse(table: &'static str) -> Option<BTreeMap<&'static str, CommandSignature>> {
+    let mut commands = BTreeMap::<_, CommandSignature>::new();
     for line in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let mut words = line.split_whitespace();
         let (signature, kind) = (commands.entry(words.next()?).or_default(), words.next()?);
@@ -119,13 +119,13 @@ fn parse(table: &'static str) -> Option<BTreeMap<&'static str, Signature>> {
             let mut halves = word.trim_start_matches('+').split('=');
             let mut names = halves.next()?.split(',');
             let treatment = match (kind, halves.next()) {
-                ("honoured", None) => Treatment::Honoured,
-                ("refused", harmless) => Treatment::Refused(harmless),
-                ("inert", None) => Treatment::Inert,
-                ("ignored", None) => Treatment::Ignored,
+                ("honoured", None) => OptionSupport::Honoured,
+                ("refused", harmless) => OptionSupport::Refused(harmless),
+                ("inert", None) => OptionSupport::Inert,
+                ("ignored", None) => OptionSupport::Ignored,
                 _ => return None,
             };
-            signature.options.push(Rule { name: names.next()?, aliases: names.collect(), treatment });
+            signature.options.push(OptionRule { name: names.next()?, aliases: names.collect(), treatment });
         }
     }
     for rule in commands.remove("*")?.options {
@@ -137,7 +137,7 @@ fn parse(table: &'static str) -> Option<BTreeMap<&'static str, Signature>> {
 }
 
 /// All commands by name.
-pub(crate) static COMMANDS: LazyLock<BTreeMap<&str, Signature>> =
+pub(crate) static COMMANDS: LazyLock<BTreeMap<&str, CommandSignature>> =
     LazyLock::new(|| parse(include_str!("options.txt")).expect("every test of the RPC reads the table"));
 
 /// An option, the default that clients send unasked, and the flag without which the option has no effect.

@@ -17,7 +17,7 @@ use serde::Serialize;
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 
 /// The way to tell a client of a failure behind the first byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub(crate) enum LateFailure {
 
 /// The content of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Form {
+pub(crate) enum StreamFormat {
     /// Lines of JSON.
     Lines,
     /// Bytes of a media type.
@@ -41,11 +41,11 @@ pub(crate) enum Form {
 
 /// The receiver of an answer's pieces. Memory holds a few pieces at most: a slow client makes the command wait.
 #[derive(Debug)]
-pub(crate) struct Output {
+pub(crate) struct RpcOutput {
     pieces: mpsc::Sender<Bytes>,
 }
 
-impl Output {
+impl RpcOutput {
     /// Returns once the connection has taken the piece. A slow client thus stops the command between two pieces, where
     /// the budget can take its blocks back, and never in the middle of a read.
     pub(crate) async fn bytes(&self, piece: impl Into<Bytes>) {
@@ -56,7 +56,7 @@ impl Output {
         }
     }
 
-    pub(crate) async fn line(&self, line: &impl Serialize) -> Result<(), Failure> {
+    pub(crate) async fn line(&self, line: &impl Serialize) -> Result<(), RpcError> {
         self.text(line_of(line)?).await;
         Ok(())
     }
@@ -75,7 +75,7 @@ impl Output {
     }
 }
 
-fn line_of(line: &impl Serialize) -> Result<Vec<u8>, Failure> {
+fn line_of(line: &impl Serialize) -> Result<Vec<u8>, RpcError> {
     let mut text = serde_json::to_vec(line)?;
     text.push(b'\n');
     Ok(text)
@@ -88,16 +88,16 @@ fn line_of(line: &impl Serialize) -> Result<Vec<u8>, Failure> {
 /// A failure before the first piece.
 pub(crate) async fn stream<F>(
     late: LateFailure,
-    form: Form,
-    command: impl FnOnce(Output) -> F,
-) -> Result<Response, Failure>
+    form: StreamFormat,
+    command: impl FnOnce(RpcOutput) -> F,
+) -> Result<Response, RpcError>
 where
-    F: Future<Output = Result<(), Failure>> + Send + 'static,
+    F: Future<Output = Result<(), RpcError>> + Send + 'static,
 {
     // No trailer can follow an announced length.
-    let late = if matches!(form, Form::Files(_)) { LateFailure::Break } else { late };
+    let late = if matches!(form, StreamFormat::Files(_)) { LateFailure::Break } else { late };
     let (sender, pieces) = mpsc::channel(PIECES_MAX);
-    let mut running = Running { command: Some(command(Output { pieces: sender }).boxed()), pieces, failure: None };
+    let mut running = RunningCommand { command: Some(command(RpcOutput { pieces: sender }).boxed()), pieces, failure: None };
     let first = running.next().await.transpose()?;
     let rest = stream::unfold(Some(running), |running| async move {
         let mut running = running?;
@@ -116,7 +116,7 @@ where
             Err(failure) => match late {
                 LateFailure::Trailer => [Some(Ok(Frame::trailers(trailer(failure.message())))), None],
                 LateFailure::Break => {
-                    let line = line_of(&failure.to_json()).ok().filter(|_| form == Form::Lines && ends_line);
+                    let line = line_of(&failure.to_json()).ok().filter(|_| form == StreamFormat::Lines && ends_line);
                     [
                         line.map(|line| Ok(Frame::data(line.into()))),
                         Some(Err(io::Error::other(failure.message().to_owned()))),
@@ -132,9 +132,9 @@ where
         Err(error)
     });
     let (mark, content_type) = match form {
-        Form::Lines => ("x-chunked-output", "application/json"),
-        Form::Bytes(content_type) => ("x-stream-output", content_type),
-        Form::Files(_) => ("x-stream-output", "text/plain"),
+        StreamFormat::Lines => ("x-chunked-output", "application/json"),
+        StreamFormat::Bytes(content_type) => ("x-stream-output", content_type),
+        StreamFormat::Files(_) => ("x-stream-output", "text/plain"),
     };
     let headers = [
         (CONTENT_TYPE, content_type),
@@ -142,25 +142,25 @@ where
         (HeaderName::from_static(mark), "1"),
     ];
     let ending: HeaderMap = match form {
-        Form::Files(bytes) => [CONTENT_LENGTH, HeaderName::from_static("x-content-length")]
+        StreamFormat::Files(bytes) => [CONTENT_LENGTH, HeaderName::from_static("x-content-length")]
             .into_iter()
             .map(|name| (name, HeaderValue::from(bytes)))
             .collect(),
-        Form::Lines | Form::Bytes(_) => HeaderMap::from_iter([(TRAILER, HeaderValue::from_static("X-Stream-Error"))]),
+        StreamFormat::Lines | StreamFormat::Bytes(_) => HeaderMap::from_iter([(TRAILER, HeaderValue::from_static("X-Stream-Error"))]),
     };
     Ok((headers, ending, Body::new(StreamBody::new(frames))).into_response())
 }
 
 /// A command with its pieces.
-struct Running {
-    command: Option<BoxFuture<'static, Result<(), Failure>>>,
+struct RunningCommand {
+    command: Option<BoxFuture<'static, Result<(), RpcError>>>,
     pieces: mpsc::Receiver<Bytes>,
     /// Told behind the last piece.
-    failure: Option<Failure>,
+    failure: Option<RpcError>,
 }
 
-impl Running {
-    async fn next(&mut self) -> Option<Result<Bytes, Failure>> {
+impl RunningCommand {
+    async fn next(&mut self) -> Option<Result<Bytes, RpcError>> {
         poll_fn(|context| {
             if let Some(command) = &mut self.command
                 && let Poll::Ready(done) = command.poll_unpin(context)
@@ -201,14 +201,14 @@ mod tests {
     use blockraft_files::internal::MemoryBudget;
     use http_body_util::BodyExt;
 
-    use super::{Form, LateFailure, stream};
+    use super::{StreamFormat, LateFailure, stream};
 
     #[tokio::test]
     async fn a_client_that_does_not_read_holds_few_blocks() {
         const BLOCK_BYTES: usize = 128 << 10;
         let budget = MemoryBudget::new(usize::MAX);
         let charged = budget.clone();
-        let response = stream(LateFailure::Break, Form::Bytes("text/plain"), |output| async move {
+        let response = stream(LateFailure::Break, StreamFormat::Bytes("text/plain"), |output| async move {
             for _ in 0..20 {
                 output.bytes(charged.charge(BLOCK_BYTES).attach(vec![7_u8; BLOCK_BYTES].into())).await;
             }

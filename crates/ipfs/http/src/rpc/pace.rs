@@ -10,7 +10,7 @@ use thiserror::Error;
 use tokio::time::{Instant, timeout};
 
 use crate::connections::patience::UPLOAD_RATE_MIN;
-use crate::connections::stall::Stalled;
+use crate::connections::stall::StallError;
 
 /// The client sends too little.
 #[derive(Debug, Error)]
@@ -45,7 +45,7 @@ pub(crate) fn paced(
 /// Whether an error of [`paced`] is the direct cause, or the upload lost its slot in a stall.
 pub(crate) fn is_too_slow(error: &(dyn Error + 'static)) -> bool {
     error.downcast_ref().and_then(io::Error::get_ref).is_some_and(|cause| cause.is::<TooSlow>())
-        || iter::successors(Some(error), |&error| error.source()).any(<dyn Error>::is::<Stalled>)
+        || iter::successors(Some(error), |&error| error.source()).any(<dyn Error>::is::<StallError>)
 }
 
 #[cfg(test)]

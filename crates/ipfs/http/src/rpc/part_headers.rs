@@ -7,7 +7,7 @@ use blockraft_files::dag::unixfs::UnixFsTime;
 use bytes::Bytes;
 use percent_encoding::percent_decode;
 
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::go_mode::GoMode;
 
 /// What a part becomes.
@@ -59,24 +59,24 @@ pub(crate) fn kind_of(headers: &HeaderMap) -> PartKind {
 }
 
 /// Refuses content that would be stored in its encoded form.
-pub(crate) fn check_encoding(headers: &HeaderMap) -> Result<(), Failure> {
+pub(crate) fn check_encoding(headers: &HeaderMap) -> Result<(), RpcError> {
     let Some(encoding) = headers.get("content-transfer-encoding") else { return Ok(()) };
     if matches!(encoding.as_bytes().to_ascii_lowercase().as_slice(), b"base64" | b"quoted-printable") {
         let refusal = format!("Content-Transfer-Encoding {encoding:?} is not supported: send the bytes as they are");
-        return Err(Failure::bad_request(refusal));
+        return Err(RpcError::bad_request(refusal));
     }
     Ok(())
 }
 
 /// The path as bytes; empty for a stream without a name. The multipart parser would drop a name that isn't UTF-8.
-pub(crate) fn path_and_stat_of(headers: &HeaderMap) -> Result<(Bytes, PartStat), Failure> {
+pub(crate) fn path_and_stat_of(headers: &HeaderMap) -> Result<(Bytes, PartStat), RpcError> {
     let mut rest = headers.get(CONTENT_DISPOSITION).map(HeaderValue::as_bytes).unwrap_or_default();
     let (mut plain, mut extended, mut stat) = (None, None, PartStat::default());
     while !rest.is_empty() {
         let (before, behind) = cut(rest, b'=');
         let key = before.rsplit(|byte| *byte == b';').next().unwrap_or_default();
         let unclosed =
-            || Failure::bad_request("a part's Content-Disposition lacks a closing quote: percent-encode the name");
+            || RpcError::bad_request("a part's Content-Disposition lacks a closing quote: percent-encode the name");
         let value;
         (value, rest) = parameter_value(behind.trim_ascii_start()).ok_or_else(unclosed)?;
         match key.trim_ascii().to_ascii_lowercase().as_slice() {

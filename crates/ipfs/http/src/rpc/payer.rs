@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use blockraft_node::internal::{Upload, UploadKind};
-use blockraft_node::{Account, PinSet};
+use blockraft_node::{QuotaAccount, PinSet};
 
 /// Starts the uploads of a call.
 #[derive(Clone)]
-pub(crate) struct Payer {
+pub(crate) struct UploadFactory {
     pub(crate) pins: PinSet,
     /// `None` without an owner and a quota.
-    pub(crate) account: Option<Arc<Account>>,
+    pub(crate) account: Option<Arc<QuotaAccount>>,
 }
 
-impl Payer {
+impl UploadFactory {
     pub(crate) fn upload(&self, kind: UploadKind) -> Upload {
         Upload::new(self.pins.clone(), self.account.clone(), kind)
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::response::Response;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, ORDER_NOTE, PinRoot, Vertex};
+use blockraft_catalog::{Label, ORDER_NOTE, PinRoot, DagNodeId};
 use blockraft_files::internal::{CidMap, LinkStack};
 use blockraft_node::swarm::SHARED_PREFIX;
 use blockraft_node::{Node, PinError, PinExtent, PinInfo, PinOptions, PinSet, ReadError, UnpinExtents, UnpinOptions};
@@ -16,18 +16,18 @@ use tokio::task::coop::consume_budget;
 use tokio::time::sleep;
 
 use crate::rpc::batch_failures::BatchFailures;
-use crate::rpc::call::{Call, json};
+use crate::rpc::call::{RpcCall, json};
 use crate::rpc::cid_text::{CidText, cid_of};
-use crate::rpc::descent::{Descent, Repeats, key_of};
-use crate::rpc::failure::Failure;
+use crate::rpc::descent::{LinkWalk, RepeatPolicy, key_of};
+use crate::rpc::failure::RpcError;
 use crate::rpc::follow::block_at;
-use crate::rpc::kept_pins::{KeptPins, whole_graphs};
-use crate::rpc::output::{Form, Output};
+use crate::rpc::kept_pins::{PinsByCid, whole_graphs};
+use crate::rpc::output::{StreamFormat, RpcOutput};
 use crate::rpc::pin_adder::PinAdder;
 use crate::rpc::pins;
-use crate::rpc::query::Query;
+use crate::rpc::query::RpcQuery;
 
-pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn add(call: RpcCall) -> Result<Response, RpcError> {
     let (text, access, set) = (call.cid_text()?, call.access(), call.pins()?);
     let extent = if call.query.flag("recursive", true)? { PinExtent::Recursive } else { PinExtent::Direct };
     let options = pins::options(extent, call.query.text("name"))?;
@@ -35,7 +35,7 @@ pub(crate) async fn add(call: Call) -> Result<Response, Failure> {
     let adder = PinAdder::of(&call)?;
     let expires = call.expiry()?;
     let may_renew = expires.is_some() && options.name.is_empty() && extent == PinExtent::Recursive;
-    call.stream(Form::Lines, |output| async move {
+    call.stream(StreamFormat::Lines, |output| async move {
         let (mut pinned, mut blocks) = (Vec::new(), 0_u64);
         let mut failures = BatchFailures::of(paths.len());
         for path in paths {
@@ -81,7 +81,7 @@ async fn add_or_rename(
     expires: Option<u64>,
     cid: &Cid,
     options: &PinOptions,
-) -> Result<(), Failure> {
+) -> Result<(), RpcError> {
     let mut renamed = if options.name.is_empty() { Vec::new() } else { own_pins(set, cid).await? };
     renamed.retain(|pin| is_marked(pin) && pin.name.as_str() != options.name && pin.extent <= options.extent);
     if renamed.is_empty() {
@@ -107,7 +107,7 @@ async fn renew_unnamed_request(
     set: &PinSet,
     cid: &Cid,
     options: &PinOptions,
-) -> Result<bool, Failure> {
+) -> Result<bool, RpcError> {
     let own = own_pins(set, cid).await?;
     if !own.iter().any(|pin| pin.name.as_str() == ORDER_NOTE && pin.expires.is_some()) {
         return Ok(false);
@@ -118,7 +118,7 @@ async fn renew_unnamed_request(
 }
 
 /// The pins of `cid` that have the caller's owner, or none like the caller.
-async fn own_pins(set: &PinSet, cid: &Cid) -> Result<Vec<PinInfo>, Failure> {
+async fn own_pins(set: &PinSet, cid: &Cid) -> Result<Vec<PinInfo>, RpcError> {
     Ok(set.of(cid).await?.into_iter().filter(|pin| pin.owner.as_ref() == set.owner()).collect())
 }
 
@@ -129,7 +129,7 @@ async fn held_blocks(set: &PinSet, cid: &Cid, options: &PinOptions) -> u64 {
     own.and_then(|pin| pin.progress).map_or(0, |progress| progress.blocks)
 }
 
-pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     let (text, access, set) = (call.cid_text()?, call.access(), call.pins()?);
     let extents =
         if call.query.flag("recursive", true)? { UnpinExtents::Both } else { UnpinExtents::DirectUnlessRecursive };
@@ -157,7 +157,7 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
 }
 
 /// Fails if the catalog would now refuse to unpin `cid`.
-async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExtents) -> Result<(), Failure> {
+async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExtents) -> Result<(), RpcError> {
     let pins = own_pins(set, cid).await?;
     let mut widest = None;
     for pin in &pins {
@@ -178,23 +178,23 @@ async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExt
 }
 
 /// IPFS Cluster and other programs compare the whole text.
-fn not_pinned() -> Failure {
-    Failure::new("not pinned or pinned indirectly")
+fn not_pinned() -> RpcError {
+    RpcError::new("not pinned or pinned indirectly")
 }
 
-fn pinned_recursively(cid: &Cid) -> Failure {
-    Failure::new(format!("{cid} is pinned recursively"))
+fn pinned_recursively(cid: &Cid) -> RpcError {
+    RpcError::new(format!("{cid} is pinned recursively"))
 }
 
-pub(crate) async fn update(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn update(call: RpcCall) -> Result<Response, RpcError> {
     let (text, access, set) = (call.cid_text()?, call.access(), call.pins()?);
     let (paths, unpins) = (call.query.some_arguments()?, call.query.flag("unpin", true)?);
-    let [old, new] = paths.as_slice() else { return Err(Failure::bad_request("an old and a new root are required")) };
+    let [old, new] = paths.as_slice() else { return Err(RpcError::bad_request("an old and a new root are required")) };
     let (old, new) = (block_at(&access, old).await?, block_at(&access, new).await?);
     let mut before = own_pins(&set, &old).await?;
     before.retain(|pin| pin.name.kept_reference().is_none());
     if !before.iter().any(PinInfo::keeps_graph) {
-        return Err(Failure::new("'from' cid was not recursively pinned already"));
+        return Err(RpcError::new("'from' cid was not recursively pinned already"));
     }
     before.retain(|pin| pin.extent == PinExtent::Recursive);
     let asked = call.expiry()?;
@@ -218,11 +218,11 @@ pub(crate) async fn update(call: Call) -> Result<Response, Failure> {
 }
 
 /// Checks that each block of each recursive pin is in the catalog, and not known to be lost. `repo/verify` reads the bytes.
-pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn verify(call: RpcCall) -> Result<Response, RpcError> {
     let (text, node, set) = (call.cid_text()?, call.node().clone(), call.pins()?);
     let (verbose, quiet) = (call.query.flag("verbose", false)?, call.query.flag("quiet", false)?);
-    call.stream(Form::Lines, |output| async move {
-        let mut pins = KeptPins::new(&set);
+    call.stream(StreamFormat::Lines, |output| async move {
+        let mut pins = PinsByCid::new(&set);
         while let Some(page) = pins.next_page().await? {
             for root in whole_graphs(page) {
                 let missing = node.missing_below(vertex_of(&root)).await?;
@@ -234,9 +234,9 @@ pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
                     let cid = cid_of(&missing.vertex);
                     let multihash = missing.vertex.multihash;
                     let failure = if lost.contains(&multihash) {
-                        Failure::from(ReadError::NoCopy { multihash })
+                        RpcError::from(ReadError::NoCopy { multihash })
                     } else {
-                        Failure::absent(&cid)
+                        RpcError::absent(&cid)
                     };
                     json!({ "Cid": text.text(&cid), "Err": failure.message() })
                 });
@@ -245,7 +245,7 @@ pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
             }
         }
         if LOST_LISTED_MAX <= node.scrub_status().unrepairable {
-            return Err(Failure::new(
+            return Err(RpcError::new(
                 "the node's list of lost blocks is full, so more pins may be broken: run `blockraft scrub`",
             ));
         }
@@ -254,21 +254,21 @@ pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
     .await
 }
 
-pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
     let part = call.query.text("name").unwrap_or_default().to_owned();
     let names = match part.as_str() {
-        "" if !call.query.flag("names", false)? => Names::Hidden,
-        _ => Names::Containing(part),
+        "" if !call.query.flag("names", false)? => PinNameOptions::Hidden,
+        _ => PinNameOptions::Containing(part),
     };
     let (node, text) = (call.node().clone(), call.cid_text()?);
-    let listing = Listing { node, set: call.pins()?, text, wanted: Wanted::of(&call.query)?, names };
+    let listing = PinLister { node, set: call.pins()?, text, wanted: PinTypeFilter::of(&call.query)?, names };
     let line_each = call.query.flag("stream", false)?;
     let mut cids = Vec::new();
     for path in call.query.arguments() {
         cids.push(block_at(&call.access(), path).await?);
     }
-    call.stream(Form::Lines, |output| async move {
-        let mut lines = Lines { output, line_each, is_first: true };
+    call.stream(StreamFormat::Lines, |output| async move {
+        let mut lines = PinListWriter { output, line_each, is_first: true };
         if cids.is_empty() {
             listing.all(&mut lines).await?;
         }
@@ -277,7 +277,7 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
         for cid in &cids {
             rows.extend(listing.of(cid).await?.map(|row| (cid, row)));
         }
-        for (cid, Row { kind, name }) in rows {
+        for (cid, PinListRow { kind, name }) in rows {
             lines.pin(&listing.text.text(cid), &kind, &name).await?;
         }
         lines.end().await;
@@ -288,7 +288,7 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
 
 /// The option `type`.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Wanted {
+enum PinTypeFilter {
     All,
     Direct,
     Recursive,
@@ -296,28 +296,28 @@ enum Wanted {
 }
 
 /// The options `names` and `name`.
-enum Names {
+enum PinNameOptions {
     /// Names aren't told.
     Hidden,
     /// Only pins with names that contain this text are told; all pins, if the text is empty.
     Containing(String),
 }
 
-struct Listing {
+struct PinLister {
     node: Node,
     set: PinSet,
     text: CidText,
-    wanted: Wanted,
-    names: Names,
+    wanted: PinTypeFilter,
+    names: PinNameOptions,
 }
 
 /// What a listing tells of a CID.
-struct Row {
+struct PinListRow {
     kind: String,
     name: String,
 }
 
-impl Names {
+impl PinNameOptions {
     fn take(&self, name: &str) -> bool {
         match self {
             Self::Hidden => true,
@@ -330,14 +330,14 @@ impl Names {
     }
 }
 
-impl Wanted {
-    fn of(query: &Query) -> Result<Self, Failure> {
+impl PinTypeFilter {
+    fn of(query: &RpcQuery) -> Result<Self, RpcError> {
         match query.text("type") {
             None | Some("" | "all") => Ok(Self::All),
             Some("direct") => Ok(Self::Direct),
             Some("recursive") => Ok(Self::Recursive),
             Some("indirect") => Ok(Self::Indirect),
-            Some(other) => Err(Failure::bad_request(format!(
+            Some(other) => Err(RpcError::bad_request(format!(
                 "invalid type '{other}', must be one of {{direct, indirect, recursive, all}}"
             ))),
         }
@@ -351,12 +351,12 @@ impl Wanted {
     }
 }
 
-impl Listing {
-    async fn all(&self, lines: &mut Lines) -> Result<(), Failure> {
+impl PinLister {
+    async fn all(&self, lines: &mut PinListWriter) -> Result<(), RpcError> {
         let (mut roots, mut told) = (LinkStack::default(), CidMap::new(self.node.memory_budget()));
         // Blocks below a root have no names.
-        let finds_indirect = matches!(self.wanted, Wanted::All | Wanted::Indirect) && self.names.take("");
-        let mut pins = KeptPins::new(&self.set);
+        let finds_indirect = matches!(self.wanted, PinTypeFilter::All | PinTypeFilter::Indirect) && self.names.take("");
+        let mut pins = PinsByCid::new(&self.set);
         while let Some(page) = pins.next_page().await? {
             for (root, pins) in &page {
                 let row = self.row(pins);
@@ -367,12 +367,12 @@ impl Listing {
                         roots.push(root, &[], 0)?;
                     }
                 }
-                if let Some(Row { kind, name }) = row {
+                if let Some(PinListRow { kind, name }) = row {
                     lines.pin(&self.text.text(root), &kind, &name).await?;
                 }
             }
         }
-        let mut descent = Descent::new(self.node.clone(), Repeats::Skipped, u64::MAX);
+        let mut descent = LinkWalk::new(self.node.clone(), RepeatPolicy::Skipped, u64::MAX);
         // From one stack to another, so that the first root is on top.
         while let Some((root, ..)) = roots.pop()? {
             descent.begin(&root)?;
@@ -387,22 +387,22 @@ impl Listing {
     }
 
     /// The row for the pins of one CID. A marked pin shares blocks even while incomplete, so names include it.
-    fn row(&self, pins: &[PinInfo]) -> Option<Row> {
+    fn row(&self, pins: &[PinInfo]) -> Option<PinListRow> {
         let wanted = pins.iter().filter(|pin| self.wanted.takes(pin.extent) && self.names.take(pin.name.as_str()));
         let listed = wanted.filter(|pin| pin.is_complete || (is_marked(pin) && self.names.are_told()));
         let extent = listed.clone().filter(|pin| pin.is_complete).map(|pin| pin.extent).max();
         // Programs that ask for one type take each row for a complete pin.
-        if extent.is_none() && self.wanted != Wanted::All {
+        if extent.is_none() && self.wanted != PinTypeFilter::All {
             return None;
         }
         // Among equals, the last and newest wins.
         let named = listed.max_by_key(|pin| (is_marked(pin), pin.extent, !pin.name.as_str().is_empty()))?;
         let name = if self.names.are_told() { named.name.as_str() } else { "" };
-        Some(Row { kind: extent.map_or("incomplete", name_of).to_owned(), name: name.to_owned() })
+        Some(PinListRow { kind: extent.map_or("incomplete", name_of).to_owned(), name: name.to_owned() })
     }
 
     /// How a block is pinned; `None` if no name matches.
-    async fn of(&self, cid: &Cid) -> Result<Option<Row>, Failure> {
+    async fn of(&self, cid: &Cid) -> Result<Option<PinListRow>, RpcError> {
         let own = self.set.of(cid).await?;
         if own.iter().any(|pin| pin.is_complete && self.wanted.takes(pin.extent)) {
             return Ok(self.row(&own));
@@ -410,17 +410,17 @@ impl Listing {
         let not_pinned = || {
             let mark = own.iter().rfind(|pin| is_marked(pin) && !pin.is_complete);
             let mark = mark.map(|pin| format!(", but the incomplete pin {} marks its blocks for sharing", pin.name));
-            Failure::new(format!("path '/ipfs/{cid}' is not pinned{}", mark.unwrap_or_default()))
+            RpcError::new(format!("path '/ipfs/{cid}' is not pinned{}", mark.unwrap_or_default()))
         };
         // For Kubo, a direct pin's root may be pinned indirectly too, and a recursive pin's root never.
-        if matches!(self.wanted, Wanted::Direct | Wanted::Recursive) || own.iter().any(PinInfo::keeps_graph) {
+        if matches!(self.wanted, PinTypeFilter::Direct | PinTypeFilter::Recursive) || own.iter().any(PinInfo::keeps_graph) {
             return Err(not_pinned());
         }
         // As in Kubo, a pin of the other spelling doesn't count.
         let is_above = |root: &Cid, extent| extent == PinExtent::Recursive && vertex_of(root) != vertex_of(cid);
         let root = pins::root_above(&self.node, &self.set, cid, is_above).await?.ok_or_else(not_pinned)?;
         let name = self.row(&own).map(|row| row.name).unwrap_or_default();
-        Ok(self.names.take(&name).then(|| Row { kind: format!("indirect through {}", self.text.text(&root)), name }))
+        Ok(self.names.take(&name).then(|| PinListRow { kind: format!("indirect through {}", self.text.text(&root)), name }))
     }
 }
 
@@ -429,14 +429,14 @@ fn is_marked(pin: &PinInfo) -> bool {
 }
 
 /// Pins as lines, or as one JSON value that is written piece by piece.
-struct Lines {
-    output: Output,
+struct PinListWriter {
+    output: RpcOutput,
     line_each: bool,
     is_first: bool,
 }
 
-impl Lines {
-    async fn pin(&mut self, cid: &str, kind: &str, name: &str) -> Result<(), Failure> {
+impl PinListWriter {
+    async fn pin(&mut self, cid: &str, kind: &str, name: &str) -> Result<(), RpcError> {
         if self.line_each {
             let line = match name {
                 "" => json!({ "Cid": cid, "Type": kind }),
@@ -458,7 +458,7 @@ impl Lines {
 }
 
 /// The vertex that a pin of `cid` holds.
-fn vertex_of(cid: &Cid) -> Vertex {
+fn vertex_of(cid: &Cid) -> DagNodeId {
     PinRoot::for_cid(cid).vertex()
 }
 

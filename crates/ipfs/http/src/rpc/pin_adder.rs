@@ -12,24 +12,24 @@ use tokio::time::sleep;
 
 use crate::empty_folder;
 use crate::fetching::{awaited, request_of};
-use crate::rpc::call::Call;
-use crate::rpc::deadline::Deadline;
-use crate::rpc::failure::Failure;
-use crate::rpc::payer::Payer;
+use crate::rpc::call::RpcCall;
+use crate::rpc::deadline::RequestDeadline;
+use crate::rpc::failure::RpcError;
+use crate::rpc::payer::UploadFactory;
 use crate::rpc::pins::{explained, failure};
 
 /// Sets pins for one call.
 #[derive(Clone)]
 pub(crate) struct PinAdder {
     set: PinSet,
-    payer: Payer,
+    payer: UploadFactory,
     /// `None` if the call fetches nothing.
     request: Option<FetchRequest>,
-    deadline: Deadline,
+    deadline: RequestDeadline,
 }
 
 impl PinAdder {
-    pub(crate) fn of(call: &Call) -> Result<Self, Failure> {
+    pub(crate) fn of(call: &RpcCall) -> Result<Self, RpcError> {
         let fetches =
             call.node().fetches() && !call.query.flag("offline", false)? && !call.query.flag("local", false)?;
         let request = fetches.then(|| request_of(&call.caller));
@@ -41,7 +41,7 @@ impl PinAdder {
     }
 
     /// Waits until the pin is complete. A fetch goes on if the future is dropped.
-    pub(crate) async fn add(&self, root: &Cid, options: &PinOptions) -> Result<(), Failure> {
+    pub(crate) async fn add(&self, root: &Cid, options: &PinOptions) -> Result<(), RpcError> {
         empty_folder::store(self.payer.upload(UploadKind::Unpinned), root).await?;
         if let Some(account) = &self.payer.account {
             account.pay_for_roots(std::slice::from_ref(root)).await?;
@@ -55,7 +55,7 @@ impl PinAdder {
                     Err(FetchError::Pin(error)) => {
                         explained(&self.set, pin, Err(error), |error| failure(root, error)).await
                     }
-                    Err(error) => Err(Failure::from(error).about(&format!("fetching {root}"))),
+                    Err(error) => Err(RpcError::from(error).about(&format!("fetching {root}"))),
                 }
             };
             self.deadline.slightly_earlier().bound(fetched).await?;

@@ -3,31 +3,31 @@
 use blockraft_blocks::Cid;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_catalog::settings_records::DENYLIST_PIN;
-use blockraft_catalog::{FOLDERS_PIN, Vertex};
+use blockraft_catalog::{FOLDERS_PIN, DagNodeId};
 use blockraft_node::{Node, PinError, PinExtent, PinOptions, PinSet};
 
-use crate::rpc::descent::{Descent, Repeats};
-use crate::rpc::failure::Failure;
-use crate::rpc::kept_pins::{KeptPins, whole_graphs};
+use crate::rpc::descent::{LinkWalk, RepeatPolicy};
+use crate::rpc::failure::RpcError;
+use crate::rpc::kept_pins::{PinsByCid, whole_graphs};
 
 /// The options for a pin by Kubo's rules.
-pub(crate) fn options(extent: PinExtent, name: Option<&str>) -> Result<PinOptions, Failure> {
+pub(crate) fn options(extent: PinExtent, name: Option<&str>) -> Result<PinOptions, RpcError> {
     let name = name.unwrap_or_default();
     if LABEL_BYTES_MAX < name.len() {
-        return Err(Failure::bad_request(format!("a pin's name has at most {LABEL_BYTES_MAX} bytes")));
+        return Err(RpcError::bad_request(format!("a pin's name has at most {LABEL_BYTES_MAX} bytes")));
     }
     if [FOLDERS_PIN, DENYLIST_PIN].contains(&name) {
-        return Err(Failure::bad_request(format!("the name {name:?} is taken; use another")));
+        return Err(RpcError::bad_request(format!("the name {name:?} is taken; use another")));
     }
     Ok(PinOptions::new(extent).named(name).exact_cid().exclusive())
 }
 
 /// Why `cid` wasn't pinned.
-pub(crate) fn failure(cid: &Cid, error: PinError) -> Failure {
+pub(crate) fn failure(cid: &Cid, error: PinError) -> RpcError {
     match &error {
-        PinError::PinnedRecursively => Failure::new(format!("pin: {cid} already pinned recursively")),
-        PinError::Incomplete { missing, .. } if missing.first().map(|first| first.vertex) == Vertex::of(cid) => {
-            Failure::absent(cid)
+        PinError::PinnedRecursively => RpcError::new(format!("pin: {cid} already pinned recursively")),
+        PinError::Incomplete { missing, .. } if missing.first().map(|first| first.vertex) == DagNodeId::of(cid) => {
+            RpcError::absent(cid)
         }
         _ => error.into(),
     }
@@ -39,8 +39,8 @@ pub(crate) async fn explained<T>(
     set: &PinSet,
     pin: Option<(&Cid, PinExtent)>,
     pinned: Result<T, PinError>,
-    failure: impl FnOnce(PinError) -> Failure,
-) -> Result<T, Failure> {
+    failure: impl FnOnce(PinError) -> RpcError,
+) -> Result<T, RpcError> {
     let error = match pinned {
         Ok(value) => return Ok(value),
         Err(error) => error,
@@ -55,7 +55,7 @@ pub(crate) async fn root_above(
     pins: &PinSet,
     cid: &Cid,
     passes: impl Fn(&Cid, PinExtent) -> bool,
-) -> Result<Option<Cid>, Failure> {
+) -> Result<Option<Cid>, RpcError> {
     // The catalog records no links to identity CIDs.
     if let Some(&multihash) = cid.multihash() {
         let page = pins.covering(multihash, None, HOLDERS_MAX).await?.value;
@@ -64,7 +64,7 @@ pub(crate) async fn root_above(
             return Ok(found.map(|pin| pin.cid.clone()));
         }
     }
-    let (mut pins, mut descent) = (KeptPins::new(pins), Descent::new(node.clone(), Repeats::Skipped, u64::MAX));
+    let (mut pins, mut descent) = (PinsByCid::new(pins), LinkWalk::new(node.clone(), RepeatPolicy::Skipped, u64::MAX));
     while let Some(page) = pins.next_page().await? {
         for root in whole_graphs(page) {
             if !passes(&root, PinExtent::Recursive) {

@@ -5,16 +5,16 @@ use std::time::Duration;
 use blockraft_input::duration;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 
 /// The query of a request.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Query {
+pub(crate) struct RpcQuery {
     /// Names and values. A value that is no UTF-8 has its bytes too.
     pairs: Vec<(String, String, Option<Vec<u8>>)>,
 }
 
-impl Query {
+impl RpcQuery {
     pub(crate) fn parse(text: &str) -> Self {
         let decode = |text: &str| percent_decode_str(&text.replace('+', " ")).collect::<Vec<u8>>();
         let pairs = text.split('&').filter(|pair| !pair.is_empty()).map(|pair| {
@@ -40,24 +40,24 @@ impl Query {
     }
 
     /// Adds the lines of `text` as arguments, without empty ones.
-    pub(crate) fn add_arguments(&mut self, text: &str) -> Result<(), Failure> {
+    pub(crate) fn add_arguments(&mut self, text: &str) -> Result<(), RpcError> {
         let lines = text.lines().filter(|line| !line.is_empty());
         self.pairs.extend(lines.take(LINES_MAX + 1).map(|line| ("arg".to_owned(), line.to_owned(), None)));
         if LINES_MAX < self.pairs.len() {
-            return Err(Failure::bad_request(format!("more than {LINES_MAX} arguments; send them in several calls")));
+            return Err(RpcError::bad_request(format!("more than {LINES_MAX} arguments; send them in several calls")));
         }
         Ok(())
     }
 
     /// At least one argument.
-    pub(crate) fn some_arguments(&self) -> Result<Vec<String>, Failure> {
+    pub(crate) fn some_arguments(&self) -> Result<Vec<String>, RpcError> {
         let arguments: Vec<_> = self.arguments().map(str::to_owned).collect();
-        if arguments.is_empty() { Err(Failure::bad_request("argument \"arg\" is required")) } else { Ok(arguments) }
+        if arguments.is_empty() { Err(RpcError::bad_request("argument \"arg\" is required")) } else { Ok(arguments) }
     }
 
     /// The only argument.
-    pub(crate) fn argument(&self) -> Result<&str, Failure> {
-        self.arguments().next().ok_or_else(|| Failure::bad_request("argument \"arg\" is required"))
+    pub(crate) fn argument(&self) -> Result<&str, RpcError> {
+        self.arguments().next().ok_or_else(|| RpcError::bad_request("argument \"arg\" is required"))
     }
 
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
@@ -65,32 +65,32 @@ impl Query {
     }
 
     /// An option of yes or no. A name without a value is a yes.
-    pub(crate) fn flag(&self, name: &str, default: bool) -> Result<bool, Failure> {
+    pub(crate) fn flag(&self, name: &str, default: bool) -> Result<bool, RpcError> {
         let Some(text) = self.text(name) else { return Ok(default) };
-        truth(text).ok_or_else(|| Failure::bad_request(format!("option {name} is true or false, not {text:?}")))
+        truth(text).ok_or_else(|| RpcError::bad_request(format!("option {name} is true or false, not {text:?}")))
     }
 
-    pub(crate) fn number(&self, name: &str) -> Result<Option<u64>, Failure> {
+    pub(crate) fn number(&self, name: &str) -> Result<Option<u64>, RpcError> {
         let Some(text) = self.text(name) else { return Ok(None) };
         let number =
-            text.parse().map_err(|_| Failure::bad_request(format!("option {name} is not a number: {text:?}")))?;
+            text.parse().map_err(|_| RpcError::bad_request(format!("option {name} is not a number: {text:?}")))?;
         Ok(Some(number))
     }
 
     /// An option such as `1m30s` or `2000ms`.
-    pub(crate) fn duration(&self, name: &str) -> Result<Option<Duration>, Failure> {
+    pub(crate) fn duration(&self, name: &str) -> Result<Option<Duration>, RpcError> {
         let read =
-            |text| duration::parse(text).map_err(|_| Failure::bad_request(format!("{text:?} is not a valid duration")));
+            |text| duration::parse(text).map_err(|_| RpcError::bad_request(format!("{text:?} is not a valid duration")));
         self.text(name).filter(|text| !text.is_empty()).map(read).transpose()
     }
 
     /// The time that the client wants to wait.
-    pub(crate) fn timeout(&self) -> Result<Option<Duration>, Failure> {
+    pub(crate) fn timeout(&self) -> Result<Option<Duration>, RpcError> {
         Ok(self.duration("timeout")?.filter(|time| !time.is_zero()))
     }
 }
 
-impl<N: Into<String>, V: Into<Vec<u8>>> FromIterator<(N, V)> for Query {
+impl<N: Into<String>, V: Into<Vec<u8>>> FromIterator<(N, V)> for RpcQuery {
     fn from_iter<I: IntoIterator<Item = (N, V)>>(pairs: I) -> Self {
         let pair = |(name, value): (N, V)| match (name.into(), String::from_utf8(value.into())) {
             (name, Ok(text)) => (name, text, None),

@@ -6,15 +6,15 @@ use blockraft_node::Consistency;
 use serde_json::json;
 
 use crate::rpc::block::size_of;
-use crate::rpc::call::{Call, json};
-use crate::rpc::descent::{Descent, Repeats};
-use crate::rpc::failure::Failure;
+use crate::rpc::call::{RpcCall, json};
+use crate::rpc::descent::{LinkWalk, RepeatPolicy};
+use crate::rpc::failure::RpcError;
 use crate::rpc::follow::{follow, readable_at};
-use crate::rpc::output::Form;
+use crate::rpc::output::StreamFormat;
 
-pub(crate) async fn refs(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn refs(call: RpcCall) -> Result<Response, RpcError> {
     let (text, access) = (call.cid_text()?, call.access());
-    let unique = if call.query.flag("unique", false)? { Repeats::Skipped } else { Repeats::Followed };
+    let unique = if call.query.flag("unique", false)? { RepeatPolicy::Skipped } else { RepeatPolicy::Followed };
     let depth_max = match (call.query.flag("recursive", false)?, call.query.text("max-depth")) {
         (false, _) => 1,
         (true, None | Some("" | "-1")) => u64::MAX,
@@ -22,12 +22,12 @@ pub(crate) async fn refs(call: Call) -> Result<Response, Failure> {
     };
     let form = match (call.query.flag("edges", false)?, call.query.text("format")) {
         (true, None | Some("" | "<dst>" | EDGES)) => EDGES.to_owned(),
-        (true, Some(_)) => return Err(Failure::bad_request("using format argument with edges is not allowed")),
+        (true, Some(_)) => return Err(RpcError::bad_request("using format argument with edges is not allowed")),
         (false, None | Some("")) => "<dst>".to_owned(),
         (false, Some(form)) => form.to_owned(),
     };
     if LINK_NAMES_MAX < form.matches(LINK_NAME).count() {
-        return Err(Failure::bad_request(format!("option format has {LINK_NAME} more than {LINK_NAMES_MAX} times")));
+        return Err(RpcError::bad_request(format!("option format has {LINK_NAME} more than {LINK_NAMES_MAX} times")));
     }
     let mut roots = Vec::new();
     for path in call.query.some_arguments()? {
@@ -36,8 +36,8 @@ pub(crate) async fn refs(call: Call) -> Result<Response, Failure> {
         size_of(call.node(), &root).await?;
         roots.push(root);
     }
-    call.stream(Form::Lines, |output| async move {
-        let mut descent = Descent::new(access.node, unique, depth_max).filtered(access.filter);
+    call.stream(StreamFormat::Lines, |output| async move {
+        let mut descent = LinkWalk::new(access.node, unique, depth_max).filtered(access.filter);
         if form.contains(LINK_NAME) {
             descent = descent.with_names();
         }
@@ -56,9 +56,9 @@ pub(crate) async fn refs(call: Call) -> Result<Response, Failure> {
 }
 
 /// Names all present blocks. Blocks have no codec by themselves, so all of them are raw here, as in Kubo.
-pub(crate) async fn local(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn local(call: RpcCall) -> Result<Response, RpcError> {
     let (text, node) = (call.cid_text()?, call.node().clone());
-    call.stream(Form::Lines, |output| async move {
+    call.stream(StreamFormat::Lines, |output| async move {
         let mut after = None;
         loop {
             let page = node.list_present(after, PAGE, Consistency::default()).await?.value;
@@ -74,10 +74,10 @@ pub(crate) async fn local(call: Call) -> Result<Response, Failure> {
     .await
 }
 
-pub(crate) async fn resolve(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
     let path = call.query.argument()?;
     if path.starts_with("/ipns/") && call.node().swarm().is_some() && !call.query.flag("recursive", true)? {
-        return Err(Failure::bad_request("a name is always resolved to its end; leave the option recursive out"));
+        return Err(RpcError::bad_request("a name is always resolved to its end; leave the option recursive out"));
     }
     let place = follow(&call.access(), path).await?;
     let steps: String = place.steps.iter().flat_map(|step| ["/", step]).collect();

@@ -5,12 +5,12 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_node::{CollectError, Consistency, PinError, ReadError};
 use serde_json::json;
 
-use crate::rpc::call::{Call, json};
-use crate::rpc::failure::Failure;
-use crate::rpc::output::Form;
+use crate::rpc::call::{RpcCall, json};
+use crate::rpc::failure::RpcError;
+use crate::rpc::output::StreamFormat;
 
 /// An owner gets its own usage, its quota, and the number of its pins.
-pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     let (bytes, quota, objects) = if let Some(owner) = call.caller.owner() {
         let record = call.node().owner(owner, Consistency::default()).await?.value.ok_or(PinError::OwnerAbsent)?;
         (record.usage.bytes(), record.quota, record.usage.pins)
@@ -29,10 +29,10 @@ pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
 }
 
 /// Removes all blocks without a pin, for the whole cluster. An owner removes only its own uploads.
-pub(crate) async fn gc(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn gc(call: RpcCall) -> Result<Response, RpcError> {
     let (text, node, record) = (call.cid_text()?, call.node().clone(), call.record.clone());
     let (quiet, owner) = (call.query.flag("silent", false)?, call.caller.owner().cloned());
-    call.stream(Form::Lines, |output| async move {
+    call.stream(StreamFormat::Lines, |output| async move {
         let (mut after, mut spared, mut blocks) = (None, 0, 0);
         loop {
             let swept = match &owner {
@@ -43,7 +43,7 @@ pub(crate) async fn gc(call: Call) -> Result<Response, Failure> {
                 // The advice names the pin, which may belong to another owner.
                 Err(error @ CollectError::Pinning) if owner.is_none() => {
                     let advice = node.collection_pause().await.unwrap_or_else(|| "ask again".to_owned());
-                    return Err(Failure::new(format!("{error}; {advice}")));
+                    return Err(RpcError::new(format!("{error}; {advice}")));
                 }
                 swept => swept?,
             };
@@ -66,22 +66,22 @@ pub(crate) async fn gc(call: Call) -> Result<Response, Failure> {
 }
 
 /// Runs a pass of the scrub. A damaged copy is mended from another member on the way.
-pub(crate) async fn verify(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn verify(call: RpcCall) -> Result<Response, RpcError> {
     let node = call.node().clone();
-    call.stream(Form::Lines, |output| async move {
+    call.stream(StreamFormat::Lines, |output| async move {
         let (mut run, mut done, mut damaged) = (node.scrub_now(), 0_u64, 0_u64);
         while let Some(step) = run.step().await? {
             done += step.checked;
             for multihash in step.unrepairable {
                 damaged += 1;
-                let (cid, failure) = (Cid::v1(Codec::RAW, multihash), Failure::from(ReadError::NoCopy { multihash }));
+                let (cid, failure) = (Cid::v1(Codec::RAW, multihash), RpcError::from(ReadError::NoCopy { multihash }));
                 let message = format!("block {cid} was corrupt ({})", failure.message());
                 output.line(&json!({ "Msg": message, "Progress": 0 })).await?;
             }
             output.line(&json!({ "Msg": "", "Progress": done })).await?;
         }
         if damaged != 0 {
-            return Err(Failure::new(format!("verify complete, {damaged} blocks were corrupt")));
+            return Err(RpcError::new(format!("verify complete, {damaged} blocks were corrupt")));
         }
         let message = match node.bucket_status().cold_blocks {
             0 => "verify complete, all blocks validated.".to_owned(),

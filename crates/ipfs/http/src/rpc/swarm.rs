@@ -7,10 +7,10 @@ use axum::response::Response;
 use blockraft_node::swarm::{SwarmErrorKind, SwarmPeer};
 use serde_json::json;
 
-use crate::rpc::call::{Call, json};
-use crate::rpc::failure::Failure;
+use crate::rpc::call::{RpcCall, json};
+use crate::rpc::failure::RpcError;
 
-pub(crate) fn peers(call: &Call) -> Result<Response, Failure> {
+pub(crate) fn peers(call: &RpcCall) -> Result<Response, RpcError> {
     let is_verbose = call.query.flag("verbose", false)?;
     let tells_direction = call.query.flag("direction", false)? || is_verbose;
     let identifies = call.query.flag("identify", false)?;
@@ -35,7 +35,7 @@ pub(crate) fn peers(call: &Call) -> Result<Response, Failure> {
 }
 
 /// Counts the bytes of fetched and served blocks.
-pub(crate) fn bandwidth(call: &Call) -> Response {
+pub(crate) fn bandwidth(call: &RpcCall) -> Response {
     let fetched = call.node().fetch_counts().bytes;
     let served = call.node().swarm().map_or(0, |swarm| swarm.status().served_bytes);
     let [rate_in, rate_out] = call.served.bandwidth.lock().rates(Instant::now(), [fetched, served]);
@@ -43,7 +43,7 @@ pub(crate) fn bandwidth(call: &Call) -> Response {
 }
 
 /// As in Kubo, one address of each peer has to work. An unreachable peer doesn't stop the others.
-pub(crate) async fn connect(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn connect(call: RpcCall) -> Result<Response, RpcError> {
     let (swarm, mut lines) = (call.swarm()?, Vec::new());
     let (mut failures, mut is_invalid) = (Vec::new(), true);
     for (peer, addresses) in by_peer(&call)? {
@@ -67,13 +67,13 @@ pub(crate) async fn connect(call: Call) -> Result<Response, Failure> {
     }
     if !failures.is_empty() {
         let message = [failures, lines].concat().join("; ");
-        return Err(if is_invalid { Failure::bad_request(message) } else { Failure::new(message) });
+        return Err(if is_invalid { RpcError::bad_request(message) } else { RpcError::new(message) });
     }
     Ok(json(&json!({ "Strings": lines })))
 }
 
 /// As in Kubo, a peer without a connection gets a line, and doesn't fail the command.
-pub(crate) async fn disconnect(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn disconnect(call: RpcCall) -> Result<Response, RpcError> {
     let (swarm, mut lines) = (call.swarm()?, Vec::new());
     for (peer, addresses) in by_peer(&call)? {
         let Some(address) = addresses.first() else { continue };
@@ -87,7 +87,7 @@ pub(crate) async fn disconnect(call: Call) -> Result<Response, Failure> {
 }
 
 /// The arguments by the peer id at their end. An address without one stands for itself.
-fn by_peer(call: &Call) -> Result<BTreeMap<String, Vec<String>>, Failure> {
+fn by_peer(call: &RpcCall) -> Result<BTreeMap<String, Vec<String>>, RpcError> {
     let mut peers = BTreeMap::<_, Vec<_>>::new();
     for address in call.query.some_arguments()? {
         let peer = address.rsplit_once("/p2p/").map_or(address.as_str(), |(_, peer)| peer).to_owned();

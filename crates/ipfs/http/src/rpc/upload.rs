@@ -21,20 +21,20 @@ use tokio::io::AsyncRead;
 use tokio::time::{Instant, timeout};
 use tokio_util::io::StreamReader;
 
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::pace::paced;
 use crate::rpc::part_headers::{PartKind, PartStat, check_encoding, kind_of, path_and_stat_of};
 
 /// The parts of a request's body.
-pub(crate) struct Upload {
+pub(crate) struct MultipartUpload {
     parts: Multipart<'static>,
-    pieces: Pieces,
+    pieces: BodyChunks,
 }
 
 /// One part.
-pub(crate) struct Part {
+pub(crate) struct UploadPart {
     field: Field<'static>,
-    pieces: Pieces,
+    pieces: BodyChunks,
     /// The path of the file; empty for a stream without a name.
     pub(crate) path: Bytes,
     pub(crate) kind: PartKind,
@@ -43,7 +43,7 @@ pub(crate) struct Part {
 
 /// The pieces of a request's body, one at a time.
 #[derive(Clone)]
-pub(crate) struct Pieces {
+pub(crate) struct BodyChunks {
     body: Arc<Mutex<BoxStream<'static, io::Result<Bytes>>>>,
     /// Bytes that went into the parser since the last result.
     unread: Arc<AtomicUsize>,
@@ -52,25 +52,25 @@ pub(crate) struct Pieces {
     has_given: bool,
 }
 
-impl Upload {
-    pub(crate) fn of(headers: &HeaderMap, pieces: Pieces) -> Result<Self, Failure> {
+impl MultipartUpload {
+    pub(crate) fn of(headers: &HeaderMap, pieces: BodyChunks) -> Result<Self, RpcError> {
         let content_type = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
         let boundary = multer::parse_boundary(content_type)
-            .map_err(|_| Failure::bad_request("the command needs an upload as multipart/form-data"))?;
+            .map_err(|_| RpcError::bad_request("the command needs an upload as multipart/form-data"))?;
         Ok(Self { parts: Multipart::new(pieces.clone().on_demand(), boundary), pieces })
     }
 
     /// The next part. The part before has to be dropped.
-    pub(crate) async fn next(&mut self) -> Result<Option<Part>, Failure> {
+    pub(crate) async fn next(&mut self) -> Result<Option<UploadPart>, RpcError> {
         let next = poll_fn(|context| self.pieces.feed(|| self.parts.poll_next_field(context))).await;
         let Some(field) = next? else { return Ok(None) };
         check_encoding(field.headers())?;
         let ((path, stat), kind) = (path_and_stat_of(field.headers())?, kind_of(field.headers()));
-        Ok(Some(Part { field, pieces: self.pieces.clone(), path, kind, stat }))
+        Ok(Some(UploadPart { field, pieces: self.pieces.clone(), path, kind, stat }))
     }
 }
 
-impl Part {
+impl UploadPart {
     /// The content as a stream; `watch` hears how many bytes came.
     pub(crate) fn into_read(
         self,
@@ -80,7 +80,7 @@ impl Part {
     }
 
     /// The whole content; `None` if there are more than `bytes_max` bytes.
-    pub(crate) async fn into_bytes(self, bytes_max: usize) -> Result<Option<Bytes>, Failure> {
+    pub(crate) async fn into_bytes(self, bytes_max: usize) -> Result<Option<Bytes>, RpcError> {
         self.into_bytes_within(&MemoryBudget::default(), bytes_max).await
     }
 
@@ -89,7 +89,7 @@ impl Part {
         self,
         budget: &MemoryBudget,
         bytes_max: usize,
-    ) -> Result<Option<Bytes>, Failure> {
+    ) -> Result<Option<Bytes>, RpcError> {
         let (mut bytes, mut reservation) = (BytesMut::new(), None);
         let mut content = self.into_stream();
         while let Some(piece) = content.try_next().await? {
@@ -112,7 +112,7 @@ impl Part {
     }
 }
 
-impl Pieces {
+impl BodyChunks {
     pub(crate) fn of(body: Body, patience: Duration) -> Self {
         let body = paced(body.into_data_stream().map_err(io::Error::other), patience).boxed();
         let body = Arc::new(Mutex::new(body));
@@ -162,11 +162,11 @@ pub(crate) async fn drain_refused(headers: &HeaderMap, body: Body) {
     if headers.contains_key(EXPECT) {
         return;
     }
-    let _late = timeout(REFUSED_PATIENCE, Pieces::of(body, REFUSED_PATIENCE).drain()).await;
+    let _late = timeout(REFUSED_PATIENCE, BodyChunks::of(body, REFUSED_PATIENCE).drain()).await;
 }
 
 /// The parser takes all pieces that are ready. After each piece none is ready for a moment, so memory holds few.
-impl Stream for Pieces {
+impl Stream for BodyChunks {
     type Item = Result<Bytes, io::Error>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {

@@ -13,11 +13,11 @@ use parking_lot::Mutex;
 /// An access that remembers the last [`NAMES_MIN`] blocks at least. An import puts the first 16 roots of a file last.
 pub(crate) struct UploadedNames<'a> {
     access: &'a Upload,
-    names: Mutex<Names>,
+    names: Mutex<RecentHashes>,
 }
 
 #[derive(Default)]
-struct Names {
+struct RecentHashes {
     newer: HashSet<Multihash>,
     older: HashSet<Multihash>,
 }

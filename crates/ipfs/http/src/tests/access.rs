@@ -9,14 +9,14 @@ use multibase::Base;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use crate::caller::Reach;
+use crate::caller::AddressScope;
 use crate::tests::audit::Trace;
 use crate::tests::client::{ask, exchange, request};
 use crate::tests::owners::{User, owned_token};
 use crate::tests::secure::{Secure, token, upload};
 use crate::tests::site::Site;
 use crate::tests::tls;
-use crate::{HttpConfig, Scope, Server, TokenName};
+use crate::{HttpConfig, TokenScope, Server, TokenName};
 
 /// Statuses for: no token, a wrong one, an ended one, and the scopes read, write, pin and admin.
 const COMMANDS: [(&str, [u16; 7]); 18] = [
@@ -46,8 +46,8 @@ async fn each_scope_allows_its_commands_and_no_others() {
     let secure = Secure::new(|_| {}).await;
     let node = &secure.site.access.node;
     let mut tokens = vec![String::new(), format!("blockraft_read_{}", "0".repeat(64))];
-    tokens.push(token(node, "ended", Scope::Admin, None, Some(1)).await);
-    for scope in [Scope::Read, Scope::Write, Scope::Pin, Scope::Admin] {
+    tokens.push(token(node, "ended", TokenScope::Admin, None, Some(1)).await);
+    for scope in [TokenScope::Read, TokenScope::Write, TokenScope::Pin, TokenScope::Admin] {
         tokens.push(token(node, &scope.to_string(), scope, None, Some(u64::MAX)).await);
     }
     let mut stored = secure.bytes().await;
@@ -83,7 +83,7 @@ async fn only_programs_on_this_machine_need_no_token() {
     assert_eq!(status(&["Host: node.example"]).await, 403);
     assert_eq!(site.access.node.count(Consistency::Linearizable).await.unwrap().value.blocks, 0);
     assert_eq!(status(&[]).await, 200);
-    let token = token(&site.access.node, "ci", Scope::Write, None, None).await;
+    let token = token(&site.access.node, "ci", TokenScope::Write, None, None).await;
     let token = format!("Authorization: Bearer {token}");
     assert_eq!(status(&["X-Forwarded-For: 10.1.2.3", "Host: node.example", &token]).await, 200);
 }
@@ -97,7 +97,7 @@ async fn a_refused_client_can_send_all_of_an_upload_before_the_answer() {
         exchange(stream, "POST", b"").await
     };
     let site = Site::new().await;
-    let token = token(&site.access.node, "reader", Scope::Read, None, None).await;
+    let token = token(&site.access.node, "reader", TokenScope::Read, None, None).await;
     let reader = ["X-Forwarded-For: 10.1.2.3", &format!("Authorization: Bearer {token}")];
     let refused = upload_first(&site, &reader).await;
     assert!(refused.status == 403 && refused.text().contains("scope write"), "{}", refused.text());
@@ -112,7 +112,7 @@ async fn a_refused_client_can_send_all_of_an_upload_before_the_answer() {
 #[tokio::test]
 async fn pages_of_other_sites_are_refused_with_a_token_too() {
     let secure = Secure::new(|_| {}).await;
-    let token = token(&secure.site.access.node, "ci", Scope::Admin, None, None).await;
+    let token = token(&secure.site.access.node, "ci", TokenScope::Admin, None, None).await;
     let token = format!("Authorization: Bearer {token}");
     let status = async |headers: &[&str]| {
         let headers = [&[token.as_str(), "Host: node.example:5001"], headers].concat();
@@ -152,7 +152,7 @@ async fn an_open_gateway_is_for_reading() {
     assert_eq!(open.ask(open.site.api, "GET", "/metrics", &[]).await.status, 401);
     assert_eq!(open.ask(open.site.api, "GET", "/health", &[]).await.status, 200);
 
-    let reader = token(&closed.site.access.node, "reader", Scope::Read, None, None).await;
+    let reader = token(&closed.site.access.node, "reader", TokenScope::Read, None, None).await;
     let reader = format!("Authorization: Bearer {reader}");
     let got = closed.ask(closed.site.gateway, "GET", "/ipfs/bafkqaaa", &[&reader]).await;
     assert_eq!((got.status, got.header("access-control-allow-origin")), (200, None));
@@ -167,7 +167,7 @@ async fn other_machines_need_tls_unless_the_operator_says_that_it_is_insecure() 
     let bind = async |insecure| {
         let mut config = HttpConfig::new("1.2.3");
         (config.api, config.insecure) = (Some("127.0.0.1:0".parse().unwrap()), insecure);
-        Server::bind_as(node.clone(), config, |_| Reach::Elsewhere).await
+        Server::bind_as(node.clone(), config, |_| AddressScope::Elsewhere).await
     };
     assert_eq!(bind(false).await.unwrap_err().kind(), io::ErrorKind::InvalidInput);
     let server = bind(true).await.unwrap();
@@ -183,9 +183,9 @@ async fn other_machines_need_tls_unless_the_operator_says_that_it_is_insecure() 
     assert_eq!(status(&["Host: 10.1.2.3", "Origin: http://10.1.2.3"]).await, 200);
     assert_eq!(status(&["Authorization: Bearer blockraft_x_0"]).await, 401, "a wrong token is no missing one");
 
-    assert_eq!(Reach::of("127.1.2.3".parse().unwrap()), Reach::Loopback);
+    assert_eq!(AddressScope::of("127.1.2.3".parse().unwrap()), AddressScope::Loopback);
     for everywhere in ["0.0.0.0", "::", "10.1.2.3"] {
-        assert_eq!(Reach::of(everywhere.parse().unwrap()), Reach::Elsewhere);
+        assert_eq!(AddressScope::of(everywhere.parse().unwrap()), AddressScope::Elsewhere);
     }
 }
 
@@ -193,7 +193,7 @@ async fn other_machines_need_tls_unless_the_operator_says_that_it_is_insecure() 
 async fn a_removed_token_ends_at_once() {
     let secure = Secure::new(|_| {}).await;
     let node = &secure.site.access.node;
-    let text = token(node, "ci", Scope::Read, None, None).await;
+    let text = token(node, "ci", TokenScope::Read, None, None).await;
     assert_eq!(secure.post(&text, "version", b"").await.status, 200);
     let name = "ci".parse::<TokenName>().unwrap().token_label();
     let expected = node.reference(name.clone(), Consistency::Local).await.unwrap().value.map(|known| known.target);
@@ -205,7 +205,7 @@ async fn a_removed_token_ends_at_once() {
 async fn no_trace_holds_a_secret() {
     let (trace, _traced) = Trace::at(tracing::Level::TRACE);
     let secure = Secure::new(|_| {}).await;
-    let text = token(&secure.site.access.node, "ci", Scope::Write, Some(3), None).await;
+    let text = token(&secure.site.access.node, "ci", TokenScope::Write, Some(3), None).await;
     assert_eq!(secure.post(&text, "block/put", b"abc").await.status, 200);
     assert_eq!(secure.post(&text, "block/put", b"more").await.status, 507);
     assert_eq!(secure.post(&format!("{text}0"), "block/put", b"x").await.status, 401);
@@ -232,8 +232,8 @@ async fn the_scope_write_pins_only_roots_that_it_uploads() {
     let secure = Secure::new(|_| {}).await;
     let node = &secure.site.access.node;
     let cid = secure.site.add_block(Codec::RAW, "present").await;
-    let writer = token(node, "writer", Scope::Write, None, None).await;
-    let pinner = token(node, "pinner", Scope::Pin, None, None).await;
+    let writer = token(node, "writer", TokenScope::Write, None, None).await;
+    let pinner = token(node, "pinner", TokenScope::Pin, None, None).await;
     let whole = secure.post(&writer, &format!("dag/export?arg={cid}"), b"").await.body;
     let header = &whole[..=usize::from(whole[0])];
     for (token, car, is_pinned) in [(&writer, header, false), (&writer, &whole[..], true), (&pinner, header, true)] {
@@ -338,7 +338,7 @@ async fn foreign_credentials_count_as_none_but_a_bad_token_is_refused() {
         for foreign in ["Accept: */*", "Authorization: Bearer a.b.c", &basic("u:p"), &basic("blockraft_staging:p")] {
             assert_eq!(statuses(foreign).await, anonymous, "{mode}: {foreign}");
         }
-        let expired = token(&site.access.node, "expired", Scope::Admin, None, Some(1)).await;
+        let expired = token(&site.access.node, "expired", TokenScope::Admin, None, Some(1)).await;
         for ours in [
             format!("Authorization: Bearer {expired}"),
             format!("Authorization: Bearer blockraft_revoked_{}", "0".repeat(64)),
@@ -374,7 +374,7 @@ async fn a_tenants_truncated_token_in_a_basic_login_gets_no_local_rights() {
         assert_eq!(status(format!("me:{}", &owned[..length])).await, 401, "{length} characters");
     }
     assert_eq!(status(format!("{}:", &owned[..30])).await, 401);
-    let operators = token(&site.access.node, "operator", Scope::Admin, None, None).await;
+    let operators = token(&site.access.node, "operator", TokenScope::Admin, None, None).await;
     assert_eq!(status(format!("me:{operators}")).await, 401);
     assert_eq!(status("blockraft_staging:p".to_owned()).await, 200);
 }

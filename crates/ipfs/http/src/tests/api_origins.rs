@@ -3,7 +3,7 @@
 use crate::tests::client::ask;
 use crate::tests::secure::token;
 use crate::tests::site::Site;
-use crate::{ApiOrigin, HttpConfig, Scope, Server};
+use crate::{ApiOrigin, HttpConfig, TokenScope, Server};
 
 fn listing(origin: &str) -> HttpConfig {
     let mut config = HttpConfig::new("1.2.3");
@@ -45,7 +45,7 @@ async fn a_listed_page_needs_a_token_like_a_program_but_its_preflight_does_not()
     let preflight =
         ask(site.api, "OPTIONS", "/api/v0/id", &[PAGE, "Access-Control-Request-Headers: authorization"]).await;
     assert_eq!((preflight.status, preflight.header("access-control-allow-headers")), (204, Some("authorization")));
-    let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "ui", Scope::Read, None, None).await);
+    let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "ui", TokenScope::Read, None, None).await);
     for (command, header, status, words) in [
         ("id", "Accept: */*", 401, "a token is needed"),
         ("id", "Authorization: Basic YTpi", 401, "--api-auth bearer:"),

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use blockraft_blocks::Codec;
-use blockraft_node::internal::{Log, RequestRecord};
+use blockraft_node::internal::{RequestLog, RequestRecord};
 use blockraft_node::{Owner, OwnerUpdate, PinOptions};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tracing::subscriber::NoSubscriber;
 use tracing::{Dispatch, Level};
 
-use crate::Scope;
+use crate::TokenScope;
 use crate::tests::client::{ask, exchange, request};
 use crate::tests::cold_site::{metrics_with, until};
 use crate::tests::secure::{Secure, token};
@@ -24,8 +24,8 @@ async fn each_removed_object_is_logged_with_its_token_and_outcome() {
     let (trace, _traced) = Trace::at(Level::INFO);
     let secure = Secure::new(|_| {}).await;
     let (site, node) = (&secure.site, &secure.site.access.node);
-    let admin = token(node, "ops", Scope::Admin, None, None).await;
-    let reader = token(node, "web", Scope::Read, None, None).await;
+    let admin = token(node, "ops", TokenScope::Admin, None, None).await;
+    let reader = token(node, "web", TokenScope::Read, None, None).await;
     let (kept, loose) = (site.add_block(Codec::RAW, "kept").await, site.add_block(Codec::RAW, "loose").await);
     for (token, command, status) in [
         (admin.as_str(), "block/put".to_owned(), 200),
@@ -100,7 +100,7 @@ async fn a_caller_that_hangs_up_is_logged() {
 #[test]
 fn a_cancelled_batch_names_all_its_objects_in_bounded_lines() {
     let (trace, _traced) = Trace::at(Level::INFO);
-    let record = RequestRecord::begin(Log::Audit, None, || "files/rm".to_owned());
+    let record = RequestRecord::begin(RequestLog::Audit, None, || "files/rm".to_owned());
     record.about(|| vec!["ü".repeat(600); 20]);
     record.end_object("done");
     drop(record);
@@ -112,7 +112,7 @@ fn a_cancelled_batch_names_all_its_objects_in_bounded_lines() {
 async fn the_logs_hold_no_secret_and_no_forged_line() {
     let (trace, _traced) = Trace::at(Level::DEBUG);
     let secure = Secure::new(|_| {}).await;
-    let text = token(&secure.site.access.node, "ci", Scope::Admin, None, None).await;
+    let text = token(&secure.site.access.node, "ci", TokenScope::Admin, None, None).await;
     let secret = text.rsplit('_').next().unwrap();
     secure.post(&text, &format!("pin/rm?arg=a%22%0Ab&arg={text}&key={secret}"), b"").await;
     secure.post(&text, &format!("config?arg={secret}"), b"").await;

@@ -11,7 +11,7 @@ use crate::caller::Caller;
 use crate::overview::bucket::describe;
 use crate::tests::cold_site::{ADDRESS, CAUSE, ColdSite, LOCAL_BYTES};
 use crate::tests::secure::token;
-use crate::{HttpConfig, Scope};
+use crate::{HttpConfig, TokenScope};
 
 async fn text(cold: &ColdSite, path: &str) -> String {
     cold.site.ask_api(path, &[]).await.text().to_owned()
@@ -122,7 +122,7 @@ async fn only_administrators_see_the_address_and_the_failures() {
     cold.await_status(|status| status.members[0].trouble.is_some()).await;
 
     assert_eq!(cold.site.ask_api("/overview", &[]).await.status, 401);
-    for (scope, sees) in [(Scope::Read, false), (Scope::Pin, false), (Scope::Admin, true)] {
+    for (scope, sees) in [(TokenScope::Read, false), (TokenScope::Pin, false), (TokenScope::Admin, true)] {
         let token = token(cold.node(), &format!("of-{scope}"), scope, None, None).await;
         let answer = cold.site.ask_api("/overview", &[&format!("Authorization: Bearer {token}")]).await;
         let text = answer.text();

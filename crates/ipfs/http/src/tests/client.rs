@@ -7,7 +7,7 @@ use tokio::net::TcpStream;
 
 /// An answer of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Answer {
+pub(crate) struct TestResponse {
     pub(crate) status: u16,
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) body: Vec<u8>,
@@ -22,20 +22,20 @@ pub(crate) enum Ending {
 }
 
 /// Sends a request with headers such as `Accept: text/html`, and reads all of the answer.
-pub(crate) async fn ask(address: SocketAddr, method: &str, target: &str, headers: &[&str]) -> Answer {
+pub(crate) async fn ask(address: SocketAddr, method: &str, target: &str, headers: &[&str]) -> TestResponse {
     let stream = TcpStream::connect(address).await.unwrap();
     exchange(stream, method, request(method, target, headers).as_bytes()).await
 }
 
 /// Sends a request as it is.
-pub(crate) async fn exchange(mut stream: impl AsyncRead + AsyncWrite + Unpin, method: &str, request: &[u8]) -> Answer {
+pub(crate) async fn exchange(mut stream: impl AsyncRead + AsyncWrite + Unpin, method: &str, request: &[u8]) -> TestResponse {
     // The server may refuse a request before its end.
     let _refused = stream.write_all(request).await;
     let _flushed = stream.flush().await;
     let mut bytes = Vec::new();
     // A reset connection is an end as well.
     let _ended = stream.read_to_end(&mut bytes).await;
-    Answer::read(&bytes, method)
+    TestResponse::read(&bytes, method)
 }
 
 pub(crate) fn request(method: &str, target: &str, headers: &[&str]) -> String {
@@ -44,7 +44,7 @@ pub(crate) fn request(method: &str, target: &str, headers: &[&str]) -> String {
     format!("{method} {target} HTTP/1.1\r\n{host}Connection: close\r\n{headers}\r\n")
 }
 
-impl Answer {
+impl TestResponse {
     pub(crate) fn read(bytes: &[u8], method: &str) -> Self {
         let end = bytes.windows(4).position(|four| four == b"\r\n\r\n").expect("an answer with headers");
         let mut lines = str::from_utf8(&bytes[..end]).unwrap().split("\r\n");

@@ -1,13 +1,13 @@
 //! Gateway, RPC and pins over evicted blocks, with a bucket that works and one that fails.
 
 use blockraft_blocks::{Block, BlockStore, Cid, Codec, HashCode};
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::BucketOperation;
 use futures::future::join_all;
 use serde_json::{Value, json};
 
 use crate::HttpConfig;
-use crate::tests::client::{Answer, Ending};
+use crate::tests::client::{TestResponse, Ending};
 use crate::tests::cold_site::{CAUSE, ColdSite, policy, until};
 use crate::tests::pinning::{get, order};
 use crate::tests::site::{SMALL, read_car};
@@ -23,7 +23,7 @@ async fn fill(cold: &ColdSite) -> [Cid; 3] {
 }
 
 #[track_caller]
-fn body(answer: &Answer, status: u16) -> &[u8] {
+fn body(answer: &TestResponse, status: u16) -> &[u8] {
     assert_eq!((answer.status, answer.ending), (status, Ending::Whole), "{}", String::from_utf8_lossy(&answer.body));
     &answer.body
 }
@@ -98,7 +98,7 @@ async fn with_a_failing_bucket_the_gateway_answers_503_and_hides_the_cause() {
     config.hosts.add_site("www.example", "www").unwrap();
     let cold = ColdSite::with(config).await;
     let ([file, folder, block], site) = (fill(&cold).await, &cold.site);
-    let target = Some(Target(folder.clone()));
+    let target = Some(ReferenceTarget(folder.clone()));
     cold.node().change_reference(ReferenceChange { name, expected: None, target }).await.unwrap();
     cold.evict_all().await;
     cold.cut();
@@ -141,7 +141,7 @@ async fn a_failure_of_the_bucket_behind_the_first_block_breaks_the_connection() 
     let folder = cold.site.add_directory(SMALL, vec![file]).await.cid;
 
     let (target, command) = (format!("/ipfs/{folder}?format=car"), format!("dag/export?arg={folder}"));
-    for answer in <[Answer; 2]>::from(tokio::join!(cold.site.get(&target, &[]), cold.rpc(&command))) {
+    for answer in <[TestResponse; 2]>::from(tokio::join!(cold.site.get(&target, &[]), cold.rpc(&command))) {
         assert_eq!((answer.status, answer.ending), (200, Ending::CutOff));
     }
 }

@@ -9,8 +9,8 @@ use blockraft_node::{BucketOpener, BucketOperation, BucketStatus, ColdPolicy, No
 use blockraft_objects::{FaultyObjects, MemoryObjects, ObjectError, ObjectStore};
 
 use crate::HttpConfig;
-use crate::caller::Reach;
-use crate::tests::client::{Answer, ask};
+use crate::caller::AddressScope;
+use crate::tests::client::{TestResponse, ask};
 use crate::tests::settle::{WATCHDOG, settle};
 use crate::tests::site::{Site, node_with};
 
@@ -41,7 +41,7 @@ impl ColdSite {
         let node = node_with(1, Arc::clone(&blocks)).await;
         node.set_bucket_opener(Arc::new(Opener(objects.clone())));
         node.set_cold_policy(policy(None));
-        Self { site: Site::serve(node, Reach::Loopback, config).await, objects, blocks }
+        Self { site: Site::serve(node, AddressScope::Loopback, config).await, objects, blocks }
     }
 
     pub(crate) fn node(&self) -> &Node {
@@ -73,7 +73,7 @@ impl ColdSite {
         self.objects.cut_at(u64::MAX, false);
     }
 
-    pub(crate) async fn rpc(&self, command: &str) -> Answer {
+    pub(crate) async fn rpc(&self, command: &str) -> TestResponse {
         ask(self.site.api, "POST", &format!("/api/v0/{command}"), &[]).await
     }
 

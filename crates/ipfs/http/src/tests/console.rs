@@ -12,7 +12,7 @@ use crate::tests::owners::User;
 use crate::tests::pinning::read;
 use crate::tests::secure::token;
 use crate::tests::site::Site;
-use crate::{HttpConfig, Scope, TokenName};
+use crate::{HttpConfig, TokenScope, TokenName};
 
 const ADMIN_ROUTES: [(&str, &str); 3] =
     [("GET", "/page/tokens"), ("PUT", "/page/quota?owner=ann&quota=1"), ("DELETE", "/page/tokens?name=ann")];
@@ -23,7 +23,7 @@ async fn site_with_tokens() -> Site {
     Site::of(1, config).await
 }
 
-async fn operator(site: &Site, scope: Scope) -> User<'_> {
+async fn operator(site: &Site, scope: TokenScope) -> User<'_> {
     User::with(site, &token(&site.access.node, &scope.to_string(), scope, None, None).await)
 }
 
@@ -35,7 +35,7 @@ async fn quota_of_ann(site: &Site) -> Option<u64> {
 async fn only_an_administrator_on_the_consoles_origin_reaches_quotas_and_tokens() {
     let site = site_with_tokens().await;
     let ann = User::new(&site, "ann", OwnerUpdate::default()).await;
-    let (pinner, admin) = (operator(&site, Scope::Pin).await, operator(&site, Scope::Admin).await);
+    let (pinner, admin) = (operator(&site, TokenScope::Pin).await, operator(&site, TokenScope::Admin).await);
     for (method, target) in ADMIN_ROUTES {
         for (headers, status) in [
             (&[][..], 401),
@@ -71,7 +71,7 @@ async fn a_quota_is_changed_and_audited_and_no_owner_is_created() {
     let (trace, _traced) = Trace::at(Level::INFO);
     let site = site_with_tokens().await;
     User::new(&site, "ann", OwnerUpdate::default()).await;
-    let admin = operator(&site, Scope::Admin).await;
+    let admin = operator(&site, TokenScope::Admin).await;
     for (query, status, quota) in [
         ("owner=ann&quota=1.5+KiB", 200, Some(1536)),
         ("owner=ann&quota=lots", 400, Some(1536)),
@@ -95,8 +95,8 @@ async fn tokens_are_listed_without_secrets_and_a_revoked_one_stops_working() {
     let site = site_with_tokens().await;
     let node = &site.access.node;
     User::new(&site, "ann", OwnerUpdate::default()).await;
-    let admin = operator(&site, Scope::Admin).await;
-    let ci = User::with(&site, &token(node, "ci", Scope::Write, Some(1 << 30), Some(u64::MAX)).await);
+    let admin = operator(&site, TokenScope::Admin).await;
+    let ci = User::with(&site, &token(node, "ci", TokenScope::Write, Some(1 << 30), Some(u64::MAX)).await);
     let list = async |query: &str| read(&admin.send("GET", &format!("/page/tokens{query}"), &Value::Null).await, 200);
     let expected = json!([
         { "name": "admin", "scope": "admin", "owner": null, "quota": null, "used": null, "end": null, "current": true },

@@ -9,7 +9,7 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::{advance, timeout};
 
 use crate::HttpConfig;
-use crate::caller::Reach;
+use crate::caller::AddressScope;
 use crate::connections::patience::HEADER_PATIENCE;
 use crate::tests::client::{exchange, request};
 use crate::tests::secure::upload;
@@ -48,7 +48,7 @@ async fn ten_thousand_idle_connections_crowd_out_no_honest_client() {
 async fn slow_uploads_of_two_addresses_crowd_out_no_honest_client() {
     let mut config = HttpConfig::new("1.2.3");
     (config.insecure, config.requests_max) = (true, 16);
-    let site = Site::reached_from(Reach::Elsewhere, 1, config).await;
+    let site = Site::reached_from(AddressScope::Elsewhere, 1, config).await;
     let form = ["Content-Length: 99", "Content-Type: multipart/form-data; boundary=line", "Expect: 100-continue"];
     let mut slow = Vec::new();
     for number in 0..16_u8 {

@@ -4,9 +4,9 @@ use blockraft_blocks::{Cid, HashCode, Multihash};
 use bytes::Bytes;
 
 use crate::Denylist;
-use crate::denylist::Reason;
+use crate::denylist::DenialReason;
 
-pub(super) fn reason(list: &Denylist, path: &str) -> Option<Reason> {
+pub(super) fn reason(list: &Denylist, path: &str) -> Option<DenialReason> {
     let mut names = path.split('/');
     let root: Cid = names.next().unwrap().parse().unwrap();
     list.of_path(&root, &names.map(|name| Bytes::copy_from_slice(name.as_bytes())).collect::<Vec<_>>())
@@ -22,15 +22,15 @@ fn the_last_matching_rule_counts() {
     );
     let list: Denylist = text.parse().unwrap();
     for denied in ["blocked", "blocked/a", "blockednotatall", "a b", "a b/c", "blocked/not", "blocked/exceptions/a"] {
-        assert_eq!(reason(&list, &format!("{ROOT}/{denied}")), Some(Reason::Choice), "{denied}");
+        assert_eq!(reason(&list, &format!("{ROOT}/{denied}")), Some(DenialReason::Choice), "{denied}");
     }
     for served in ["blockednot", "other", "a bc"] {
         assert_eq!(reason(&list, &format!("{ROOT}/{served}")), None, "{served}");
     }
     assert_eq!(reason(&list, ROOT), None);
     let everything: Denylist = format!("/ipfs/{ROOT}/*").parse().unwrap();
-    assert_eq!(reason(&everything, ROOT), Some(Reason::Choice));
-    assert_eq!(reason(&everything, &format!("{ROOT}/a/b")), Some(Reason::Choice));
+    assert_eq!(reason(&everything, ROOT), Some(DenialReason::Choice));
+    assert_eq!(reason(&everything, &format!("{ROOT}/a/b")), Some(DenialReason::Choice));
 }
 
 #[test]
@@ -50,7 +50,7 @@ fn a_list_denies_what_it_denies_in_kubo() {
     ] {
         let list: Denylist = rules.replace('@', &format!("/ipfs/{ROOT}")).parse().unwrap();
         let found = [denied, served].map(|path| reason(&list, &format!("{ROOT}/{path}")));
-        assert_eq!(found, [Some(Reason::Choice), None], "{rules}");
+        assert_eq!(found, [Some(DenialReason::Choice), None], "{rules}");
     }
 }
 
@@ -58,7 +58,7 @@ fn a_list_denies_what_it_denies_in_kubo() {
 fn below_a_name_a_later_exception_lifts_the_denial_of_a_directory() {
     let list: Denylist = "/ipns/a.test/d\n!/ipns/a.test/d/shown".parse().unwrap();
     let found = ["hidden", "shown"].map(|name| list.of_name("a.test", &["d".into(), name.into()]));
-    assert_eq!(found, [Some(Reason::Choice), None]);
+    assert_eq!(found, [Some(DenialReason::Choice), None]);
 }
 
 #[test]
@@ -104,7 +104,7 @@ hints:
         "bafybeiefwqslmf6zyyrxodaxx4vwqircuxpza5ri45ws3y5a62ypxti42e",
         "bafybeiefwqslmf6zyyrxodaxx4vwqircuxpza5ri45ws3y5a62ypxti42e/path",
     ] {
-        assert_eq!(reason(&list, denied), Some(Reason::Legal), "{denied}");
+        assert_eq!(reason(&list, denied), Some(DenialReason::Legal), "{denied}");
     }
     assert_eq!(reason(&list, "bafyb4ieqht3b2rssdmc7sjv2cy2gfdilxkfh7623nvndziyqnawkmo266a/path2"), None);
 }
@@ -114,7 +114,7 @@ fn lists_of_other_systems_are_read() {
     let rule = format!("/ipfs/{ROOT}");
     for text in [format!("{rule}\r\n"), format!("hints:\r\n  gateway_status: 410\r\n---\r\n\r\n{rule}")] {
         let list: Denylist = format!("\u{feff}{text}").parse().unwrap();
-        assert_eq!((list.len(), reason(&list, ROOT)), (1, Some(Reason::Choice)), "{text:?}");
+        assert_eq!((list.len(), reason(&list, ROOT)), (1, Some(DenialReason::Choice)), "{text:?}");
     }
 }
 
@@ -128,8 +128,8 @@ fn lines_without_a_rule_are_named() {
 fn a_legacy_hash_denies_its_block_under_any_codec() {
     let list: Denylist = "//040d75fb1bc33484d1c3e8ec5ede5a1a8636d83c97460430d4950941ea57516c".parse().unwrap();
     let signed: Cid = "bagcqcera4qp2hnitlvpomdqxg75nz4bsjkcchowebzedd7afyhsncp5y7hsa".parse().unwrap();
-    assert_eq!(list.of_block(signed.multihash().unwrap()), Some(Reason::Choice));
+    assert_eq!(list.of_block(signed.multihash().unwrap()), Some(DenialReason::Choice));
     let list: Denylist = "//d9d295bde21f422d471a90f2a37ec53049fdf3e5fa3ee2e8f20e10003da429e7".parse().unwrap();
     let file: Cid = "bafybeiefwqslmf6zyyrxodaxx4vwqircuxpza5ri45ws3y5a62ypxti42e".parse().unwrap();
-    assert_eq!(list.of_block(file.multihash().unwrap()), Some(Reason::Choice));
+    assert_eq!(list.of_block(file.multihash().unwrap()), Some(DenialReason::Choice));
 }

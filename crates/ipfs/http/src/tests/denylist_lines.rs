@@ -2,10 +2,10 @@
 
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
 use blockraft_files::dag::profile::Profile;
-use blockraft_node::swarm::Resolved;
+use blockraft_node::swarm::ResolvedIpnsName;
 use multibase::Base;
 
-use crate::denylist::Reason;
+use crate::denylist::DenialReason;
 use crate::tests::denylist::{ROOT, reason};
 use crate::tests::fake_swarm::FakeSwarm;
 use crate::tests::site::Site;
@@ -31,23 +31,23 @@ fn a_line_that_would_deny_less_than_it_says_is_refused() {
 #[test]
 fn rules_count_as_people_write_them() {
     for (text, path, expected) in [
-        ("@/a?download=true", "/a", Reason::Choice),
-        ("@/my film.txt gateway_status=451", "/my film.txt", Reason::Legal),
-        ("@/track #1.mp3", "/track #1.mp3", Reason::Choice),
-        ("@/at 10:30.png", "/at 10:30.png", Reason::Choice),
-        ("@/a.jpg DMCA #ticket-12", "/a.jpg", Reason::Choice),
-        ("@/a#top", "/a", Reason::Choice),
-        ("@/why?.txt", "/why?.txt", Reason::Choice),
-        ("@//a/./c/../b", "/a/b", Reason::Choice),
-        ("@/.*", "/.git", Reason::Choice),
-        ("# list\r@/b\r@/a\r", "/a", Reason::Choice),
-        ("@/b\n\u{feff}@/a", "/a", Reason::Choice),
-        ("@/a # as for @/other", "/a", Reason::Choice),
-        ("@ reported in May", "", Reason::Choice),
-        ("@/a reason:court gateway_status:451", "/a", Reason::Legal),
-        ("@/a gateway_status: 451", "/a", Reason::Legal),
-        ("hints:\n  gateway_status: \"451\" # court\n---\n@/a", "/a", Reason::Legal),
-        ("hints:\n  gateway_status: 451\n---\n@/a gateway_status:410", "/a", Reason::Choice),
+        ("@/a?download=true", "/a", DenialReason::Choice),
+        ("@/my film.txt gateway_status=451", "/my film.txt", DenialReason::Legal),
+        ("@/track #1.mp3", "/track #1.mp3", DenialReason::Choice),
+        ("@/at 10:30.png", "/at 10:30.png", DenialReason::Choice),
+        ("@/a.jpg DMCA #ticket-12", "/a.jpg", DenialReason::Choice),
+        ("@/a#top", "/a", DenialReason::Choice),
+        ("@/why?.txt", "/why?.txt", DenialReason::Choice),
+        ("@//a/./c/../b", "/a/b", DenialReason::Choice),
+        ("@/.*", "/.git", DenialReason::Choice),
+        ("# list\r@/b\r@/a\r", "/a", DenialReason::Choice),
+        ("@/b\n\u{feff}@/a", "/a", DenialReason::Choice),
+        ("@/a # as for @/other", "/a", DenialReason::Choice),
+        ("@ reported in May", "", DenialReason::Choice),
+        ("@/a reason:court gateway_status:451", "/a", DenialReason::Legal),
+        ("@/a gateway_status: 451", "/a", DenialReason::Legal),
+        ("hints:\n  gateway_status: \"451\" # court\n---\n@/a", "/a", DenialReason::Legal),
+        ("hints:\n  gateway_status: 451\n---\n@/a gateway_status:410", "/a", DenialReason::Choice),
     ] {
         let text = text.replace('@', &format!("/ipfs/{ROOT}"));
         for list in [text.parse().unwrap(), Denylist::from_reader(text.as_bytes()).unwrap()] {
@@ -120,7 +120,7 @@ fn a_name_is_denied_in_every_spelling() {
     ] {
         for rule in rules {
             let list: Denylist = rule.parse().unwrap();
-            assert_eq!(names.map(|name| list.of_name(name, &["x".into()])), [Some(Reason::Choice); 2], "{rule}");
+            assert_eq!(names.map(|name| list.of_name(name, &["x".into()])), [Some(DenialReason::Choice); 2], "{rule}");
             assert_eq!(list.of_name("b.test", &[]), None);
         }
     }
@@ -132,7 +132,7 @@ async fn rules_for_a_name_apply_on_every_route() {
     config.public_reads = true;
     let site = Site::of(1, config).await;
     let (swarm, root) = (FakeSwarm::attach(&site.access.node), site.add_folder(&[("a", "a"), ("b", "b")]).await);
-    let value = Resolved::new(format!("/ipfs/{root}"), std::time::Duration::ZERO);
+    let value = ResolvedIpnsName::new(format!("/ipfs/{root}"), std::time::Duration::ZERO);
     swarm.state.lock().names.insert("a.test".to_owned(), Ok(value));
     for (rule, others) in [("/ipns/a.test", 410), ("/ipns/a.test/a", 200)] {
         site.denylist.replace(rule.parse().unwrap());

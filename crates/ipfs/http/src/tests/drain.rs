@@ -19,27 +19,27 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use crate::caller::Reach;
-use crate::connections::drain::Drain;
-use crate::connections::{Door, serve};
-use crate::tests::client::{Answer, Ending};
+use crate::caller::AddressScope;
+use crate::connections::drain::ConnectionDrain;
+use crate::connections::{ListenerKind, serve};
+use crate::tests::client::{TestResponse, Ending};
 use crate::tests::secure::{certificate, connect};
 use crate::tests::site::Site;
 use crate::tests::stopped_clock::with_stopped_clock;
 use crate::tests::tls::converse;
-use crate::{HttpConfig, Tls};
+use crate::{HttpConfig, TlsCertificate};
 
 /// Starts a server that streams each request's body back.
-async fn echo_server(tls: Option<Tls>) -> (SocketAddr, Drain) {
-    let (listener, drain) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Drain::default());
+async fn echo_server(tls: Option<TlsCertificate>) -> (SocketAddr, ConnectionDrain) {
+    let (listener, drain) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), ConnectionDrain::default());
     let address = listener.local_addr().unwrap();
     let router = Router::new().route("/", post(|body: Body| async move { body }));
-    let door = Door { tls, ..Door::new(Reach::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default()) };
+    let door = ListenerKind { tls, ..ListenerKind::new(AddressScope::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default()) };
     tokio::spawn(serve(listener, door, router, drain.clone()));
     (address, drain)
 }
 
-fn start(drain: Drain, time_max: Duration) -> JoinHandle<()> {
+fn start(drain: ConnectionDrain, time_max: Duration) -> JoinHandle<()> {
     tokio::spawn(async move { drain.run(time_max).await })
 }
 
@@ -53,15 +53,15 @@ async fn begin(address: SocketAddr, request: &str, end: &str) -> (TcpStream, Vec
     (stream, bytes)
 }
 
-async fn rest(mut stream: TcpStream, mut bytes: Vec<u8>) -> Answer {
+async fn rest(mut stream: TcpStream, mut bytes: Vec<u8>) -> TestResponse {
     stream.read_to_end(&mut bytes).await.unwrap();
-    Answer::read(&bytes, "POST")
+    TestResponse::read(&bytes, "POST")
 }
 
 /// Starts a request over HTTP/2, and reads the head of its response.
-async fn begin_http2() -> (Drain, SendRequest<Bytes>, SendStream<Bytes>, RecvStream) {
+async fn begin_http2() -> (ConnectionDrain, SendRequest<Bytes>, SendStream<Bytes>, RecvStream) {
     let (trusted, certificate, key) = certificate();
-    let (address, drain) = echo_server(Some(Tls::new(&certificate, &key).unwrap())).await;
+    let (address, drain) = echo_server(Some(TlsCertificate::new(&certificate, &key).unwrap())).await;
     let mut client = converse(connect(address, &trusted, "h2").await).await.0.ready().await.unwrap();
     let (response, upload) = client.send_request(http2_request(), false).unwrap();
     (drain, client, upload, response.await.unwrap().into_body())
@@ -111,7 +111,7 @@ async fn requests_on_idle_and_queued_connections_are_served_and_told_to_close() 
 #[tokio::test]
 async fn idle_connections_whose_clients_never_react_dont_delay_the_drain() {
     let (trusted, certificate, key) = certificate();
-    let (address, drain) = echo_server(Some(Tls::new(&certificate, &key).unwrap())).await;
+    let (address, drain) = echo_server(Some(TlsCertificate::new(&certificate, &key).unwrap())).await;
     let _before_handshake = TcpStream::connect(address).await.unwrap();
     let _silent = (connect(address, &trusted, "h2").await, connect(address, &trusted, "http/1.1").await);
     // From now on, the clock jumps to the next timer.
@@ -173,8 +173,8 @@ async fn the_accepting_task_serves_a_connection_until_a_request_is_no_health_che
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
     let router = Router::new().fallback(async || format!("<{}>", tokio::task::id()));
-    let door = Door::new(Reach::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default());
-    let accepting = format!("<{}>", tokio::spawn(serve(listener, door, router, Drain::default())).id());
+    let door = ListenerKind::new(AddressScope::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default());
+    let accepting = format!("<{}>", tokio::spawn(serve(listener, door, router, ConnectionDrain::default())).id());
     let mut is_served_by_accepting_task = async |path: &str| {
         stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes()).await.unwrap();
         let mut response = Vec::new();

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
 use blockraft_node::Node;
 use blockraft_node::swarm::{
-    BlockSource, Fetched, Publishing, Resolved, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey, SwarmPeer,
+    BlockSource, FetchedBlock, Publishing, ResolvedIpnsName, Swarm, SwarmConfig, SwarmError, SwarmErrorKind, SwarmKey, SwarmPeer,
     SwarmStatus,
 };
 use multibase::Base;
@@ -25,7 +25,7 @@ pub(crate) struct State {
     pub(crate) status: SwarmStatus,
     pub(crate) shared: Vec<Multihash>,
     pub(crate) keys: Vec<SwarmKey>,
-    pub(crate) names: BTreeMap<String, Result<Resolved, SwarmErrorKind>>,
+    pub(crate) names: BTreeMap<String, Result<ResolvedIpnsName, SwarmErrorKind>>,
     /// The argument of the last look-up.
     pub(crate) may_be_cached: bool,
     pub(crate) publishing: Option<Publishing>,
@@ -172,15 +172,15 @@ impl Swarm for FakeSwarm {
         Ok(self.change_key(name, |key| key.reference = None))
     }
 
-    async fn resolve_offline(&self, name: &str) -> Result<Resolved, SwarmError> {
+    async fn resolve_offline(&self, name: &str) -> Result<ResolvedIpnsName, SwarmError> {
         if name == "Own" { self.resolve(name, true).await } else { Err(SwarmErrorKind::Absent.because("offline")) }
     }
 
-    async fn record(&self, name: &str) -> Result<(Resolved, Vec<u8>), SwarmError> {
+    async fn record(&self, name: &str) -> Result<(ResolvedIpnsName, Vec<u8>), SwarmError> {
         Ok((self.resolve(name, true).await?, b"signed".to_vec()))
     }
 
-    async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<Resolved, SwarmError> {
+    async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<ResolvedIpnsName, SwarmError> {
         let mut state = self.state.lock();
         state.may_be_cached = may_be_cached;
         let known = state.names.get(name).cloned().unwrap_or(Err(SwarmErrorKind::Absent));
@@ -194,12 +194,12 @@ impl BlockSource for Source {
         *self.origins.lock() = origins.to_vec();
     }
 
-    async fn get(&self, cid: &Cid) -> Fetched {
+    async fn get(&self, cid: &Cid) -> FetchedBlock {
         let mut blocks = self.blocks.subscribe();
         loop {
             let found = blocks.borrow_and_update().iter().find(|it| Some(it.multihash()) == cid.multihash()).cloned();
             if let Some(block) = found {
-                return Fetched::new(block, ());
+                return FetchedBlock::new(block, ());
             }
             blocks.changed().await.unwrap();
         }

@@ -11,7 +11,7 @@ use blockraft_transport::Network;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use crate::Scope;
+use crate::TokenScope;
 use crate::tests::client::exchange;
 use crate::tests::fake_swarm::{FakeSwarm, remote};
 use crate::tests::machine::Machine;
@@ -172,7 +172,7 @@ async fn the_callers_quota_pays_for_a_fetch() {
     let secure = Secure::new(|_| {}).await;
     let swarm = FakeSwarm::attach(&secure.site.access.node);
     swarm.supply("five!");
-    let ci = token(&secure.site.access.node, "ci", Scope::Pin, Some(4), None).await;
+    let ci = token(&secure.site.access.node, "ci", TokenScope::Pin, Some(4), None).await;
     let (bearer, cid) = (format!("Authorization: Bearer {ci}"), remote("five!"));
     let refused = secure.post(&ci, &format!("pin/add?arg={cid}"), b"").await;
     assert!(refused.text().contains("quota of 4 bytes is used up"), "{}", refused.text());

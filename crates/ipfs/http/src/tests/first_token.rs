@@ -1,19 +1,19 @@
 //! Loopback before and after the cluster's first token, and the host names that work without a token.
 
 use blockraft_catalog::settings_records::cid_of;
-use blockraft_catalog::{Label, ReferenceChange, Reserved, Target};
+use blockraft_catalog::{Label, ReferenceChange, Reserved, ReferenceTarget};
 use blockraft_node::{Consistency, Node, OwnerUpdate};
 use blockraft_transport::Network;
 use blockraft_types::NodeId;
 
-use crate::caller::Reach;
+use crate::caller::AddressScope;
 use crate::tests::client::ask;
 use crate::tests::cold_site::until;
 use crate::tests::machine::Machine;
 use crate::tests::owners::owned_token;
 use crate::tests::secure::token;
 use crate::tests::site::Site;
-use crate::{HttpConfig, Scope, TokenName};
+use crate::{HttpConfig, TokenScope, TokenName};
 
 /// A read through each front end: the RPC, the pinning service, the console, the metrics and the gateway.
 async fn reads(site: &Site, headers: &[&str]) -> [u16; 5] {
@@ -47,7 +47,7 @@ async fn the_first_token_closes_every_front_end_on_loopback() {
     assert_eq!(reads(&site, &[]).await, [200; 5]);
     assert_eq!(reads(&site, &[&bearer("blockraft_unknown_00")]).await, [401; 5]);
 
-    let reader = bearer(&token(node, "reader", Scope::Read, None, None).await);
+    let reader = bearer(&token(node, "reader", TokenScope::Read, None, None).await);
     let tenant = bearer(&owned_token(node, "alice", "alice", OwnerUpdate::default()).await);
     catch_up(node).await;
     assert_eq!(reads(&site, &[]).await, [401; 5]);
@@ -68,9 +68,9 @@ async fn the_first_token_closes_every_front_end_on_loopback() {
 #[tokio::test]
 async fn the_marker_keeps_a_new_server_closed_after_the_last_token_is_revoked() {
     let node = Site::new().await.access.node;
-    let former = bearer(&token(&node, "former", Scope::Admin, None, None).await);
+    let former = bearer(&token(&node, "former", TokenScope::Admin, None, None).await);
     let name = Label::new(Reserved::TokensRequired.prefix()).unwrap();
-    node.change_reference(ReferenceChange { name, expected: None, target: Some(Target(cid_of(&()))) }).await.unwrap();
+    node.change_reference(ReferenceChange { name, expected: None, target: Some(ReferenceTarget(cid_of(&()))) }).await.unwrap();
     revoke(&node, "former").await;
     catch_up(&node).await;
     let site = Site::of_node(node).await;
@@ -90,7 +90,7 @@ async fn a_member_that_missed_the_first_token_reveals_nothing_newer_and_changes_
         network.disconnect(NodeId(other), NodeId(3));
     }
     catch_up(&first).await;
-    token(&first, "ci", Scope::Read, None, None).await;
+    token(&first, "ci", TokenScope::Read, None, None).await;
     assert_eq!(ask(third.api, "POST", "/api/v0/files/mkdir?arg=/a", &[]).await.status, 500);
 
     // Both requests start before the member can know of the token.
@@ -113,7 +113,7 @@ async fn without_tokens_no_route_with_data_is_served_under_a_strangers_name() {
     let mut config = HttpConfig::new("1.2.3");
     config.insecure = true;
     config.gateway_url = Some("http://own.example:8080".parse().unwrap());
-    let site = Site::reached_from(Reach::Elsewhere, 1, config).await;
+    let site = Site::reached_from(AddressScope::Elsewhere, 1, config).await;
     let foreign = "Host: other.example:5001";
     assert_eq!(reads(&site, &[foreign, "Origin: http://other.example:5001"]).await, [403; 5]);
     // A page can hide that its reads come from a browser, but not that its POST requests do.
@@ -126,6 +126,6 @@ async fn without_tokens_no_route_with_data_is_served_under_a_strangers_name() {
     for host in ["10.1.2.3:5001", "[fd00::1]:5001", "node-2:5001", "blockraft.ipfs.svc.cluster.local", "own.example"] {
         assert_eq!(reads(&site, &[&format!("Host: {host}")]).await, [200; 5], "{host}");
     }
-    let reader = bearer(&token(&site.access.node, "reader", Scope::Read, None, None).await);
+    let reader = bearer(&token(&site.access.node, "reader", TokenScope::Read, None, None).await);
     assert_eq!(reads(&site, &[foreign, &reader]).await, [200; 5]);
 }

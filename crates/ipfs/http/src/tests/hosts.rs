@@ -1,6 +1,6 @@
 //! Host names in the configuration.
 
-use crate::Hosts;
+use crate::VirtualHosts;
 use crate::hosts::AddHostError;
 
 #[test]
@@ -9,8 +9,8 @@ fn only_a_plain_name_is_a_host() {
     for wrong in
         ["", "https://a.example", "a.example:80", "*.example", "a..example", "192.0.2.1", "::1", "ä.example", &long]
     {
-        assert!(matches!(Hosts::default().add_domain(wrong), Err(AddHostError::Name { .. })), "{wrong}");
-        assert!(matches!(Hosts::default().add_site(wrong, "www"), Err(AddHostError::Name { .. })), "{wrong}");
+        assert!(matches!(VirtualHosts::default().add_domain(wrong), Err(AddHostError::Name { .. })), "{wrong}");
+        assert!(matches!(VirtualHosts::default().add_site(wrong, "www"), Err(AddHostError::Name { .. })), "{wrong}");
     }
 }
 
@@ -18,7 +18,7 @@ fn only_a_plain_name_is_a_host() {
 fn the_programs_own_references_are_no_sites() {
     for wrong in ["blockraft/token/ci", "blockraft/", "", &"a".repeat(256)] {
         assert!(
-            matches!(Hosts::default().add_site("a.example", wrong), Err(AddHostError::Reference { .. })),
+            matches!(VirtualHosts::default().add_site("a.example", wrong), Err(AddHostError::Reference { .. })),
             "{wrong}"
         );
     }
@@ -26,7 +26,7 @@ fn the_programs_own_references_are_no_sites() {
 
 #[test]
 fn a_host_has_one_meaning() {
-    let mut hosts = Hosts::default();
+    let mut hosts = VirtualHosts::default();
     hosts.add_domain("gateway.example").unwrap();
     hosts.add_site("www.gateway.example", "www").unwrap();
     hosts.add_site("a.ipfs.later.example", "www").unwrap();

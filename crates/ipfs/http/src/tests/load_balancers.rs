@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 use tokio::time::{advance, timeout};
 
 use crate::HttpConfig;
-use crate::caller::Reach;
+use crate::caller::AddressScope;
 use crate::tests::client::{ask, request};
 use crate::tests::secure::{Secure, connect_with};
 use crate::tests::site::Site;
@@ -48,7 +48,7 @@ async fn an_address_at_its_connection_limit_gets_health_checks_and_status_429() 
     for (proxies, admitted) in [(vec![], 6), (vec!["127.0.0.0/8".parse().unwrap()], 8)] {
         let mut config = HttpConfig::new("1.2.3");
         (config.insecure, config.trusted_proxies, config.connections_max) = (true, proxies, 8);
-        let site = Site::reached_from(Reach::Elsewhere, 1, config).await;
+        let site = Site::reached_from(AddressScope::Elsewhere, 1, config).await;
         // The node is ready once it has committed a write.
         site.add(b"x").await;
         let mut stalled = Vec::new();

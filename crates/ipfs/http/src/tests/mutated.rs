@@ -10,9 +10,9 @@ use blockraft_test_inputs::check_parser;
 use bytes::Bytes;
 
 use crate::caller::Caller;
-use crate::hosts::Host;
+use crate::hosts::HostTarget;
 use crate::rpc::guard::distrust;
-use crate::{AddDefaults, ApiOrigin, Denylist, GatewayUrl, Hosts, expiry};
+use crate::{AddDefaults, ApiOrigin, Denylist, GatewayUrl, VirtualHosts, expiry};
 
 /// The headers in lines such as `range: bytes=0-1`, unless HTTP forbids one of them.
 pub(crate) fn headers(lines: &[u8]) -> Option<HeaderMap> {
@@ -90,13 +90,13 @@ fn an_origin_or_gateway_url_with_text_beside_its_brackets_is_refused() {
 #[test]
 fn mutated_host_names_are_found_in_any_case() {
     check_parser(&["www.Example.org.", "a-1.test", "bafkqaaa.ipfs.dweb.test", "name.ipns.localhost"], |bytes| {
-        let (name, mut hosts) = (String::from_utf8_lossy(bytes), Hosts::default());
+        let (name, mut hosts) = (String::from_utf8_lossy(bytes), VirtualHosts::default());
         hosts.add_domain("dweb.test").unwrap();
         let (upper, is_known) = (name.to_ascii_uppercase(), hosts.find(&name).is_some());
         assert_eq!(hosts.find(&upper).is_some(), is_known);
         let is_added = hosts.add_site(&name, "www").is_ok();
         assert_eq!(hosts.site(&upper).is_some(), is_added);
-        let is_free = !is_known || hosts.find(&upper) == Some(Host::Domain);
+        let is_free = !is_known || hosts.find(&upper) == Some(HostTarget::Domain);
         assert!(!is_added || is_free && name.parse::<Authority>().is_ok_and(|parsed| parsed.host() == name));
         is_known || is_added
     });

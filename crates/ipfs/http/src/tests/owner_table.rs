@@ -7,17 +7,17 @@ use blockraft_catalog::Label;
 use blockraft_node::{Consistency, OwnerUpdate};
 use serde_json::{Value, json};
 
-use crate::tests::client::{Answer, ask};
+use crate::tests::client::{TestResponse, ask};
 use crate::tests::fake_swarm::remote;
 use crate::tests::owners::User;
 use crate::tests::pinning::read;
 use crate::tests::secure::token;
 use crate::tests::site::Site;
 use crate::tests::stopped_clock::with_stopped_clock;
-use crate::{HttpConfig, Scope};
+use crate::{HttpConfig, TokenScope};
 
 /// Alice's order `ID` and her reference keep `ROOT`, which links to `LEAF`. Both, and a folder, are called `secret`.
-struct Scene<'a> {
+struct Fixture<'a> {
     admin: User<'a>,
     root: String,
     leaf: String,
@@ -26,7 +26,7 @@ struct Scene<'a> {
     car: Vec<u8>,
 }
 
-impl<'a> Scene<'a> {
+impl<'a> Fixture<'a> {
     async fn new(site: &'a Site) -> Self {
         let mut rights = OwnerUpdate::default();
         rights.grant = vec![Label::new("secret").unwrap()];
@@ -43,7 +43,7 @@ impl<'a> Scene<'a> {
         for list in ["pin/ls".to_owned(), format!("pin/ls?arg={leaf}")] {
             assert!(alice.call(&list, b"").await.text().contains(&root), "{list}");
         }
-        let admin = User::with(site, &token(&site.access.node, "admin", Scope::Admin, None, None).await);
+        let admin = User::with(site, &token(&site.access.node, "admin", TokenScope::Admin, None, None).await);
         assert_eq!(admin.call("files/mkdir?arg=/secret", b"").await.status, 200);
         let car = admin.call(&format!("dag/export?arg={leaf}"), b"").await.body;
         Self { admin, root, leaf, id, car }
@@ -60,7 +60,7 @@ impl<'a> Scene<'a> {
     }
 
     /// Sends a command, or a method and a target. Returns the answer, and what went wrong.
-    async fn attempt(&self, user: &User<'_>, line: &str) -> (Answer, Option<&'static str>) {
+    async fn attempt(&self, user: &User<'_>, line: &str) -> (TestResponse, Option<&'static str>) {
         let before = self.state().await;
         let line = line.replace("ROOT", &self.root).replace("LEAF", &self.leaf).replace("ID", &self.id);
         let answer = match line.split_once(' ') {
@@ -84,7 +84,7 @@ async fn an_owner_neither_sees_nor_changes_the_things_of_others() {
     let mut config = HttpConfig::new("1.2.3");
     config.tokens_on_loopback = true;
     let site = Site::of(1, config).await;
-    let (scene, bob) = (Scene::new(&site).await, User::new(&site, "bob", OwnerUpdate::default()).await);
+    let (scene, bob) = (Fixture::new(&site).await, User::new(&site, "bob", OwnerUpdate::default()).await);
     let mut faults = Vec::new();
     let mut check = async |line: &str, statuses: &[u16]| {
         let (answer, fault) = scene.attempt(&bob, line).await;

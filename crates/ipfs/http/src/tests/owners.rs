@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_catalog::{Label, ReferenceChange};
-use blockraft_node::{Account, Consistency, Node, Owner, OwnerError, OwnerUpdate};
+use blockraft_node::{QuotaAccount, Consistency, Node, Owner, OwnerError, OwnerUpdate};
 use bytes::Bytes;
 use futures::FutureExt;
 use serde_json::{Value, json};
@@ -11,20 +11,20 @@ use tokio::time::timeout;
 use tracing::Level;
 
 use crate::tests::audit::Trace;
-use crate::tests::client::{Answer, exchange};
+use crate::tests::client::{TestResponse, exchange};
 use crate::tests::cold_site::until;
 use crate::tests::fake_swarm::{FakeSwarm, remote};
 use crate::tests::pinning::{read, with_body};
 use crate::tests::secure::upload;
 use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
-use crate::{Scope, Token, TokenName};
+use crate::{TokenScope, Token, TokenName};
 
 /// Makes or changes an owner, and returns the text of a new token with the scope `pin`.
 pub(crate) async fn owned_token(node: &Node, name: &str, owner: &str, update: OwnerUpdate) -> String {
     let (name, owner): (TokenName, Owner) = (name.parse().unwrap(), owner.parse().unwrap());
     node.set_owner(None, owner.clone(), update).await.unwrap();
-    let (token, text) = Token::issue_for(owner, &name, [7; 32], Scope::Pin, None);
+    let (token, text) = Token::issue_for(owner, &name, [7; 32], TokenScope::Pin, None);
     let change = ReferenceChange { name: name.token_label(), expected: None, target: Some(token.to_target()) };
     node.change_reference(change).await.unwrap();
     text
@@ -45,12 +45,12 @@ impl<'a> User<'a> {
         Self { site, bearer: format!("Authorization: Bearer {token}") }
     }
 
-    pub(super) async fn call(&self, command: &str, file: &[u8]) -> Answer {
+    pub(super) async fn call(&self, command: &str, file: &[u8]) -> TestResponse {
         exchange(TcpStream::connect(self.site.api).await.unwrap(), "POST", &upload(command, &[&self.bearer], file))
             .await
     }
 
-    pub(super) async fn send(&self, method: &str, target: &str, body: &Value) -> Answer {
+    pub(super) async fn send(&self, method: &str, target: &str, body: &Value) -> TestResponse {
         let request = with_body(method, target, &[&self.bearer], body);
         exchange(TcpStream::connect(self.site.api).await.unwrap(), method, &request).await
     }
@@ -116,13 +116,13 @@ async fn a_refused_upload_costs_no_quota_and_keeps_earlier_uploads() {
 async fn a_dropped_request_is_refunded_except_for_its_acknowledged_blocks() {
     let site = Site::new().await;
     let alice = User::new(&site, "alice", quota(100)).await;
-    let account = Account::of_owner(&site.access.node, "alice".parse().unwrap());
+    let account = QuotaAccount::of_owner(&site.access.node, "alice".parse().unwrap());
     let put = |text: &'static str| account.put_many(vec![Block::hash(HashCode::default(), Bytes::from(text))]);
     put("five!").await.unwrap();
     account.acknowledge();
     put("sixsix").await.unwrap();
     assert_eq!(alice.used().await, 11);
-    let request = Account::refund_on_failure(Some(account), std::future::pending::<Result<(), ()>>());
+    let request = QuotaAccount::refund_on_failure(Some(account), std::future::pending::<Result<(), ()>>());
     assert_eq!(request.now_or_never(), None);
     until(async || alice.used().await == 5).await;
 }
@@ -231,7 +231,7 @@ async fn the_gc_of_an_owner_deletes_only_the_unpinned_uploads_that_it_alone_has_
     read(&alice.call("block/put", b"too much").await, 507);
 
     let name: TokenName = "writer".parse().unwrap();
-    let (token, text) = Token::issue_for("alice".parse().unwrap(), &name, [7; 32], Scope::Write, None);
+    let (token, text) = Token::issue_for("alice".parse().unwrap(), &name, [7; 32], TokenScope::Write, None);
     let change = ReferenceChange { name: name.token_label(), expected: None, target: Some(token.to_target()) };
     node.change_reference(change).await.unwrap();
     assert_eq!(User::with(&site, &text).call("repo/gc", b"").await.status, 403);
@@ -275,7 +275,7 @@ async fn no_token_passes_to_a_later_owner_of_the_same_name() {
     let site = Site::new().await;
     let (node, alice) = (&site.access.node, || "alice".parse::<Owner>().unwrap());
     let name: TokenName = "old".parse().unwrap();
-    let target = Some(Token::issue_for(alice(), &name, [7; 32], Scope::Pin, None).0.to_target());
+    let target = Some(Token::issue_for(alice(), &name, [7; 32], TokenScope::Pin, None).0.to_target());
     let change =
         |expected, target| node.change_reference(ReferenceChange { name: name.token_label(), expected, target });
     change(None, target.clone()).await.unwrap();
@@ -322,10 +322,10 @@ async fn sharing_needs_the_right() {
 #[tokio::test]
 async fn an_owners_token_never_passes_for_one_without_an_owner() {
     let (site, name) = (Site::new().await, "gone".parse().unwrap());
-    let owned = Token::issue_for("a".repeat(64).parse().unwrap(), &name, [7; 32], Scope::Pin, Some(u64::MAX));
-    let plain = Token::issue(&name, [7; 32], Scope::Pin, None, None);
+    let owned = Token::issue_for("a".repeat(64).parse().unwrap(), &name, [7; 32], TokenScope::Pin, Some(u64::MAX));
+    let plain = Token::issue(&name, [7; 32], TokenScope::Pin, None, None);
     for ((token, text), is_owned) in [(owned, true), (plain, false)] {
-        let as_released = token.to_target().record::<([u8; 32], Scope, Option<u64>, Option<u64>)>();
+        let as_released = token.to_target().record::<([u8; 32], TokenScope, Option<u64>, Option<u64>)>();
         assert_eq!(as_released.is_err(), is_owned);
         assert_eq!(Token::from_target(&token.to_target()).unwrap(), token);
         // The cluster knows neither token, and the address is on loopback.

@@ -1,7 +1,7 @@
 //! The web page, with the answers that the page needs.
 
 use blockraft_blocks::Codec;
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::OwnerUpdate;
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ use crate::tests::owners::User;
 use crate::tests::pinning::read;
 use crate::tests::secure::{Secure, token};
 use crate::tests::site::{SMALL, Site};
-use crate::{HttpConfig, Scope};
+use crate::{HttpConfig, TokenScope};
 
 #[tokio::test]
 async fn the_page_comes_with_all_its_files_and_runs_no_other_scripts() {
@@ -122,10 +122,10 @@ async fn a_long_folder_is_listed_from_an_offset() {
 async fn the_references_of_users_are_listed_in_pages_and_no_token_is() {
     let secure = Secure::new(|_| {}).await;
     let node = &secure.site.access.node;
-    let reader = token(node, "secret-name", Scope::Read, None, None).await;
+    let reader = token(node, "secret-name", TokenScope::Read, None, None).await;
     let names: Vec<String> = (0..199).map(|number| format!("a-{number:03}")).chain(["www".to_owned()]).collect();
     for name in &names {
-        let (name, target) = (Label::new(name).unwrap(), Some(Target("bafkqaaa".parse().unwrap())));
+        let (name, target) = (Label::new(name).unwrap(), Some(ReferenceTarget("bafkqaaa".parse().unwrap())));
         node.change_reference(ReferenceChange { name, expected: None, target }).await.unwrap();
     }
     let (mut listed, mut path) = (Vec::new(), Some("/references".to_owned()));
@@ -166,7 +166,7 @@ async fn history_and_usage_are_shown_only_with_the_right_token() {
         assert_eq!(get(user, "/references/www", 200).await["versions"].as_array().unwrap().len(), count);
     }
     read(&ann.call(&format!("pin/rm?arg={}", cids[0]), b"").await, 200);
-    let admin = User::with(&site, &token(&site.access.node, "admin", Scope::Admin, None, None).await);
+    let admin = User::with(&site, &token(&site.access.node, "admin", TokenScope::Admin, None, None).await);
     let versions = &get(&admin, "/references/www", 200).await["versions"];
     let facts = [0, 1].map(|at| json!([versions[at]["cid"], versions[at]["pinned"], versions[at]["time"].is_u64()]));
     assert_eq!(facts, [json!([cids[1], true, true]), json!([cids[0], false, true])]);

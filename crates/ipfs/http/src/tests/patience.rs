@@ -15,10 +15,10 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use crate::HttpConfig;
-use crate::caller::Reach;
-use crate::connections::drain::Drain;
+use crate::caller::AddressScope;
+use crate::connections::drain::ConnectionDrain;
 use crate::connections::patience::STALL_TIMEOUT;
-use crate::connections::{Door, serve};
+use crate::connections::{ListenerKind, serve};
 use crate::tests::client::request;
 use crate::tests::site::Site;
 use crate::tests::stopped_clock::with_stopped_clock;
@@ -28,9 +28,9 @@ async fn connect(router: Router) -> TcpStream {
     let address = listener.local_addr().unwrap();
     tokio::spawn(serve(
         listener,
-        Door::new(Reach::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default()),
+        ListenerKind::new(AddressScope::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default()),
         router,
-        Drain::default(),
+        ConnectionDrain::default(),
     ));
     TcpStream::connect(address).await.unwrap()
 }

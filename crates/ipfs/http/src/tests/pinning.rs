@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_catalog::{GraphCommand, GraphOutcome, Label, Notes, PinId, PinMode, Vertex};
+use blockraft_catalog::{DagCommand, DagOutcome, Label, Notes, PinId, PinMode, DagNodeId};
 use blockraft_node::PinOptions;
 use blockraft_transport::Network;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::Scope;
-use crate::tests::client::{Answer, Ending, exchange, request};
+use crate::TokenScope;
+use crate::tests::client::{TestResponse, Ending, exchange, request};
 use crate::tests::machine::Machine;
 use crate::tests::secure::{Secure, token};
 use crate::tests::settle::WATCHDOG;
@@ -19,14 +19,14 @@ use crate::tests::site::Site;
 
 /// Opens a pin by the command of release 0.1.0, which records no time.
 pub(super) async fn open_old_pin(site: &Site, root: &Cid, name: Label, notes: Notes) -> PinId {
-    let command = GraphCommand::OpenPin { root: Vertex::of(root).unwrap(), mode: PinMode::Recursive, name, notes };
+    let command = DagCommand::OpenPin { root: DagNodeId::of(root).unwrap(), mode: PinMode::Recursive, name, notes };
     match site.access.node.submit(None, command.into()).await.unwrap().graph {
-        Some(GraphOutcome::PinOpened { pin }) => pin,
+        Some(DagOutcome::PinOpened { pin }) => pin,
         other => panic!("{other:?}"),
     }
 }
 
-pub(super) async fn send(site: &Site, method: &str, target: &str, body: &Value) -> Answer {
+pub(super) async fn send(site: &Site, method: &str, target: &str, body: &Value) -> TestResponse {
     let stream = TcpStream::connect(site.api).await.unwrap();
     exchange(stream, method, &with_body(method, target, &[], body)).await
 }
@@ -44,7 +44,7 @@ pub(super) fn with_body(method: &str, target: &str, headers: &[&str], body: &Val
 }
 
 #[track_caller]
-pub(super) fn read(answer: &Answer, status: u16) -> Value {
+pub(super) fn read(answer: &TestResponse, status: u16) -> Value {
     assert_eq!(answer.status, status, "{}", answer.text());
     serde_json::from_slice(&answer.body).unwrap()
 }
@@ -353,7 +353,7 @@ async fn other_machines_need_a_token_with_the_right_scope() {
         refused.assert_headers(&[("www-authenticate", "Bearer"), ("content-type", "application/json")]);
         assert_eq!(read(&refused, 401)["error"]["reason"], "UNAUTHORIZED");
     }
-    for (scope, changes) in [(Scope::Read, 403), (Scope::Write, 403), (Scope::Pin, 202), (Scope::Admin, 202)] {
+    for (scope, changes) in [(TokenScope::Read, 403), (TokenScope::Write, 403), (TokenScope::Pin, 202), (TokenScope::Admin, 202)] {
         let token = token(node, &scope.to_string(), scope, None, None).await;
         assert_eq!(ask("GET", "/pins", &token).await.status, 200);
         let ordered = ask("POST", "/pins", &token).await;

@@ -5,19 +5,19 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::HttpConfig;
-use crate::tests::client::{Answer, exchange};
+use crate::tests::client::{TestResponse, exchange};
 use crate::tests::machine::Machine;
 use crate::tests::secure::upload;
 use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
 
-async fn put(site: &Site, position: &str, bytes: &[u8]) -> Answer {
+async fn put(site: &Site, position: &str, bytes: &[u8]) -> TestResponse {
     let header = format!("Blockraft-Position: {position}");
     let stream = TcpStream::connect(site.api).await.unwrap();
     exchange(stream, "POST", &upload("block/put", &[&header], bytes)).await
 }
 
-fn position(answer: &Answer) -> (u64, u64) {
+fn position(answer: &TestResponse) -> (u64, u64) {
     let (term, index) = answer.header("blockraft-position").expect("a position").split_once('.').unwrap();
     (term.parse().unwrap(), index.parse().unwrap())
 }

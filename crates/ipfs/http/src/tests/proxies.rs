@@ -3,29 +3,29 @@
 use blockraft_blocks::{Block, Codec, HashCode};
 use tokio::net::TcpStream;
 
-use crate::tests::client::{Answer, Ending, ask, exchange, request};
+use crate::tests::client::{TestResponse, Ending, ask, exchange, request};
 use crate::tests::secure::{token, upload};
 use crate::tests::site::Site;
-use crate::{HttpConfig, Scope};
+use crate::{HttpConfig, TokenScope};
 
-async fn download(site: &Site, target: &str, version: &str, headers: &[&str]) -> Answer {
+async fn download(site: &Site, target: &str, version: &str, headers: &[&str]) -> TestResponse {
     let (address, method) = if target.starts_with("/api") { (site.api, "POST") } else { (site.gateway, "GET") };
     let request = request(method, target, headers).replace("HTTP/1.1", version);
     exchange(TcpStream::connect(address).await.unwrap(), method, request.as_bytes()).await
 }
 
-async fn post(site: &Site, request: &[u8]) -> Answer {
+async fn post(site: &Site, request: &[u8]) -> TestResponse {
     exchange(TcpStream::connect(site.api).await.unwrap(), "POST", request).await
 }
 
-fn looks_complete(answer: &Answer) -> bool {
+fn looks_complete(answer: &TestResponse) -> bool {
     answer.status == 200 && answer.ending == Ending::Whole
 }
 
 #[tokio::test]
 async fn a_whole_download_arrives_and_a_broken_download_never_looks_complete() {
     let site = Site::new().await;
-    let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", Scope::Read, None, None).await);
+    let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", TokenScope::Read, None, None).await);
     let file = site.add(&[&[7; 1000][..], b"last"].concat()).await.cid;
     let linked = site.add_block(Codec::DAG_JSON, "1").await;
     let list = site.add_block(Codec::DAG_JSON, format!(r#"[{{"/":"{file}"}},{{"/":"{linked}"}}]"#)).await;
@@ -77,7 +77,7 @@ async fn a_failed_write_over_http_1_0_tells_the_finished_part() {
 #[tokio::test]
 async fn only_a_forwarded_upload_is_answered_as_a_whole() {
     let site = Site::new().await;
-    let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", Scope::Write, None, None).await);
+    let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", TokenScope::Write, None, None).await);
     for headers in [&[bearer.as_str()][..], &["X-Forwarded-For: 192.0.2.1", bearer.as_str()]] {
         let answer = post(&site, &upload("add?progress", headers, b"x")).await;
         assert!(looks_complete(&answer));
@@ -102,7 +102,7 @@ async fn a_setting_demands_tokens_on_loopback() {
     let mut config = HttpConfig::new("1.2.3");
     config.tokens_on_loopback = true;
     let site = Site::of(1, config).await;
-    let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", Scope::Read, None, None).await);
+    let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", TokenScope::Read, None, None).await);
     for (address, method, target, expected) in [
         (site.api, "POST", "/api/v0/version", [401, 200]),
         (site.api, "POST", "/api/v0/repo/gc", [401, 403]),

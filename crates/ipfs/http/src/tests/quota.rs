@@ -14,7 +14,7 @@ use crate::tests::cold_site::until;
 use crate::tests::pinning::with_body;
 use crate::tests::secure::{Secure, token, upload};
 use crate::tests::settle::WATCHDOG;
-use crate::{Scope, Token, TokenName};
+use crate::{TokenScope, Token, TokenName};
 
 /// What the cluster remembers as stored with the token.
 async fn used(secure: &Secure, name: &str) -> u64 {
@@ -32,7 +32,7 @@ async fn until_used(secure: &Secure, name: &str, bytes: u64) {
 #[tokio::test]
 async fn a_quota_is_used_up_to_the_last_byte_and_no_further() {
     let secure = Secure::new(|_| {}).await;
-    let ci = token(&secure.site.access.node, "ci", Scope::Write, Some(100), None).await;
+    let ci = token(&secure.site.access.node, "ci", TokenScope::Write, Some(100), None).await;
     assert_eq!(secure.post(&ci, "block/put", &[1; 60]).await.status, 200);
     let refused = secure.post(&ci, "block/put", &[2; 41]).await;
     assert!(refused.status == 507 && refused.text().contains("quota of 100 bytes is used up"), "{}", refused.text());
@@ -47,7 +47,7 @@ async fn a_quota_is_used_up_to_the_last_byte_and_no_further() {
 #[tokio::test]
 async fn the_stand_in_of_an_inlined_root_is_charged() {
     let secure = Secure::new(|_| {}).await;
-    let ci = token(&secure.site.access.node, "ci", Scope::Pin, Some(20), None).await;
+    let ci = token(&secure.site.access.node, "ci", TokenScope::Pin, Some(20), None).await;
     for (byte, status) in [(1, 200), (2, 507), (1, 200)] {
         assert_eq!(secure.post(&ci, "add?inline=true&cid-version=1", &[byte; 20]).await.status, status);
     }
@@ -62,7 +62,7 @@ async fn the_stand_in_of_an_inlined_root_is_charged() {
 async fn the_removal_of_a_token_ends_its_stalled_upload_and_the_import() {
     let secure = Secure::new(|_| {}).await;
     let node = &secure.site.access.node;
-    let ci = token(node, "ci", Scope::Write, None, None).await;
+    let ci = token(node, "ci", TokenScope::Write, None, None).await;
     let until_imports = async |count| until(async || node.imports().await.unwrap().value.len() == count).await;
     let request = upload("dag/import", &[&format!("Authorization: Bearer {ci}")], &[0; 100]);
     let mut stream = secure.connect(secure.site.api, "http/1.1").await;
@@ -81,7 +81,7 @@ async fn the_removal_of_a_token_ends_its_stalled_upload_and_the_import() {
 #[tokio::test]
 async fn known_blocks_and_refused_ones_cost_nothing() {
     let secure = Secure::new(|_| {}).await;
-    let ci = token(&secure.site.access.node, "ci", Scope::Write, Some(10 << 20), None).await;
+    let ci = token(&secure.site.access.node, "ci", TokenScope::Write, Some(10 << 20), None).await;
     for _ in 0..2 {
         assert_eq!(secure.post(&ci, "block/put", &[1; 60]).await.status, 200);
         until_used(&secure, "ci", 60).await;
@@ -93,7 +93,7 @@ async fn known_blocks_and_refused_ones_cost_nothing() {
 #[tokio::test]
 async fn a_long_upload_stops_at_the_quota() {
     let secure = Secure::new(|_| {}).await;
-    let ci = token(&secure.site.access.node, "ci", Scope::Write, Some(3 << 20), None).await;
+    let ci = token(&secure.site.access.node, "ci", TokenScope::Write, Some(3 << 20), None).await;
     let file: Vec<u8> = (0..5_u32 << 18).flat_map(u32::to_le_bytes).collect();
     assert_eq!(secure.post(&ci, "add", &file).await.status, 507);
     // Behind lines about progress, clients learn the reason from the last line.
@@ -114,7 +114,7 @@ async fn a_long_upload_stops_at_the_quota() {
     let stored = stored.await.expect("all that isn't stored is given back");
     assert!(0 < stored && stored <= 3 << 20, "{stored}");
     // Blocks beside those of the file count as well.
-    let small = token(&secure.site.access.node, "small", Scope::Write, Some(1 << 20), None).await;
+    let small = token(&secure.site.access.node, "small", TokenScope::Write, Some(1 << 20), None).await;
     assert_eq!(secure.post(&small, "add?chunker=size-16", &file[..1 << 20]).await.status, 507);
     let stored = secure.bytes().await - stored;
     assert!(stored <= 1 << 20, "{stored}");
@@ -123,7 +123,7 @@ async fn a_long_upload_stops_at_the_quota() {
 #[tokio::test]
 async fn concurrent_calls_share_one_quota() {
     let secure = Secure::new(|_| {}).await;
-    let ci = token(&secure.site.access.node, "ci", Scope::Write, Some(50), None).await;
+    let ci = token(&secure.site.access.node, "ci", TokenScope::Write, Some(50), None).await;
     let put = |number: u8| {
         let (secure, ci) = (&secure, &ci);
         async move { secure.post(ci, "block/put", &[number; 10]).await.status }
@@ -138,9 +138,9 @@ async fn concurrent_calls_share_one_quota() {
 async fn the_mutable_folders_obey_scopes_and_quotas() {
     let secure = Secure::new(|_| {}).await;
     let node = &secure.site.access.node;
-    let reader = token(node, "reader", Scope::Read, None, None).await;
-    let writer = token(node, "writer", Scope::Write, Some(1000), None).await;
-    let keeper = token(node, "keeper", Scope::Pin, None, None).await;
+    let reader = token(node, "reader", TokenScope::Read, None, None).await;
+    let writer = token(node, "writer", TokenScope::Write, Some(1000), None).await;
+    let keeper = token(node, "keeper", TokenScope::Pin, None, None).await;
     for (token, command, bytes, status) in [
         (&reader, "files/write?arg=/a&create", 1, 403),
         (&writer, "files/write?arg=/a&create", 1, 200),

@@ -114,7 +114,7 @@ fn the_url_of_a_gateway_has_a_scheme_a_host_and_no_more() {
     for sound in ["https://a.example", "http://192.0.2.1:8080/", "HTTP://[::1]", &longest] {
         let url: GatewayUrl = sound.parse().unwrap();
         assert!(
-            blockraft_catalog::Target::of_record(&(url.host, url.port, url.has_tls, true)).is_ok(),
+            blockraft_catalog::ReferenceTarget::of_record(&(url.host, url.port, url.has_tls, true)).is_ok(),
             "{sound} fits into a record"
         );
     }

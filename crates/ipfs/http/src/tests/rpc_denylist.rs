@@ -3,7 +3,7 @@
 use blockraft_blocks::Codec;
 use blockraft_node::OwnerUpdate;
 
-use crate::Scope;
+use crate::TokenScope;
 use crate::tests::client::ask;
 use crate::tests::owners::User;
 use crate::tests::secure::token;
@@ -19,7 +19,7 @@ async fn no_caller_reads_a_denied_block() {
         let answer = ask(site.api, "POST", &format!("/api/v0/{command}"), &[]).await;
         assert!(answer.status == 500 && answer.text().contains(BLOCKED), "{command}: {}", answer.text());
     }
-    let operator = User::with(&site, &token(&site.access.node, "ops", Scope::Admin, None, None).await);
+    let operator = User::with(&site, &token(&site.access.node, "ops", TokenScope::Admin, None, None).await);
     for user in [operator, User::new(&site, "alice", OwnerUpdate::default()).await] {
         for command in &commands {
             let answer = user.call(command, b"").await;

@@ -13,14 +13,14 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use crate::caller::Reach;
-use crate::tests::client::{Answer, exchange, request};
+use crate::caller::AddressScope;
+use crate::tests::client::{TestResponse, exchange, request};
 use crate::tests::site::Site;
-use crate::{HttpConfig, Scope, Tls, Token, TokenName};
+use crate::{HttpConfig, TokenScope, TlsCertificate, Token, TokenName};
 
 pub(crate) struct Secure {
     pub(crate) site: Site,
-    pub(crate) tls: Tls,
+    pub(crate) tls: TlsCertificate,
     pub(crate) trusted: CertificateDer<'static>,
 }
 
@@ -33,11 +33,11 @@ pub(crate) fn certificate() -> (CertificateDer<'static>, String, String) {
 impl Secure {
     pub(crate) async fn new(change: impl FnOnce(&mut HttpConfig)) -> Self {
         let (trusted, certificate, key) = certificate();
-        let tls = Tls::new(&certificate, &key).unwrap();
+        let tls = TlsCertificate::new(&certificate, &key).unwrap();
         let mut config = HttpConfig::new("1.2.3");
         config.tls = Some(tls.clone());
         change(&mut config);
-        Self { site: Site::reached_from(Reach::Elsewhere, 1, config).await, tls, trusted }
+        Self { site: Site::reached_from(AddressScope::Elsewhere, 1, config).await, tls, trusted }
     }
 
     pub(crate) async fn connect(&self, address: SocketAddr, protocol: &str) -> TlsStream<TcpStream> {
@@ -45,13 +45,13 @@ impl Secure {
     }
 
     /// Sends a request with headers such as `Accept: text/html`.
-    pub(crate) async fn ask(&self, address: SocketAddr, method: &str, target: &str, headers: &[&str]) -> Answer {
+    pub(crate) async fn ask(&self, address: SocketAddr, method: &str, target: &str, headers: &[&str]) -> TestResponse {
         let stream = self.connect(address, "http/1.1").await;
         exchange(stream, method, request(method, target, headers).as_bytes()).await
     }
 
     /// Posts a command with the token, and with `file` as the upload.
-    pub(crate) async fn post(&self, token: &str, command: &str, file: &[u8]) -> Answer {
+    pub(crate) async fn post(&self, token: &str, command: &str, file: &[u8]) -> TestResponse {
         let stream = self.connect(self.site.api, "http/1.1").await;
         exchange(stream, "POST", &upload(command, &[&format!("Authorization: Bearer {token}")], file)).await
     }
@@ -99,7 +99,7 @@ pub(crate) async fn connect_with(
 }
 
 /// Makes a token as the command line does, and returns its text.
-pub(crate) async fn token(node: &Node, name: &str, scope: Scope, quota: Option<u64>, end: Option<u64>) -> String {
+pub(crate) async fn token(node: &Node, name: &str, scope: TokenScope, quota: Option<u64>, end: Option<u64>) -> String {
     let name: TokenName = name.parse().unwrap();
     let (token, text) = Token::issue(&name, [7; 32], scope, quota, end);
     let change = ReferenceChange { name: name.token_label(), expected: None, target: Some(token.to_target()) };

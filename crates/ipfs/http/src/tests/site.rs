@@ -16,9 +16,9 @@ use blockraft_node::{Consistency, Identity, Node, NodeConfig, Parts};
 use blockraft_transport::{Network, Peer};
 use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 
-use crate::caller::Reach;
+use crate::caller::AddressScope;
 use crate::response_timeouts::ResponseTimeouts;
-use crate::tests::client::{Answer, ask};
+use crate::tests::client::{TestResponse, ask};
 use crate::tests::settle::WATCHDOG;
 use crate::{ActiveDenylist, HttpConfig, NodeAccess, Server};
 
@@ -37,20 +37,20 @@ impl Site {
 
     /// A node of a cluster with `voters` founding members, of which only the node runs.
     pub(crate) async fn of(voters: u8, config: HttpConfig) -> Self {
-        Self::reached_from(Reach::Loopback, voters, config).await
+        Self::reached_from(AddressScope::Loopback, voters, config).await
     }
 
     /// A node on loopback addresses that may count as addresses for other machines.
-    pub(crate) async fn reached_from(reach: Reach, voters: u8, config: HttpConfig) -> Self {
+    pub(crate) async fn reached_from(reach: AddressScope, voters: u8, config: HttpConfig) -> Self {
         Self::serve(node(voters).await, reach, config).await
     }
 
     /// A server for a node that the test started.
     pub(crate) async fn of_node(node: Node) -> Self {
-        Self::serve(node, Reach::Loopback, HttpConfig::new("1.2.3")).await
+        Self::serve(node, AddressScope::Loopback, HttpConfig::new("1.2.3")).await
     }
 
-    pub(crate) async fn serve(node: Node, reach: Reach, mut config: HttpConfig) -> Self {
+    pub(crate) async fn serve(node: Node, reach: AddressScope, mut config: HttpConfig) -> Self {
         let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
         (config.api, config.gateway) = (Some(loopback), Some(loopback));
         config.response_timeouts = COMPLETE_RESPONSES;
@@ -61,15 +61,15 @@ impl Site {
         Self { access: NodeAccess { node, consistency: Consistency::default() }, gateway, api, denylist }
     }
 
-    pub(crate) async fn get(&self, target: &str, headers: &[&str]) -> Answer {
+    pub(crate) async fn get(&self, target: &str, headers: &[&str]) -> TestResponse {
         ask(self.gateway, "GET", target, headers).await
     }
 
-    pub(crate) async fn head(&self, target: &str, headers: &[&str]) -> Answer {
+    pub(crate) async fn head(&self, target: &str, headers: &[&str]) -> TestResponse {
         ask(self.gateway, "HEAD", target, headers).await
     }
 
-    pub(crate) async fn ask_api(&self, target: &str, headers: &[&str]) -> Answer {
+    pub(crate) async fn ask_api(&self, target: &str, headers: &[&str]) -> TestResponse {
         ask(self.api, "GET", target, headers).await
     }
 
@@ -105,7 +105,7 @@ impl Site {
     }
 
     /// Asks the subdomain of a root.
-    pub(crate) async fn visit(&self, root: &Cid, target: &str, headers: &[&str]) -> Answer {
+    pub(crate) async fn visit(&self, root: &Cid, target: &str, headers: &[&str]) -> TestResponse {
         self.get(target, &[&[format!("Host: {root}.ipfs.localhost:8080").as_str()], headers].concat()).await
     }
 

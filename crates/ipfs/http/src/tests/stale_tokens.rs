@@ -8,12 +8,12 @@ use blockraft_transport::Network;
 use blockraft_types::NodeId;
 use tokio::time::{advance, pause, resume};
 
-use crate::caller::Reach;
+use crate::caller::AddressScope;
 use crate::tests::cold_site::until;
 use crate::tests::machine::Machine;
 use crate::tests::secure::token;
 use crate::tests::site::Site;
-use crate::{HttpConfig, Scope, TokenName};
+use crate::{HttpConfig, TokenScope, TokenName};
 
 /// Three members. The third serves HTTP and requires tokens.
 struct Cluster {
@@ -31,7 +31,7 @@ impl Cluster {
         let mut config = HttpConfig::new("1.2.3");
         config.tokens_on_loopback = true;
         let third =
-            Site::serve(Machine::with_default_timeout(3).node(&network, 1).await, Reach::Loopback, config).await;
+            Site::serve(Machine::with_default_timeout(3).node(&network, 1).await, AddressScope::Loopback, config).await;
         caught_up(&first).await;
         Self { network, first, _second: second, third }
     }
@@ -56,12 +56,12 @@ async fn a_lagging_member_never_reports_a_new_token_as_invalid() {
     let cluster = Cluster::start().await;
     let (first, third) = (&cluster.first, &cluster.third);
     // A recent successful check of another token must not justify a 401.
-    let old = bearer(&token(first, "old", Scope::Read, None, None).await);
+    let old = bearer(&token(first, "old", TokenScope::Read, None, None).await);
     caught_up(&third.access.node).await;
     assert_eq!(third.get(INLINE, &[&old]).await.status, 200);
     cluster.partition();
     caught_up(first).await;
-    let new = bearer(&token(first, "new", Scope::Read, None, None).await);
+    let new = bearer(&token(first, "new", TokenScope::Read, None, None).await);
     // The lagging member can't know whether `old` was reissued with this secret.
     let wrong = bearer(&format!("blockraft_old_{}", "0".repeat(64)));
     let (new, wrong) = ([new.as_str()], [wrong.as_str()]);
@@ -89,7 +89,7 @@ async fn a_lagging_member_never_reports_a_new_token_as_invalid() {
 async fn a_partitioned_member_stops_accepting_a_revoked_token_except_for_diagnosis() {
     let cluster = Cluster::start().await;
     let (first, third) = (&cluster.first, &cluster.third);
-    let header = bearer(&token(first, "ci", Scope::Read, None, None).await);
+    let header = bearer(&token(first, "ci", TokenScope::Read, None, None).await);
     let headers = [header.as_str()];
     caught_up(&third.access.node).await;
     assert_eq!(third.get(INLINE, &headers).await.status, 200);

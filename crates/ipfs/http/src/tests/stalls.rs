@@ -9,7 +9,7 @@ use tokio::time::advance;
 
 use crate::HttpConfig;
 use crate::connections::patience::{STALL_GRACE, STALL_TIMEOUT};
-use crate::tests::client::{Answer, Ending, ask, exchange, request};
+use crate::tests::client::{TestResponse, Ending, ask, exchange, request};
 use crate::tests::secure::{Secure, upload};
 use crate::tests::site::Site;
 use crate::tests::stopped_clock::with_stopped_clock;
@@ -40,9 +40,9 @@ async fn begin(site: &Site, host: u8, path: &str) -> (TcpStream, Vec<u8>) {
     (client, status)
 }
 
-async fn finish((mut client, mut bytes): (TcpStream, Vec<u8>)) -> Answer {
+async fn finish((mut client, mut bytes): (TcpStream, Vec<u8>)) -> TestResponse {
     let _ended = client.read_to_end(&mut bytes).await;
-    Answer::read(&bytes, "GET")
+    TestResponse::read(&bytes, "GET")
 }
 
 /// Runs `request` while the clock moves in steps, so that the server notices when the buffers are full.

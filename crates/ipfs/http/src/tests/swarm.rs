@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use blockraft_blocks::Codec;
-use blockraft_node::swarm::{Resolved, Sharing, SwarmErrorKind};
+use blockraft_node::swarm::{ResolvedIpnsName, SharingPolicy, SwarmErrorKind};
 use blockraft_node::{PinExtent, PinOptions};
 use serde_json::{Value, json};
 
 use crate::tests::fake_swarm::FakeSwarm;
 use crate::tests::secure::{Secure, token};
 use crate::tests::site::{Site, read_car};
-use crate::{HttpConfig, Scope};
+use crate::{HttpConfig, TokenScope};
 
 fn point(swarm: &FakeSwarm, name: &str, path: String, seconds: u64) {
-    swarm.state.lock().names.insert(name.to_owned(), Ok(Resolved::new(path, Duration::from_secs(seconds))));
+    swarm.state.lock().names.insert(name.to_owned(), Ok(ResolvedIpnsName::new(path, Duration::from_secs(seconds))));
 }
 
 #[tokio::test]
@@ -170,7 +170,7 @@ async fn keys_connections_and_the_texts_of_troubles_need_an_administrator() {
     let secure = Secure::new(|_| {}).await;
     let node = &secure.site.access.node;
     let (pin, admin) =
-        (token(node, "a", Scope::Pin, None, None).await, token(node, "b", Scope::Admin, None, None).await);
+        (token(node, "a", TokenScope::Pin, None, None).await, token(node, "b", TokenScope::Admin, None, None).await);
     let closed = ["key/gen", "key/rename", "key/rm", "name/publish", "swarm/connect", "swarm/disconnect"];
     for command in closed.iter().chain(&["name/resolve"]) {
         let answer = secure.post(&pin, command, b"").await;
@@ -195,8 +195,8 @@ async fn an_upload_needs_the_scope_pin_where_the_name_of_its_pin_shares_it() {
     let secure = Secure::new(|_| {}).await;
     let (node, marking) = (&secure.site.access.node, "add?pin-name=public/x");
     let (write, pin) =
-        (token(node, "a", Scope::Write, None, None).await, token(node, "b", Scope::Pin, None, None).await);
-    let swarm = FakeSwarm::attach_with(node, |config| config.share = Sharing::Marked);
+        (token(node, "a", TokenScope::Write, None, None).await, token(node, "b", TokenScope::Pin, None, None).await);
+    let swarm = FakeSwarm::attach_with(node, |config| config.share = SharingPolicy::Marked);
     let refused = secure.post(&write, marking, b"one").await;
     assert!(refused.status == 403 && refused.text().contains("scope pin"), "{}", refused.text());
     assert_eq!(secure.bytes().await, 0);
@@ -204,7 +204,7 @@ async fn an_upload_needs_the_scope_pin_where_the_name_of_its_pin_shares_it() {
     assert_eq!(secure.post(&pin, marking, b"three").await.status, 200);
     drop(swarm);
     assert_eq!(secure.post(&write, marking, b"four").await.status, 200);
-    for share in [Sharing::Off, Sharing::All] {
+    for share in [SharingPolicy::Off, SharingPolicy::All] {
         let _swarm = FakeSwarm::attach_with(node, |config| config.share = share);
         assert_eq!(secure.post(&write, marking, b"five").await.status, 200, "{share:?}");
     }

@@ -17,12 +17,12 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use crate::caller::Reach;
-use crate::connections::drain::Drain;
+use crate::caller::AddressScope;
+use crate::connections::drain::ConnectionDrain;
 use crate::connections::patience::STALL_TIMEOUT;
-use crate::connections::{Door, serve};
+use crate::connections::{ListenerKind, serve};
 use crate::tests::secure::{Secure, certificate, connect, token};
-use crate::{HttpConfig, Scope, Tls};
+use crate::{HttpConfig, TokenScope, TlsCertificate};
 
 pub(crate) type Connection = JoinHandle<Result<(), h2::Error>>;
 
@@ -114,7 +114,7 @@ async fn two_clients_behind_one_address_dont_get_in_each_others_way() {
 #[tokio::test]
 async fn an_error_behind_the_first_line_arrives_before_the_reset() {
     let secure = Secure::new(|_| {}).await;
-    let token = token(&secure.site.access.node, "ci", Scope::Write, None, None).await;
+    let token = token(&secure.site.access.node, "ci", TokenScope::Write, None, None).await;
     let (client, _connection) = converse(secure.connect(secure.site.api, "h2").await).await;
     let part = |content: &[u8]| {
         [b"--line\r\nContent-Disposition: form-data; name=\"file\"; filename=\"\"\r\n\r\n", content, b"\r\n"].concat()
@@ -144,7 +144,7 @@ async fn an_error_behind_the_first_line_arrives_before_the_reset() {
 #[tokio::test]
 async fn uploads_on_one_connection_all_finish_although_they_exceed_the_memory_budget() {
     let secure = Secure::new(|_| {}).await;
-    let token = token(&secure.site.access.node, "ci", Scope::Write, None, None).await;
+    let token = token(&secure.site.access.node, "ci", TokenScope::Write, None, None).await;
     secure.site.access.node.memory_budget().set_total(2_560 << 10);
     let (client, _connection) = converse(secure.connect(secure.site.api, "h2").await).await;
     let mut responses = Vec::new();
@@ -182,11 +182,11 @@ async fn new_clients_see_a_renewed_certificate() {
 /// A server behind TLS alone, and the certificate that it shows.
 async fn behind_tls(router: Router) -> (std::net::SocketAddr, rustls_pki_types::CertificateDer<'static>) {
     let (trusted, certificate, key) = certificate();
-    let tls = Some(Tls::new(&certificate, &key).unwrap());
-    let door = Door { tls, ..Door::new(Reach::Elsewhere, &HttpConfig::new("1.2.3"), MemoryBudget::default()) };
+    let tls = Some(TlsCertificate::new(&certificate, &key).unwrap());
+    let door = ListenerKind { tls, ..ListenerKind::new(AddressScope::Elsewhere, &HttpConfig::new("1.2.3"), MemoryBudget::default()) };
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    tokio::spawn(serve(listener, door, router, Drain::default()));
+    tokio::spawn(serve(listener, door, router, ConnectionDrain::default()));
     (address, trusted)
 }
 

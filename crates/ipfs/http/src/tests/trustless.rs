@@ -8,7 +8,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use crate::HttpConfig;
-use crate::tests::client::{Answer, Ending, request};
+use crate::tests::client::{TestResponse, Ending, request};
 use crate::tests::site::{SHARDED, SMALL, Site, read_car};
 
 const CAR: &str = "application/vnd.ipld.car; version=1; order=dfs; dups=n";
@@ -317,7 +317,7 @@ async fn the_probe_is_answered_without_a_block() {
 #[tokio::test]
 async fn without_a_leader_clients_are_asked_to_come_again() {
     let site = Site::of(3, HttpConfig::new("1.2.3")).await;
-    let got: Answer =
+    let got: TestResponse =
         site.get("/ipfs/bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e?format=raw", &[]).await;
     assert_eq!(got.status, 503, "{}", got.text());
     assert!(got.header("retry-after").is_some());

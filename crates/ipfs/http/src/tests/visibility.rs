@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_catalog::{Label, ReferenceChange, Target};
-use blockraft_node::swarm::{Resolved, SwarmErrorKind};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
+use blockraft_node::swarm::{ResolvedIpnsName, SwarmErrorKind};
 use blockraft_node::{PinExtent, PinOptions, UnpinExtents, UnpinOptions};
 
-use crate::tests::client::{Answer, Ending, ask};
+use crate::tests::client::{TestResponse, Ending, ask};
 use crate::tests::fake_swarm::FakeSwarm;
 use crate::tests::secure::{Secure, token};
 use crate::tests::site::Site;
-use crate::{HttpConfig, Scope, Server};
+use crate::{HttpConfig, TokenScope, Server};
 
 fn config() -> HttpConfig {
     let mut config = HttpConfig::new("1.2.3");
@@ -24,7 +24,7 @@ fn config() -> HttpConfig {
 /// A gateway, and the header with a token.
 async fn gateway() -> (Site, String) {
     let site = Site::of(1, config()).await;
-    let token = token(&site.access.node, "a", Scope::Read, None, None).await;
+    let token = token(&site.access.node, "a", TokenScope::Read, None, None).await;
     (site, format!("Authorization: Bearer {token}"))
 }
 
@@ -36,14 +36,14 @@ fn raw(text: &str) -> Cid {
     Block::hash(HashCode::Sha2_256, text.to_owned()).cid(Codec::RAW)
 }
 
-fn timeless(mut answer: Answer) -> Answer {
+fn timeless(mut answer: TestResponse) -> TestResponse {
     answer.headers.retain(|(name, _)| name != "date" && name != "blockraft-position");
     answer
 }
 
 /// The answers to each way of asking for a folder with the file `a`.
-async fn answers(site: &Site, swarm: &FakeSwarm, root: &Cid, caller: &[&str]) -> Vec<Answer> {
-    swarm.state.lock().names.insert("n".to_owned(), Ok(Resolved::new(format!("/ipfs/{root}"), Duration::from_secs(9))));
+async fn answers(site: &Site, swarm: &FakeSwarm, root: &Cid, caller: &[&str]) -> Vec<TestResponse> {
+    swarm.state.lock().names.insert("n".to_owned(), Ok(ResolvedIpnsName::new(format!("/ipfs/{root}"), Duration::from_secs(9))));
     let mut answers = Vec::new();
     for (host, start) in [
         ("Host: localhost".to_owned(), format!("/ipfs/{root}")),
@@ -116,7 +116,7 @@ async fn a_direct_pin_shares_nothing_below_its_block() {
     pin(&site, &root, PinExtent::Direct, "public/a").await;
     assert_eq!(site.visit(&root, "/?format=raw", &[]).await.status, 200);
     for target in ["/", "/index.html", "/index.html?format=raw", "/?format=car", "/?format=tar"] {
-        let tells = |answer: Answer| String::from_utf8_lossy(&answer.body).contains("secret");
+        let tells = |answer: TestResponse| String::from_utf8_lossy(&answer.body).contains("secret");
         assert!(!tells(site.visit(&root, target, &[]).await), "{target}");
         assert!(tells(site.visit(&root, target, &[&bearer]).await), "{target}");
     }
@@ -139,7 +139,7 @@ async fn a_site_is_public_under_its_host_and_leads_to_no_other_root() {
     let rules = format!("/app /index.html 200\n/a /ipfs/{other} 200\n/b /../{other} 200\n/c ipfs://{other} 200");
     let root = site.add_folder(&[("index.html", "home"), ("_redirects", &rules)]).await;
     let change =
-        ReferenceChange { name: Label::new("www").unwrap(), expected: None, target: Some(Target(root.clone())) };
+        ReferenceChange { name: Label::new("www").unwrap(), expected: None, target: Some(ReferenceTarget(root.clone())) };
     site.access.node.change_reference(change).await.unwrap();
     for target in ["/", "/app"] {
         assert_eq!(site.get(target, &[host, "X-Forwarded-For: 192.0.2.1"]).await.text(), "home");
@@ -155,7 +155,7 @@ async fn a_site_is_public_under_its_host_and_leads_to_no_other_root() {
 async fn marking_an_upload_needs_the_scope_pin_and_the_api_stays_closed() {
     let secure = Secure::new(|config| config.public_shared = true).await;
     let target = format!("/ipfs/{}", raw("one"));
-    for (name, scope, added, read) in [("a", Scope::Write, 403, 401), ("b", Scope::Pin, 200, 200)] {
+    for (name, scope, added, read) in [("a", TokenScope::Write, 403, 401), ("b", TokenScope::Pin, 200, 200)] {
         let token = token(&secure.site.access.node, name, scope, None, None).await;
         assert_eq!(secure.post(&token, "add?cid-version=1&pin-name=public/x", b"one").await.status, added);
         assert_eq!(secure.ask(secure.site.gateway, "GET", &target, &[]).await.status, read);

@@ -1,17 +1,17 @@
 //! Host names that stand for references.
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_catalog::{Label, ReferenceChange, Target};
+use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_transport::Network;
 use tokio::time::timeout;
 
-use crate::caller::Reach;
+use crate::caller::AddressScope;
 use crate::tests::machine::Machine;
 use crate::tests::secure::token;
 use crate::tests::settle::WATCHDOG;
 use crate::tests::site::Site;
 use crate::tests::stopped_clock::with_stopped_clock;
-use crate::{HttpConfig, Scope};
+use crate::{HttpConfig, TokenScope};
 
 fn config() -> HttpConfig {
     let mut config = HttpConfig::new("1.2.3");
@@ -20,7 +20,7 @@ fn config() -> HttpConfig {
 }
 
 async fn deploy(site: &Site, before: Option<&Cid>, root: &Cid) {
-    let (expected, target) = (before.cloned().map(Target), Some(Target(root.clone())));
+    let (expected, target) = (before.cloned().map(ReferenceTarget), Some(ReferenceTarget(root.clone())));
     let change = ReferenceChange { name: Label::new("www").unwrap(), expected, target };
     site.access.node.change_reference(change).await.unwrap();
 }
@@ -82,7 +82,7 @@ async fn clients_on_other_machines_need_a_token_unless_reads_are_public() {
         let site = Site::of(1, config).await;
         deploy(&site, None, &site.add_folder(&[("index.html", "home")]).await).await;
         assert_eq!(site.get("/", &[HOST, forwarded]).await.status, status);
-        let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", Scope::Read, None, None).await);
+        let bearer = format!("Authorization: Bearer {}", token(&site.access.node, "a", TokenScope::Read, None, None).await);
         site.get("/", &[HOST, forwarded, &bearer]).await.assert_headers(&[("cache-control", "private, no-cache")]);
     }
 }
@@ -91,7 +91,7 @@ async fn clients_on_other_machines_need_a_token_unless_reads_are_public() {
 async fn all_nodes_serve_a_deployment_at_once_and_the_last_one_without_a_majority() {
     let (network, mut sites) = (Network::new(), Vec::new());
     for machine in [Machine::new(1), Machine::new(2), Machine::with_default_timeout(3)] {
-        sites.push(Site::serve(machine.node(&network, 1).await, Reach::Loopback, config()).await);
+        sites.push(Site::serve(machine.node(&network, 1).await, AddressScope::Loopback, config()).await);
     }
     let mut before = None;
     for (round, writer) in sites.iter().cycle().take(6).enumerate() {

@@ -5,41 +5,41 @@ use std::collections::BTreeMap;
 
 use blockraft_catalog::PinId;
 
-use crate::keeper::chores::{Memory, Next};
+use crate::keeper::chores::{PinTaskState, NextRun};
 
 #[derive(Debug, Default)]
-pub(crate) struct Agenda {
+pub(crate) struct PinQueue {
     /// The queued pins, and those under way, each with whether it has changed since its last turn began.
     pins: BTreeMap<PinId, bool>,
-    queue: BTreeMap<(Duration, PinId), Memory>,
+    queue: BTreeMap<(Duration, PinId), PinTaskState>,
     /// Whether a pin was left out, which only a scan finds again.
     pub(crate) has_overflowed: bool,
 }
 
-impl Agenda {
+impl PinQueue {
     pub(crate) fn add(&mut self, pin: PinId, due: Duration) {
         if PINS_MAX <= self.pins.len() {
             self.has_overflowed = true;
         } else if self.pins.insert(pin, true).is_none() {
-            self.queue.insert((due, pin), Memory::default());
+            self.queue.insert((due, pin), PinTaskState::default());
         }
     }
 
     /// The pin that has been due for the longest time.
-    pub(crate) fn take(&mut self, now: Duration) -> Option<(PinId, Memory)> {
+    pub(crate) fn take(&mut self, now: Duration) -> Option<(PinId, PinTaskState)> {
         let ((_, pin), memory) = self.queue.first_entry().filter(|first| first.key().0 <= now)?.remove_entry();
         self.pins.insert(pin, false);
         Some((pin, memory))
     }
 
     /// Reschedules or drops a pin after an attempt.
-    pub(crate) fn settle(&mut self, pin: PinId, memory: Memory, next: Next, now: Duration) {
+    pub(crate) fn settle(&mut self, pin: PinId, memory: PinTaskState, next: NextRun, now: Duration) {
         let rest = match next {
-            Next::After(rest) => rest,
-            Next::Done if self.pins.get(&pin) == Some(&true) => Duration::ZERO,
-            Next::Stuck(rest) if self.has_room() => rest.max(TIME_PER_STUCK_PIN * self.pins.len() as u32),
-            Next::Stuck(_) | Next::Done => {
-                self.has_overflowed |= next != Next::Done;
+            NextRun::After(rest) => rest,
+            NextRun::Done if self.pins.get(&pin) == Some(&true) => Duration::ZERO,
+            NextRun::Stuck(rest) if self.has_room() => rest.max(TIME_PER_STUCK_PIN * self.pins.len() as u32),
+            NextRun::Stuck(_) | NextRun::Done => {
+                self.has_overflowed |= next != NextRun::Done;
                 self.pins.remove(&pin);
                 return;
             }
@@ -66,7 +66,7 @@ const TIME_PER_STUCK_PIN: Duration = Duration::from_millis(10);
 mod tests {
     use blockraft_types::LogIndex;
 
-    use super::{Agenda, Duration, Next, PINS_MAX, PinId};
+    use super::{PinQueue, Duration, NextRun, PINS_MAX, PinId};
 
     fn pin(number: usize) -> PinId {
         PinId { opened: LogIndex(1), number: number as u32 }
@@ -74,13 +74,13 @@ mod tests {
 
     #[test]
     fn stuck_pins_leave_room_for_a_new_pin() {
-        let (mut agenda, now) = (Agenda::default(), Duration::ZERO);
+        let (mut agenda, now) = (PinQueue::default(), Duration::ZERO);
         (0..PINS_MAX).for_each(|number| agenda.add(pin(number), now));
         assert!(!agenda.has_overflowed);
         agenda.add(pin(PINS_MAX), now);
         assert!(agenda.has_overflowed && agenda.pins.len() == PINS_MAX);
         while let Some((pin, memory)) = agenda.take(now) {
-            agenda.settle(pin, memory, Next::Stuck(now), now);
+            agenda.settle(pin, memory, NextRun::Stuck(now), now);
         }
         assert!(agenda.has_room());
         agenda.add(pin(PINS_MAX), now);
@@ -89,23 +89,23 @@ mod tests {
 
     #[test]
     fn a_change_during_the_last_turn_brings_another_turn() {
-        let (mut agenda, now) = (Agenda::default(), Duration::ZERO);
+        let (mut agenda, now) = (PinQueue::default(), Duration::ZERO);
         agenda.add(pin(0), now);
         let (pin, memory) = agenda.take(now).unwrap();
         agenda.add(pin, now);
-        agenda.settle(pin, memory, Next::Done, now);
+        agenda.settle(pin, memory, NextRun::Done, now);
         assert!(agenda.take(now).is_some());
-        agenda.settle(pin, memory, Next::Done, now);
+        agenda.settle(pin, memory, NextRun::Done, now);
         assert!(agenda.is_empty());
     }
 
     #[test]
     fn a_pin_with_endless_work_takes_turns_with_others() {
-        let mut agenda = Agenda::default();
+        let mut agenda = PinQueue::default();
         (0..2).for_each(|number| agenda.add(pin(number), Duration::ZERO));
         let turns = [1, 2, 3, 4].map(Duration::from_secs).map(|now| {
             let (pin, memory) = agenda.take(now).unwrap();
-            agenda.settle(pin, memory, Next::After(Duration::ZERO), now);
+            agenda.settle(pin, memory, NextRun::After(Duration::ZERO), now);
             pin.number
         });
         assert_eq!(turns, [0, 1, 0, 1]);

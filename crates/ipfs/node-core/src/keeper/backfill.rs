@@ -2,13 +2,13 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::GraphCommand;
+use blockraft_catalog::DagCommand;
 use tracing::debug;
 
-use crate::keeper::host::{Host, KeeperError, Rows, read};
+use crate::keeper::host::{PinKeeperHost, KeeperError, KeeperCatalog, read};
 
 /// Ends when the index is complete.
-pub(crate) async fn backfill(host: &dyn Host) {
+pub(crate) async fn backfill(host: &dyn PinKeeperHost) {
     loop {
         match step(host).await {
             Ok(None) => return,
@@ -22,10 +22,10 @@ pub(crate) async fn backfill(host: &dyn Host) {
 }
 
 /// Returns the time until the next step, if one is needed.
-async fn step(host: &dyn Host) -> Result<Option<Duration>, KeeperError> {
+async fn step(host: &dyn PinKeeperHost) -> Result<Option<Duration>, KeeperError> {
     let begun = host.now();
-    let Some(step) = read(host, Rows::next_index_step).await? else { return Ok(None) };
-    host.commit(GraphCommand::Request(step)).await?;
+    let Some(step) = read(host, KeeperCatalog::next_index_step).await? else { return Ok(None) };
+    host.commit(DagCommand::Request(step)).await?;
     Ok(Some(PAUSE_PER_STEP * host.now().saturating_sub(begun)))
 }
 
@@ -37,20 +37,20 @@ const PAUSE_PER_STEP: u32 = 3;
 #[cfg(test)]
 mod tests {
     use blockraft_blocks::{Codec, HashCode, Multihash};
-    use blockraft_catalog::{ClusterVersion, GraphCommand, Label, Notes, PinMode, PinQuery, RequestCommand, Vertex};
+    use blockraft_catalog::{ClusterVersion, DagCommand, Label, Notes, PinMode, PinQuery, RequestCommand, DagNodeId};
     use futures::FutureExt;
 
     use super::backfill;
-    use crate::keeper::host::Replica;
+    use crate::keeper::host::KeeperReplica;
     use crate::keeper::quota_tests::Member;
 
     #[test]
     fn the_pins_from_before_an_upgrade_are_indexed() {
         let member = Member::empty();
-        let root = Vertex { multihash: Multihash::of(HashCode::Blake3, b"root"), codec: Codec::RAW };
+        let root = DagNodeId { multihash: Multihash::of(HashCode::Blake3, b"root"), codec: Codec::RAW };
         for number in 0..PINS {
             let name = Label::new(number.to_string()).unwrap();
-            member.apply(GraphCommand::OpenPin { root, mode: PinMode::Recursive, name, notes: Notes::default() });
+            member.apply(DagCommand::OpenPin { root, mode: PinMode::Recursive, name, notes: Notes::default() });
         }
         member.apply(RequestCommand::RaiseVersion(ClusterVersion::NEWEST));
         let count = || member.rows().count_pins(None, &PinQuery::default()).unwrap().value;

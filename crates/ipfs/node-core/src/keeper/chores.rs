@@ -3,14 +3,14 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::{GradualPin, GraphCommand, GraphOutcome, Label, PinId, PinPhase, PinRoot, RequestCommand};
+use blockraft_catalog::{GradualPin, DagCommand, DagOutcome, Label, PinId, PinPhase, PinRoot, RequestCommand};
 use tracing::info;
 
-use crate::keeper::host::{Filled, Host, KeeperError, Rows, read};
-use crate::keeper::progress::{Progress, is_stuck};
+use crate::keeper::host::{FillOutcome, PinKeeperHost, KeeperError, KeeperCatalog, read};
+use crate::keeper::progress::{PinProgress, is_stuck};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Chore {
+pub(crate) enum PinTask {
     /// Completes or abandons a pin that no request fills any more.
     Fill,
     Replace,
@@ -25,22 +25,22 @@ pub(crate) enum Chore {
 
 /// What a chore knows from the earlier turns of a pin.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Memory {
-    progress: Progress,
+pub(crate) struct PinTaskState {
+    progress: PinProgress,
     /// Whether the last turn brought the pin further.
     is_under_way: bool,
 }
 
 /// When a pin needs its next turn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Next {
+pub(crate) enum NextRun {
     Done,
     After(Duration),
     /// No sooner than this. The pin may stay as it is for ever.
     Stuck(Duration),
 }
 
-impl Chore {
+impl PinTask {
     pub(crate) const ALL: [Self; 7] = [
         Self::Fill,
         Self::Replace,
@@ -80,15 +80,15 @@ impl Chore {
         }
     }
 
-    pub(crate) async fn turn(self, host: &Arc<dyn Host>, id: PinId, memory: &mut Memory) -> Result<Next, KeeperError> {
+    pub(crate) async fn turn(self, host: &Arc<dyn PinKeeperHost>, id: PinId, memory: &mut PinTaskState) -> Result<NextRun, KeeperError> {
         let pin = read(&**host, move |rows| rows.gradual_pin(&id)).await?.value;
-        let Some(pin) = pin.filter(|pin| self.is_needed_by(pin)) else { return Ok(Next::Done) };
+        let Some(pin) = pin.filter(|pin| self.is_needed_by(pin)) else { return Ok(NextRun::Done) };
         memory.progress.note(&pin, host.now());
         match self {
             Self::Fill => fill(&**host, id, pin, memory).await,
             Self::Replace => match pin.notes.replaced_pin() {
-                Some(old) => finish_replacement(&**host, old, id).await.map(|()| Next::Done),
-                None => Ok(Next::Done),
+                Some(old) => finish_replacement(&**host, old, id).await.map(|()| NextRun::Done),
+                None => Ok(NextRun::Done),
             },
             Self::Release => release(&**host, id).await,
             Self::Measure => measure(host, id, LOOK).await,
@@ -107,33 +107,33 @@ impl Chore {
     }
 }
 
-async fn fill(host: &dyn Host, id: PinId, pin: GradualPin, memory: &mut Memory) -> Result<Next, KeeperError> {
+async fn fill(host: &dyn PinKeeperHost, id: PinId, pin: GradualPin, memory: &mut PinTaskState) -> Result<NextRun, KeeperError> {
     if !core::mem::take(&mut memory.is_under_way) && memory.progress.standstill(host.now()) < IDLE_TIME {
-        return Ok(Next::After(LOOK));
+        return Ok(NextRun::After(LOOK));
     }
     let stopped = pin.is_over_quota().then(|| pin.clone());
     let must_wait =
-        move |rows: &Rows| stopped.map_or_else(|| is_stuck(rows, id, LACKING_MAX), |pin| rows.lacks_room(&pin));
+        move |rows: &KeeperCatalog| stopped.map_or_else(|| is_stuck(rows, id, LACKING_MAX), |pin| rows.lacks_room(&pin));
     if pin.waits_for_blocks() && read(host, must_wait).await? {
-        return Ok(Next::Stuck(LOOK));
+        return Ok(NextRun::Stuck(LOOK));
     }
     Ok(match host.fill(id).await? {
-        Filled::Complete => {
+        FillOutcome::Complete => {
             info!(pin = %id, "finished_pin");
-            Next::Done
+            NextRun::Done
         }
-        Filled::Gone => Next::Done,
-        Filled::InPart => {
+        FillOutcome::Gone => NextRun::Done,
+        FillOutcome::InPart => {
             memory.is_under_way = true;
-            Next::After(Duration::ZERO)
+            NextRun::After(Duration::ZERO)
         }
-        Filled::Lacks | Filled::Unfit if !pin.waits_for_blocks() => {
-            host.commit(GraphCommand::Request(RequestCommand::AbandonPin { pin: id, notes: pin.notes })).await?;
+        FillOutcome::Lacks | FillOutcome::Unfit if !pin.waits_for_blocks() => {
+            host.commit(DagCommand::Request(RequestCommand::AbandonPin { pin: id, notes: pin.notes })).await?;
             // The pin stays if an order has joined it meanwhile.
-            Next::After(LOOK)
+            NextRun::After(LOOK)
         }
-        Filled::Lacks => Next::Stuck(LOOK),
-        Filled::Unfit => Next::Stuck(UNFIT_REST),
+        FillOutcome::Lacks => NextRun::Stuck(LOOK),
+        FillOutcome::Unfit => NextRun::Stuck(UNFIT_REST),
     })
 }
 
@@ -141,7 +141,7 @@ async fn fill(host: &dyn Host, id: PinId, pin: GradualPin, memory: &mut Memory) 
 ///
 /// # Errors
 /// The call may be repeated after any error.
-pub async fn finish_replacement(host: &dyn Host, old: PinId, new: PinId) -> Result<(), KeeperError> {
+pub async fn finish_replacement(host: &dyn PinKeeperHost, old: PinId, new: PinId) -> Result<(), KeeperError> {
     let (chain, is_complete) = read(host, move |rows| {
         let is_complete = rows.gradual_pin(&new)?.value.is_some_and(|pin| pin.phase == PinPhase::Complete);
         Ok((rows.replaced_pins(old, new)?, is_complete))
@@ -150,64 +150,64 @@ pub async fn finish_replacement(host: &dyn Host, old: PinId, new: PinId) -> Resu
     if chain.is_empty() || !is_complete {
         return Ok(());
     }
-    host.commit(GraphCommand::Request(RequestCommand::FinishReplacement { old, new })).await.map(drop)
+    host.commit(DagCommand::Request(RequestCommand::FinishReplacement { old, new })).await.map(drop)
 }
 
-async fn release(host: &dyn Host, pin: PinId) -> Result<Next, KeeperError> {
-    if let GraphOutcome::PinGoesOn { .. } = host.commit(GraphCommand::AdvancePin { pin }).await? {
-        return Ok(Next::After(Duration::ZERO));
+async fn release(host: &dyn PinKeeperHost, pin: PinId) -> Result<NextRun, KeeperError> {
+    if let DagOutcome::PinGoesOn { .. } = host.commit(DagCommand::AdvancePin { pin }).await? {
+        return Ok(NextRun::After(Duration::ZERO));
     }
     info!(%pin, "released_pin");
-    Ok(Next::Done)
+    Ok(NextRun::Done)
 }
 
-async fn measure(host: &Arc<dyn Host>, pin: PinId, time_max: Duration) -> Result<Next, KeeperError> {
+async fn measure(host: &Arc<dyn PinKeeperHost>, pin: PinId, time_max: Duration) -> Result<NextRun, KeeperError> {
     // The blocking work ends when this future is dropped.
     let clock = Arc::new(Arc::clone(host));
     let (alive, deadline) = (Arc::downgrade(&clock), host.now().saturating_add(time_max));
     let goes_on = move || alive.upgrade().is_some_and(|clock| clock.now() < deadline);
     if let Some(size) = read(&**host, move |rows| rows.measure_pin(&pin, goes_on)).await? {
-        host.commit(GraphCommand::Request(RequestCommand::SetPinSize { pin, size })).await?;
+        host.commit(DagCommand::Request(RequestCommand::SetPinSize { pin, size })).await?;
     }
-    Ok(Next::Done)
+    Ok(NextRun::Done)
 }
 
-async fn convert(host: &dyn Host, pin: PinId) -> Result<Next, KeeperError> {
+async fn convert(host: &dyn PinKeeperHost, pin: PinId) -> Result<NextRun, KeeperError> {
     let begun = host.now();
-    let outcome = host.commit(GraphCommand::Request(RequestCommand::ConvertPin(pin))).await?;
+    let outcome = host.commit(DagCommand::Request(RequestCommand::ConvertPin(pin))).await?;
     host.sleep(PAUSE_PER_STEP * host.now().saturating_sub(begun)).await;
-    Ok(if matches!(outcome, GraphOutcome::PinGoesOn { .. }) { Next::After(Duration::ZERO) } else { Next::Done })
+    Ok(if matches!(outcome, DagOutcome::PinGoesOn { .. }) { NextRun::After(Duration::ZERO) } else { NextRun::Done })
 }
 
 /// A release that comes too early only costs a change an attempt, and the catalog keeps the pin of the root.
-async fn drop_leftover(host: &dyn Host, id: PinId, pin: &GradualPin, memory: &Memory) -> Result<Next, KeeperError> {
+async fn drop_leftover(host: &dyn PinKeeperHost, id: PinId, pin: &GradualPin, memory: &PinTaskState) -> Result<NextRun, KeeperError> {
     let root = read(host, |rows| rows.reference(&Label::folders_reference())).await?.value;
     if root.and_then(|root| PinRoot::of(&root.target.0)) == Some(pin.spelled_root()) {
-        return Ok(Next::Done);
+        return Ok(NextRun::Done);
     }
     let patience = if pin.phase == PinPhase::Complete { LEFTOVER_TIME } else { FILLING_LEFTOVER_TIME };
     if memory.progress.standstill(host.now()) < patience {
-        return Ok(Next::After(LOOK));
+        return Ok(NextRun::After(LOOK));
     }
-    host.commit(GraphCommand::ReleasePin { pin: id }).await.map(|_| Next::Done)
+    host.commit(DagCommand::ReleasePin { pin: id }).await.map(|_| NextRun::Done)
 }
 
 /// Merges an interim pin, which releases up to 0.7.0 could leave behind, into the pin that it was to renew. Without that
 /// pin, it may be the only one, and stays.
 async fn drop_interim(
-    host: &dyn Host,
+    host: &dyn PinKeeperHost,
     id: PinId,
     interim: &GradualPin,
     original: PinId,
-    memory: &Memory,
-) -> Result<Next, KeeperError> {
+    memory: &PinTaskState,
+) -> Result<NextRun, KeeperError> {
     let pin = read(host, move |rows| rows.gradual_pin(&original)).await?.value;
     let is_alike = |pin: &GradualPin| (&pin.owner, pin.root, pin.mode) == (&interim.owner, interim.root, interim.mode);
-    let Some(pin) = pin.filter(is_alike) else { return Ok(Next::Done) };
+    let Some(pin) = pin.filter(is_alike) else { return Ok(NextRun::Done) };
     if pin.phase != PinPhase::Complete || memory.progress.standstill(host.now()) < LEFTOVER_TIME {
-        return Ok(Next::Stuck(LOOK));
+        return Ok(NextRun::Stuck(LOOK));
     }
-    host.commit(GraphCommand::Request(RequestCommand::ReplacePin { old: id, new: original })).await.map(|_| Next::Done)
+    host.commit(DagCommand::Request(RequestCommand::ReplacePin { old: id, new: original })).await.map(|_| NextRun::Done)
 }
 
 /// The time between two looks at a pin that waits.

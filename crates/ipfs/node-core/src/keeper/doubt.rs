@@ -6,7 +6,7 @@ use tracing::warn;
 
 /// Compares the wall clock, in milliseconds since 1970, with the monotonic clock.
 #[derive(Debug)]
-pub(crate) struct Doubt {
+pub(crate) struct ClockJumpDetector {
     lasts: Duration,
     start: (Duration, u64),
     /// The last readings that were believed.
@@ -16,7 +16,7 @@ pub(crate) struct Doubt {
     has_warned: bool,
 }
 
-impl Doubt {
+impl ClockJumpDetector {
     pub(crate) const fn new(now: Duration, wall: u64, lasts: Duration) -> Self {
         Self { lasts, start: (now, wall), believed: (now, wall), jump: None, has_warned: false }
     }
@@ -52,13 +52,13 @@ const OVERDUE_MIN: u64 = 600_000;
 
 #[cfg(test)]
 mod tests {
-    use super::{Doubt, Duration};
+    use super::{ClockJumpDetector, Duration};
 
     const DAY: u64 = 86_400_000;
 
     /// Each reading has the seconds since the start, and the days by which the wall clock is ahead.
     fn allowed<const N: usize>(expiry: u64, readings: [(u64, u64); N]) -> [bool; N] {
-        let mut doubt = Doubt::new(Duration::ZERO, DAY, Duration::from_secs(100));
+        let mut doubt = ClockJumpDetector::new(Duration::ZERO, DAY, Duration::from_secs(100));
         readings.map(|(seconds, days)| {
             doubt.note(Duration::from_secs(seconds), DAY + seconds * 1_000 + days * DAY);
             doubt.allows(Duration::from_secs(seconds), expiry)

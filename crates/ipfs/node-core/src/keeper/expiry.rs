@@ -10,17 +10,17 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_catalog::{GraphCommand, GraphOutcome, LifetimeCommand, PinId, RowError};
+use blockraft_catalog::{DagCommand, DagOutcome, LifetimeCommand, PinId, RowError};
 use blockraft_types::{Membership, NodeId, Position};
 use futures::future::join_all;
 use tracing::debug;
 
-use crate::keeper::doubt::Doubt;
-use crate::keeper::host::{Host, KeeperError, Rows, read};
+use crate::keeper::doubt::ClockJumpDetector;
+use crate::keeper::host::{PinKeeperHost, KeeperError, KeeperCatalog, read};
 
 /// A running member with a wall clock, which may be wrong.
 #[async_trait]
-pub trait ClockHost: Host {
+pub trait ClockHost: PinKeeperHost {
     /// The id of the member.
     fn id(&self) -> NodeId;
 
@@ -36,7 +36,7 @@ pub trait ClockHost: Host {
     }
 
     /// Commits the command that lets a pin expire. A host with an audit log writes its line here.
-    async fn expire(&self, _pin: PinId, command: GraphCommand) -> Result<GraphOutcome, KeeperError> {
+    async fn expire(&self, _pin: PinId, command: DagCommand) -> Result<DagOutcome, KeeperError> {
         self.commit(command).await
     }
 }
@@ -44,7 +44,7 @@ pub trait ClockHost: Host {
 /// Reports the wall clock whenever a further pin is due by it, or the last report is ahead of it. Every member runs this
 /// future, which never ends.
 pub async fn report_clock(host: Arc<dyn ClockHost>) {
-    let mut doubt = Doubt::new(host.now(), host.wall_clock(), host.doubt_time());
+    let mut doubt = ClockJumpDetector::new(host.now(), host.wall_clock(), host.doubt_time());
     loop {
         host.sleep(BEAT).await;
         if let Err(error) = report(&*host, &mut doubt).await {
@@ -53,7 +53,7 @@ pub async fn report_clock(host: Arc<dyn ClockHost>) {
     }
 }
 
-pub(crate) async fn report(host: &dyn ClockHost, doubt: &mut Doubt) -> Result<(), KeeperError> {
+pub(crate) async fn report(host: &dyn ClockHost, doubt: &mut ClockJumpDetector) -> Result<(), KeeperError> {
     let (node, time) = (host.id(), host.wall_clock());
     doubt.note(host.now(), time);
     let (reported, due) = read(host, move |rows| {
@@ -81,7 +81,7 @@ pub async fn expire_pins(host: Arc<dyn ClockHost>) {
 
 /// `seen` is the last round, with the time when it was first seen. Tells whether more pins may be due.
 pub(crate) async fn expire(host: &dyn ClockHost, seen: &mut Option<(Position, Duration)>) -> Result<bool, KeeperError> {
-    let Some(clocks) = read(host, Rows::clocks).await? else { return Ok(false) };
+    let Some(clocks) = read(host, KeeperCatalog::clocks).await? else { return Ok(false) };
     let (round, term) = (clocks.round(), host.rows().state().position.term);
     seen.take_if(|(seen, _)| *seen != round);
     let (_, since) = *seen.get_or_insert((round, host.now()));
@@ -95,14 +95,14 @@ pub(crate) async fn expire(host: &dyn ClockHost, seen: &mut Option<(Position, Du
     let due = read(host, move |rows| due_pins(rows, 0..=time, PAGE)).await?;
     let command = |pin| LifetimeCommand::Expire { pin, round, voters: voters.clone() }.into();
     let outcomes = join_all(due.into_iter().map(|(_, pin)| host.expire(pin, command(pin)))).await;
-    Ok(outcomes.into_iter().collect::<Result<Vec<_>, _>>()?.contains(&GraphOutcome::PinReleasing))
+    Ok(outcomes.into_iter().collect::<Result<Vec<_>, _>>()?.contains(&DagOutcome::PinReleasing))
 }
 
 /// The first pins that may expire within `times`: none while expiry is paused.
 ///
 /// The setting comes from the same catalog as the pins, so it holds from the first moment of a restored cluster. Voters
 /// then report no clocks either.
-fn due_pins(rows: &Rows, times: RangeInclusive<u64>, limit: usize) -> Result<Vec<(u64, PinId)>, RowError> {
+fn due_pins(rows: &KeeperCatalog, times: RangeInclusive<u64>, limit: usize) -> Result<Vec<(u64, PinId)>, RowError> {
     let due = rows.expiring(times, limit)?;
     Ok(if due.is_empty() || rows.is_expiry_paused()?.value { Vec::new() } else { due })
 }

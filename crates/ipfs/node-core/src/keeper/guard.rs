@@ -6,20 +6,20 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{GradualPin, PinId, PinMode, PinPhase, RowError, Vertex};
+use blockraft_catalog::{GradualPin, PinId, PinMode, PinPhase, RowError, DagNodeId};
 use parking_lot::Mutex;
 
-use crate::keeper::host::{KeeperError, Replica, Rows, read};
-use crate::keeper::progress::{Progress, is_stuck};
+use crate::keeper::host::{KeeperError, KeeperReplica, KeeperCatalog, read};
+use crate::keeper::progress::{PinProgress, is_stuck};
 use crate::keeper::scan::page;
 
 /// The incomplete pins of a replica. A collection spares the graph of a small pin, and pauses for a large pin.
 ///
 /// A pin doesn't count while it lacks only absent blocks, or once it has stood still for two minutes.
 #[derive(Debug, Default)]
-pub struct Guard {
+pub struct GcGuard {
     /// Locked only outside the runtime.
-    pins: Arc<Mutex<Filling>>,
+    pins: Arc<Mutex<IncompletePins>>,
     /// When the bucket last failed. A pin that stands still may have been waiting for cold links.
     hindered: Mutex<Option<Duration>>,
     /// The last pin whose graph proved too large, so that a pause costs one walk.
@@ -29,17 +29,17 @@ pub struct Guard {
 /// The reason why no block may be collected now.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct Pause {
+pub struct GcPause {
     /// The pin whose graph is too large for a walk, or can't be read.
     pub pin: PinId,
 }
 
-impl Guard {
+impl GcGuard {
     /// Notes the progress of pins. Call it about once a second.
     ///
     /// # Errors
     /// The catalog can't be read.
-    pub async fn follow(&self, replica: &dyn Replica) -> Result<(), KeeperError> {
+    pub async fn follow(&self, replica: &dyn KeeperReplica) -> Result<(), KeeperError> {
         loop {
             let (pins, now) = (Arc::clone(&self.pins), replica.now());
             if read(replica, move |rows| pins.lock().follow(rows, now)).await? {
@@ -52,7 +52,7 @@ impl Guard {
     ///
     /// # Errors
     /// The catalog can't be read.
-    pub async fn releasing(&self, replica: &dyn Replica) -> Result<Vec<PinId>, KeeperError> {
+    pub async fn releasing(&self, replica: &dyn KeeperReplica) -> Result<Vec<PinId>, KeeperError> {
         self.follow(replica).await?;
         let (pins, now) = (Arc::clone(&self.pins), replica.now());
         read(replica, move |rows| {
@@ -76,9 +76,9 @@ impl Guard {
     /// The catalog can't be read.
     pub async fn spare(
         &self,
-        replica: &dyn Replica,
+        replica: &dyn KeeperReplica,
         garbage: &mut BTreeSet<Multihash>,
-    ) -> Result<Option<Pause>, KeeperError> {
+    ) -> Result<Option<GcPause>, KeeperError> {
         let mut walked = BTreeSet::new();
         // Further rounds are for the pins that are opened during the walks.
         for _ in 0..ROUNDS_MAX {
@@ -95,15 +95,15 @@ impl Guard {
             let large = *self.large.lock();
             for (pin, need) in moving {
                 match need {
-                    Need::Block(name) => drop(garbage.remove(&name)),
-                    Need::Graph(root) if large != Some(pin) => match spare_graph(replica, root, garbage).await {
+                    ProtectedBlocks::Block(name) => drop(garbage.remove(&name)),
+                    ProtectedBlocks::Graph(root) if large != Some(pin) => match spare_graph(replica, root, garbage).await {
                         Ok(true) => {}
                         walk => {
                             *self.large.lock() = walk.ok().map(|_| pin);
-                            return Ok(Some(Pause { pin }));
+                            return Ok(Some(GcPause { pin }));
                         }
                     },
-                    Need::Graph(_) | Need::Unknown => return Ok(Some(Pause { pin })),
+                    ProtectedBlocks::Graph(_) | ProtectedBlocks::Unknown => return Ok(Some(GcPause { pin })),
                 }
             }
         }
@@ -113,8 +113,8 @@ impl Guard {
 
 /// Takes the blocks below `root` out of `garbage`. Returns false if the graph is too large.
 async fn spare_graph(
-    replica: &dyn Replica,
-    root: Vertex,
+    replica: &dyn KeeperReplica,
+    root: DagNodeId,
     garbage: &mut BTreeSet<Multihash>,
 ) -> Result<bool, KeeperError> {
     let (mut met, mut ahead, mut reads) = (BTreeSet::from([root]), vec![root], 0);
@@ -140,15 +140,15 @@ async fn spare_graph(
 }
 
 /// What a pin may yet take hold of.
-enum Need {
+enum ProtectedBlocks {
     Block(Multihash),
-    Graph(Vertex),
+    Graph(DagNodeId),
     Unknown,
 }
 
 #[derive(Debug, Default)]
-struct Filling {
-    known: BTreeMap<PinId, Progress>,
+struct IncompletePins {
+    known: BTreeMap<PinId, PinProgress>,
     releasing: BTreeSet<PinId>,
     /// The last pin of the listing. Newer pins come behind.
     listed: Option<PinId>,
@@ -157,12 +157,12 @@ struct Filling {
     /// Whether known pins may have changed unnoticed.
     has_missed: bool,
     /// The last pin that lost its place to another.
-    forgotten: Option<(PinId, Progress)>,
+    forgotten: Option<(PinId, PinProgress)>,
 }
 
-impl Filling {
+impl IncompletePins {
     /// Reads the changed pins, and a page of new pins. Returns whether that page was the last.
-    fn follow(&mut self, rows: &Rows, now: Duration) -> Result<bool, RowError> {
+    fn follow(&mut self, rows: &KeeperCatalog, now: Duration) -> Result<bool, RowError> {
         let changes = rows.changed_pins(self.seen);
         self.has_missed |= changes.pins.is_none();
         let listed = self.listed;
@@ -196,14 +196,14 @@ impl Filling {
     /// The pins that count.
     fn moving(
         &mut self,
-        rows: &Rows,
+        rows: &KeeperCatalog,
         now: Duration,
         hindered: Option<Duration>,
-    ) -> Result<Vec<(PinId, Need)>, RowError> {
+    ) -> Result<Vec<(PinId, ProtectedBlocks)>, RowError> {
         let is_hindered = hindered.is_some_and(|then| now.saturating_sub(then) < PATIENCE);
-        let counts = |progress: &Progress| is_hindered || progress.standstill(now) < PATIENCE;
+        let counts = |progress: &PinProgress| is_hindered || progress.standstill(now) < PATIENCE;
         let forgotten = self.forgotten.filter(|(_, progress)| counts(progress));
-        let mut moving = Vec::from_iter(forgotten.map(|(id, _)| (id, Need::Unknown)));
+        let mut moving = Vec::from_iter(forgotten.map(|(id, _)| (id, ProtectedBlocks::Unknown)));
         let ids = self.known.iter().filter(|(_, progress)| self.has_missed || counts(progress)).map(|(id, _)| *id);
         for id in Vec::from_iter(ids) {
             let pin = rows.gradual_pin(&id)?.value;
@@ -215,8 +215,8 @@ impl Filling {
                 continue;
             }
             moving.push(match pin.mode {
-                PinMode::Direct => (id, Need::Block(pin.root.multihash)),
-                PinMode::Recursive => (id, Need::Graph(pin.root)),
+                PinMode::Direct => (id, ProtectedBlocks::Block(pin.root.multihash)),
+                PinMode::Recursive => (id, ProtectedBlocks::Graph(pin.root)),
             });
         }
         self.has_missed = false;

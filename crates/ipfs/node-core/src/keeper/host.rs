@@ -5,18 +5,18 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_catalog::{CatalogReader, GraphCommand, GraphOutcome, Links, PinId, RowError, Table, Vertex};
+use blockraft_catalog::{CatalogReader, DagCommand, DagOutcome, DagLinks, PinId, RowError, Table, DagNodeId};
 use futures::channel::oneshot;
 use thiserror::Error;
 
 /// The catalog of the member.
-pub type Rows = CatalogReader<Arc<dyn Table>>;
+pub type KeeperCatalog = CatalogReader<Arc<dyn Table>>;
 
 /// A catalog with its blocks, and a clock.
 #[async_trait]
-pub trait Replica: Send + Sync {
+pub trait KeeperReplica: Send + Sync {
     /// The catalog.
-    fn rows(&self) -> &Rows;
+    fn rows(&self) -> &KeeperCatalog;
 
     /// The time since any fixed moment.
     fn now(&self) -> Duration;
@@ -25,20 +25,20 @@ pub trait Replica: Send + Sync {
     async fn run_aside(&self, work: Box<dyn FnOnce() + Send>);
 
     /// Reads the links from a block. An absent or malformed block has none.
-    async fn read_links(&self, vertex: Vertex) -> Result<Links, KeeperError>;
+    async fn read_links(&self, vertex: DagNodeId) -> Result<DagLinks, KeeperError>;
 }
 
 /// A running member.
 #[async_trait]
-pub trait Host: Replica {
-    /// Waits, by the clock of [`now`](Replica::now).
+pub trait PinKeeperHost: KeeperReplica {
+    /// Waits, by the clock of [`now`](KeeperReplica::now).
     async fn sleep(&self, time: Duration);
 
     /// Commits a command. The local catalog may show the effect later.
-    async fn commit(&self, command: GraphCommand) -> Result<GraphOutcome, KeeperError>;
+    async fn commit(&self, command: DagCommand) -> Result<DagOutcome, KeeperError>;
 
     /// Advances a pin for a moment, by one step at least, and records the links that the pin lacks.
-    async fn fill(&self, pin: PinId) -> Result<Filled, KeeperError>;
+    async fn fill(&self, pin: PinId) -> Result<FillOutcome, KeeperError>;
 
     /// Removes some outdated records of fetches. Tells whether any records may be left.
     async fn tidy_fetches(&self) -> bool {
@@ -49,7 +49,7 @@ pub trait Host: Replica {
 /// The result of some steps of a pin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Filled {
+pub enum FillOutcome {
     /// The pin holds all its blocks.
     Complete,
     /// Further steps can hold more blocks.
@@ -76,7 +76,7 @@ impl KeeperError {
         Self { text: cause.to_string(), is_busy: false }
     }
 
-    /// Whether [`Replica::run_aside`] dropped a read, which says nothing about the storage.
+    /// Whether [`KeeperReplica::run_aside`] dropped a read, which says nothing about the storage.
     #[must_use]
     pub const fn is_busy(&self) -> bool {
         self.is_busy
@@ -85,8 +85,8 @@ impl KeeperError {
 
 /// Reads records outside the runtime.
 pub(crate) async fn read<T: Send + 'static>(
-    replica: &(impl Replica + ?Sized),
-    read: impl FnOnce(&Rows) -> Result<T, RowError> + Send + 'static,
+    replica: &(impl KeeperReplica + ?Sized),
+    read: impl FnOnce(&KeeperCatalog) -> Result<T, RowError> + Send + 'static,
 ) -> Result<T, KeeperError> {
     let (rows, (done, result)) = (replica.rows().clone(), oneshot::channel());
     replica.run_aside(Box::new(move || drop(done.send(read(&rows))))).await;

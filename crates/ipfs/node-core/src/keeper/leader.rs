@@ -10,18 +10,18 @@ use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tracing::{debug, warn};
 
-use crate::keeper::agenda::Agenda;
+use crate::keeper::agenda::PinQueue;
 use crate::keeper::backfill::backfill;
-use crate::keeper::chores::{Chore, Next};
-use crate::keeper::host::{Host, KeeperError, read};
+use crate::keeper::chores::{PinTask, NextRun};
+use crate::keeper::host::{PinKeeperHost, KeeperError, read};
 use crate::keeper::refunds::refund_lost_uploads;
-use crate::keeper::scan::{Pins, Scan};
+use crate::keeper::scan::{ScannedPins, PinScan};
 
 /// The chores of a leader. Never ends: drop the future when the member no longer leads.
 ///
 /// The call reads all pins once, and then only the pins that change, unless it has missed changes.
-pub async fn lead(host: Arc<dyn Host>) {
-    let lanes = Chore::ALL.map(|chore| Lane { chore, agenda: Mutex::default() });
+pub async fn lead(host: Arc<dyn PinKeeperHost>) {
+    let lanes = PinTask::ALL.map(|chore| TaskQueue { chore, agenda: Mutex::default() });
     join3(
         join(follow(&*host, &lanes), backfill(&*host)),
         join_all(lanes.iter().map(|lane| join(lane.run(&host), lane.refill(&*host)))),
@@ -30,12 +30,12 @@ pub async fn lead(host: Arc<dyn Host>) {
     .await;
 }
 
-async fn follow(host: &dyn Host, lanes: &[Lane]) {
-    let (mut seen, mut scan) = (None, Scan::default());
+async fn follow(host: &dyn PinKeeperHost, lanes: &[TaskQueue]) {
+    let (mut seen, mut scan) = (None, PinScan::default());
     loop {
         let changes = host.rows().changed_pins(seen);
         scan.is_wanted |= seen.replace(changes.seen).is_none() || changes.pins.is_none();
-        let (mut pins, mut rest) = (Pins::new(), BEAT);
+        let (mut pins, mut rest) = (ScannedPins::new(), BEAT);
         if let Some(changed) = changes.pins.filter(|changed| !changed.is_empty()) {
             let records =
                 read(host, move |rows| Ok(Vec::from_iter(changed.into_iter().map(|id| (id, rows.gradual_pin(&id))))));
@@ -57,12 +57,12 @@ async fn follow(host: &dyn Host, lanes: &[Lane]) {
 }
 
 /// A chore with its own queue, so that no chore delays another.
-struct Lane {
-    chore: Chore,
-    agenda: Mutex<Agenda>,
+struct TaskQueue {
+    chore: PinTask,
+    agenda: Mutex<PinQueue>,
 }
 
-impl Lane {
+impl TaskQueue {
     fn offer(&self, pins: &[(PinId, GradualPin)], now: Duration) {
         let mut agenda = self.agenda.lock();
         for (id, _) in pins.iter().filter(|(_, pin)| self.chore.is_needed_by(pin)) {
@@ -71,8 +71,8 @@ impl Lane {
     }
 
     /// Finds the pins that a full agenda has left out.
-    async fn refill(&self, host: &dyn Host) {
-        let mut scan = Scan::default();
+    async fn refill(&self, host: &dyn PinKeeperHost) {
+        let mut scan = PinScan::default();
         loop {
             host.sleep(REFILL_PERIOD).await;
             scan.is_wanted |= core::mem::take(&mut self.agenda.lock().has_overflowed);
@@ -83,7 +83,7 @@ impl Lane {
         }
     }
 
-    async fn run(&self, host: &Arc<dyn Host>) {
+    async fn run(&self, host: &Arc<dyn PinKeeperHost>) {
         let mut turns = FuturesUnordered::new();
         loop {
             let mut beat = host.sleep(BEAT);
@@ -93,7 +93,7 @@ impl Lane {
                     turns.push(async move {
                         let next = self.chore.turn(host, pin, &mut memory).await.unwrap_or_else(|error| {
                             debug!(%pin, chore = ?self.chore, %error, "pin_not_finished");
-                            Next::Stuck(FAILURE_REST)
+                            NextRun::Stuck(FAILURE_REST)
                         });
                         self.agenda.lock().settle(pin, memory, next, host.now());
                     });
@@ -111,12 +111,12 @@ impl Lane {
 }
 
 /// Only incomplete pins get records of fetches, so this chore rests while there are neither.
-async fn tidy_fetches(host: &dyn Host, lanes: &[Lane]) {
+async fn tidy_fetches(host: &dyn PinKeeperHost, lanes: &[TaskQueue]) {
     let (mut seen, mut has_records) = (None, true);
     loop {
         host.sleep(FETCH_PERIOD).await;
         let before = seen.replace(host.rows().changed_pins(None).seen);
-        let is_filling = lanes.iter().any(|lane| lane.chore == Chore::Fill && !lane.agenda.lock().is_empty());
+        let is_filling = lanes.iter().any(|lane| lane.chore == PinTask::Fill && !lane.agenda.lock().is_empty());
         if has_records || is_filling || before != seen {
             has_records = host.tidy_fetches().await;
         }

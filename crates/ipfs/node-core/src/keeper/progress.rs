@@ -3,18 +3,18 @@
 use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{GradualPin, Lack, PinId, RowError};
+use blockraft_catalog::{GradualPin, MissingPart, PinId, RowError};
 
-use crate::keeper::host::Rows;
+use crate::keeper::host::KeeperCatalog;
 
 /// The counts of a pin, and the time of their last change.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Progress {
+pub(crate) struct PinProgress {
     counts: Option<[u64; 3]>,
     since: Duration,
 }
 
-impl Progress {
+impl PinProgress {
     pub(crate) fn note(&mut self, pin: &GradualPin, now: Duration) {
         let counts = Some([pin.vertices, pin.frontier.ahead, pin.frontier.lacking]);
         if self.counts != counts {
@@ -28,7 +28,7 @@ impl Progress {
 }
 
 /// Whether a pin waits for absent blocks alone, judged by its first `limit` lacking vertices.
-pub(crate) fn is_stuck(rows: &Rows, id: PinId, limit: u64) -> Result<bool, RowError> {
+pub(crate) fn is_stuck(rows: &KeeperCatalog, id: PinId, limit: u64) -> Result<bool, RowError> {
     let Some(GradualPin { frontier, .. }) = rows.gradual_pin(&id)?.value else { return Ok(false) };
     if frontier.ahead != 0 || frontier.lacking == 0 {
         return Ok(false);
@@ -38,7 +38,7 @@ pub(crate) fn is_stuck(rows: &Rows, id: PinId, limit: u64) -> Result<bool, RowEr
         let count = left.min(LIST_LIMIT_MAX);
         let page = rows.lacking(&id, after, count)?.value;
         // The page omits the blocks that have come.
-        if page.items.iter().filter(|missing| missing.lack == Lack::Block).count() < count {
+        if page.items.iter().filter(|missing| missing.lack == MissingPart::Block).count() < count {
             return Ok(false);
         }
         (left, after) = (left - count, page.next);

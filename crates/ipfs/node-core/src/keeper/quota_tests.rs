@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Codec, HashCode, Multihash};
-use blockraft_catalog::settings_records::{Head, PIN_EXPIRY_PAUSED, SETTINGS, Stored, cid_of};
+use blockraft_catalog::settings_records::{KeyRecord, PIN_EXPIRY_PAUSED, SETTINGS, StoredChunk, cid_of};
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, Author, BatchBuilder, BatchLimits, Catalog, ClusterVersion, Command, GraphCommand,
-    GraphOutcome, Label, Links, MemoryTable, NewPin, Notes, ORDER_NOTE, Owner, OwnerChange, OwnerUpdate, OwnerUsage,
-    PinId, PinMode, PinRoot, ReferenceChange, Request, RequestCommand, Table, Target, Uploads, Vertex,
+    AnyCommand, AnyOutcome, CommandAuthor, BatchBuilder, BatchLimits, Catalog, ClusterVersion, Command, DagCommand,
+    DagOutcome, Label, DagLinks, MemoryTable, NewPin, Notes, ORDER_NOTE, Owner, OwnerChange, OwnerUpdate, OwnerUsage,
+    PinId, PinMode, PinRoot, ReferenceChange, Request, RequestCommand, Table, ReferenceTarget, Uploads, DagNodeId,
 };
 use blockraft_types::{
     BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Incarnation, Membership, NodeId, Position, Term,
@@ -17,16 +17,16 @@ use blockraft_types::{
 use futures::FutureExt;
 use parking_lot::Mutex;
 
-use crate::keeper::chores::{Chore, Memory};
-use crate::keeper::doubt::Doubt;
+use crate::keeper::chores::{PinTask, PinTaskState};
+use crate::keeper::doubt::ClockJumpDetector;
 use crate::keeper::expiry::{ClockHost, expire, report};
-use crate::keeper::host::{Filled, Host, KeeperError, Replica, Rows};
+use crate::keeper::host::{FillOutcome, PinKeeperHost, KeeperError, KeeperReplica, KeeperCatalog};
 use crate::keeper::refunds::sweep;
 
 /// A member, mostly with the block 1. Each block has as many bytes as its number says.
 pub(crate) struct Member {
     catalog: Mutex<Catalog<Arc<dyn Table>>>,
-    rows: Rows,
+    rows: KeeperCatalog,
     now: Mutex<Duration>,
 }
 
@@ -46,7 +46,7 @@ impl Member {
         Arc::new(member)
     }
 
-    pub(crate) fn apply(&self, command: impl Into<AnyCommand>) -> Option<GraphOutcome> {
+    pub(crate) fn apply(&self, command: impl Into<AnyCommand>) -> Option<DagOutcome> {
         let (mut catalog, mut batch) = (self.catalog.lock(), BatchBuilder::new(BatchLimits::default()));
         batch.push(Request { turn: None, command: command.into() }).unwrap();
         let (state, body) = (catalog.state(), batch.finish());
@@ -69,13 +69,13 @@ impl Member {
     }
 
     fn set_paused(&self, text: &str) {
-        let run = Stored { generation: self.rows.state().position.index.0, bytes: text.len() };
-        let head = Head { claimed: run.generation, value: Some(vec![run]) };
+        let run = StoredChunk { generation: self.rows.state().position.index.0, bytes: text.len() };
+        let head = KeyRecord { claimed: run.generation, value: Some(vec![run]) };
         let part = (run.part_name(PIN_EXPIRY_PAUSED, 0), cid_of(&text.as_bytes()));
         for (name, cid) in [part, (format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"), cid_of(&head))] {
             let name = Label::new(name).unwrap();
             let expected = self.rows.reference(&name).unwrap().value.map(|reference| reference.target);
-            self.apply(RequestCommand::ChangeReference(ReferenceChange { name, expected, target: Some(Target(cid)) }));
+            self.apply(RequestCommand::ChangeReference(ReferenceChange { name, expected, target: Some(ReferenceTarget(cid)) }));
         }
     }
 
@@ -85,8 +85,8 @@ impl Member {
 }
 
 #[async_trait]
-impl Replica for Member {
-    fn rows(&self) -> &Rows {
+impl KeeperReplica for Member {
+    fn rows(&self) -> &KeeperCatalog {
         &self.rows
     }
 
@@ -98,25 +98,25 @@ impl Replica for Member {
         work();
     }
 
-    async fn read_links(&self, _: Vertex) -> Result<Links, KeeperError> {
-        Ok(Links::default())
+    async fn read_links(&self, _: DagNodeId) -> Result<DagLinks, KeeperError> {
+        Ok(DagLinks::default())
     }
 }
 
 #[async_trait]
-impl Host for Member {
+impl PinKeeperHost for Member {
     /// An upload begins meanwhile.
     async fn sleep(&self, _: Duration) {
         self.charge(4);
     }
 
-    async fn commit(&self, command: GraphCommand) -> Result<GraphOutcome, KeeperError> {
+    async fn commit(&self, command: DagCommand) -> Result<DagOutcome, KeeperError> {
         Ok(self.apply(command).unwrap())
     }
 
-    async fn fill(&self, pin: PinId) -> Result<Filled, KeeperError> {
-        let is_complete = self.apply(GraphCommand::AdvancePin { pin }) == Some(GraphOutcome::PinComplete);
-        Ok(if is_complete { Filled::Complete } else { Filled::Lacks })
+    async fn fill(&self, pin: PinId) -> Result<FillOutcome, KeeperError> {
+        let is_complete = self.apply(DagCommand::AdvancePin { pin }) == Some(DagOutcome::PinComplete);
+        Ok(if is_complete { FillOutcome::Complete } else { FillOutcome::Lacks })
     }
 }
 
@@ -155,15 +155,15 @@ fn a_sweep_refunds_only_old_charges_of_absent_blocks() {
 fn an_order_waits_for_room_without_entries_and_another_pin_is_abandoned() {
     for waits in [true, false] {
         let member = Member::with_quota(0);
-        let root = PinRoot::any(Vertex { multihash: name(1), codec: Codec::RAW });
+        let root = PinRoot::any(DagNodeId { multihash: name(1), codec: Codec::RAW });
         let mut request = NewPin::new(root, PinMode::Recursive, Label::default(), Notes::default());
         request.waits = waits;
-        let added = member.apply(RequestCommand::AddPin(request).by(Author::new(Some(owner()), 0)));
-        let Some(GraphOutcome::PinOpened { pin }) = added else { panic!("{added:?}") };
-        let (host, mut memory) = (Arc::clone(&member) as Arc<dyn Host>, Memory::default());
+        let added = member.apply(RequestCommand::AddPin(request).by(CommandAuthor::new(Some(owner()), 0)));
+        let Some(DagOutcome::PinOpened { pin }) = added else { panic!("{added:?}") };
+        let (host, mut memory) = (Arc::clone(&member) as Arc<dyn PinKeeperHost>, PinTaskState::default());
         let mut turn = || {
             *member.now.lock() += Duration::from_secs(60);
-            Chore::Fill.turn(&host, pin, &mut memory).now_or_never().unwrap().unwrap();
+            PinTask::Fill.turn(&host, pin, &mut memory).now_or_never().unwrap().unwrap();
             member.catalog.lock().state().position
         };
         let [_, stopped, later] = [turn(), turn(), turn()];
@@ -179,10 +179,10 @@ fn an_interim_pin_is_merged_into_its_original_and_stays_without_one() {
     for has_original in [true, false] {
         let member = Member::with_quota(9);
         let add = |pin_name: &str, expires| {
-            let root = PinRoot::any(Vertex { multihash: name(1), codec: Codec::RAW });
+            let root = PinRoot::any(DagNodeId { multihash: name(1), codec: Codec::RAW });
             let notes = Notes::new([(Label::new(ORDER_NOTE).unwrap(), Label::new("1 cid").unwrap())].into()).unwrap();
             let request = NewPin::new(root, PinMode::Recursive, Label::new(pin_name).unwrap(), notes);
-            let mut author = Author::new(Some(owner()), 0);
+            let mut author = CommandAuthor::new(Some(owner()), 0);
             author.expires = Some(expires);
             member.apply(RequestCommand::PinLeaf(request).by(author));
             PinId { opened: member.rows.state().position.index, number: 0 }
@@ -193,10 +193,10 @@ fn an_interim_pin_is_merged_into_its_original_and_stays_without_one() {
             member.apply(RequestCommand::ReleasePin(original));
         }
         member.apply(RequestCommand::RaiseVersion(ClusterVersion::Hosting));
-        let (host, mut memory) = (Arc::clone(&member) as Arc<dyn Host>, Memory::default());
+        let (host, mut memory) = (Arc::clone(&member) as Arc<dyn PinKeeperHost>, PinTaskState::default());
         for _ in 0..2 {
             *member.now.lock() += Duration::from_secs(60);
-            Chore::DropLeftover.turn(&host, interim, &mut memory).now_or_never().unwrap().unwrap();
+            PinTask::DropLeftover.turn(&host, interim, &mut memory).now_or_never().unwrap().unwrap();
         }
         let left = if has_original { original } else { interim };
         assert_eq!(member.rows.expiring(0..=u64::MAX, 9).unwrap(), [(20, left)]);
@@ -206,14 +206,14 @@ fn an_interim_pin_is_merged_into_its_original_and_stays_without_one() {
 #[test]
 fn a_pause_stops_clock_reports_and_expiry_until_it_is_resumed() {
     let member = Member::with_quota(1);
-    let root = PinRoot::any(Vertex { multihash: name(1), codec: Codec::RAW });
-    let mut author = Author::new(Some(owner()), 0);
+    let root = PinRoot::any(DagNodeId { multihash: name(1), codec: Codec::RAW });
+    let mut author = CommandAuthor::new(Some(owner()), 0);
     author.expires = Some(1);
     let request = NewPin::new(root, PinMode::Recursive, Label::default(), Notes::default());
     member.apply(RequestCommand::AddPin(request).by(author));
     for (value, reports) in [("true", false), ("false", true)] {
         member.set_paused(value);
-        report(&*member, &mut Doubt::new(Duration::ZERO, 2, Duration::ZERO)).now_or_never().unwrap().unwrap();
+        report(&*member, &mut ClockJumpDetector::new(Duration::ZERO, 2, Duration::ZERO)).now_or_never().unwrap().unwrap();
         assert_eq!(member.rows.clocks().unwrap().is_some(), reports, "{value}");
     }
     for (value, expires) in [("true", false), ("damaged", false), ("false", true)] {

@@ -2,13 +2,13 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{GraphCommand, Names, RequestCommand};
+use blockraft_catalog::{DagCommand, Names, RequestCommand};
 use tracing::debug;
 
-use crate::keeper::host::{Host, KeeperError, read};
+use crate::keeper::host::{PinKeeperHost, KeeperError, read};
 
 /// Never ends.
-pub(crate) async fn refund_lost_uploads(host: &dyn Host) {
+pub(crate) async fn refund_lost_uploads(host: &dyn PinKeeperHost) {
     loop {
         if let Err(error) = sweep(host).await {
             debug!(%error, "uploads_not_refunded");
@@ -17,7 +17,7 @@ pub(crate) async fn refund_lost_uploads(host: &dyn Host) {
 }
 
 /// Waits, and then refunds the earlier charges whose blocks are still absent, or whose upload was abandoned.
-pub(crate) async fn sweep(host: &dyn Host) -> Result<(), KeeperError> {
+pub(crate) async fn sweep(host: &dyn PinKeeperHost) -> Result<(), KeeperError> {
     let begun = read(host, |rows| rows.cluster_version()).await;
     host.sleep(PUT_TIME_MAX).await;
     let (through, mut after) = (begun?.position.index, None);
@@ -27,10 +27,10 @@ pub(crate) async fn sweep(host: &dyn Host) -> Result<(), KeeperError> {
         })
         .await?;
         for (owner, discard) in abandoned {
-            host.commit(GraphCommand::Request(RequestCommand::Owner(owner, discard))).await?;
+            host.commit(DagCommand::Request(RequestCommand::Owner(owner, discard))).await?;
         }
         for names in Names::lists(&page.items) {
-            host.commit(GraphCommand::Request(RequestCommand::Refund { names, through })).await?;
+            host.commit(DagCommand::Request(RequestCommand::Refund { names, through })).await?;
         }
         after = page.next;
         if after.is_none() {

@@ -3,21 +3,21 @@
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{GradualPin, ListedPin, PinCursor, PinId, RowError};
 
-use crate::keeper::host::{KeeperError, Replica, Rows, read};
+use crate::keeper::host::{KeeperError, KeeperReplica, KeeperCatalog, read};
 
 #[derive(Debug, Default)]
-pub(crate) struct Scan {
+pub(crate) struct PinScan {
     /// Whether a further pass is needed. The current pass ends first, so that the last pins get their turn.
     pub(crate) is_wanted: bool,
     after: Option<PinId>,
 }
 
-impl Scan {
+impl PinScan {
     pub(crate) const fn goes_on(&self) -> bool {
         self.is_wanted || self.after.is_some()
     }
 
-    pub(crate) async fn next(&mut self, replica: &(impl Replica + ?Sized)) -> Result<Pins, KeeperError> {
+    pub(crate) async fn next(&mut self, replica: &(impl KeeperReplica + ?Sized)) -> Result<ScannedPins, KeeperError> {
         let after = self.after;
         let pins = read(replica, move |rows| page(rows, after)).await?;
         self.is_wanted &= after.is_some();
@@ -26,10 +26,10 @@ impl Scan {
     }
 }
 
-pub(crate) type Pins = Vec<(PinId, GradualPin)>;
+pub(crate) type ScannedPins = Vec<(PinId, GradualPin)>;
 
 /// The next [`LIST_LIMIT_MAX`] gradual pins.
-pub(crate) fn page(rows: &Rows, after: Option<PinId>) -> Result<Pins, RowError> {
+pub(crate) fn page(rows: &KeeperCatalog, after: Option<PinId>) -> Result<ScannedPins, RowError> {
     let gradual = |listed| match listed {
         ListedPin::Gradual { id, pin } => Some((id, *pin)),
         ListedPin::Immediate { .. } => None,

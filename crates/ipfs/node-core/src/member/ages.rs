@@ -8,20 +8,20 @@ use std::collections::VecDeque;
 
 use blockraft_types::LogIndex;
 
-use crate::member::freshness::Moment;
+use crate::member::freshness::MonotonicTime;
 
 /// The last applied entries at several moments.
 #[derive(Clone, Debug, Default)]
-pub struct Ages {
-    notes: VecDeque<(Moment, LogIndex)>,
+pub struct EntryAges {
+    notes: VecDeque<(MonotonicTime, LogIndex)>,
 }
 
-impl Ages {
+impl EntryAges {
     /// Notes the last applied entry. Call this method more often than `age` / 32 passes.
     ///
     /// `age` is the one that [`older_than`](Self::older_than) is asked for. About 34 notes are kept.
-    pub fn note(&mut self, now: Moment, applied: LogIndex, age: Duration) {
-        let is_due = |(last, _): &(Moment, LogIndex)| age / NOTES_PER_AGE <= now.0.saturating_sub(last.0);
+    pub fn note(&mut self, now: MonotonicTime, applied: LogIndex, age: Duration) {
+        let is_due = |(last, _): &(MonotonicTime, LogIndex)| age / NOTES_PER_AGE <= now.0.saturating_sub(last.0);
         if self.notes.back().is_none_or(is_due) {
             self.notes.push_back((now, applied));
         }
@@ -35,7 +35,7 @@ impl Ages {
 
     /// The first entry that may be younger than `age`: all entries before are older.
     #[must_use]
-    pub fn older_than(&self, now: Moment, age: Duration) -> LogIndex {
+    pub fn older_than(&self, now: MonotonicTime, age: Duration) -> LogIndex {
         let old = self.notes.iter().rev().find(|(noted, _)| age <= now.0.saturating_sub(noted.0));
         old.map_or(LogIndex::ZERO, |(_, applied)| applied.next())
     }

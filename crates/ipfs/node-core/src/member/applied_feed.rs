@@ -11,25 +11,25 @@ use tokio::sync::mpsc;
 use tracing::error;
 
 use crate::member::payload::BlockPayload;
-use crate::payloads::Input;
+use crate::payloads::ExchangeInput;
 use crate::payloads::ticket::CheckTicket;
 
 /// The sending end, shared by the apply thread and the tasks that look up rows.
 #[derive(Debug)]
 pub struct AppliedFeed<P = BlockPayload> {
     // The lock defines the order: look-up and sending are one step under the lock.
-    inputs: Mutex<mpsc::UnboundedSender<Input<P>>>,
+    inputs: Mutex<mpsc::UnboundedSender<ExchangeInput<P>>>,
 }
 
 impl<P> AppliedFeed<P> {
     /// Creates both ends. The number of queued inputs is limited by how far the apply thread may be ahead of the loop.
-    pub(crate) fn new() -> (Self, mpsc::UnboundedReceiver<Input<P>>) {
+    pub(crate) fn new() -> (Self, mpsc::UnboundedReceiver<ExchangeInput<P>>) {
         let (inputs, told) = mpsc::unbounded_channel();
         (Self { inputs: Mutex::new(inputs) }, told)
     }
 
     /// Runs `step` and sends the returned inputs, before any other step can run.
-    pub(crate) fn in_order<T>(&self, step: impl FnOnce() -> (T, Vec<Input<P>>)) -> T {
+    pub(crate) fn in_order<T>(&self, step: impl FnOnce() -> (T, Vec<ExchangeInput<P>>)) -> T {
         let inputs = self.inputs.lock();
         let (value, told) = step();
         for input in told {
@@ -63,7 +63,7 @@ impl<P> AppliedFeed<P> {
         // Results of entries applied since the look-up reach the data plane before this answer. If an entry since then
         // created or deleted the row of a block, the data plane has dropped the question. A block that has become an
         // orphan only since then is checked again before its bytes are reclaimed.
-        self.in_order(|| ((), vec![Input::RowsChecked { ticket, absent }]));
+        self.in_order(|| ((), vec![ExchangeInput::RowsChecked { ticket, absent }]));
     }
 }
 

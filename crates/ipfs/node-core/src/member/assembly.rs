@@ -8,7 +8,7 @@ use std::sync::Arc;
 use blockraft_blocks::BlockStore;
 use blockraft_catalog::cold::is_safe_in_bucket;
 use blockraft_catalog::{Catalog, CatalogReader, SessionLimits, SnapshotImporter, Table};
-use blockraft_driver::{Reconciled, reconcile};
+use blockraft_driver::{ReconciledState, reconcile};
 use blockraft_log::{Anchor, LogState, LogStore};
 use blockraft_types::{ChainDigest, GroupId, HardState, LogIndex, LostTail, Membership, Position};
 use tokio::sync::{mpsc, watch};
@@ -23,13 +23,13 @@ use crate::member::lost_tail;
 use crate::member::machine::CatalogMachine;
 use crate::member::marker_row::needs_no_payload;
 use crate::member::payload::{BlockPayload, MemberPayload};
-use crate::member::replay::{Replay, Spoken, Unstored};
+use crate::member::replay::{ReplayContext, ReferencedBlock, InlinedBlockSource};
 use crate::member::start_error::StartError;
-use crate::payloads::{Effect, Exchange, Identity as ExchangeIdentity, Input, Status};
+use crate::payloads::{ExchangeEffect, Exchange, ProcessIdentity as ExchangeIdentity, ExchangeInput, ExchangeStatus};
 
 /// The identity, the settings and the disks of a member.
 #[derive(Debug)]
-pub struct Ground<'a> {
+pub struct MemberResources<'a> {
     /// The identity of the node.
     pub identity: Identity,
     /// The group of the node.
@@ -37,7 +37,7 @@ pub struct Ground<'a> {
     /// The founding members of the group.
     pub genesis: &'a Membership,
     /// The limits of the data plane.
-    pub exchange: crate::payloads::Config,
+    pub exchange: crate::payloads::ExchangeConfig,
     /// The log of the node; a missing group is created in it.
     pub log: &'a mut dyn LogStore,
     /// The block store of the node.
@@ -54,13 +54,13 @@ pub struct Ground<'a> {
 /// the machine may run concurrently. The owner performs `wishes` in order, and passes `tellings` to the gate in order.
 /// `P` is the handle of the data plane for a block.
 #[derive(Debug)]
-pub struct Assembly<P = BlockPayload> {
+pub struct MemberComponents<P = BlockPayload> {
     /// The state of the log.
     pub log: LogState,
     /// The configuration in force at the catalog's position, and the index of its entry.
     pub membership: (LogIndex, Membership),
     /// The bytes of bodies in the log, by the last entry of each piece, for
-    /// [`Replica::found`](blockraft_driver::Replica::found).
+    /// [`KeeperReplica::found`](blockraft_driver::Replica::found).
     pub log_sizes: Vec<(LogIndex, u64)>,
     /// Rebuilds a snapshot beside the catalog's state.
     pub importer: SnapshotImporter<Arc<dyn Table>>,
@@ -75,38 +75,38 @@ pub struct Assembly<P = BlockPayload> {
     /// Answers the data plane's questions about rows, in order with the results of applied entries.
     pub told: Arc<AppliedFeed<P>>,
     /// Inputs for the data plane: the results of applied entries, and answers about rows.
-    pub tellings: mpsc::UnboundedReceiver<Input<P>>,
+    pub tellings: mpsc::UnboundedReceiver<ExchangeInput<P>>,
     /// Effects that the data plane requests.
-    pub wishes: mpsc::UnboundedReceiver<Effect<P>>,
+    pub wishes: mpsc::UnboundedReceiver<ExchangeEffect<P>>,
     /// The status of the data plane, a few ticks old.
-    pub exchange_status: watch::Receiver<Status>,
+    pub exchange_status: watch::Receiver<ExchangeStatus>,
     /// The blocks that the log names without containing their bytes. A missing copy in the store is damage, and is
     /// repaired by name.
-    pub named: Vec<Spoken>,
+    pub named: Vec<ReferencedBlock>,
     /// Whether blocks of the catalog may lack their copy: the lost tail of the log may have held the only copy of
     /// inlined blocks. A node ignores this, since it searches for missing blocks at every start.
     pub is_in_doubt: bool,
 }
 
-impl Assembly {
+impl MemberComponents {
     /// As [`build_for`](Self::build_for), for a data plane with blocks that were all hashed on this node.
     ///
     /// # Errors
     /// See [`StartError`].
-    pub async fn build(ground: Ground<'_>) -> Result<Self, StartError> {
+    pub async fn build(ground: MemberResources<'_>) -> Result<Self, StartError> {
         Self::build_for(ground).await
     }
 }
 
-impl<P: MemberPayload> Assembly<P> {
+impl<P: MemberPayload> MemberComponents<P> {
     /// Reads the whole log, so that no block named in it can be reclaimed, and checks that log and catalog match.
     ///
     /// Waits only for the block store.
     ///
     /// # Errors
     /// See [`StartError`].
-    pub async fn build_for(ground: Ground<'_>) -> Result<Self, StartError> {
-        let Ground { identity, group, genesis, exchange: config, log, blocks, table, sessions } = ground;
+    pub async fn build_for(ground: MemberResources<'_>) -> Result<Self, StartError> {
+        let MemberResources { identity, group, genesis, exchange: config, log, blocks, table, sessions } = ground;
         let genesis_chain = ChainDigest::genesis(identity.cluster, group, genesis);
         let remains = load_or_begin(log, group, genesis_chain)?;
         let mut catalog = Catalog::open(table, group, genesis_chain).map_err(StartError::Catalog)?;
@@ -119,12 +119,12 @@ impl<P: MemberPayload> Assembly<P> {
         let mut rescued = Vec::new();
         if let Some(LostTail { term, index }) = remains.lost_tail {
             warn!(last = %remains.last.position, lost = index.0, term = term.0, "recovering_lost_tail");
-            let store = Unstored { reader: log.reader(), group, blocks };
+            let store = InlinedBlockSource { reader: log.reader(), group, blocks };
             rescued = store.inlined(&remains, applied).await.map_err(|source| StartError::ReadLog { group, source })?;
         }
         // Consensus refuses to start with a log that ends before the applied position, unless the cause is known.
         let may_be_behind = catalog.is_installed() || remains.lost_tail.is_some();
-        if may_be_behind && reconcile(log, group, anchor).map_err(StartError::Reconcile)? == Reconciled::Reset {
+        if may_be_behind && reconcile(log, group, anchor).map_err(StartError::Reconcile)? == ReconciledState::Reset {
             info!(applied = %anchor.position, "log_begins_after_catalog");
         } else {
             rescued.clear();
@@ -141,14 +141,14 @@ impl<P: MemberPayload> Assembly<P> {
             return Err(StartError::Removed { node, index: membership.0 });
         }
         let in_force = state.memberships.last().map_or(&membership.1, |(_, newest)| newest);
-        exchange.step(Input::Membership { membership: in_force.clone() });
+        exchange.step(ExchangeInput::Membership { membership: in_force.clone() });
         exchange.leave_out_payloads(needs_no_payload, is_safe_in_bucket);
         if let Some(lost) = state.lost_tail.filter(|lost| !lost.is_made_good_by(state.last.position.term)) {
             exchange.await_lost_tail(lost);
         }
-        exchange.step(Input::Compacted { through: state.anchor.position.index });
+        exchange.step(ExchangeInput::Compacted { through: state.anchor.position.index });
         let replay =
-            Replay { exchange: &mut exchange, inline: &inline, log: Unstored { reader: log.reader(), group, blocks } };
+            ReplayContext { exchange: &mut exchange, inline: &inline, log: InlinedBlockSource { reader: log.reader(), group, blocks } };
         let found =
             replay.run(&state, (applied, rescued)).await.map_err(|source| StartError::ReadLog { group, source })?;
 

@@ -16,11 +16,11 @@ use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::payloads::Named;
+use crate::payloads::BlockDescriptor;
 
 /// The decoded body of an entry.
 #[derive(Debug)]
-pub struct Decoded {
+pub struct DecodedBody {
     requests: Result<Vec<Request>, DecodeBatchError>,
     /// The inlined blocks, except those that were found to have another hash.
     inlined: Vec<VouchedBlock>,
@@ -33,19 +33,19 @@ pub struct Decoded {
 /// The cache is limited in bytes: an evicted body is decoded again.
 #[derive(Debug, Default)]
 pub struct DecodedBodies {
-    kept: Mutex<Kept>,
+    kept: Mutex<BodyCacheState>,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
+struct BodyCacheState {
     /// The bodies with their sizes in bytes.
-    bodies: HashMap<BodyDigest, (Arc<Decoded>, usize)>,
+    bodies: HashMap<BodyDigest, (Arc<DecodedBody>, usize)>,
     /// The oldest digests first. Some of the bodies are already removed.
     order: VecDeque<BodyDigest>,
     bytes: usize,
 }
 
-impl Decoded {
+impl DecodedBody {
     /// Decodes a body and hashes the inlined blocks.
     #[must_use]
     pub fn new(body: &Bytes) -> Self {
@@ -116,19 +116,19 @@ impl Decoded {
     }
 
     /// All blocks named by puts, inlined or not.
-    pub fn named(&self) -> impl Iterator<Item = Named> + '_ {
+    pub fn named(&self) -> impl Iterator<Item = BlockDescriptor> + '_ {
         self.puts().map(|(named, _)| named)
     }
 
     /// The blocks named by puts without inlined bytes.
-    pub fn beside(&self) -> impl Iterator<Item = Named> + '_ {
+    pub fn beside(&self) -> impl Iterator<Item = BlockDescriptor> + '_ {
         self.puts().filter(|(_, rides)| !rides).map(|(named, _)| named)
     }
 
-    fn puts(&self) -> impl Iterator<Item = (Named, bool)> + '_ {
+    fn puts(&self) -> impl Iterator<Item = (BlockDescriptor, bool)> + '_ {
         self.requests.iter().flatten().filter_map(|request| match &request.command {
             AnyCommand::Basic(Command::Put { multihash, length, inline }) => {
-                Some((Named { name: *multihash, length: *length }, inline.is_some()))
+                Some((BlockDescriptor { name: *multihash, length: *length }, inline.is_some()))
             }
             _ => None,
         })
@@ -137,15 +137,15 @@ impl Decoded {
 
 impl DecodedBodies {
     /// Decodes a body and hashes its inlined blocks: before a proposal, or if the leader's hash can't be trusted.
-    pub fn decode(&self, body: &Bytes) -> Arc<Decoded> {
+    pub fn decode(&self, body: &Bytes) -> Arc<DecodedBody> {
         self.keep(BodyDigest::of(body), body)
     }
 
     /// As [`decode`](Self::decode), but hashes nothing if the body inlines exactly the `hashed` blocks, in their order.
-    pub fn decode_own(&self, body: &Bytes, hashed: &[Block]) -> Arc<Decoded> {
+    pub fn decode_own(&self, body: &Bytes, hashed: &[Block]) -> Arc<DecodedBody> {
         // The digest comes first: if the blocks match afterwards, it is the digest of the hashed bytes.
         let digest = BodyDigest::of(body);
-        match Decoded::of_hashed(body, hashed) {
+        match DecodedBody::of_hashed(body, hashed) {
             Some(decoded) => self.add(digest, decoded, body),
             None => self.keep(digest, body),
         }
@@ -157,7 +157,7 @@ impl DecodedBodies {
         let is_known = self.kept().bodies.contains_key(&head.body_digest);
         if head.kind == EntryKind::Command
             && !is_known
-            && let Some(decoded) = Decoded::vouched(head.body_digest, body)
+            && let Some(decoded) = DecodedBody::vouched(head.body_digest, body)
         {
             self.add(head.body_digest, decoded, body);
         }
@@ -167,43 +167,43 @@ impl DecodedBodies {
     ///
     /// The body must match the head of the entry.
     #[must_use]
-    pub fn of(&self, entry: &Entry) -> Arc<Decoded> {
+    pub fn of(&self, entry: &Entry) -> Arc<DecodedBody> {
         match entry.head.kind {
             EntryKind::Command => self.keep(entry.head.body_digest, &entry.body),
-            EntryKind::Blank | EntryKind::Membership(_) => Arc::new(Decoded::nothing()),
+            EntryKind::Blank | EntryKind::Membership(_) => Arc::new(DecodedBody::nothing()),
         }
     }
 
     /// Removes and returns the decoded body of an entry that is being applied.
     #[must_use]
-    pub fn take(&self, entry: &Entry) -> Arc<Decoded> {
+    pub fn take(&self, entry: &Entry) -> Arc<DecodedBody> {
         let kept = self.kept().remove(&entry.head.body_digest);
-        kept.unwrap_or_else(|| Arc::new(Decoded::of(entry)))
+        kept.unwrap_or_else(|| Arc::new(DecodedBody::of(entry)))
     }
 
-    fn keep(&self, digest: BodyDigest, body: &Bytes) -> Arc<Decoded> {
+    fn keep(&self, digest: BodyDigest, body: &Bytes) -> Arc<DecodedBody> {
         if let Some((decoded, _)) = self.kept().bodies.get(&digest) {
             return Arc::clone(decoded);
         }
         // The lock is released meanwhile. If two threads decode the same body, both results are right.
-        self.add(digest, Decoded::new(body), body)
+        self.add(digest, DecodedBody::new(body), body)
     }
 
-    fn add(&self, digest: BodyDigest, decoded: Decoded, body: &Bytes) -> Arc<Decoded> {
+    fn add(&self, digest: BodyDigest, decoded: DecodedBody, body: &Bytes) -> Arc<DecodedBody> {
         let decoded = Arc::new(decoded);
         let commands = decoded.requests().map_or(0, <[Request]>::len);
         self.kept().add(digest, Arc::clone(&decoded), body.len() + commands * size_of::<Request>());
         decoded
     }
 
-    fn kept(&self) -> MutexGuard<'_, Kept> {
+    fn kept(&self) -> MutexGuard<'_, BodyCacheState> {
         // The fields change together, in statements that can't panic.
         self.kept.lock()
     }
 }
 
-impl Kept {
-    fn add(&mut self, digest: BodyDigest, decoded: Arc<Decoded>, bytes: usize) {
+impl BodyCacheState {
+    fn add(&mut self, digest: BodyDigest, decoded: Arc<DecodedBody>, bytes: usize) {
         if self.bodies.insert(digest, (decoded, bytes)).is_some() {
             return;
         }
@@ -216,7 +216,7 @@ impl Kept {
         }
     }
 
-    fn remove(&mut self, digest: &BodyDigest) -> Option<Arc<Decoded>> {
+    fn remove(&mut self, digest: &BodyDigest) -> Option<Arc<DecodedBody>> {
         let (decoded, bytes) = self.bodies.remove(digest)?;
         self.bytes -= bytes;
         // Entries are applied roughly in the order of their arrival.

@@ -8,27 +8,27 @@ use std::collections::VecDeque;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::{Export, PinRecord, RowError};
+use blockraft_catalog::{CatalogExport, PinRecord, RowError};
 use bytes::Bytes;
 
 use crate::member::chunk_extras::ChunkExtras;
 use crate::member::marker_row::marker;
 use crate::member::snapshot::{chunk_of, clients_of};
-use crate::payloads::{Chunk, Rest};
+use crate::payloads::{SnapshotChunk, MoreRows};
 
 /// Reads the chunks of one export, for one receiver.
 #[derive(Debug)]
 pub struct ExportReader<'a> {
-    export: &'a Export<'a>,
+    export: &'a CatalogExport<'a>,
     /// The number of records of gradual pins.
     records: u64,
     /// Where the last chunks ended: a receiver may ask for a lost chunk again.
-    ends: VecDeque<Place>,
+    ends: VecDeque<ChunkBoundary>,
 }
 
 /// A place between two chunks.
 #[derive(Clone, Debug, Default)]
-struct Place {
+struct ChunkBoundary {
     /// The last row.
     after: Option<Multihash>,
     /// The number of rows so far.
@@ -44,7 +44,7 @@ impl<'a> ExportReader<'a> {
     ///
     /// # Errors
     /// The table is damaged or can't be read.
-    pub fn new(export: &'a Export<'a>) -> Result<Self, RowError> {
+    pub fn new(export: &'a CatalogExport<'a>) -> Result<Self, RowError> {
         Ok(Self { export, records: export.pin_records()?, ends: VecDeque::new() })
     }
 
@@ -59,10 +59,10 @@ impl<'a> ExportReader<'a> {
         after: Option<Multihash>,
         rows_max: usize,
         payload_bytes_max: u64,
-    ) -> Result<Option<Chunk>, RowError> {
+    ) -> Result<Option<SnapshotChunk>, RowError> {
         let begin = match after {
-            _ if self.records == 0 => Place { after, ..Place::default() },
-            None => Place::default(),
+            _ if self.records == 0 => ChunkBoundary { after, ..ChunkBoundary::default() },
+            None => ChunkBoundary::default(),
             Some(_) => match self.ends.iter().find(|end| end.after == after) {
                 Some(end) => end.clone(),
                 None => return Ok(None),
@@ -76,7 +76,7 @@ impl<'a> ExportReader<'a> {
             _ => rows_max.min(usize::try_from(RECORDS_MAX * rows_left / records_left).unwrap_or(rows_max)).max(1),
         };
         let mut chunk = chunk_of(after, self.export.rows(after, rows_max)?, payload_bytes_max);
-        let ends_rows = chunk.rest == Rest::Nothing;
+        let ends_rows = chunk.rest == MoreRows::Nothing;
         let rows = chunk.rows.len() as u64;
         let share = match records_left {
             all if ends_rows => all,
@@ -84,13 +84,13 @@ impl<'a> ExportReader<'a> {
         };
         let (records, rest) = self.records(begin.record.clone(), share)?;
         let records_sent = begin.records + records.len() as u64;
-        if ends_rows && rest == Rest::More {
+        if ends_rows && rest == MoreRows::More {
             chunk.rows.push(marker(records_sent));
-            chunk.rest = Rest::More;
+            chunk.rest = MoreRows::More;
         }
         if 0 < self.records {
             self.ends.retain(|end| end.after != chunk.rows.last().map(|row| row.named.name));
-            self.ends.push_back(Place {
+            self.ends.push_back(ChunkBoundary {
                 after: chunk.rows.last().map(|row| row.named.name),
                 rows: begin.rows + rows,
                 records: records_sent,
@@ -98,17 +98,17 @@ impl<'a> ExportReader<'a> {
             });
             self.ends.drain(..self.ends.len().saturating_sub(ENDS_MAX));
         }
-        let clients = if chunk.rest == Rest::Nothing { clients_of(self.export)? } else { Bytes::new() };
+        let clients = if chunk.rest == MoreRows::Nothing { clients_of(self.export)? } else { Bytes::new() };
         chunk.clients = ChunkExtras { clients, records }.encode();
         Ok(Some(chunk))
     }
 
-    /// The first `count` records behind the record `after`; fewer, with [`Rest::More`], if they don't fit.
-    fn records(&self, mut after: Option<Bytes>, count: u64) -> Result<(Vec<PinRecord>, Rest), RowError> {
+    /// The first `count` records behind the record `after`; fewer, with [`MoreRows::More`], if they don't fit.
+    fn records(&self, mut after: Option<Bytes>, count: u64) -> Result<(Vec<PinRecord>, MoreRows), RowError> {
         let (mut records, mut bytes) = (Vec::new(), 0);
         while (records.len() as u64) < count {
             if bytes >= RECORD_BYTES_MAX {
-                return Ok((records, Rest::More));
+                return Ok((records, MoreRows::More));
             }
             let left = count - records.len() as u64;
             let limit = usize::try_from(left).unwrap_or(LIST_LIMIT_MAX).min(LIST_LIMIT_MAX);
@@ -120,7 +120,7 @@ impl<'a> ExportReader<'a> {
                 break;
             }
         }
-        Ok((records, Rest::Nothing))
+        Ok((records, MoreRows::Nothing))
     }
 }
 

@@ -1,23 +1,23 @@
 //! The commit of changes to the mutable folders, as a state machine without I/O.
 //!
 //! The caller has read the root, and has applied the changes in memory. What each change has seen there, also a refusal,
-//! counts only after [`CommitAnswer::Done`]. An error of a step ends the course: after an unknown outcome, the changes must
+//! counts only after [`CommitOutcome::Done`]. An error of a step ends the course: after an unknown outcome, the changes must
 //! not be applied again.
 
-use blockraft_catalog::{FoldersCommit, GraphOutcome, RequestCommand, Target};
+use blockraft_catalog::{MfsCommit, DagOutcome, RequestCommand, ReferenceTarget};
 
 /// The progress of one attempt to move the root.
 #[derive(Clone, Debug)]
-pub struct FoldersCourse {
-    commit: FoldersCommit,
-    way: Way,
+pub struct MfsCommitMachine {
+    commit: MfsCommit,
+    way: RootPinMode,
     is_repeated: bool,
 }
 
 /// How the new root gets its pin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Way {
+pub enum RootPinMode {
     /// In the command that moves the root. For few new blocks, in a cluster that knows the command. Needs no import.
     OneCommand,
     /// Beforehand, in any number of steps. The caller has put the blocks inside an import.
@@ -26,21 +26,21 @@ pub enum Way {
 
 /// The next step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
-    /// Read the root with a new read index, and call [`confirmed`](FoldersCourse::confirmed).
+pub enum MfsCommitStep {
+    /// Read the root with a new read index, and call [`confirmed`](MfsCommitMachine::confirmed).
     Confirm,
-    /// Give the root a complete pin of the folders, and call [`pinned`](FoldersCourse::pinned).
-    Pin(Target),
+    /// Give the root a complete pin of the folders, and call [`pinned`](MfsCommitMachine::pinned).
+    Pin(ReferenceTarget),
     /// Carry the command out in a new turn, behind the puts of the new blocks. Once all are settled, call
-    /// [`committed`](FoldersCourse::committed).
+    /// [`committed`](MfsCommitMachine::committed).
     Commit(RequestCommand),
     /// The attempt is finished.
-    Answer(CommitAnswer),
+    Answer(CommitOutcome),
 }
 
 /// The end of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CommitAnswer {
+pub enum CommitOutcome {
     /// The changes have taken effect.
     Done {
         /// Whether the pin of the former root may need further steps of its release.
@@ -48,57 +48,57 @@ pub enum CommitAnswer {
     },
     /// No effect: apply the changes to the latest root.
     Raced,
-    /// No effect: one command can't pin the root. Try each change alone, with [`Way::PinFirst`].
+    /// No effect: one command can't pin the root. Try each change alone, with [`RootPinMode::PinFirst`].
     Unpinned,
     /// The outcome is that of another command, so the effect is unknown.
     Foreign,
 }
 
-impl FoldersCourse {
+impl MfsCommitMachine {
     /// Begins an attempt.
     #[must_use]
-    pub fn begin(commit: FoldersCommit, way: Way) -> (Self, Step) {
+    pub fn begin(commit: MfsCommit, way: RootPinMode) -> (Self, MfsCommitStep) {
         let course = Self { commit, way, is_repeated: false };
         let step = match way {
             // A change may have joined after the root was read.
-            _ if course.commit.expected.as_ref() == Some(&course.commit.root) => Step::Confirm,
-            Way::OneCommand => course.one_command(),
-            Way::PinFirst => Step::Pin(course.commit.root.clone()),
+            _ if course.commit.expected.as_ref() == Some(&course.commit.root) => MfsCommitStep::Confirm,
+            RootPinMode::OneCommand => course.one_command(),
+            RootPinMode::PinFirst => MfsCommitStep::Pin(course.commit.root.clone()),
         };
         (course, step)
     }
 
     /// Reports the present root.
     #[must_use]
-    pub fn confirmed(&self, root: Option<&Target>) -> Step {
+    pub fn confirmed(&self, root: Option<&ReferenceTarget>) -> MfsCommitStep {
         let is_latest = root == self.commit.expected.as_ref();
-        Step::Answer(if is_latest { CommitAnswer::Done { is_releasing: false } } else { CommitAnswer::Raced })
+        MfsCommitStep::Answer(if is_latest { CommitOutcome::Done { is_releasing: false } } else { CommitOutcome::Raced })
     }
 
     /// Reports that the pin is complete.
     #[must_use]
-    pub fn pinned(&self) -> Step {
-        Step::Commit(RequestCommand::ChangeReference(self.commit.change()))
+    pub fn pinned(&self) -> MfsCommitStep {
+        MfsCommitStep::Commit(RequestCommand::ChangeReference(self.commit.change()))
     }
 
     /// Reports the outcome of the command.
-    pub fn committed(&mut self, outcome: GraphOutcome) -> Step {
-        Step::Answer(match (outcome, self.way) {
-            (GraphOutcome::ReferenceMoved, way) => CommitAnswer::Done { is_releasing: way == Way::PinFirst },
-            (GraphOutcome::PinReleasing, Way::OneCommand) => CommitAnswer::Done { is_releasing: true },
+    pub fn committed(&mut self, outcome: DagOutcome) -> MfsCommitStep {
+        MfsCommitStep::Answer(match (outcome, self.way) {
+            (DagOutcome::ReferenceMoved, way) => CommitOutcome::Done { is_releasing: way == RootPinMode::PinFirst },
+            (DagOutcome::PinReleasing, RootPinMode::OneCommand) => CommitOutcome::Done { is_releasing: true },
             // Any node may release a pin of the folders before the reference names its root.
-            (GraphOutcome::ReferenceDiffers, _) | (GraphOutcome::PinIncomplete, Way::PinFirst) => CommitAnswer::Raced,
-            (GraphOutcome::PinIncomplete, Way::OneCommand) if self.is_repeated => CommitAnswer::Unpinned,
-            (GraphOutcome::PinIncomplete, Way::OneCommand) => {
+            (DagOutcome::ReferenceDiffers, _) | (DagOutcome::PinIncomplete, RootPinMode::PinFirst) => CommitOutcome::Raced,
+            (DagOutcome::PinIncomplete, RootPinMode::OneCommand) if self.is_repeated => CommitOutcome::Unpinned,
+            (DagOutcome::PinIncomplete, RootPinMode::OneCommand) => {
                 // The command may have overtaken a put.
                 self.is_repeated = true;
                 return self.one_command();
             }
-            _ => CommitAnswer::Foreign,
+            _ => CommitOutcome::Foreign,
         })
     }
 
-    fn one_command(&self) -> Step {
-        Step::Commit(RequestCommand::CommitFolders(Box::new(self.commit.clone())))
+    fn one_command(&self) -> MfsCommitStep {
+        MfsCommitStep::Commit(RequestCommand::CommitFolders(Box::new(self.commit.clone())))
     }
 }

@@ -14,19 +14,19 @@ use blockraft_blocks::{BlockStore, WriteError};
 use blockraft_catalog::catalog::OpenError;
 use blockraft_catalog::{Catalog, CatalogReader, Table};
 use blockraft_driver::forced_recovery as algorithm;
-use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal, Remnant};
-use blockraft_driver::{ReconcileError, Remains, RestoreFailure, reconcile, restore};
+use blockraft_driver::forced_recovery::{RecoveryPlan, RecoveryRefusal, SurvivorState};
+use blockraft_driver::{ReconcileError, PersistedState, RestoreFailure, reconcile, restore};
 use blockraft_log::{Anchor, LoadError, LogState, LogStore, PersistError, ReadError};
 use blockraft_types::{ChainDigest, ClusterId, GroupId, Incarnation, LogIndex, Membership, NodeId, Position};
 use thiserror::Error;
 
-use crate::member::replay::Unstored;
+use crate::member::replay::InlinedBlockSource;
 
 /// A stopped member and its catalog.
 ///
 /// No other process may have its disks open.
 #[derive(Debug)]
-pub struct Stopped<'a> {
+pub struct StoppedMember<'a> {
     /// The cluster of the member.
     pub cluster: ClusterId,
     /// The id of the member.
@@ -91,7 +91,7 @@ pub enum RecoverError {
     Append(#[source] PersistError),
 }
 
-impl Stopped<'_> {
+impl StoppedMember<'_> {
     /// Describes the remains of the group on this member.
     ///
     /// `log` is the loaded state of its log.
@@ -99,7 +99,7 @@ impl Stopped<'_> {
     /// # Errors
     ///
     /// See [`SurveyError`].
-    pub fn survey(&self, log: &LogState) -> Result<Remnant, SurveyError> {
+    pub fn survey(&self, log: &LogState) -> Result<SurvivorState, SurveyError> {
         self.look(log.clone()).map(|held| held.remnant(self))
     }
 
@@ -117,7 +117,7 @@ impl Stopped<'_> {
     /// Continues the group with this member alone, after an operator confirmed that `lost` never come back.
     ///
     /// The result is durable when the call returns. Repeating the call is safe, also after a power cut or a cancelled
-    /// call. Returns the executed plan, or [`Plan::AlreadySo`].
+    /// call. Returns the executed plan, or [`RecoveryPlan::AlreadySo`].
     ///
     /// # Errors
     ///
@@ -127,14 +127,14 @@ impl Stopped<'_> {
         log: &mut dyn LogStore,
         blocks: &dyn BlockStore,
         lost: &BTreeSet<NodeId>,
-    ) -> Result<Plan, RecoverError> {
+    ) -> Result<RecoveryPlan, RecoverError> {
         let group = self.group;
         // A refusal leaves the log unchanged.
         let found = self.look(load(log, group)?)?;
         found.remnant(self).plan(lost)?;
         if found.installed || found.log.lost_tail.is_some() {
             // Entries dropped by a reset may hold the only copy of inlined blocks.
-            let unstored = Unstored { reader: log.reader(), group, blocks };
+            let unstored = InlinedBlockSource { reader: log.reader(), group, blocks };
             let applied = found.applied.position.index;
             let riding = unstored.inlined(&found.log, applied).await.map_err(RecoverError::ReadLog)?;
             for (_, block) in riding {
@@ -148,19 +148,19 @@ impl Stopped<'_> {
         let held = self.look(load(log, group)?)?;
         held.check(self, log).map_err(RecoverError::Restore)?;
         let plan = held.remnant(self).plan(lost)?;
-        if let Plan::Append(succession) = &plan {
+        if let RecoveryPlan::Append(succession) = &plan {
             algorithm::append(log, group, succession.as_ref().clone()).map_err(RecoverError::Append)?;
         }
         Ok(plan)
     }
 
-    fn look(&self, log: LogState) -> Result<Held, SurveyError> {
+    fn look(&self, log: LogState) -> Result<StoredState, SurveyError> {
         let genesis = ChainDigest::genesis(self.cluster, self.group, self.genesis);
         if log.anchor.position == Position::ZERO && log.anchor.chain != genesis {
             return Err(SurveyError::ForeignLog);
         }
         let catalog = Catalog::open(Arc::clone(&self.table), self.group, genesis).map_err(SurveyError::Catalog)?;
-        Ok(Held {
+        Ok(StoredState {
             applied: Anchor { position: catalog.state().position, chain: catalog.state().chain },
             membership: catalog.membership().cloned().unwrap_or_else(|| (LogIndex::ZERO, self.genesis.clone())),
             installed: catalog.is_installed(),
@@ -176,7 +176,7 @@ fn load(log: &dyn LogStore, group: GroupId) -> Result<LogState, RecoverError> {
 
 /// The current state of log and catalog.
 #[derive(Debug)]
-struct Held {
+struct StoredState {
     log: LogState,
     applied: Anchor,
     membership: (LogIndex, Membership),
@@ -184,16 +184,16 @@ struct Held {
     rows: CatalogReader<Arc<dyn Table>>,
 }
 
-impl Held {
-    fn remnant(&self, of: &Stopped<'_>) -> Remnant {
-        Remnant::with_applied((of.node, of.incarnation), &self.log, self.applied.position, self.membership.clone())
+impl StoredState {
+    fn remnant(&self, of: &StoppedMember<'_>) -> SurvivorState {
+        SurvivorState::with_applied((of.node, of.incarnation), &self.log, self.applied.position, self.membership.clone())
     }
 
     /// Whether the member could start from this state.
-    fn check(&self, of: &Stopped<'_>, log: &dyn LogStore) -> Result<(), RestoreFailure> {
+    fn check(&self, of: &StoppedMember<'_>, log: &dyn LogStore) -> Result<(), RestoreFailure> {
         let (membership_index, membership) = self.membership.clone();
         let (node, group, applied, reader) = (of.node, of.group, self.applied, log.reader());
         let (log, reader) = (self.log.clone(), &*reader);
-        restore(Remains { node, group, log, applied, membership, membership_index, reader }).map(drop)
+        restore(PersistedState { node, group, log, applied, membership, membership_index, reader }).map(drop)
     }
 }

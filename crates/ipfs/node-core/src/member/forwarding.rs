@@ -2,16 +2,16 @@
 
 use blockraft_catalog::AnyOutcome;
 use blockraft_driver::forwarding::answer_of;
-use blockraft_driver::proposal::{Committed, ProposeError, Unknown};
+use blockraft_driver::proposal::{CommittedProposal, ProposeError, Unknown};
 use blockraft_driver::status::RoleStatus;
 use blockraft_types::frames::node::{ForwardResult, NotProposed};
 use blockraft_types::{NodeId, Position, Role};
 
-use crate::member::write_course::{CommandFate, Done};
+use crate::member::write_course::{CommandOutcome, CompletedWrite};
 
 /// The result of a batch of commands.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum BatchFate {
+pub enum BatchOutcome {
     /// The batch is committed, and applied at the leader.
     Committed {
         /// The position of the batch's entry.
@@ -33,7 +33,7 @@ pub enum BatchFate {
     },
 }
 
-impl BatchFate {
+impl BatchOutcome {
     /// The fate of a batch without a known or reachable leader.
     #[must_use]
     pub const fn unsent(leader: Option<NodeId>) -> Self {
@@ -53,9 +53,9 @@ impl BatchFate {
 
     /// Converts the driver's answer to a proposal on this node.
     #[must_use]
-    pub fn of_proposal(proposed: Result<Committed<Vec<AnyOutcome>>, ProposeError>) -> Self {
+    pub fn of_proposal(proposed: Result<CommittedProposal<Vec<AnyOutcome>>, ProposeError>) -> Self {
         match proposed {
-            Ok(Committed { position, output }) => Self::Committed { position, outcomes: output },
+            Ok(CommittedProposal { position, output }) => Self::Committed { position, outcomes: output },
             Err(ProposeError::Unknown { reason: Unknown::LeadershipLost }) => {
                 Self::Unknown { reason: "leadership was lost before the entry was known to be committed" }
             }
@@ -95,14 +95,14 @@ impl BatchFate {
 
     /// The fate of one command of the batch, by its index from 0.
     #[must_use]
-    pub fn of_command(&self, number: u32) -> CommandFate {
+    pub fn of_command(&self, number: u32) -> CommandOutcome {
         match self {
             Self::Committed { position, outcomes } => match outcomes.get(number as usize) {
-                Some(outcome) => CommandFate::Settled(Done::of(*outcome, *position, number)),
-                None => CommandFate::Unknown { reason: "the leader's answer was too short" },
+                Some(outcome) => CommandOutcome::Settled(CompletedWrite::of(*outcome, *position, number)),
+                None => CommandOutcome::Unknown { reason: "the leader's answer was too short" },
             },
-            Self::NotProposed { reason, leader } => CommandFate::NotProposed { reason: *reason, leader: *leader },
-            Self::Unknown { reason } => CommandFate::Unknown { reason },
+            Self::NotProposed { reason, leader } => CommandOutcome::NotProposed { reason: *reason, leader: *leader },
+            Self::Unknown { reason } => CommandOutcome::Unknown { reason },
         }
     }
 }

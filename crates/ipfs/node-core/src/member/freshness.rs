@@ -18,27 +18,27 @@ use parking_lot::{Mutex, MutexGuard};
 
 /// A time of the node's monotonic clock, relative to an arbitrary origin in the current run of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Moment(pub Duration);
+pub struct MonotonicTime(pub Duration);
 
 /// The proof of freshness and the highest answer of this node, shared by all reads.
 #[derive(Debug)]
-pub struct Freshness {
+pub struct ReadFreshness {
     /// The lifetime of a proof.
     lifetime: Duration,
     /// When the newest read index was requested that is confirmed and applied here. `None` after a start: a restart
     /// must not take a node back in time.
-    proven: Mutex<Option<Moment>>,
+    proven: Mutex<Option<MonotonicTime>>,
     /// The highest index in any answer of the node, including writes that the leader applied before the node did.
     returned: AtomicU64,
 }
 
 /// A proof that the replica held every write acknowledged before the time of the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Proof {
-    asked: Moment,
+pub struct FreshnessProof {
+    asked: MonotonicTime,
 }
 
-impl Freshness {
+impl ReadFreshness {
     /// Creates a state without a proof.
     ///
     /// `election_timeout` is the shortest timeout.
@@ -48,15 +48,15 @@ impl Freshness {
     }
 
     /// Records that a read index requested at `asked` or later is applied here.
-    pub fn prove(&self, asked: Moment) {
+    pub fn prove(&self, asked: MonotonicTime) {
         let mut proven = self.proven();
         *proven = (*proven).max(Some(asked));
     }
 
     /// The newest proof, if still valid at `now`.
     #[must_use]
-    pub fn proof(&self, now: Moment) -> Option<Proof> {
-        let proof = self.proven().map(|asked| Proof { asked })?;
+    pub fn proof(&self, now: MonotonicTime) -> Option<FreshnessProof> {
+        let proof = self.proven().map(|asked| FreshnessProof { asked })?;
         self.holds(proof, now).then_some(proof)
     }
 
@@ -64,7 +64,7 @@ impl Freshness {
     ///
     /// A newer proof doesn't cover earlier looks at the catalog.
     #[must_use]
-    pub fn holds(&self, proof: Proof, now: Moment) -> bool {
+    pub fn holds(&self, proof: FreshnessProof, now: MonotonicTime) -> bool {
         now.0.saturating_sub(proof.asked.0) < self.lifetime
     }
 
@@ -79,7 +79,7 @@ impl Freshness {
         LogIndex(self.returned.load(Ordering::Acquire))
     }
 
-    fn proven(&self) -> MutexGuard<'_, Option<Moment>> {
+    fn proven(&self) -> MutexGuard<'_, Option<MonotonicTime>> {
         // The value is valid between any two statements.
         self.proven.lock()
     }

@@ -15,12 +15,12 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 use tracing::{error, info, warn};
 
-use crate::member::decoded::{Decoded, DecodedBodies};
+use crate::member::decoded::{DecodedBody, DecodedBodies};
 use crate::member::inline_pending::InlinePending;
 use crate::member::payload::{BlockPayload, MemberPayload};
 use crate::payloads::effect::ProposalRefusal;
-use crate::payloads::payload::{EntryNames, Named};
-use crate::payloads::{Effect, Exchange, Input, Manifest};
+use crate::payloads::payload::{EntryBlocks, BlockDescriptor};
+use crate::payloads::{ExchangeEffect, Exchange, ExchangeInput, SnapshotManifest};
 
 /// The implementation of the driver's gate by the data plane.
 ///
@@ -29,8 +29,8 @@ use crate::payloads::{Effect, Exchange, Input, Manifest};
 pub struct NodeGate<P = BlockPayload> {
     exchange: Exchange<P>,
     inline: Arc<InlinePending>,
-    effects: mpsc::UnboundedSender<Effect<P>>,
-    status: watch::Sender<crate::payloads::Status>,
+    effects: mpsc::UnboundedSender<ExchangeEffect<P>>,
+    status: watch::Sender<crate::payloads::ExchangeStatus>,
     /// Entries in the log that aren't known to be durable: the data plane needs positions, but the driver reports
     /// indexes.
     unpersisted: VecDeque<Position>,
@@ -57,8 +57,8 @@ impl<P: MemberPayload> NodeGate<P> {
         exchange: Exchange<P>,
         applied: LogIndex,
         inline: Arc<InlinePending>,
-        effects: mpsc::UnboundedSender<Effect<P>>,
-        status: watch::Sender<crate::payloads::Status>,
+        effects: mpsc::UnboundedSender<ExchangeEffect<P>>,
+        status: watch::Sender<crate::payloads::ExchangeStatus>,
         bodies: Arc<DecodedBodies>,
     ) -> Self {
         let (unpersisted, pending) = (VecDeque::new(), GateChanges::default());
@@ -88,8 +88,8 @@ impl<P: MemberPayload> NodeGate<P> {
     /// As [`handle`](AppendGate::handle) for each event, but the effects go to `perform` instead of the channel.
     pub fn handle_all(
         &mut self,
-        events: impl IntoIterator<Item = Input<P>>,
-        mut perform: impl FnMut(Effect<P>),
+        events: impl IntoIterator<Item = ExchangeInput<P>>,
+        mut perform: impl FnMut(ExchangeEffect<P>),
     ) -> GateChanges {
         for event in events {
             self.note(&event);
@@ -99,7 +99,7 @@ impl<P: MemberPayload> NodeGate<P> {
         core::mem::take(&mut self.pending)
     }
 
-    /// Calls the data plane, for [evictions](Exchange::begin_eviction) and other calls without an [`Input`]. The
+    /// Calls the data plane, for [evictions](Exchange::begin_eviction) and other calls without an [`ExchangeInput`]. The
     /// effects go to the channel.
     pub fn call<T>(&mut self, call: impl FnOnce(&mut Exchange<P>) -> T) -> T {
         let result = call(&mut self.exchange);
@@ -108,11 +108,11 @@ impl<P: MemberPayload> NodeGate<P> {
     }
 
     /// Updates the gate's own state, before the data plane gets the event.
-    fn note(&mut self, event: &Input<P>) {
+    fn note(&mut self, event: &ExchangeInput<P>) {
         match event {
-            Input::Applied { index, .. } => self.told = self.told.max(*index),
-            Input::Put { payload, .. } | Input::Arrived { payload, .. } => self.inline.want(&payload.name()),
-            Input::InlineApplied { payload, .. } if self.exchange.is_awaited(payload.name()) => {
+            ExchangeInput::Applied { index, .. } => self.told = self.told.max(*index),
+            ExchangeInput::Put { payload, .. } | ExchangeInput::Arrived { payload, .. } => self.inline.want(&payload.name()),
+            ExchangeInput::InlineApplied { payload, .. } if self.exchange.is_awaited(payload.name()) => {
                 self.inline.want(&payload.name());
             }
             _ => {}
@@ -125,21 +125,21 @@ impl<P: MemberPayload> NodeGate<P> {
     }
 
     /// Forwards the effects of the data plane, and keeps the changes for the driver.
-    fn drain_to(exchange: &mut Exchange<P>, pending: &mut GateChanges, mut perform: impl FnMut(Effect<P>)) {
+    fn drain_to(exchange: &mut Exchange<P>, pending: &mut GateChanges, mut perform: impl FnMut(ExchangeEffect<P>)) {
         for effect in exchange.drain_effects() {
             match effect {
-                Effect::GateMoved => pending.held = HeldChange::Recheck,
-                Effect::ProposalReady { ticket } => pending.released.push(ProposalTicket(ticket.0)),
-                Effect::ProposalRefused { ticket, reason } => {
+                ExchangeEffect::GateMoved => pending.held = HeldChange::Recheck,
+                ExchangeEffect::ProposalReady { ticket } => pending.released.push(ProposalTicket(ticket.0)),
+                ExchangeEffect::ProposalRefused { ticket, reason } => {
                     pending.refused.push((ProposalTicket(ticket.0), refusal(reason)));
                 }
-                Effect::SnapshotComplete { manifest } => pending.snapshot = Some(snapshot_of(manifest)),
+                ExchangeEffect::SnapshotComplete { manifest } => pending.snapshot = Some(snapshot_of(manifest)),
                 other => perform(other),
             }
         }
     }
 
-    fn step(&mut self, input: Input<P>) {
+    fn step(&mut self, input: ExchangeInput<P>) {
         self.exchange.step(input);
         self.drain();
     }
@@ -170,7 +170,7 @@ impl<P: MemberPayload> NodeGate<P> {
     }
 
     /// An entry waits for these blocks. An earlier entry may have inlined one, whose write to the store is held back.
-    fn want_inlined(&self, names: &[Named]) {
+    fn want_inlined(&self, names: &[BlockDescriptor]) {
         names.iter().for_each(|named| self.inline.want(&named.name));
     }
 
@@ -187,13 +187,13 @@ impl<P: MemberPayload> NodeGate<P> {
         let durable = self.unpersisted.partition_point(|position| position.index <= through);
         let last = self.unpersisted.drain(..durable).next_back();
         if let Some(position) = last {
-            self.step(Input::Persisted { position });
+            self.step(ExchangeInput::Persisted { position });
         }
     }
 }
 
 impl<P: MemberPayload> AppendGate for NodeGate<P> {
-    type Event = Input<P>;
+    type Event = ExchangeInput<P>;
 
     fn admit(&mut self, entries: &[Entry]) -> usize {
         // A full store takes no bodies: above the limit for inlined blocks, further entries with such blocks wait in
@@ -201,7 +201,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
         let may_inline = !self.lacks_room_for_inline();
         let decoded = entries.iter().map(|entry| (entry, self.bodies.of(entry)));
         let storable = decoded.take_while(|(_, body)| may_inline || !body.has_inlined());
-        let readable: Vec<EntryNames> = storable.map_while(|(entry, body)| needed(entry, &body)).collect();
+        let readable: Vec<EntryBlocks> = storable.map_while(|(entry, body)| needed(entry, &body)).collect();
         self.holds_inlined = !may_inline && readable.len() < entries.len();
         let admitted = self.exchange.reserve_append(&readable);
         readable.iter().skip(admitted).take(1).for_each(|held| self.want_inlined(&held.names));
@@ -226,16 +226,16 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
             }
             return Admission::Refuse(GateRefusal::NoRoom);
         }
-        let names: Vec<Named> = body.beside().collect();
+        let names: Vec<BlockDescriptor> = body.beside().collect();
         let admission = self.exchange.reserve_proposal(crate::payloads::ProposalTicket(ticket.0), &names, None);
         self.drain();
         match admission {
-            crate::payloads::Admission::Enter => Admission::Enter,
-            crate::payloads::Admission::Wait => {
+            crate::payloads::ProposalAdmission::Enter => Admission::Enter,
+            crate::payloads::ProposalAdmission::Wait => {
                 self.want_inlined(&names);
                 Admission::Wait
             }
-            crate::payloads::Admission::Refuse(reason) => Admission::Refuse(refusal(reason)),
+            crate::payloads::ProposalAdmission::Refuse(reason) => Admission::Refuse(refusal(reason)),
         }
     }
 
@@ -246,7 +246,7 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
     }
 
     fn tick(&mut self) -> GateChanges {
-        self.step(Input::Tick);
+        self.step(ExchangeInput::Tick);
         self.ticks += 1;
         self.watch_room();
         if self.ticks.is_multiple_of(STATUS_TICKS) {
@@ -261,37 +261,37 @@ impl<P: MemberPayload> AppendGate for NodeGate<P> {
                 for entry in entries {
                     self.unpersisted.push_back(entry.head.position);
                     let names = self.bodies.of(entry).named().collect();
-                    self.step(Input::Appended { position: entry.head.position, names });
+                    self.step(ExchangeInput::Appended { position: entry.head.position, names });
                 }
             }
             LogEvent::Persisted { through } => self.persisted(through),
             LogEvent::Truncated { from } => {
                 let kept = self.unpersisted.partition_point(|position| position.index < from);
                 self.unpersisted.truncate(kept);
-                self.step(Input::Truncated { from });
+                self.step(ExchangeInput::Truncated { from });
             }
             LogEvent::Dropped { entries } => {
                 let positions = entries.iter().map(|entry| entry.head.position).collect();
-                self.step(Input::AppendDropped { positions });
+                self.step(ExchangeInput::AppendDropped { positions });
             }
-            LogEvent::Compacted { through } => self.step(Input::Compacted { through }),
+            LogEvent::Compacted { through } => self.step(ExchangeInput::Compacted { through }),
             LogEvent::ProposalAccepted { ticket, .. } | LogEvent::ProposalRefused { ticket } => {
-                self.step(Input::ProposalClosed { ticket: crate::payloads::ProposalTicket(ticket.0) });
+                self.step(ExchangeInput::ProposalClosed { ticket: crate::payloads::ProposalTicket(ticket.0) });
             }
-            LogEvent::Leader { term, leader } => self.step(Input::Leader { term, leader }),
-            LogEvent::Membership(membership) => self.step(Input::Membership { membership: membership.clone() }),
+            LogEvent::Leader { term, leader } => self.step(ExchangeInput::Leader { term, leader }),
+            LogEvent::Membership(membership) => self.step(ExchangeInput::Membership { membership: membership.clone() }),
             LogEvent::SnapshotWanted(offer) => {
-                self.step(Input::SnapshotOffered { from: offer.from, least: offer.least.position.index });
+                self.step(ExchangeInput::SnapshotOffered { from: offer.from, least: offer.least.position.index });
             }
             LogEvent::SnapshotInstalled(position) => {
                 self.told = self.told.max(position.index);
                 let replaced = self.unpersisted.partition_point(|entry| entry.index <= position.index);
                 self.unpersisted.drain(..replaced);
-                self.step(Input::SnapshotInstalled { position });
+                self.step(ExchangeInput::SnapshotInstalled { position });
             }
-            LogEvent::SnapshotUnneeded(position) => self.step(Input::SnapshotUnneeded { position }),
-            LogEvent::PeerConnected(peer) => self.step(Input::PeerConnected { peer }),
-            LogEvent::PeerDisconnected(peer) => self.step(Input::PeerDisconnected { peer }),
+            LogEvent::SnapshotUnneeded(position) => self.step(ExchangeInput::SnapshotUnneeded { position }),
+            LogEvent::PeerConnected(peer) => self.step(ExchangeInput::PeerConnected { peer }),
+            LogEvent::PeerDisconnected(peer) => self.step(ExchangeInput::PeerDisconnected { peer }),
             // The state machine reports applied entries to the data plane itself, with the names; held entries need no
             // lease.
             LogEvent::Applied { .. } | LogEvent::Held { .. } => {}
@@ -342,16 +342,16 @@ impl<P> Drop for NodeGate<P> {
 
 /// The blocks that an entry needs in the block store; `None` if an inlined block doesn't match its name, and the entry
 /// must not enter.
-fn needed(entry: &Entry, body: &Decoded) -> Option<EntryNames> {
+fn needed(entry: &Entry, body: &DecodedBody) -> Option<EntryBlocks> {
     if !body.is_true() {
         error!(position = %entry.head.position, "refused_false_inline");
         return None;
     }
-    Some(EntryNames { position: entry.head.position, names: body.beside().collect() })
+    Some(EntryBlocks { position: entry.head.position, names: body.beside().collect() })
 }
 
-fn snapshot_of(manifest: Manifest) -> Snapshot {
-    let Manifest { position, chain, membership, membership_index, .. } = manifest;
+fn snapshot_of(manifest: SnapshotManifest) -> Snapshot {
+    let SnapshotManifest { position, chain, membership, membership_index, .. } = manifest;
     Snapshot { point: LogPoint { position, chain }, membership, membership_index }
 }
 

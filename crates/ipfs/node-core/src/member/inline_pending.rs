@@ -18,16 +18,16 @@ use tokio::sync::Notify;
 /// The blocks, shared by the apply thread, the readers and the tasks that store them.
 #[derive(Debug)]
 pub struct InlinePending {
-    state: Mutex<State>,
+    state: Mutex<PendingState>,
     room: Condvar,
     wanted: Notify,
     bytes_max: usize,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct PendingState {
     /// The blocks of an entry lie next to each other, which saves misses of the processor's caches.
-    blocks: IndexMap<Multihash, Pending, RandomState>,
+    blocks: IndexMap<Multihash, PendingBlock, RandomState>,
     bytes: usize,
     /// Whether the store recently had no room.
     store_full: bool,
@@ -37,7 +37,7 @@ struct State {
 
 /// A block with the entries that contain it: the same block may be put, deleted and put again.
 #[derive(Debug)]
-struct Pending {
+struct PendingBlock {
     block: VouchedBlock,
     /// Most blocks have one entry, which needs no allocation.
     entry: LogIndex,
@@ -70,7 +70,7 @@ impl InlinePending {
         let mut state = self.lock();
         let is_new = match state.blocks.entry(*block.multihash()) {
             Entry::Vacant(place) => {
-                place.insert(Pending {
+                place.insert(PendingBlock {
                     block: block.clone(),
                     entry: index,
                     further: BTreeSet::new(),
@@ -160,13 +160,13 @@ impl InlinePending {
         self.room.notify_all();
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, PendingState> {
         // The map and the sum of bytes change together, in statements that can't panic.
         self.state.lock()
     }
 }
 
-impl State {
+impl PendingState {
     const fn has_room(&self, bytes_max: usize) -> bool {
         self.bytes <= bytes_max || self.store_full || self.closed
     }

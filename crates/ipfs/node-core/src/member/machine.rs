@@ -5,7 +5,7 @@ use std::sync::Arc;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::applied::PayloadChange;
 use blockraft_catalog::{
-    AnyCommand, AnyOutcome, Applied, Catalog, CatalogFlusher, Command, Imports, Outcome, Request, Sessions, Settled,
+    AnyCommand, AnyOutcome, AppliedEntry, Catalog, CatalogFlusher, Command, OpenImports, Outcome, Request, Sessions, RecordedOutcome,
     StepLimits, Table,
 };
 use blockraft_driver::state_machine::{ApplyError, BackgroundFlush, FlushError, InstallError, StateMachine};
@@ -13,10 +13,10 @@ use blockraft_log::Anchor;
 use blockraft_types::{Entry, LogIndex};
 
 use crate::member::applied_feed::AppliedFeed;
-use crate::member::decoded::{Decoded, DecodedBodies};
+use crate::member::decoded::{DecodedBody, DecodedBodies};
 use crate::member::inline_pending::InlinePending;
 use crate::member::payload::{BlockPayload, MemberPayload};
-use crate::payloads::Input;
+use crate::payloads::ExchangeInput;
 
 /// The catalog, owned by the driver.
 ///
@@ -68,7 +68,7 @@ impl<P> CatalogMachine<P> {
 
     /// The open imports after the last applied entry.
     #[must_use]
-    pub const fn imports(&self) -> &Imports {
+    pub const fn imports(&self) -> &OpenImports {
         self.catalog.imports()
     }
 
@@ -88,7 +88,7 @@ impl<P> CatalogMachine<P> {
     }
 
     /// Inlined blocks become readable before their rows: a reader that sees the row must find the bytes.
-    fn hold_inlined(&self, entries: &[Entry], bodies: &[Arc<Decoded>]) {
+    fn hold_inlined(&self, entries: &[Entry], bodies: &[Arc<DecodedBody>]) {
         self.inline.wait_for_room();
         for (entry, body) in entries.iter().zip(bodies) {
             for block in body.inlined() {
@@ -106,7 +106,7 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
     }
 
     fn apply(&mut self, entries: &[Entry]) -> Result<Vec<Vec<AnyOutcome>>, ApplyError> {
-        let bodies: Vec<Arc<Decoded>> = entries.iter().map(|entry| self.bodies.take(entry)).collect();
+        let bodies: Vec<Arc<DecodedBody>> = entries.iter().map(|entry| self.bodies.take(entry)).collect();
         self.hold_inlined(entries, &bodies);
         let catalog = &mut self.catalog;
         let applied = self.feed.in_order(|| {
@@ -148,7 +148,7 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
 }
 
 /// The results of an applied entry for the data plane: its inlined blocks, the visible blocks, and the deleted blocks.
-fn inputs_of<P: MemberPayload>(applied: &Applied, body: &Decoded) -> Vec<Input<P>> {
+fn inputs_of<P: MemberPayload>(applied: &AppliedEntry, body: &DecodedBody) -> Vec<ExchangeInput<P>> {
     let index = applied.position.index;
     let mut created: Vec<Multihash> = Vec::new();
     let mut deleted: Vec<Multihash> = Vec::new();
@@ -165,7 +165,7 @@ fn inputs_of<P: MemberPayload>(applied: &Applied, body: &Decoded) -> Vec<Input<P
         }
     }
     // The outcome of a repeated put is the outcome of the first attempt, and tells nothing about the present.
-    let found = AnyOutcome::Basic(Settled { outcome: Outcome::AlreadyPresent, position: applied.position });
+    let found = AnyOutcome::Basic(RecordedOutcome { outcome: Outcome::AlreadyPresent, position: applied.position });
     let requests = body.requests().unwrap_or_default().iter().zip(&applied.outcomes);
     created.extend(requests.filter(|(_, outcome)| **outcome == found).filter_map(
         |(request, _)| match &request.command {
@@ -174,8 +174,8 @@ fn inputs_of<P: MemberPayload>(applied: &Applied, body: &Decoded) -> Vec<Input<P
         },
     ));
     let inlined = body.inlined().iter().filter_map(|block| P::try_from(block.clone()).ok());
-    let inlined = inlined.map(|payload| Input::InlineApplied { index, payload });
-    inlined.chain([Input::Applied { index, created, deleted }]).collect()
+    let inlined = inlined.map(|payload| ExchangeInput::InlineApplied { index, payload });
+    inlined.chain([ExchangeInput::Applied { index, created, deleted }]).collect()
 }
 
 #[cfg(test)]

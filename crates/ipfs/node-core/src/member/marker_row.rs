@@ -8,13 +8,13 @@ use blockraft_catalog::cold::is_left_in_bucket;
 use blockraft_types::Position;
 use bytes::Bytes;
 
-use crate::payloads::{ManifestRow, Named};
+use crate::payloads::{ManifestRow, BlockDescriptor};
 
 /// The marker behind the first `records` records.
 pub(crate) fn marker(records: u64) -> ManifestRow {
     let digest = [&PREFIX[..], &records.to_be_bytes()].concat();
     let name = Multihash::wrap(HASH, &digest).expect("the prefix and the number take 32 bytes");
-    ManifestRow { named: Named { name, length: 0 }, created: Position::ZERO, bond: Bytes::from_static(BOND) }
+    ManifestRow { named: BlockDescriptor { name, length: 0 }, created: Position::ZERO, bond: Bytes::from_static(BOND) }
 }
 
 pub(crate) fn is_marker(row: &ManifestRow) -> bool {

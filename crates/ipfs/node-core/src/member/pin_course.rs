@@ -3,32 +3,32 @@
 //! Requests with the same root, mode and name share one pin. A request may act on old knowledge, so it never releases
 //! that pin itself: the catalog decides whether the pin of a failed request goes.
 
-use blockraft_catalog::{GraphCommand, GraphOutcome, NewPin, Notes, PinId, RequestCommand};
+use blockraft_catalog::{DagCommand, DagOutcome, NewPin, Notes, PinId, RequestCommand};
 
 /// The progress of one attempt to pin.
 #[derive(Clone, Debug)]
-pub struct PinCourse {
+pub struct PinMachine {
     notes: Notes,
     was_pinned: bool,
 }
 
 /// The next step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
-    /// Carry the command out in the turn of the request, and call [`added`](PinCourse::added).
+pub enum PinStep {
+    /// Carry the command out in the turn of the request, and call [`added`](PinMachine::added).
     Add(RequestCommand),
-    /// Advance the pin, record the links that the pin lacks, and call [`filled`](PinCourse::filled).
+    /// Advance the pin, record the links that the pin lacks, and call [`filled`](PinMachine::filled).
     Fill(PinId),
-    /// Carry the command out, and call [`abandoned`](PinCourse::abandoned).
-    Abandon(PinId, GraphCommand),
+    /// Carry the command out, and call [`abandoned`](PinMachine::abandoned).
+    Abandon(PinId, DagCommand),
     /// The attempt is finished.
-    Answer(PinAnswer),
+    Answer(PinAttemptOutcome),
 }
 
 /// The result of the steps of a pin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Filled {
+pub enum PinFillOutcome {
     /// The pin holds all its blocks.
     Complete,
     /// The time of the attempt is over.
@@ -41,7 +41,7 @@ pub enum Filled {
 
 /// The end of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PinAnswer {
+pub enum PinAttemptOutcome {
     /// The pin is set.
     Pinned {
         /// Whether the root had such a pin before.
@@ -52,47 +52,47 @@ pub enum PinAnswer {
     /// The request fails for the reason that the steps found.
     Failed,
     /// The catalog has refused the request with this outcome.
-    Refused(GraphOutcome),
+    Refused(DagOutcome),
 }
 
-impl PinCourse {
+impl PinMachine {
     /// Begins an attempt.
     #[must_use]
-    pub fn begin(request: NewPin) -> (Self, Step) {
-        (Self { notes: request.notes.clone(), was_pinned: false }, Step::Add(RequestCommand::AddPin(request)))
+    pub fn begin(request: NewPin) -> (Self, PinStep) {
+        (Self { notes: request.notes.clone(), was_pinned: false }, PinStep::Add(RequestCommand::AddPin(request)))
     }
 
     /// Reports the outcome of the first command.
-    pub const fn added(&mut self, outcome: GraphOutcome) -> Step {
-        self.was_pinned = matches!(outcome, GraphOutcome::AlreadyPinned { .. });
+    pub const fn added(&mut self, outcome: DagOutcome) -> PinStep {
+        self.was_pinned = matches!(outcome, DagOutcome::AlreadyPinned { .. });
         match outcome {
-            GraphOutcome::PinOpened { pin } | GraphOutcome::PinExists { pin } | GraphOutcome::AlreadyPinned { pin } => {
-                Step::Fill(pin)
+            DagOutcome::PinOpened { pin } | DagOutcome::PinExists { pin } | DagOutcome::AlreadyPinned { pin } => {
+                PinStep::Fill(pin)
             }
-            GraphOutcome::PinAbsent => Step::Answer(PinAnswer::Again),
-            refusal => Step::Answer(PinAnswer::Refused(refusal)),
+            DagOutcome::PinAbsent => PinStep::Answer(PinAttemptOutcome::Again),
+            refusal => PinStep::Answer(PinAttemptOutcome::Refused(refusal)),
         }
     }
 
     /// Reports how far the pin has come.
     #[must_use]
-    pub fn filled(&self, pin: PinId, filled: Filled) -> Step {
+    pub fn filled(&self, pin: PinId, filled: PinFillOutcome) -> PinStep {
         match filled {
-            Filled::Complete => Step::Answer(PinAnswer::Pinned { already: self.was_pinned }),
-            Filled::InPart | Filled::Gone => Step::Answer(PinAnswer::Again),
-            Filled::Failed => {
+            PinFillOutcome::Complete => PinStep::Answer(PinAttemptOutcome::Pinned { already: self.was_pinned }),
+            PinFillOutcome::InPart | PinFillOutcome::Gone => PinStep::Answer(PinAttemptOutcome::Again),
+            PinFillOutcome::Failed => {
                 let notes = self.notes.clone();
-                Step::Abandon(pin, GraphCommand::Request(RequestCommand::AbandonPin { pin, notes }))
+                PinStep::Abandon(pin, DagCommand::Request(RequestCommand::AbandonPin { pin, notes }))
             }
         }
     }
 
     /// Reports the outcome of the last command. Another request may have brought the blocks and completed the pin.
     #[must_use]
-    pub const fn abandoned(&self, outcome: GraphOutcome) -> Step {
-        Step::Answer(match outcome {
-            GraphOutcome::PinComplete => PinAnswer::Pinned { already: self.was_pinned },
-            _ => PinAnswer::Failed,
+    pub const fn abandoned(&self, outcome: DagOutcome) -> PinStep {
+        PinStep::Answer(match outcome {
+            DagOutcome::PinComplete => PinAttemptOutcome::Pinned { already: self.was_pinned },
+            _ => PinAttemptOutcome::Failed,
         })
     }
 }

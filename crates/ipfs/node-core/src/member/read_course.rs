@@ -7,26 +7,26 @@
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::{AsOf, CatalogReader, Row, RowError, Table};
+use blockraft_catalog::{AsOf, CatalogReader, BlockRecord, RowError, Table};
 use blockraft_types::{LogIndex, Position};
 
 use crate::member::consistency::Consistency;
-use crate::member::freshness::{Freshness, Moment, Proof};
+use crate::member::freshness::{ReadFreshness, MonotonicTime, FreshnessProof};
 
 /// A read in progress.
 ///
-/// Begin the read, then report the result of each [`Step`].
+/// Begin the read, then report the result of each [`ReadStep`].
 #[derive(Clone, Debug)]
-pub struct ReadCourse {
+pub struct ReadMachine {
     multihash: Multihash,
     consistency: Consistency,
-    want: Want,
-    state: State,
+    want: ReadScope,
+    state: ReadStage,
 }
 
 /// The requested part of a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Want {
+pub enum ReadScope {
     /// Whether the block is present, and its row.
     Row,
     /// The bytes as well.
@@ -35,68 +35,68 @@ pub enum Want {
 
 /// The next step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum ReadStep {
     /// Take a read index that is younger than this step, apply the log here up to the read index and `at_least`, then
-    /// call [`came_up`](ReadCourse::came_up).
+    /// call [`came_up`](ReadMachine::came_up).
     ComeUp {
         /// The index that must also be applied here.
         at_least: LogIndex,
     },
-    /// Read this node's own copy, then call [`copied`](ReadCourse::copied).
+    /// Read this node's own copy, then call [`copied`](ReadMachine::copied).
     Copy,
-    /// The copy is missing or damaged: get a good copy from a peer, then go on with [`Step::Copy`].
+    /// The copy is missing or damaged: get a good copy from a peer, then go on with [`ReadStep::Copy`].
     Repair {
         /// The length of the block in its row.
         length: u32,
     },
     /// The read is finished.
-    Answer(AsOf<Option<Found>>),
+    Answer(AsOf<Option<FoundBlock>>),
 }
 
 /// A present block.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct FoundBlock {
     /// The row of the block.
-    pub row: Row,
+    pub row: BlockRecord,
     /// The bytes, if requested.
     pub block: Option<Block>,
 }
 
 /// The state of the node that a course reads at each step.
 #[derive(Clone, Copy, Debug)]
-pub struct Sight<'a> {
+pub struct ReplicaView<'a> {
     /// The applied rows of this replica.
     pub rows: &'a CatalogReader<Arc<dyn Table>>,
     /// The proof that this replica is up to date.
-    pub freshness: &'a Freshness,
+    pub freshness: &'a ReadFreshness,
     /// The current time.
-    pub now: Moment,
+    pub now: MonotonicTime,
 }
 
 #[derive(Clone, Debug)]
-enum State {
+enum ReadStage {
     /// The row was not looked up yet, or must be looked up again.
     Coming,
     /// The row was found; the copy is being read or repaired.
-    Reading(AsOf<Row>, Grounds),
+    Reading(AsOf<BlockRecord>, ReadBasis),
     /// The copy was read, but the proof of freshness has expired: the row must be confirmed.
     Doubting(Block),
 }
 
 /// The justification for an answer from the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Grounds {
+pub(crate) enum ReadBasis {
     /// The look-up satisfies the requested consistency at any later time.
     Sufficient,
     /// A proof of freshness, taken before the look-up. The proof must still be valid when the answer is given.
-    Freshness(Proof),
+    Freshness(FreshnessProof),
 }
 
-impl ReadCourse {
+impl ReadMachine {
     /// A read that has yet to [begin](Self::begin).
     #[must_use]
-    pub const fn new(multihash: Multihash, consistency: Consistency, want: Want) -> Self {
-        Self { multihash, consistency, want, state: State::Coming }
+    pub const fn new(multihash: Multihash, consistency: Consistency, want: ReadScope) -> Self {
+        Self { multihash, consistency, want, state: ReadStage::Coming }
     }
 
     /// The name of the block.
@@ -109,23 +109,23 @@ impl ReadCourse {
     ///
     /// # Errors
     /// The row can't be read.
-    pub fn begin(&mut self, sight: Sight<'_>) -> Result<Step, RowError> {
-        self.state = State::Coming;
+    pub fn begin(&mut self, sight: ReplicaView<'_>) -> Result<ReadStep, RowError> {
+        self.state = ReadStage::Coming;
         match self.consistency {
-            Consistency::Linearizable => Ok(Step::ComeUp { at_least: LogIndex::ZERO }),
+            Consistency::Linearizable => Ok(ReadStep::ComeUp { at_least: LogIndex::ZERO }),
             Consistency::Local => {
                 let seen = self.look(sight)?;
-                Ok(self.seen(seen, Grounds::Sufficient))
+                Ok(self.seen(seen, ReadBasis::Sufficient))
             }
             Consistency::Confirmed { at_least } => {
                 if let Some(proof) = fresh(at_least, sight) {
                     let seen = self.look(sight)?;
                     if seen.value.is_some() {
-                        return Ok(self.seen(seen, Grounds::Freshness(proof)));
+                        return Ok(self.seen(seen, ReadBasis::Freshness(proof)));
                     }
                 }
                 // Absence is reported only after a read index that is younger than the request.
-                Ok(Step::ComeUp { at_least: at_least.index })
+                Ok(ReadStep::ComeUp { at_least: at_least.index })
             }
         }
     }
@@ -134,14 +134,14 @@ impl ReadCourse {
     ///
     /// # Errors
     /// The row can't be read.
-    pub fn came_up(&mut self, sight: Sight<'_>) -> Result<Step, RowError> {
+    pub fn came_up(&mut self, sight: ReplicaView<'_>) -> Result<ReadStep, RowError> {
         let seen = self.look(sight)?;
-        match core::mem::replace(&mut self.state, State::Coming) {
-            State::Doubting(block) => {
-                let found = seen.value.map(|row| Found { row, block: Some(block) });
-                Ok(Step::Answer(AsOf { position: seen.position, value: found }))
+        match core::mem::replace(&mut self.state, ReadStage::Coming) {
+            ReadStage::Doubting(block) => {
+                let found = seen.value.map(|row| FoundBlock { row, block: Some(block) });
+                Ok(ReadStep::Answer(AsOf { position: seen.position, value: found }))
             }
-            State::Coming | State::Reading(..) => Ok(self.seen(seen, Grounds::Sufficient)),
+            ReadStage::Coming | ReadStage::Reading(..) => Ok(self.seen(seen, ReadBasis::Sufficient)),
         }
     }
 
@@ -149,48 +149,48 @@ impl ReadCourse {
     ///
     /// # Errors
     /// The row can't be read.
-    pub fn copied(&mut self, copy: Option<Block>, sight: Sight<'_>) -> Result<Step, RowError> {
-        let State::Reading(AsOf { position, value: row }, grounds) = self.state else { return self.begin(sight) };
+    pub fn copied(&mut self, copy: Option<Block>, sight: ReplicaView<'_>) -> Result<ReadStep, RowError> {
+        let ReadStage::Reading(AsOf { position, value: row }, grounds) = self.state else { return self.begin(sight) };
         let Some(block) = copy else {
             // Look up the row again before treating the copy as damaged: a delete may have been applied in between.
             return match self.look(sight)?.value {
-                Some(_) => Ok(Step::Repair { length: row.length }),
+                Some(_) => Ok(ReadStep::Repair { length: row.length }),
                 None => self.begin(sight),
             };
         };
         let still_hold = match grounds {
-            Grounds::Sufficient => true,
-            Grounds::Freshness(proof) => sight.freshness.holds(proof, sight.now),
+            ReadBasis::Sufficient => true,
+            ReadBasis::Freshness(proof) => sight.freshness.holds(proof, sight.now),
         };
         if still_hold {
-            return Ok(Step::Answer(AsOf { position, value: Some(Found { row, block: Some(block) }) }));
+            return Ok(ReadStep::Answer(AsOf { position, value: Some(FoundBlock { row, block: Some(block) }) }));
         }
         // Reading took long, or this process was paused. The bytes are right, but the block may have been deleted: ask
         // again.
-        self.state = State::Doubting(block);
-        Ok(Step::ComeUp { at_least: LogIndex::ZERO })
+        self.state = ReadStage::Doubting(block);
+        Ok(ReadStep::ComeUp { at_least: LogIndex::ZERO })
     }
 
-    fn seen(&mut self, seen: AsOf<Option<Row>>, grounds: Grounds) -> Step {
+    fn seen(&mut self, seen: AsOf<Option<BlockRecord>>, grounds: ReadBasis) -> ReadStep {
         let AsOf { position, value } = seen;
         match (value, self.want) {
-            (Some(row), Want::Bytes) => {
-                self.state = State::Reading(AsOf { position, value: row }, grounds);
-                Step::Copy
+            (Some(row), ReadScope::Bytes) => {
+                self.state = ReadStage::Reading(AsOf { position, value: row }, grounds);
+                ReadStep::Copy
             }
-            (row, Want::Row | Want::Bytes) => {
-                Step::Answer(AsOf { position, value: row.map(|row| Found { row, block: None }) })
+            (row, ReadScope::Row | ReadScope::Bytes) => {
+                ReadStep::Answer(AsOf { position, value: row.map(|row| FoundBlock { row, block: None }) })
             }
         }
     }
 
-    fn look(&self, sight: Sight<'_>) -> Result<AsOf<Option<Row>>, RowError> {
+    fn look(&self, sight: ReplicaView<'_>) -> Result<AsOf<Option<BlockRecord>>, RowError> {
         sight.rows.visible(&self.multihash)
     }
 }
 
 /// The proof for serving a present block without contacting other nodes, if one is valid.
-pub(crate) fn fresh(at_least: Position, sight: Sight<'_>) -> Option<Proof> {
+pub(crate) fn fresh(at_least: Position, sight: ReplicaView<'_>) -> Option<FreshnessProof> {
     let proof = sight.freshness.proof(sight.now)?;
     let applied = sight.rows.state().position.index;
     (at_least.index.max(sight.freshness.highest_returned()) <= applied).then_some(proof)

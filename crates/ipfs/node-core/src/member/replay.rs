@@ -11,23 +11,23 @@ use blockraft_catalog::{CatalogReader, Table};
 use blockraft_log::{LogReader, LogState, ReadError};
 use blockraft_types::{Entry, GroupId, LogIndex};
 
-use crate::member::decoded::Decoded;
+use crate::member::decoded::DecodedBody;
 use crate::member::inline_pending::InlinePending;
 use crate::member::payload::MemberPayload;
-use crate::payloads::payload::Named;
-use crate::payloads::{Exchange, Input};
+use crate::payloads::payload::BlockDescriptor;
+use crate::payloads::{Exchange, ExchangeInput};
 
 /// The source and the receivers of a replay.
 #[derive(Debug)]
-pub(crate) struct Replay<'a, P> {
+pub(crate) struct ReplayContext<'a, P> {
     pub(crate) exchange: &'a mut Exchange<P>,
     pub(crate) inline: &'a InlinePending,
-    pub(crate) log: Unstored<'a>,
+    pub(crate) log: InlinedBlockSource<'a>,
 }
 
 /// A log, and the block store for its inlined blocks.
 #[derive(Debug)]
-pub(crate) struct Unstored<'a> {
+pub(crate) struct InlinedBlockSource<'a> {
     pub(crate) reader: Arc<dyn LogReader>,
     pub(crate) group: GroupId,
     pub(crate) blocks: &'a dyn BlockStore,
@@ -35,23 +35,23 @@ pub(crate) struct Unstored<'a> {
 
 /// A block named by an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Spoken {
+pub struct ReferencedBlock {
     /// The name and length of the block.
-    pub named: Named,
+    pub named: BlockDescriptor,
     /// The index of the entry.
     pub index: LogIndex,
 }
 
 /// The results of a replay.
 #[derive(Debug)]
-pub(crate) struct Found {
+pub(crate) struct ReplayResults {
     /// The blocks that the log names without containing their bytes.
-    pub(crate) beside: Vec<Spoken>,
+    pub(crate) beside: Vec<ReferencedBlock>,
     /// The bytes of bodies in the log, by the last entry of each piece.
     pub(crate) sizes: Vec<(LogIndex, u64)>,
 }
 
-impl<P: MemberPayload> Replay<'_, P> {
+impl<P: MemberPayload> ReplayContext<'_, P> {
     /// Reports every entry of the log to the data plane, and the inlined blocks of applied entries that the store
     /// lacks.
     ///
@@ -64,38 +64,38 @@ impl<P: MemberPayload> Replay<'_, P> {
         self,
         state: &LogState,
         (applied, rescued): (LogIndex, Vec<(LogIndex, VouchedBlock)>),
-    ) -> Result<Found, ReadError> {
+    ) -> Result<ReplayResults, ReadError> {
         let Self { exchange, inline, log } = self;
-        let mut found = Found { beside: Vec::new(), sizes: Vec::new() };
+        let mut found = ReplayResults { beside: Vec::new(), sizes: Vec::new() };
         let hold = |exchange: &mut Exchange<P>, unstored: Vec<(LogIndex, VouchedBlock)>| {
             for (index, block) in unstored {
                 inline.add(index, &block);
                 // Replayed blocks are hashed already.
                 if let Ok(payload) = P::try_from(block) {
-                    exchange.step(Input::InlineApplied { index, payload });
+                    exchange.step(ExchangeInput::InlineApplied { index, payload });
                 }
             }
         };
         hold(exchange, rescued);
         let mut next = state.anchor.position.index.next();
         while let Some(entries) = log.piece(next, state)? {
-            let bodies: Vec<Decoded> = entries.iter().map(Decoded::of).collect();
+            let bodies: Vec<DecodedBody> = entries.iter().map(DecodedBody::of).collect();
             for (entry, body) in entries.iter().zip(&bodies) {
-                exchange.step(Input::Replayed { position: entry.head.position, names: body.named().collect() });
+                exchange.step(ExchangeInput::Replayed { position: entry.head.position, names: body.named().collect() });
                 let index = entry.head.position.index;
-                found.beside.extend(body.beside().map(|named| Spoken { named, index }));
+                found.beside.extend(body.beside().map(|named| ReferencedBlock { named, index }));
             }
             hold(exchange, log.without_copy(inlined(&entries, &bodies, applied)).await);
             let Some(end) = entries.last().map(|entry| entry.head.position.index) else { break };
             found.sizes.push((end, entries.iter().map(|entry| entry.body.len() as u64).sum()));
             next = end.next();
         }
-        exchange.step(Input::ReplayFinished { applied });
+        exchange.step(ExchangeInput::ReplayFinished { applied });
         Ok(found)
     }
 }
 
-impl Unstored<'_> {
+impl InlinedBlockSource<'_> {
     /// The inlined blocks of applied entries in `state` that the store lacks.
     ///
     /// # Errors
@@ -107,7 +107,7 @@ impl Unstored<'_> {
     ) -> Result<Vec<(LogIndex, VouchedBlock)>, ReadError> {
         let (mut found, mut next) = (Vec::new(), state.anchor.position.index.next());
         while let Some(entries) = self.piece(next, state)? {
-            let bodies: Vec<Decoded> = entries.iter().map(Decoded::of).collect();
+            let bodies: Vec<DecodedBody> = entries.iter().map(DecodedBody::of).collect();
             found.extend(self.without_copy(inlined(&entries, &bodies, applied)).await);
             let Some(end) = entries.last().map(|entry| entry.head.position.index) else { break };
             next = end.next();
@@ -138,7 +138,7 @@ impl Unstored<'_> {
 }
 
 /// The inlined blocks of applied entries.
-fn inlined(entries: &[Entry], bodies: &[Decoded], applied: LogIndex) -> Vec<(LogIndex, VouchedBlock)> {
+fn inlined(entries: &[Entry], bodies: &[DecodedBody], applied: LogIndex) -> Vec<(LogIndex, VouchedBlock)> {
     let indexes = entries.iter().map(|entry| entry.head.position.index);
     let applied = indexes.zip(bodies).filter(|(index, _)| *index <= applied);
     applied.flat_map(|(index, body)| body.inlined().iter().map(move |block| (index, block.clone()))).collect()
@@ -156,12 +156,12 @@ pub async fn lost(
     blocks: &dyn BlockStore,
     rows: &CatalogReader<Arc<dyn Table>>,
     applied: LogIndex,
-    spoken: Vec<Spoken>,
-) -> Result<Vec<Spoken>, StoreReadError> {
+    spoken: Vec<ReferencedBlock>,
+) -> Result<Vec<ReferencedBlock>, StoreReadError> {
     let is_deleted = |name: &Multihash| rows.visible(name).is_ok_and(|row| row.value.is_none());
     let is_packed = |name: &Multihash| rows.located(name).is_ok_and(|located| located.is_some());
     let is_unneeded =
-        |spoken: &Spoken| spoken.index <= applied && (is_deleted(&spoken.named.name) || is_packed(&spoken.named.name));
+        |spoken: &ReferencedBlock| spoken.index <= applied && (is_deleted(&spoken.named.name) || is_packed(&spoken.named.name));
     let mut lost = Vec::new();
     for piece in spoken.chunks(STAT_NAMES_MAX) {
         let names: Vec<Multihash> = piece.iter().map(|spoken| spoken.named.name).collect();

@@ -3,16 +3,16 @@
 use core::fmt::Display;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::Target;
+use blockraft_catalog::ReferenceTarget;
 use blockraft_catalog::settings_records::{
-    Head, PART_BYTES, PARTS, RUNS_MAX, SETTINGS, Stored, VALUE_BYTES_MAX, cid_of, reuse,
+    KeyRecord, PART_BYTES, PARTS, RUNS_MAX, SETTINGS, StoredChunk, VALUE_BYTES_MAX, cid_of, reuse,
 };
 use blockraft_types::LogIndex;
 use futures::{TryStreamExt, stream};
 use tracing::debug;
 
 /// The references of a cluster. No read is older than an earlier one.
-pub trait Store: Sync {
+pub trait SettingsStore: Sync {
     /// A failed request.
     type Error: Display + Send;
 
@@ -32,12 +32,12 @@ pub trait Store: Sync {
     }
 
     /// Returns whether the reference was as expected.
-    fn change(&self, change: Change) -> impl Future<Output = Result<bool, Self::Error>> + Send;
+    fn change(&self, change: SettingChange) -> impl Future<Output = Result<bool, Self::Error>> + Send;
 }
 
 /// A compare-and-swap.
 #[derive(Debug)]
-pub struct Change {
+pub struct SettingChange {
     /// The reference.
     pub name: String,
     /// The target before.
@@ -48,7 +48,7 @@ pub struct Change {
 
 /// Why a setting wasn't read or changed.
 #[derive(Debug)]
-pub enum Failure<E> {
+pub enum SettingsError<E> {
     /// Another change of this key came in between.
     Overtaken(String),
     /// A request failed.
@@ -57,11 +57,11 @@ pub enum Failure<E> {
 
 /// A key at one moment.
 #[derive(Debug)]
-pub struct Found {
+pub struct SettingValue {
     /// The head, if the key has one.
     pub record: Option<Cid>,
     /// The head that claims a new generation and keeps the value.
-    pub claim: Head,
+    pub claim: KeyRecord,
     /// The texts of the runs that were read; `None` if the head or a run is unreadable.
     pub texts: Option<Vec<String>>,
 }
@@ -69,16 +69,16 @@ pub struct Found {
 /// Reads a key.
 ///
 /// # Errors
-/// See [`Failure`].
-pub async fn read<S: Store>(store: &S, key: &str) -> Result<Found, Failure<S::Error>> {
+/// See [`SettingsError`].
+pub async fn read<S: SettingsStore>(store: &S, key: &str) -> Result<SettingValue, SettingsError<S::Error>> {
     let mut tried = None;
     for _ in 0..READS_MAX {
         let mut found = read_head(store, key).await?;
         let Some(runs) = found.claim.value.clone() else { return Ok(found) };
         let mut texts = Vec::new();
         for run in &runs {
-            let parts = store.list(run.prefix(key)).await.map_err(Failure::Store)?;
-            texts.push(run.join(parts.into_iter().map(|(_, part)| Target(part))));
+            let parts = store.list(run.prefix(key)).await.map_err(SettingsError::Store)?;
+            texts.push(run.join(parts.into_iter().map(|(_, part)| ReferenceTarget(part))));
         }
         found.texts = texts.into_iter().collect();
         // A missing part means damage only if the head names it again.
@@ -87,89 +87,89 @@ pub async fn read<S: Store>(store: &S, key: &str) -> Result<Found, Failure<S::Er
         }
         tried = Some(runs);
     }
-    Err(Failure::Overtaken(key.to_owned()))
+    Err(SettingsError::Overtaken(key.to_owned()))
 }
 
 /// Gives a key a value.
 ///
 /// # Errors
 /// The key has changed since it was `found`, or a request failed.
-pub async fn write<S: Store>(store: &S, key: &str, found: Found, value: &str) -> Result<(), Failure<S::Error>> {
-    let Found { record, claim, texts } = found;
+pub async fn write<S: SettingsStore>(store: &S, key: &str, found: SettingValue, value: &str) -> Result<(), SettingsError<S::Error>> {
+    let SettingValue { record, claim, texts } = found;
     move_head(store, key, record, &claim).await?;
     let (kept, rest) = reuse(&texts.unwrap_or_default(), value);
-    let run = Stored { generation: claim.claimed, bytes: rest.len() };
+    let run = StoredChunk { generation: claim.claimed, bytes: rest.len() };
     let mut parts = Vec::new();
     for (number, part) in rest.as_bytes().chunks(PART_BYTES).enumerate() {
-        parts.push(Change { name: run.part_name(key, number), expected: None, target: Some(cid_of(&part)) });
+        parts.push(SettingChange { name: run.part_name(key, number), expected: None, target: Some(cid_of(&part)) });
     }
     change_parts(store, key, parts).await?;
     let runs = claim.value.iter().flatten().copied().take(kept).chain([run]).collect();
-    move_head(store, key, Some(cid_of(&claim)), &Head { claimed: claim.claimed, value: Some(runs) }).await
+    move_head(store, key, Some(cid_of(&claim)), &KeyRecord { claimed: claim.claimed, value: Some(runs) }).await
 }
 
 /// Removes the value. Returns whether the key had one.
 ///
 /// # Errors
-/// See [`Failure`].
-pub async fn unset<S: Store>(store: &S, key: &str) -> Result<bool, Failure<S::Error>> {
-    let Found { record, claim, .. } = read_head(store, key).await?;
+/// See [`SettingsError`].
+pub async fn unset<S: SettingsStore>(store: &S, key: &str) -> Result<bool, SettingsError<S::Error>> {
+    let SettingValue { record, claim, .. } = read_head(store, key).await?;
     if record.is_some() {
-        move_head(store, key, record, &Head { claimed: claim.claimed, value: None }).await?;
+        move_head(store, key, record, &KeyRecord { claimed: claim.claimed, value: None }).await?;
     }
     Ok(claim.value.is_some())
 }
 
-async fn read_head<S: Store>(store: &S, key: &str) -> Result<Found, Failure<S::Error>> {
-    let Some((target, set)) = store.get(format!("{SETTINGS}{key}")).await.map_err(Failure::Store)? else {
-        return Ok(Found { record: None, claim: Head::default(), texts: Some(Vec::new()) });
+async fn read_head<S: SettingsStore>(store: &S, key: &str) -> Result<SettingValue, SettingsError<S::Error>> {
+    let Some((target, set)) = store.get(format!("{SETTINGS}{key}")).await.map_err(SettingsError::Store)? else {
+        return Ok(SettingValue { record: None, claim: KeyRecord::default(), texts: Some(Vec::new()) });
     };
-    let fits = |runs: &[Stored]| runs.len() <= RUNS_MAX && runs.iter().all(|run| run.bytes <= VALUE_BYTES_MAX);
-    let head = Target(target.clone()).record::<Head>().ok().filter(|head| head.value.as_deref().is_none_or(fits));
+    let fits = |runs: &[StoredChunk]| runs.len() <= RUNS_MAX && runs.iter().all(|run| run.bytes <= VALUE_BYTES_MAX);
+    let head = ReferenceTarget(target.clone()).record::<KeyRecord>().ok().filter(|head| head.value.as_deref().is_none_or(fits));
     let texts = head.is_some().then(Vec::new);
-    let claim = Head { claimed: set.0, value: head.and_then(|head| head.value) };
-    Ok(Found { record: Some(target), claim, texts })
+    let claim = KeyRecord { claimed: set.0, value: head.and_then(|head| head.value) };
+    Ok(SettingValue { record: Some(target), claim, texts })
 }
 
-async fn move_head<S: Store>(
+async fn move_head<S: SettingsStore>(
     store: &S,
     key: &str,
     expected: Option<Cid>,
-    head: &Head,
-) -> Result<(), Failure<S::Error>> {
-    let change = Change { name: format!("{SETTINGS}{key}"), expected, target: Some(cid_of(head)) };
-    let has_moved = store.change(change).await.map_err(Failure::Store)?;
+    head: &KeyRecord,
+) -> Result<(), SettingsError<S::Error>> {
+    let change = SettingChange { name: format!("{SETTINGS}{key}"), expected, target: Some(cid_of(head)) };
+    let has_moved = store.change(change).await.map_err(SettingsError::Store)?;
     // An overtaken writer thus removes its own parts. The next change removes what stays.
-    if let Err(Failure::Store(error)) = remove_old_parts(store, key).await {
+    if let Err(SettingsError::Store(error)) = remove_old_parts(store, key).await {
         debug!(key, %error, "old_setting_not_removed");
     }
-    if has_moved { Ok(()) } else { Err(Failure::Overtaken(key.to_owned())) }
+    if has_moved { Ok(()) } else { Err(SettingsError::Overtaken(key.to_owned())) }
 }
 
-async fn remove_old_parts<S: Store>(store: &S, key: &str) -> Result<(), Failure<S::Error>> {
+async fn remove_old_parts<S: SettingsStore>(store: &S, key: &str) -> Result<(), SettingsError<S::Error>> {
     let record = read_head(store, key).await?.record;
-    let Some(head) = record.and_then(|record| Target(record).record::<Head>().ok()) else { return Ok(()) };
-    let end = Stored { generation: head.claimed, bytes: 0 }.prefix(key);
+    let Some(head) = record.and_then(|record| ReferenceTarget(record).record::<KeyRecord>().ok()) else { return Ok(()) };
+    let end = StoredChunk { generation: head.claimed, bytes: 0 }.prefix(key);
     let named: Vec<String> = head.value.iter().flatten().map(|run| run.prefix(key)).collect();
     let mut removals = Vec::new();
-    for (name, part) in store.list_others(format!("{PARTS}{key}/"), &named).await.map_err(Failure::Store)? {
+    for (name, part) in store.list_others(format!("{PARTS}{key}/"), &named).await.map_err(SettingsError::Store)? {
         if name < end && !named.iter().any(|named| name.starts_with(named)) {
-            removals.push(Change { name, expected: Some(part), target: None });
+            removals.push(SettingChange { name, expected: Some(part), target: None });
         }
     }
     change_parts(store, key, removals).await
 }
 
-async fn change_parts<S: Store>(store: &S, key: &str, changes: Vec<Change>) -> Result<(), Failure<S::Error>> {
+async fn change_parts<S: SettingsStore>(store: &S, key: &str, changes: Vec<SettingChange>) -> Result<(), SettingsError<S::Error>> {
     let changes = stream::iter(changes.into_iter().map(Ok));
     changes.try_for_each_concurrent(REQUESTS_MAX, |change| change_part(store, key, change)).await
 }
 
-async fn change_part<S: Store>(store: &S, key: &str, change: Change) -> Result<(), Failure<S::Error>> {
+async fn change_part<S: SettingsStore>(store: &S, key: &str, change: SettingChange) -> Result<(), SettingsError<S::Error>> {
     // Another writer may have removed the part.
     let is_removal = change.target.is_none();
-    let is_changed = store.change(change).await.map_err(Failure::Store)?;
-    if is_changed || is_removal { Ok(()) } else { Err(Failure::Overtaken(key.to_owned())) }
+    let is_changed = store.change(change).await.map_err(SettingsError::Store)?;
+    if is_changed || is_removal { Ok(()) } else { Err(SettingsError::Overtaken(key.to_owned())) }
 }
 
 const REQUESTS_MAX: usize = 32;

@@ -6,7 +6,7 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::cold::{is_left_in_bucket, without_place};
 use blockraft_catalog::record::DecodeRecordError;
 use blockraft_catalog::{
-    CarriedBond, Clients, Export, ExportPage, ExportRow, Manifest as CatalogManifest, Row, RowError,
+    SnapshotBlockRefs, Clients, CatalogExport, ExportPage, ExportRow, SnapshotManifest as CatalogManifest, BlockRecord, RowError,
     SnapshotImportError, SnapshotImporter, Table,
 };
 use blockraft_protocol::snapshot::{DecodeRowsError, SnapshotRow, decode_rows};
@@ -17,13 +17,13 @@ use tracing::warn;
 
 use crate::member::chunk_extras::ChunkExtras;
 use crate::member::marker_row::{is_marker, names_marker};
-use crate::payloads::{Chunk, Input, Manifest, ManifestRow, Named, Rest, Sealed};
+use crate::payloads::{SnapshotChunk, ExchangeInput, SnapshotManifest, ManifestRow, BlockDescriptor, MoreRows, SealOutcome};
 
 /// The first rows of `page` that fit into a chunk.
 ///
 /// `page` begins after `after`.
 #[must_use]
-pub fn chunk_of(after: Option<Multihash>, page: ExportPage, payload_bytes_max: u64) -> Chunk {
+pub fn chunk_of(after: Option<Multihash>, page: ExportPage, payload_bytes_max: u64) -> SnapshotChunk {
     let mut payload_bytes = 0_u64;
     let found = page.rows.len();
     let fits = |row: &ExportRow| {
@@ -33,29 +33,29 @@ pub fn chunk_of(after: Option<Multihash>, page: ExportPage, payload_bytes_max: u
     };
     let rows: Vec<ManifestRow> = page.rows.into_iter().take_while(fits).map(manifest_row).collect();
     let is_last = page.next.is_none() && rows.len() == found;
-    Chunk { after, rows, rest: if is_last { Rest::Nothing } else { Rest::More }, clients: Bytes::new() }
+    SnapshotChunk { after, rows, rest: if is_last { MoreRows::Nothing } else { MoreRows::More }, clients: Bytes::new() }
 }
 
 /// The encoded sessions and imports of clients, which travel with the last chunk.
 ///
 /// # Errors
 /// The table is damaged or can't be read.
-pub fn clients_of(held: &Export<'_>) -> Result<Bytes, RowError> {
+pub fn clients_of(held: &CatalogExport<'_>) -> Result<Bytes, RowError> {
     held.clients().map(|clients| if clients.is_empty() { Bytes::new() } else { clients.encode().into() })
 }
 
 /// The rows of `chunk` that name blocks. Another row only marks a place among the records of gradual pins.
-pub fn block_rows(chunk: &Chunk) -> impl Iterator<Item = &ManifestRow> {
+pub fn block_rows(chunk: &SnapshotChunk) -> impl Iterator<Item = &ManifestRow> {
     chunk.rows.iter().filter(|row| !is_marker(row))
 }
 
 /// A request of the data plane about the snapshot that is being imported.
 #[derive(Debug)]
-pub enum Job {
+pub enum SnapshotImportJob {
     /// Write rows.
-    Import(Chunk),
+    Import(SnapshotChunk),
     /// Make all rows durable.
-    Seal(Manifest),
+    Seal(SnapshotManifest),
     /// Empty the slot that isn't in force.
     Clear,
 }
@@ -68,23 +68,23 @@ pub enum Job {
 /// Every error stops the member: the content of the slot that isn't in force is unknown.
 pub fn perform<P>(
     importer: &mut SnapshotImporter<Arc<dyn Table>>,
-    job: Job,
-) -> Result<Option<Input<P>>, SnapshotImportError> {
+    job: SnapshotImportJob,
+) -> Result<Option<ExchangeInput<P>>, SnapshotImportError> {
     match job {
-        Job::Import(chunk) => import(importer, &chunk).map(|()| Some(Input::ChunkImported)),
-        Job::Seal(manifest) => seal(importer, manifest).map(Some),
-        Job::Clear => importer.clear().map(|had| had.then_some(Input::ImportCleared)),
+        SnapshotImportJob::Import(chunk) => import(importer, &chunk).map(|()| Some(ExchangeInput::ChunkImported)),
+        SnapshotImportJob::Seal(manifest) => seal(importer, manifest).map(Some),
+        SnapshotImportJob::Clear => importer.clear().map(|had| had.then_some(ExchangeInput::ImportCleared)),
     }
 }
 
-fn import(importer: &mut SnapshotImporter<Arc<dyn Table>>, chunk: &Chunk) -> Result<(), SnapshotImportError> {
+fn import(importer: &mut SnapshotImporter<Arc<dyn Table>>, chunk: &SnapshotChunk) -> Result<(), SnapshotImportError> {
     if chunk.after.is_none() {
         importer.restart();
     }
     // The first marker ends the blocks.
     if !chunk.after.is_some_and(names_marker) {
         let rows: Vec<ExportRow> = block_rows(chunk).map(export_row).collect();
-        importer.put(&rows, chunk.rest == Rest::Nothing || chunk.rows.last().is_some_and(is_marker))?;
+        importer.put(&rows, chunk.rest == MoreRows::Nothing || chunk.rows.last().is_some_and(is_marker))?;
     }
     let ChunkExtras { clients, records } =
         ChunkExtras::decode(&chunk.clients).map_err(|source| SnapshotImportError::Clients { source })?;
@@ -103,38 +103,38 @@ fn import(importer: &mut SnapshotImporter<Arc<dyn Table>>, chunk: &Chunk) -> Res
     importer.put_clients(&Clients::decode(&clients).map_err(|source| SnapshotImportError::Clients { source })?)
 }
 
-fn seal<P>(importer: &SnapshotImporter<Arc<dyn Table>>, manifest: Manifest) -> Result<Input<P>, SnapshotImportError> {
-    let Manifest { position, chain, blocks, bytes, membership, membership_index } = manifest;
+fn seal<P>(importer: &SnapshotImporter<Arc<dyn Table>>, manifest: SnapshotManifest) -> Result<ExchangeInput<P>, SnapshotImportError> {
+    let SnapshotManifest { position, chain, blocks, bytes, membership, membership_index } = manifest;
     let state = blockraft_catalog::CatalogState { position, chain, blocks, bytes };
     let membership = (LogIndex::ZERO < membership_index).then_some((membership_index, membership));
     let outcome = match importer.seal(&CatalogManifest { state, membership }) {
-        Ok(()) => Sealed::Whole,
+        Ok(()) => SealOutcome::Whole,
         Err(error @ (SnapshotImportError::Totals { .. } | SnapshotImportError::PinTotals)) => {
             warn!(error = &error as &dyn std::error::Error, "refused_snapshot");
-            Sealed::Broken
+            SealOutcome::Broken
         }
         Err(error) => return Err(error),
     };
-    Ok(Input::ImportSealed { outcome })
+    Ok(ExchangeInput::ImportSealed { outcome })
 }
 
 /// Converts a manifest for the data plane.
 ///
 /// `genesis` is in force until a configuration is committed.
 #[must_use]
-pub fn manifest_of(manifest: &CatalogManifest, genesis: &Membership) -> Manifest {
+pub fn manifest_of(manifest: &CatalogManifest, genesis: &Membership) -> SnapshotManifest {
     let blockraft_catalog::CatalogState { position, chain, blocks, bytes } = manifest.state;
     let (membership_index, membership) =
         manifest.membership.clone().unwrap_or_else(|| (LogIndex::ZERO, genesis.clone()));
-    Manifest { position, chain, blocks, bytes, membership, membership_index }
+    SnapshotManifest { position, chain, blocks, bytes, membership, membership_index }
 }
 
 fn manifest_row(ExportRow { multihash, row, bond }: ExportRow) -> ManifestRow {
-    ManifestRow { named: Named { name: multihash, length: row.length }, created: row.created, bond }
+    ManifestRow { named: BlockDescriptor { name: multihash, length: row.length }, created: row.created, bond }
 }
 
 fn export_row(ManifestRow { named, created, bond }: &ManifestRow) -> ExportRow {
-    let row = Row { length: named.length, created: *created };
+    let row = BlockRecord { length: named.length, created: *created };
     ExportRow { multihash: named.name, row, bond: bond.clone() }
 }
 
@@ -160,17 +160,17 @@ pub enum ChunkError {
 ///
 /// # Errors
 /// The bytes are not a valid chunk.
-pub fn received_chunk(after: Option<Multihash>, rest: Rest, body: &Bytes) -> Result<Chunk, ChunkError> {
+pub fn received_chunk(after: Option<Multihash>, rest: MoreRows, body: &Bytes) -> Result<SnapshotChunk, ChunkError> {
     let (rows, clients) = decode_rows(body)?;
     ChunkExtras::decode(&clients)?;
-    let chunk = Chunk { after, rows: rows.into_iter().map(received_row).collect(), rest, clients };
+    let chunk = SnapshotChunk { after, rows: rows.into_iter().map(received_row).collect(), rest, clients };
     for row in block_rows(&chunk) {
-        Some(without_place(&row.bond)?).filter(|bond| !bond.is_empty()).map(CarriedBond::decode).transpose()?;
+        Some(without_place(&row.bond)?).filter(|bond| !bond.is_empty()).map(SnapshotBlockRefs::decode).transpose()?;
     }
     Ok(chunk)
 }
 
 /// Converts a received row.
 fn received_row(SnapshotRow { multihash, length, created, bond }: SnapshotRow) -> ManifestRow {
-    ManifestRow { named: Named { name: multihash, length }, created, bond }
+    ManifestRow { named: BlockDescriptor { name: multihash, length }, created, bond }
 }

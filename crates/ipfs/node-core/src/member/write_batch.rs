@@ -7,14 +7,14 @@
 //! [`RequestCommand::RaiseVersion`] because a leader may refuse it for a member's release.
 
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits, PushError};
-use blockraft_catalog::{AnyCommand, Command, GraphCommand, Request, RequestCommand};
+use blockraft_catalog::{AnyCommand, Command, DagCommand, Request, RequestCommand};
 use bytes::Bytes;
 
 use crate::member::config::NodeLimits;
 
 /// A command waiting for a place in an entry, and the receiver of its result.
 #[derive(Clone, Debug)]
-pub struct Submission<T> {
+pub struct QueuedCommand<T> {
     /// The command.
     pub request: Request,
     /// The receiver of the result.
@@ -23,7 +23,7 @@ pub struct Submission<T> {
 
 /// A batch, ready to be proposed.
 #[derive(Clone, Debug)]
-pub struct Filled<T> {
+pub struct ReadyBatch<T> {
     /// The body of the entry.
     pub body: Bytes,
     /// The receivers of the commands' results, in order.
@@ -34,7 +34,7 @@ pub struct Filled<T> {
 
 /// The commands that may share a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+enum BatchKind {
     Put,
     Raise,
     Cold,
@@ -42,14 +42,14 @@ enum Kind {
 }
 
 /// Moves as many commands of the first command's kind as fit from `gathered` into a batch.
-pub fn fill<T>(gathered: &mut Vec<Submission<T>>, limits: BatchLimits) -> Filled<T> {
-    let kind = |submission: &Submission<T>| match submission.request.command {
+pub fn fill<T>(gathered: &mut Vec<QueuedCommand<T>>, limits: BatchLimits) -> ReadyBatch<T> {
+    let kind = |submission: &QueuedCommand<T>| match submission.request.command {
         AnyCommand::Basic(Command::Put { .. })
-        | AnyCommand::Graph(GraphCommand::Request(RequestCommand::CommitFolders(_))) => Kind::Put,
-        AnyCommand::Graph(GraphCommand::Request(ref command)) if command.pins_leaf() => Kind::Put,
-        AnyCommand::Graph(GraphCommand::Request(RequestCommand::RaiseVersion(_))) => Kind::Raise,
-        AnyCommand::Graph(GraphCommand::Cold(_)) => Kind::Cold,
-        _ => Kind::Other,
+        | AnyCommand::Graph(DagCommand::Request(RequestCommand::CommitFolders(_))) => BatchKind::Put,
+        AnyCommand::Graph(DagCommand::Request(ref command)) if command.pins_leaf() => BatchKind::Put,
+        AnyCommand::Graph(DagCommand::Request(RequestCommand::RaiseVersion(_))) => BatchKind::Raise,
+        AnyCommand::Graph(DagCommand::Cold(_)) => BatchKind::Cold,
+        _ => BatchKind::Other,
     };
     let first = gathered.first().map(kind);
     let mut batch = BatchBuilder::new(limits);
@@ -70,7 +70,7 @@ pub fn fill<T>(gathered: &mut Vec<Submission<T>>, limits: BatchLimits) -> Filled
             Err(_) => refused.push(submission.asker),
         }
     }
-    Filled { body: batch.finish(), askers, refused }
+    ReadyBatch { body: batch.finish(), askers, refused }
 }
 
 /// The limits for the batches of a node: the catalog's defaults, with the node's limit for inlined blocks.

@@ -21,7 +21,7 @@ pub enum WriteError {
         /// How long the node tried.
         within: Duration,
         /// The last obstacle.
-        reason: Obstacle,
+        reason: NotProposedReason,
         /// The leader, as far as this node knows.
         leader: Option<NodeId>,
     },
@@ -62,13 +62,13 @@ impl WriteError {
         match self {
             Self::Refused(_) | Self::TurnTaken { .. } => ErrorKind::Invalid,
             Self::NotProposed { reason, .. } => match reason {
-                Obstacle::NoLeader | Obstacle::Overloaded | Obstacle::LeaderChanging | Obstacle::NoQuorum => {
+                NotProposedReason::NoLeader | NotProposedReason::Overloaded | NotProposedReason::LeaderChanging | NotProposedReason::NoQuorum => {
                     ErrorKind::TimedOut
                 }
-                Obstacle::DiskFull => ErrorKind::StorageFull,
-                Obstacle::StoreFailed => ErrorKind::Failed,
-                Obstacle::Invalid => ErrorKind::Unsupported,
-                Obstacle::Replaced | Obstacle::Superseded => ErrorKind::Stopped,
+                NotProposedReason::DiskFull => ErrorKind::StorageFull,
+                NotProposedReason::StoreFailed => ErrorKind::Failed,
+                NotProposedReason::Invalid => ErrorKind::Unsupported,
+                NotProposedReason::Replaced | NotProposedReason::Superseded => ErrorKind::Stopped,
             },
             Self::Unknown { .. } => ErrorKind::Unknown,
             Self::SessionExpired => ErrorKind::Expired,
@@ -86,8 +86,8 @@ impl From<ForeignOutcome> for WriteError {
 }
 
 /// The time limit in words, except for obstacles that are reported before the limit.
-fn time_limit(within: Duration, reason: Obstacle) -> String {
-    if matches!(reason, Obstacle::DiskFull | Obstacle::Replaced | Obstacle::Superseded) {
+fn time_limit(within: Duration, reason: NotProposedReason) -> String {
+    if matches!(reason, NotProposedReason::DiskFull | NotProposedReason::Replaced | NotProposedReason::Superseded) {
         String::new()
     } else {
         format!(" within {within:?}")
@@ -97,7 +97,7 @@ fn time_limit(within: Duration, reason: Obstacle) -> String {
 /// Why a write was not proposed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Error)]
 #[non_exhaustive]
-pub enum Obstacle {
+pub enum NotProposedReason {
     /// No leader is known.
     #[error("no leader is known: a majority of the members must be up and connected")]
     NoLeader,

@@ -4,7 +4,7 @@ use blockraft_blocks::{HashCode, Multihash};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::packs::layout::Unreadable;
+use crate::packs::layout::FormatError;
 
 /// The sound blocks of a pack.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,13 +28,13 @@ impl Index {
     /// Reads the output of [`encode`](Self::encode).
     ///
     /// # Errors
-    /// See [`Unreadable`].
-    pub fn decode(bytes: &[u8]) -> Result<Self, Unreadable> {
+    /// See [`FormatError`].
+    pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
         let sound = bytes.split_last_chunk::<32>();
         match sound.filter(|(body, digest)| Multihash::of(HashCode::Sha2_256, body).digest() == *digest) {
-            Some(([VERSION, body @ ..], _)) => postcard::from_bytes(body).map_err(|_| Unreadable::Damaged),
-            Some(_) => Err(Unreadable::Newer),
-            None => Err(Unreadable::Damaged),
+            Some(([VERSION, body @ ..], _)) => postcard::from_bytes(body).map_err(|_| FormatError::Damaged),
+            Some(_) => Err(FormatError::Newer),
+            None => Err(FormatError::Damaged),
         }
     }
 }

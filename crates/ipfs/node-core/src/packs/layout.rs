@@ -9,7 +9,7 @@ use futures::{TryStreamExt, future};
 
 /// Why an object can't be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unreadable {
+pub enum FormatError {
     /// The bytes are wrong.
     #[error("the object is damaged")]
     Damaged,

@@ -9,12 +9,12 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::packs::chunk;
-use crate::packs::layout::{MANIFESTS, POINTS, Unreadable};
+use crate::packs::layout::{MANIFESTS, POINTS, FormatError};
 
 /// One state of a cluster in a repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Backup {
+pub struct BackupManifest {
     /// The time in UTC and random digits, such as `20261229T031500Z-4f0a9c1e`.
     pub id: String,
     /// The id of the cluster.
@@ -52,17 +52,17 @@ pub struct Backup {
     /// How far the rereading of packs had come with this backup. Checkpoints have none, and releases up to 0.7.0 neither
     /// write nor read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub recheck: Option<Recheck>,
+    pub recheck: Option<RecheckProgress>,
     /// The layers below the chunks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    below: Vec<Layer>,
+    below: Vec<DumpLayer>,
     format: u32,
 }
 
 /// The progress of the rereading of packs, which each backup continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Recheck {
+pub struct RecheckProgress {
     /// One more than that of the previous backup, whatever the clocks say.
     pub number: u64,
     /// When the backup began, in seconds since 1970.
@@ -71,7 +71,7 @@ pub struct Recheck {
     pub next: u32,
 }
 
-impl Recheck {
+impl RecheckProgress {
     /// A record with these fields.
     #[must_use]
     pub const fn new(number: u64, time: u64, next: u32) -> Self {
@@ -79,10 +79,10 @@ impl Recheck {
     }
 }
 
-/// A dump or an increment. The fields are those of the [`Backup`] that stored the chunks.
+/// A dump or an increment. The fields are those of the [`BackupManifest`] that stored the chunks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Layer {
+pub struct DumpLayer {
     /// The id in the keys of the chunks.
     pub id: String,
     /// The time of the state.
@@ -93,7 +93,7 @@ pub struct Layer {
     pub chunks: Vec<(u64, String)>,
 }
 
-impl Backup {
+impl BackupManifest {
     /// A backup without chunks, of a state with these numbers of blocks and bytes.
     #[must_use]
     pub const fn new(id: String, cluster: String, time: u64, position: Position, (blocks, bytes): (u64, u64)) -> Self {
@@ -124,8 +124,8 @@ impl Backup {
 
     /// The parts of the catalog: a dump, and then the increments over it, oldest first.
     #[must_use]
-    pub fn layers(&self) -> Vec<Layer> {
-        let own = Layer { id: self.id.clone(), time: self.time, position: self.position, chunks: self.chunks.clone() };
+    pub fn layers(&self) -> Vec<DumpLayer> {
+        let own = DumpLayer { id: self.id.clone(), time: self.time, position: self.position, chunks: self.chunks.clone() };
         self.below.iter().cloned().chain([own]).collect()
     }
 
@@ -161,20 +161,20 @@ impl Backup {
     /// Reads the manifest of the backup `id`.
     ///
     /// # Errors
-    /// See [`Unreadable`].
-    pub fn decode(id: &str, bytes: &[u8]) -> Result<Self, Unreadable> {
+    /// See [`FormatError`].
+    pub fn decode(id: &str, bytes: &[u8]) -> Result<Self, FormatError> {
         #[derive(Deserialize)]
-        struct Versioned {
+        struct FormatHeader {
             format: u32,
         }
-        let text = text::decode(bytes).map_err(|_| Unreadable::Damaged)?;
+        let text = text::decode(bytes).map_err(|_| FormatError::Damaged)?;
         let mut lines = text.lines();
         let line =
-            lines.next().filter(|line| lines.next() == Some(&digest(line.as_bytes()))).ok_or(Unreadable::Damaged)?;
-        if serde_json::from_str(line).is_ok_and(|Versioned { format }| LAYERED_FORMAT < format) {
-            return Err(Unreadable::Newer);
+            lines.next().filter(|line| lines.next() == Some(&digest(line.as_bytes()))).ok_or(FormatError::Damaged)?;
+        if serde_json::from_str(line).is_ok_and(|FormatHeader { format }| LAYERED_FORMAT < format) {
+            return Err(FormatError::Newer);
         }
-        serde_json::from_str(line).ok().filter(|backup: &Self| backup.id == id).ok_or(Unreadable::Damaged)
+        serde_json::from_str(line).ok().filter(|backup: &Self| backup.id == id).ok_or(FormatError::Damaged)
     }
 }
 

@@ -15,7 +15,7 @@ use crate::payloads::message::PushBegun;
 use crate::payloads::seeded_map::{NameMap, seeded_map};
 
 #[derive(Debug)]
-pub(crate) struct Arrivals {
+pub(crate) struct AnnouncedPayloads {
     boot: BootNonce,
     /// For each peer, the deadline of each announced payload.
     deadlines: BTreeMap<NodeId, NameMap<u64>>,
@@ -25,7 +25,7 @@ pub(crate) struct Arrivals {
     earliest: u64,
 }
 
-impl Arrivals {
+impl AnnouncedPayloads {
     pub(crate) const fn new(boot: BootNonce) -> Self {
         Self { boot, deadlines: BTreeMap::new(), refused: BTreeMap::new(), earliest: u64::MAX }
     }

@@ -4,7 +4,7 @@ use thiserror::Error;
 
 /// Limits and timeouts of an exchange; all times are in ticks of the node's loop.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Config {
+pub struct ExchangeConfig {
     /// Unanswered payload bytes in the bulk lane to one peer. A full lane is skipped unless the quorum may need the peer;
     /// in that case puts queue for room in the lane. One push may exceed the limit. Pushes that the peer refuses or doesn't
     /// answer lower the limit, down to single pushes with pauses of up to eight times `retry_ticks`.
@@ -107,7 +107,7 @@ pub struct Config {
     pub sweep_ticks: u64,
 }
 
-/// Contradictory settings in a [`Config`].
+/// Contradictory settings in a [`ExchangeConfig`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ConfigError {
@@ -122,7 +122,7 @@ pub enum ConfigError {
     },
 }
 
-impl Config {
+impl ExchangeConfig {
     /// The defaults for a loop with a tick every `tick_milliseconds` (zero counts as one).
     #[must_use]
     pub fn for_ticks_of(tick_milliseconds: u32) -> Self {

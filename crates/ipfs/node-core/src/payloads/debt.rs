@@ -11,7 +11,7 @@ use blockraft_types::{Incarnation, LogIndex, Membership, NodeId};
 ///
 /// A member without an answer to this leader yet counts as empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Debt {
+pub struct ReplicationLag {
     /// The member.
     pub node: NodeId,
     /// Payload bytes of log entries not known to be acknowledged by the member, already staged payloads included.
@@ -25,7 +25,7 @@ pub struct Debt {
 
 /// The leader's view of the logs, the input for computing debts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Measure {
+pub struct LagInputs {
     /// The index up to which each member's log is known to match the leader's. A missing member counts as empty.
     pub matched: BTreeMap<NodeId, LogIndex>,
     /// The compacted end of the leader's log.
@@ -38,7 +38,7 @@ pub struct Measure {
 
 /// Whether the group can lose a voter without waiting for a voter that is far behind.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reserve {
+pub enum QuorumReserve {
     /// Every active configuration has one or two voters: the majority is all of them, so none may fail anyway.
     Impossible,
     /// In every active configuration with more than two voters, a majority plus one voter are close.
@@ -50,7 +50,7 @@ pub enum Reserve {
     },
 }
 
-impl Debt {
+impl ReplicationLag {
     /// Whether the member could catch up quickly: at most [`CLOSE_BYTES_MAX`] and [`CLOSE_ENTRIES_MAX`] behind.
     #[must_use]
     pub const fn is_close(&self) -> bool {
@@ -62,31 +62,31 @@ impl Debt {
 ///
 /// A voter without an entry in `debts` counts as far.
 #[must_use]
-pub fn reserve(membership: &Membership, debts: &[Debt]) -> Reserve {
+pub fn reserve(membership: &Membership, debts: &[ReplicationLag]) -> QuorumReserve {
     let close: BTreeSet<NodeId> = debts.iter().filter(|debt| debt.is_close()).map(|debt| debt.node).collect();
     let halves = [&membership.voters, &membership.outgoing].map(|voters| of_half(voters, &close));
-    if halves.contains(&Half::Short) {
+    if halves.contains(&ConfigurationLag::Short) {
         let voters = membership.voters.keys().chain(membership.outgoing.keys());
-        return Reserve::Short { far: voters.filter(|voter| !close.contains(voter)).copied().collect() };
+        return QuorumReserve::Short { far: voters.filter(|voter| !close.contains(voter)).copied().collect() };
     }
-    if halves.contains(&Half::Enough) { Reserve::Enough } else { Reserve::Impossible }
+    if halves.contains(&ConfigurationLag::Enough) { QuorumReserve::Enough } else { QuorumReserve::Impossible }
 }
 
 /// The result for one active configuration alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Half {
+enum ConfigurationLag {
     Impossible,
     Enough,
     Short,
 }
 
-fn of_half(voters: &BTreeMap<NodeId, Incarnation>, close: &BTreeSet<NodeId>) -> Half {
+fn of_half(voters: &BTreeMap<NodeId, Incarnation>, close: &BTreeSet<NodeId>) -> ConfigurationLag {
     let needed = voters.len() / 2 + 2;
     if voters.len() < needed {
-        return Half::Impossible;
+        return ConfigurationLag::Impossible;
     }
     let close = voters.keys().filter(|voter| close.contains(voter)).count();
-    if needed <= close { Half::Enough } else { Half::Short }
+    if needed <= close { ConfigurationLag::Enough } else { ConfigurationLag::Short }
 }
 
 /// The most payload bytes a close voter may lack: a few seconds of copying.

@@ -17,29 +17,29 @@ use blockraft_blocks::Multihash;
 use blockraft_types::{BootNonce, NodeId};
 use smallvec::SmallVec;
 
-use crate::payloads::config::Config;
-use crate::payloads::dissemination::spread::{Ask, Spread};
-use crate::payloads::effect::{Effect, PutFailure, Space};
+use crate::payloads::config::ExchangeConfig;
+use crate::payloads::dissemination::spread::{StoreRequestState, BlockPlacement};
+use crate::payloads::effect::{ExchangeEffect, PutFailure, WriteSpace};
 use crate::payloads::input::{PushOutcome, StoreFailure};
 use crate::payloads::lane::Lane;
-use crate::payloads::ledger::Ledger;
-use crate::payloads::ledger::record::{Holder, Waiter};
-use crate::payloads::message::{Message, PushBegun, Verdict};
+use crate::payloads::ledger::BlockLedger;
+use crate::payloads::ledger::record::{LeaseHolder, PayloadWaiter};
+use crate::payloads::message::{ExchangeMessage, PushBegun, PushVerdict};
 use crate::payloads::payload::Payload;
 use crate::payloads::seeded_map::{NameMap, SeededMap, seeded_map, shrink};
 use crate::payloads::status::LaneStatus;
 use crate::payloads::ticket::PutId;
-use crate::payloads::tickets::Tickets;
-use crate::payloads::view::View;
-use crate::payloads::write_queue::{Place, WriteQueue};
+use crate::payloads::tickets::TicketIssuer;
+use crate::payloads::view::ClusterView;
+use crate::payloads::write_queue::{QueuePosition, WriteQueue};
 
 #[derive(Debug)]
 pub(crate) struct Dissemination<P> {
     /// A transfer per block: puts of the same block share a transfer.
-    transfers: NameMap<Transfer<P>>,
-    puts: SeededMap<PutId, Put>,
+    transfers: NameMap<PayloadTransfer<P>>,
+    puts: SeededMap<PutId, OpenPut>,
     unwritten: WriteQueue,
-    pushes: SeededMap<u64, Push>,
+    pushes: SeededMap<u64, OpenPush>,
     /// The pushes whose bytes the lanes still hold. A put leaves them behind when a quorum has the block.
     sending: SeededMap<(Multihash, NodeId), u64>,
     lanes: BTreeMap<NodeId, Lane>,
@@ -49,20 +49,20 @@ pub(crate) struct Dissemination<P> {
 }
 
 #[derive(Debug)]
-struct Transfer<P> {
+struct PayloadTransfer<P> {
     payload: P,
     /// In ascending order.
     puts: SmallVec<PutId, 1>,
-    spread: Spread,
+    spread: BlockPlacement,
     /// Whether all of `puts` were reported as ready.
     is_ready: bool,
     /// The place in `Dissemination::unwritten`.
-    place: Option<Place>,
+    place: Option<QueuePosition>,
     is_local_pending: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Put {
+struct OpenPut {
     name: Multihash,
     deadline: u64,
     stage: PutStage,
@@ -76,7 +76,7 @@ enum PutStage {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Push {
+struct OpenPush {
     to: NodeId,
     name: Multihash,
     length: u32,
@@ -95,13 +95,13 @@ enum PushStage {
 
 /// The context of a step.
 #[derive(Debug)]
-pub(crate) struct Round<'a, P> {
+pub(crate) struct DisseminationContext<'a, P> {
     pub(crate) now: u64,
-    pub(crate) config: &'a Config,
-    pub(crate) view: &'a View,
-    pub(crate) ledger: &'a mut Ledger<P>,
-    pub(crate) tickets: &'a mut Tickets,
-    pub(crate) out: &'a mut Vec<Effect<P>>,
+    pub(crate) config: &'a ExchangeConfig,
+    pub(crate) view: &'a ClusterView,
+    pub(crate) ledger: &'a mut BlockLedger<P>,
+    pub(crate) tickets: &'a mut TicketIssuer,
+    pub(crate) out: &'a mut Vec<ExchangeEffect<P>>,
 }
 
 impl<P: Payload> Dissemination<P> {
@@ -124,23 +124,23 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Whether a put of `length` bytes would be taken.
-    pub(crate) fn has_room(&self, length: u32, config: &Config) -> bool {
+    pub(crate) fn has_room(&self, length: u32, config: &ExchangeConfig) -> bool {
         self.puts.len() < config.puts_max && (self.bytes == 0 || self.bytes + u64::from(length) <= config.put_bytes_max)
     }
 
     /// Accepts a put, and begins its local write and its pushes as far as there is room.
-    pub(crate) fn put(&mut self, op: PutId, payload: &P, round: &mut Round<'_, P>) {
+    pub(crate) fn put(&mut self, op: PutId, payload: &P, round: &mut DisseminationContext<'_, P>) {
         let name = payload.name();
         let deadline = round.now.saturating_add(round.config.put_ticks_max);
-        self.puts.insert(op, Put { name, deadline, stage: PutStage::Waiting });
+        self.puts.insert(op, OpenPut { name, deadline, stage: PutStage::Waiting });
         let length = u64::from(payload.length());
         let transfer = self.transfers.entry(name).or_insert_with(|| {
             self.bytes += length;
-            round.ledger.lease(name, Holder::Proposer);
-            Transfer {
+            round.ledger.lease(name, LeaseHolder::Proposer);
+            PayloadTransfer {
                 payload: payload.clone(),
                 puts: SmallVec::new(),
-                spread: Spread::default(),
+                spread: BlockPlacement::default(),
                 is_ready: false,
                 place: None,
                 is_local_pending: false,
@@ -156,7 +156,7 @@ impl<P: Payload> Dissemination<P> {
     /// Begins waiting local writes, after a put or a store operation of the block `name`.
     ///
     /// The backlog of the store has a limit of its own, because a write holds its payload even after the put has closed.
-    pub(crate) fn write_waiting(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+    pub(crate) fn write_waiting(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         if !self.unwritten.is_empty() && round.ledger.needs_no_write(name) {
             self.write(name, round);
         }
@@ -167,7 +167,7 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Hands the payload to the ledger, if the local write is waiting.
-    fn write(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+    fn write(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         let Some(place) = transfer.place.take() else { return };
         let length = u64::from(transfer.payload.length());
@@ -175,11 +175,11 @@ impl<P: Payload> Dissemination<P> {
         if !core::mem::replace(&mut transfer.is_local_pending, true) {
             self.storing_bytes += length;
         }
-        round.ledger.store(transfer.payload.clone(), Waiter::Put, Space::Common, round.out);
+        round.ledger.store(transfer.payload.clone(), PayloadWaiter::Put, WriteSpace::Common, round.out);
     }
 
     /// The staged blocks and bytes of this node, with the puts whose local write hasn't begun.
-    pub(crate) fn staged(&self, ledger: &Ledger<P>) -> (usize, u64) {
+    pub(crate) fn staged(&self, ledger: &BlockLedger<P>) -> (usize, u64) {
         let (blocks, bytes) = ledger.staged();
         (blocks + self.unwritten.len(), bytes + self.unwritten.bytes())
     }
@@ -189,7 +189,7 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Closes a put.
-    pub(crate) fn close(&mut self, op: PutId, round: &mut Round<'_, P>) {
+    pub(crate) fn close(&mut self, op: PutId, round: &mut DisseminationContext<'_, P>) {
         let Some(put) = self.puts.swap_remove(&op) else { return };
         let Some(transfer) = self.transfers.get_mut(&put.name) else { return };
         transfer.puts.retain(|open| *open != op);
@@ -202,12 +202,12 @@ impl<P: Payload> Dissemination<P> {
                 self.unwritten.remove(place);
             }
             self.transfers.swap_remove(&put.name);
-            round.ledger.release(put.name, Holder::Proposer);
+            round.ledger.release(put.name, LeaseHolder::Proposer);
         }
     }
 
     /// Records the local store's answer.
-    pub(crate) fn stored(&mut self, name: Multihash, result: Result<(), StoreFailure>, round: &mut Round<'_, P>) {
+    pub(crate) fn stored(&mut self, name: Multihash, result: Result<(), StoreFailure>, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         if core::mem::take(&mut transfer.is_local_pending) {
             self.storing_bytes -= u64::from(transfer.payload.length());
@@ -234,25 +234,25 @@ impl<P: Payload> Dissemination<P> {
         &mut self,
         from: NodeId,
         counter: u64,
-        (name, verdict): (Multihash, Verdict),
-        round: &mut Round<'_, P>,
+        (name, verdict): (Multihash, PushVerdict),
+        round: &mut DisseminationContext<'_, P>,
     ) {
-        let matches = |push: &Push| push.to == from && push.name == name;
-        let Some(Push { length, .. }) = self.pushes.get(&counter).copied().filter(matches) else { return };
+        let matches = |push: &OpenPush| push.to == from && push.name == name;
+        let Some(OpenPush { length, .. }) = self.pushes.get(&counter).copied().filter(matches) else { return };
         self.end_push(counter);
         let lane = self.lanes.entry(from).or_default();
         match verdict {
-            Verdict::Durable => lane.kept(length),
-            Verdict::Refused(_) => lane.wasted(length, round.now, round.config),
+            PushVerdict::Durable => lane.kept(length),
+            PushVerdict::Refused(_) => lane.wasted(length, round.now, round.config),
         }
         if let Some(transfer) = self.transfers.get_mut(&name) {
             match verdict {
-                Verdict::Durable => {
-                    transfer.spread.set_ask(from, Ask::Pushed { counter });
+                PushVerdict::Durable => {
+                    transfer.spread.set_ask(from, StoreRequestState::Pushed { counter });
                     transfer.spread.add_holder(from);
                 }
-                Verdict::Refused(_) => {
-                    transfer.spread.set_ask(from, Ask::Failed { at: round.now });
+                PushVerdict::Refused(_) => {
+                    transfer.spread.set_ask(from, StoreRequestState::Failed { at: round.now });
                 }
             }
             self.advance(name, round);
@@ -261,7 +261,7 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Records the end of a push on the bulk lane.
-    pub(crate) fn push_ended(&mut self, to: NodeId, counter: u64, outcome: PushOutcome, round: &mut Round<'_, P>) {
+    pub(crate) fn push_ended(&mut self, to: NodeId, counter: u64, outcome: PushOutcome, round: &mut DisseminationContext<'_, P>) {
         let Some(push) = self.pushes.get_mut(&counter).filter(|push| push.to == to) else { return };
         match outcome {
             PushOutcome::Sent => {
@@ -278,7 +278,7 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Handles a closed connection: all pushes over the connection are lost.
-    pub(crate) fn disconnected(&mut self, peer: NodeId, round: &mut Round<'_, P>) {
+    pub(crate) fn disconnected(&mut self, peer: NodeId, round: &mut DisseminationContext<'_, P>) {
         let lost = sorted_keys(&self.pushes, |push| push.to == peer);
         if let Some(lane) = self.lanes.get_mut(&peer) {
             lane.widen();
@@ -295,9 +295,9 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Reacts to a changed leader, configuration or connection.
-    pub(crate) fn advance_all(&mut self, round: &mut Round<'_, P>) {
+    pub(crate) fn advance_all(&mut self, round: &mut DisseminationContext<'_, P>) {
         // A block that is on its way to all members can only become ready.
-        let may_move = |Transfer { spread, is_ready, .. }: &Transfer<P>| {
+        let may_move = |PayloadTransfer { spread, is_ready, .. }: &PayloadTransfer<P>| {
             !is_ready && (!spread.reaches(round.view.targets()) || round.view.may_propose(|node| spread.holds(node)))
         };
         for name in sorted_keys(&self.transfers, may_move) {
@@ -305,8 +305,8 @@ impl<P: Payload> Dissemination<P> {
         }
     }
 
-    pub(crate) fn tick(&mut self, round: &mut Round<'_, P>) {
-        let is_overdue = |push: &Push| push.since.saturating_add(round.config.push_ticks_max) <= round.now;
+    pub(crate) fn tick(&mut self, round: &mut DisseminationContext<'_, P>) {
+        let is_overdue = |push: &OpenPush| push.since.saturating_add(round.config.push_ticks_max) <= round.now;
         for counter in sorted_keys(&self.pushes, is_overdue) {
             let Some(push) = self.pushes.get(&counter).copied() else { continue };
             // A lane still holding the bytes keeps its debt; otherwise a stalled peer would cost more and more memory.
@@ -319,10 +319,10 @@ impl<P: Payload> Dissemination<P> {
                 push.since = u64::MAX;
             }
             if let Some(transfer) = self.transfers.get_mut(&push.name)
-                && transfer.spread.ask(push.to) == Some(Ask::Pushed { counter })
+                && transfer.spread.ask(push.to) == Some(StoreRequestState::Pushed { counter })
                 && !transfer.spread.holds(push.to)
             {
-                transfer.spread.set_ask(push.to, Ask::Late { counter });
+                transfer.spread.set_ask(push.to, StoreRequestState::Late { counter });
             }
         }
         self.lanes.values_mut().for_each(|lane| lane.tick(round.now));
@@ -331,11 +331,11 @@ impl<P: Payload> Dissemination<P> {
         for peer in queues.map(|(peer, _)| *peer).collect::<Vec<_>>() {
             self.fill(peer, round);
         }
-        let late = |put: &Put| put.stage == PutStage::Waiting && put.deadline <= round.now;
+        let late = |put: &OpenPut| put.stage == PutStage::Waiting && put.deadline <= round.now;
         // As long as bytes of the block are on their way, the put may succeed. A receipt mustn't outlive the staged block.
         let last = round.config.grace_ticks - round.config.push_ticks_max - round.config.put_ticks_max;
         let goes_on =
-            |put: &Put| round.now < put.deadline.saturating_add(last) && self.may_arrive(put.name, round.view);
+            |put: &OpenPut| round.now < put.deadline.saturating_add(last) && self.may_arrive(put.name, round.view);
         for op in sorted_keys(&self.puts, |put| late(put) && !goes_on(put)) {
             self.fail(op, PutFailure::NoQuorum, round);
         }
@@ -346,12 +346,12 @@ impl<P: Payload> Dissemination<P> {
 
     /// Fails the puts that full peers have kept from a quorum for a quarter of their time. The caller then learns of the
     /// refusal before a time limit of its own makes the outcome unknown.
-    pub(crate) fn fail_without_room(&mut self, full_peers: &[NodeId], round: &mut Round<'_, P>) {
+    pub(crate) fn fail_without_room(&mut self, full_peers: &[NodeId], round: &mut DisseminationContext<'_, P>) {
         if full_peers.is_empty() {
             return;
         }
         let rest = round.config.put_ticks_max - round.config.put_ticks_max / 4;
-        let is_blocked = |put: &Put| {
+        let is_blocked = |put: &OpenPut| {
             let holds = |node| self.transfers.get(&put.name).is_some_and(|transfer| transfer.spread.holds(node));
             let may_hold = |node| holds(node) || !full_peers.contains(&node);
             let is_leader_full = round.view.leader().is_some_and(|leader| !may_hold(leader));
@@ -363,16 +363,16 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Fails all open puts, because the store accepts no more writes.
-    pub(crate) fn poisoned(&mut self, round: &mut Round<'_, P>) {
+    pub(crate) fn poisoned(&mut self, round: &mut DisseminationContext<'_, P>) {
         for op in sorted_keys(&self.puts, |_| true) {
             self.fail(op, PutFailure::Poisoned, round);
         }
     }
 
     /// Whether the block gets its quorum once the late pushes have arrived.
-    fn may_arrive(&self, name: Multihash, view: &View) -> bool {
+    fn may_arrive(&self, name: Multihash, view: &ClusterView) -> bool {
         let Some(transfer) = self.transfers.get(&name) else { return false };
-        let is_moving = |ask| matches!(ask, Ask::Late { counter } if self.pushes.contains_key(&counter));
+        let is_moving = |ask| matches!(ask, StoreRequestState::Late { counter } if self.pushes.contains_key(&counter));
         view.may_propose(|node| transfer.spread.holds(node) || transfer.spread.ask(node).is_some_and(is_moving))
     }
 
@@ -394,7 +394,7 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Moves a transfer as far as possible.
-    fn advance(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+    fn advance(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         if transfer.spread.reaches(round.view.targets()) {
             // No member is left to push to, or to queue for.
@@ -410,7 +410,7 @@ impl<P: Payload> Dissemination<P> {
         }
     }
 
-    fn push_where_there_is_room(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+    fn push_where_there_is_room(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         if round.ledger.is_full() && !transfer.spread.holds(round.view.me()) {
             // The local write will probably fail, and the put with it.
@@ -424,7 +424,7 @@ impl<P: Payload> Dissemination<P> {
             }
             if let Some(&counter) = self.sending.get(&(name, peer)) {
                 // An earlier put of the same block left its push behind.
-                transfer.spread.set_ask(peer, Ask::Late { counter });
+                transfer.spread.set_ask(peer, StoreRequestState::Late { counter });
                 continue;
             }
             let lane = self.lanes.entry(peer).or_default();
@@ -432,7 +432,7 @@ impl<P: Payload> Dissemination<P> {
                 to_push.push(peer);
             } else {
                 lane.skip(length);
-                transfer.spread.set_ask(peer, Ask::Skipped);
+                transfer.spread.set_ask(peer, StoreRequestState::Skipped);
             }
         }
         for peer in to_push {
@@ -443,18 +443,18 @@ impl<P: Payload> Dissemination<P> {
     /// Queues the put for the leader's skipped lane, and for all skipped lanes if the current and expected holders form no
     /// quorum. Expected are this node while its store makes progress, and peers with a push on a lane that isn't doubtful.
     /// A place in a queue promises no holder: the peer of that lane may have stalled.
-    fn queue_where_needed(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+    fn queue_where_needed(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         let is_expected = |node| match transfer.spread.ask(node) {
-            Some(Ask::Pushed { .. }) => !self.lanes.get(&node).is_some_and(Lane::is_doubtful),
+            Some(StoreRequestState::Pushed { .. }) => !self.lanes.get(&node).is_some_and(Lane::is_doubtful),
             _ => node == round.view.me() && transfer.is_local_pending && !round.ledger.is_stalled(),
         };
         let expects_quorum = round.view.is_quorum(|node| transfer.spread.holds(node) || is_expected(node));
         let mut queued = Vec::new();
         for &peer in round.view.targets() {
             let is_leader = round.view.leader() == Some(peer);
-            if transfer.spread.ask(peer) == Some(Ask::Skipped) && (is_leader || !expects_quorum) {
-                transfer.spread.set_ask(peer, Ask::Queued);
+            if transfer.spread.ask(peer) == Some(StoreRequestState::Skipped) && (is_leader || !expects_quorum) {
+                transfer.spread.set_ask(peer, StoreRequestState::Queued);
                 self.lanes.entry(peer).or_default().waiting.push_back(name);
                 queued.push(peer);
             }
@@ -465,14 +465,14 @@ impl<P: Payload> Dissemination<P> {
     }
 
     /// Pushes queued blocks while the lane has room.
-    fn fill(&mut self, peer: NodeId, round: &mut Round<'_, P>) {
+    fn fill(&mut self, peer: NodeId, round: &mut DisseminationContext<'_, P>) {
         loop {
             let Some(lane) = self.lanes.get_mut(&peer) else { return };
             let Some(name) = lane.waiting.front().copied() else { return };
             let queued = self
                 .transfers
                 .get(&name)
-                .filter(|transfer| transfer.spread.ask(peer) == Some(Ask::Queued))
+                .filter(|transfer| transfer.spread.ask(peer) == Some(StoreRequestState::Queued))
                 .map(|transfer| transfer.payload.length());
             if let Some(length) = queued
                 && !lane.has_room(length, round.now, round.config)
@@ -486,17 +486,17 @@ impl<P: Payload> Dissemination<P> {
         }
     }
 
-    fn push(&mut self, name: Multihash, to: NodeId, round: &mut Round<'_, P>) {
+    fn push(&mut self, name: Multihash, to: NodeId, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         let length = transfer.payload.length();
         let counter = round.tickets.draw();
         let ticket = round.tickets.remote(counter);
-        transfer.spread.set_ask(to, Ask::Pushed { counter });
+        transfer.spread.set_ask(to, StoreRequestState::Pushed { counter });
         self.lanes.entry(to).or_default().take(length);
-        self.pushes.insert(counter, Push { to, name, length, since: round.now, stage: PushStage::Sending });
+        self.pushes.insert(counter, OpenPush { to, name, length, since: round.now, stage: PushStage::Sending });
         self.sending.insert((name, to), counter);
-        round.out.push(Effect::Send { to, message: Message::PushBegun(PushBegun { ticket, name, length }) });
-        round.out.push(Effect::Push { to, ticket, payload: transfer.payload.clone() });
+        round.out.push(ExchangeEffect::Send { to, message: ExchangeMessage::PushBegun(PushBegun { ticket, name, length }) });
+        round.out.push(ExchangeEffect::Push { to, ticket, payload: transfer.payload.clone() });
     }
 
     fn end_push(&mut self, counter: u64) {
@@ -509,28 +509,28 @@ impl<P: Payload> Dissemination<P> {
         }
     }
 
-    fn fail_push(&mut self, counter: u64, round: &mut Round<'_, P>) {
+    fn fail_push(&mut self, counter: u64, round: &mut DisseminationContext<'_, P>) {
         let Some(push) = self.pushes.get(&counter).copied() else { return };
         self.end_push(counter);
         if let Some(transfer) = self.transfers.get_mut(&push.name)
             && !transfer.spread.holds(push.to)
         {
-            transfer.spread.set_ask(push.to, Ask::Failed { at: round.now });
+            transfer.spread.set_ask(push.to, StoreRequestState::Failed { at: round.now });
             self.advance(push.name, round);
         }
     }
 
-    fn fail(&mut self, op: PutId, reason: PutFailure, round: &mut Round<'_, P>) {
+    fn fail(&mut self, op: PutId, reason: PutFailure, round: &mut DisseminationContext<'_, P>) {
         if self.puts.get(&op).is_some_and(|put| put.stage == PutStage::Waiting) {
             self.close(op, round);
-            round.out.push(Effect::PutFailed { op, reason });
+            round.out.push(ExchangeEffect::PutFailed { op, reason });
         }
     }
 }
 
-impl<P> Transfer<P> {
+impl<P> PayloadTransfer<P> {
     /// Reports the waiting puts as ready, if a quorum holds the block.
-    fn tell_ready(&mut self, puts: &mut SeededMap<PutId, Put>, round: &mut Round<'_, P>) {
+    fn tell_ready(&mut self, puts: &mut SeededMap<PutId, OpenPut>, round: &mut DisseminationContext<'_, P>) {
         if !round.view.may_propose(|node| self.spread.holds(node)) {
             return;
         }
@@ -547,7 +547,7 @@ impl<P> Transfer<P> {
                 // `collect` would sort the holders in a list of their own first.
                 let mut holders = BTreeSet::new();
                 holders.extend(self.spread.holders());
-                round.out.push(Effect::PutReady { op: *op, holders });
+                round.out.push(ExchangeEffect::PutReady { op: *op, holders });
             }
         }
     }

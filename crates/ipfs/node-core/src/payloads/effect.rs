@@ -6,8 +6,8 @@ use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, NodeId, Position, RemoteTicket};
 use thiserror::Error;
 
-use crate::payloads::manifest::{Chunk, Manifest};
-use crate::payloads::message::Message;
+use crate::payloads::manifest::{SnapshotChunk, SnapshotManifest};
+use crate::payloads::message::ExchangeMessage;
 use crate::payloads::ticket::{CheckTicket, ExportTicket, ProposalTicket, PutId, ServeTicket};
 
 /// A request to the shell.
@@ -15,7 +15,7 @@ use crate::payloads::ticket::{CheckTicket, ExportTicket, ProposalTicket, PutId, 
 /// Per name, at most one of `Store`, `Stat` and `Delete` is in progress, so the shell may perform effects of different
 /// names in any order and concurrently.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Effect<P> {
+pub enum ExchangeEffect<P> {
     /// Write the payload; answer with `Stored` once it is durable, never earlier.
     Store {
         /// The block.
@@ -23,7 +23,7 @@ pub enum Effect<P> {
         /// What to do with an existing copy.
         intent: StoreIntent,
         /// Which part of the free space the write may use.
-        space: Space,
+        space: WriteSpace,
     },
     /// Check for a durable copy; answer with `Statted`.
     Stat {
@@ -55,7 +55,7 @@ pub enum Effect<P> {
         /// The peer.
         to: NodeId,
         /// The message.
-        message: Message,
+        message: ExchangeMessage,
     },
     /// Send over the bulk lane behind a [`BulkHeader::Push`](crate::payloads::message::BulkHeader::Push); answer with `PushEnded`.
     Push {
@@ -110,18 +110,18 @@ pub enum Effect<P> {
     ImportChunk {
         /// The rows. All named blocks are durable on this node, except blocks in a bucket, and blocks of which no
         /// member has a good copy.
-        chunk: Chunk,
+        chunk: SnapshotChunk,
     },
     /// All rows are imported: make the import durable; answer with `ImportSealed`.
     SealImport {
         /// The manifest of the imported snapshot.
-        manifest: Manifest,
+        manifest: SnapshotManifest,
     },
     /// The snapshot is complete and durable beside the state: offer the snapshot to consensus. The outcome comes back
     /// as an input.
     SnapshotComplete {
         /// The manifest of the snapshot.
-        manifest: Manifest,
+        manifest: SnapshotManifest,
     },
     /// Delete the data beside the state, an unneeded snapshot or the previous state; answer with `ImportCleared` if any
     /// data was deleted.
@@ -194,7 +194,7 @@ pub enum StoreIntent {
 
 /// The space available to a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Space {
+pub enum WriteSpace {
     /// The space for puts.
     Common,
     /// The reserved space as well: an entry names the block, and no later entry can proceed until the block is stored.
@@ -203,7 +203,7 @@ pub enum Space {
 
 /// Whether a proposal may enter the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Admission {
+pub enum ProposalAdmission {
     /// All payloads are durable on this node and leased until the proposal is closed.
     Enter,
     /// `ProposalReady` or `ProposalRefused` will follow.

@@ -6,8 +6,8 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 
-use crate::payloads::effect::Effect;
-use crate::payloads::ledger::Ledger;
+use crate::payloads::effect::ExchangeEffect;
+use crate::payloads::ledger::BlockLedger;
 use crate::payloads::payload::Payload;
 use crate::payloads::ticket::CheckTicket;
 
@@ -20,7 +20,7 @@ pub(crate) struct Eviction {
 }
 
 impl Eviction {
-    pub(crate) fn open<P: Payload>(&mut self, ticket: CheckTicket, names: &[Multihash], ledger: &mut Ledger<P>) {
+    pub(crate) fn open<P: Payload>(&mut self, ticket: CheckTicket, names: &[Multihash], ledger: &mut BlockLedger<P>) {
         self.open = Some(ticket);
         ledger.watch(names);
     }
@@ -31,7 +31,7 @@ impl Eviction {
         ticket: CheckTicket,
         packed: &[(Multihash, LogIndex)],
         room: usize,
-        (ledger, out): (&mut Ledger<P>, &mut Vec<Effect<P>>),
+        (ledger, out): (&mut BlockLedger<P>, &mut Vec<ExchangeEffect<P>>),
     ) -> Vec<Multihash> {
         if self.open.take_if(|open| *open == ticket).is_none() {
             return Vec::new();

@@ -10,51 +10,51 @@ mod snapshots;
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, NodeId, Position, RemoteTicket};
 
-use crate::payloads::arrivals::Arrivals;
-use crate::payloads::config::{Config, ConfigError};
-use crate::payloads::debt::Measure;
+use crate::payloads::arrivals::AnnouncedPayloads;
+use crate::payloads::config::{ExchangeConfig, ConfigError};
+use crate::payloads::debt::LagInputs;
 use crate::payloads::dissemination::{self, Dissemination};
-use crate::payloads::effect::{Admission, Effect, ProposalRefusal, PutFailure, Space};
+use crate::payloads::effect::{ProposalAdmission, ExchangeEffect, ProposalRefusal, PutFailure, WriteSpace};
 use crate::payloads::eviction::Eviction;
-use crate::payloads::fetch::{self, Fetches, Purpose};
-use crate::payloads::gate::{Gate, GateMove};
-use crate::payloads::identity::Identity;
-use crate::payloads::inline::Inlines;
-use crate::payloads::input::{Input, StoreFailure};
-use crate::payloads::ledger::record::{Holder, Waiter};
-use crate::payloads::ledger::{Completed, Ledger, LogEnd};
-use crate::payloads::log_names::LogNames;
-use crate::payloads::message::{BulkHeader, Message, Receipt, RefusalReason, Verdict};
-use crate::payloads::payload::{EntryNames, Named, Payload};
-use crate::payloads::proposal::{Proposals, Settled};
+use crate::payloads::fetch::{self, Fetches, FetchPurpose};
+use crate::payloads::gate::{PayloadGate, GateProgress};
+use crate::payloads::identity::ProcessIdentity;
+use crate::payloads::inline::PendingInlineBodies;
+use crate::payloads::input::{ExchangeInput, StoreFailure};
+use crate::payloads::ledger::record::{LeaseHolder, PayloadWaiter};
+use crate::payloads::ledger::{CompletedWait, BlockLedger, LogEnd};
+use crate::payloads::log_names::LoggedBlocks;
+use crate::payloads::message::{BulkHeader, ExchangeMessage, PushReceipt, RefusalReason, PushVerdict};
+use crate::payloads::payload::{EntryBlocks, BlockDescriptor, Payload};
+use crate::payloads::proposal::{PendingProposals, FinishedProposal};
 use crate::payloads::reclamation::Reclamation;
-use crate::payloads::repair::Repairs;
-use crate::payloads::room_watch::{NOTICE_COUNTER, RoomWatch};
-use crate::payloads::serve::Serves;
+use crate::payloads::repair::OpenRepairs;
+use crate::payloads::room_watch::{NOTICE_COUNTER, CapacityMonitor};
+use crate::payloads::serve::ServedFetches;
 use crate::payloads::snapshot_exports::SnapshotExports;
 use crate::payloads::snapshot_import::SnapshotImport;
 use crate::payloads::ticket::{ProposalTicket, PutId};
-use crate::payloads::tickets::Tickets;
-use crate::payloads::view::View;
+use crate::payloads::tickets::TicketIssuer;
+use crate::payloads::view::ClusterView;
 
 /// The data plane of a node as a plain value; the crate page lists the duties of its owner.
 #[derive(Debug)]
 pub struct Exchange<P> {
-    config: Config,
+    config: ExchangeConfig,
     now: u64,
-    view: View,
-    tickets: Tickets,
-    ledger: Ledger<P>,
-    log: LogNames,
-    gate: Gate,
-    proposals: Proposals,
+    view: ClusterView,
+    tickets: TicketIssuer,
+    ledger: BlockLedger<P>,
+    log: LoggedBlocks,
+    gate: PayloadGate,
+    proposals: PendingProposals,
     dissemination: Dissemination<P>,
-    arrivals: Arrivals,
+    arrivals: AnnouncedPayloads,
     pub(crate) fetches: Fetches,
-    serves: Serves,
-    repairs: Repairs,
-    room_watch: RoomWatch<P>,
-    inlines: Inlines<P>,
+    serves: ServedFetches,
+    repairs: OpenRepairs,
+    room_watch: CapacityMonitor<P>,
+    inlines: PendingInlineBodies<P>,
     reclamation: Reclamation,
     eviction: Eviction,
     /// Tells by the bond of a row whether a snapshot does without its payload.
@@ -70,11 +70,11 @@ pub struct Exchange<P> {
     compacted: LogIndex,
     let_go: LogIndex,
     /// The leader's view of the logs, for computing debts; none unless this node leads.
-    measure: Option<Measure>,
+    measure: Option<LagInputs>,
     length_conflicts: u64,
     /// Whether an event may have made a fetch possible.
     may_fetch: bool,
-    out: Vec<Effect<P>>,
+    out: Vec<ExchangeEffect<P>>,
 }
 
 impl<P: Payload> Exchange<P> {
@@ -84,23 +84,23 @@ impl<P: Payload> Exchange<P> {
     /// # Errors
     ///
     /// [`ConfigError`] if the settings contradict each other.
-    pub fn new(identity: Identity, config: Config) -> Result<Self, ConfigError> {
+    pub fn new(identity: ProcessIdentity, config: ExchangeConfig) -> Result<Self, ConfigError> {
         config.check()?;
         Ok(Self {
             now: 0,
-            view: View::new(identity.node),
-            tickets: Tickets::new(identity.incarnation, identity.boot),
-            ledger: Ledger::new(&config, identity.boot),
-            log: LogNames::default(),
-            gate: Gate::default(),
-            proposals: Proposals::default(),
+            view: ClusterView::new(identity.node),
+            tickets: TicketIssuer::new(identity.incarnation, identity.boot),
+            ledger: BlockLedger::new(&config, identity.boot),
+            log: LoggedBlocks::default(),
+            gate: PayloadGate::default(),
+            proposals: PendingProposals::default(),
             dissemination: Dissemination::new(identity.boot),
-            arrivals: Arrivals::new(identity.boot),
+            arrivals: AnnouncedPayloads::new(identity.boot),
             fetches: Fetches::default(),
-            serves: Serves::default(),
-            repairs: Repairs::default(),
-            room_watch: RoomWatch::new(config.full_ticks),
-            inlines: Inlines::new(),
+            serves: ServedFetches::default(),
+            repairs: OpenRepairs::default(),
+            room_watch: CapacityMonitor::new(config.full_ticks),
+            inlines: PendingInlineBodies::new(),
             reclamation: Reclamation::new(),
             eviction: Eviction::default(),
             is_left_out: |_| false,
@@ -120,32 +120,32 @@ impl<P: Payload> Exchange<P> {
     }
 
     /// Processes an event without ever failing or waiting; the results are among the effects.
-    pub fn step(&mut self, input: Input<P>) {
+    pub fn step(&mut self, input: ExchangeInput<P>) {
         match input {
-            Input::Tick => self.tick(),
-            Input::Measured { measure } => self.measure = measure,
-            Input::Put { op, payload } => self.put(op, payload),
-            Input::PutClosed { op } => self.disseminate(|puts, round| puts.close(op, round)),
-            Input::ProposalClosed { ticket } => self.close_proposal(ticket),
-            Input::Repair { name, length } => self.repair(Named { name, length }),
-            Input::Message { from, message } => self.receive(from, message),
-            Input::Arrived { from, header, payload } => self.arrived(from, header, payload),
-            Input::PushEnded { to, ticket, outcome } => {
+            ExchangeInput::Tick => self.tick(),
+            ExchangeInput::Measured { measure } => self.measure = measure,
+            ExchangeInput::Put { op, payload } => self.put(op, payload),
+            ExchangeInput::PutClosed { op } => self.disseminate(|puts, round| puts.close(op, round)),
+            ExchangeInput::ProposalClosed { ticket } => self.close_proposal(ticket),
+            ExchangeInput::Repair { name, length } => self.repair(BlockDescriptor { name, length }),
+            ExchangeInput::Message { from, message } => self.receive(from, message),
+            ExchangeInput::Arrived { from, header, payload } => self.arrived(from, header, payload),
+            ExchangeInput::PushEnded { to, ticket, outcome } => {
                 if let Some(counter) = self.tickets.own(ticket) {
                     self.disseminate(|puts, round| puts.push_ended(to, counter, outcome, round));
                 }
             }
-            Input::Served { ticket, outcome } => {
+            ExchangeInput::Served { ticket, outcome } => {
                 self.serves.served(ticket, outcome, &mut self.ledger, &mut self.out);
             }
-            Input::PeerConnected { peer } => {
+            ExchangeInput::PeerConnected { peer } => {
                 self.view.connect(peer);
                 self.import.end_rest();
                 self.fetches.connected();
                 self.may_fetch = true;
                 self.disseminate(|puts, round| puts.advance_all(round));
             }
-            Input::PeerDisconnected { peer } => {
+            ExchangeInput::PeerDisconnected { peer } => {
                 self.view.disconnect(peer);
                 self.arrivals.disconnect(peer);
                 self.fetches.disconnected(peer);
@@ -153,62 +153,62 @@ impl<P: Payload> Exchange<P> {
                 self.may_fetch = true;
                 self.disseminate(|puts, round| puts.disconnected(peer, round));
             }
-            Input::Stored { name, result } => self.ledger.stored(name, result),
-            Input::Statted { name, length } => self.ledger.statted(name, length, &mut self.out),
-            Input::Removed { name, result } => self.ledger.removed(name, result, &mut self.out),
-            Input::StoreListed { entries, next } => self.store_listed(entries, next),
-            Input::RowsChecked { ticket, absent } => {
+            ExchangeInput::Stored { name, result } => self.ledger.stored(name, result),
+            ExchangeInput::Statted { name, length } => self.ledger.statted(name, length, &mut self.out),
+            ExchangeInput::Removed { name, result } => self.ledger.removed(name, result, &mut self.out),
+            ExchangeInput::StoreListed { entries, next } => self.store_listed(entries, next),
+            ExchangeInput::RowsChecked { ticket, absent } => {
                 let until = self.now.saturating_add(self.config.sweep_ticks);
                 self.reclamation.rows_checked(ticket, &absent, until, (&mut self.ledger, &mut self.out));
             }
-            Input::SnapshotOffered { .. }
-            | Input::ExportReady { .. }
-            | Input::ChunkSent { .. }
-            | Input::ChunkArrived { .. }
-            | Input::ChunkImported
-            | Input::ImportSealed { .. }
-            | Input::ImportCleared
-            | Input::SnapshotInstalled { .. }
-            | Input::SnapshotUnneeded { .. } => self.step_snapshot(input),
-            Input::Replayed { position, names } => self.log_gained(position, names),
-            Input::Appended { position, names } => {
+            ExchangeInput::SnapshotOffered { .. }
+            | ExchangeInput::ExportReady { .. }
+            | ExchangeInput::ChunkSent { .. }
+            | ExchangeInput::ChunkArrived { .. }
+            | ExchangeInput::ChunkImported
+            | ExchangeInput::ImportSealed { .. }
+            | ExchangeInput::ImportCleared
+            | ExchangeInput::SnapshotInstalled { .. }
+            | ExchangeInput::SnapshotUnneeded { .. } => self.step_snapshot(input),
+            ExchangeInput::Replayed { position, names } => self.log_gained(position, names),
+            ExchangeInput::Appended { position, names } => {
                 self.log_gained(position, names);
                 self.importing(|import, round| import.log_grows(round));
             }
-            Input::Persisted { position } => {
+            ExchangeInput::Persisted { position } => {
                 for named in self.log.persisted(position) {
                     self.ledger.log_lost(named.name, LogEnd::Truncated);
                 }
                 self.gate.persisted(position, &mut self.ledger);
                 self.import.log_is_durable(position.index);
             }
-            Input::Truncated { from } => self.log.truncate(from),
-            Input::AppendDropped { positions } => {
+            ExchangeInput::Truncated { from } => self.log.truncate(from),
+            ExchangeInput::AppendDropped { positions } => {
                 let waited_for = self.gate.waiting_for();
                 for name in self.gate.dropped(&positions, &mut self.ledger) {
-                    self.fetches.unwant(name, Purpose::Gate(LogIndex::ZERO));
+                    self.fetches.unwant(name, FetchPurpose::Gate(LogIndex::ZERO));
                 }
                 if waited_for != self.gate.waiting_for() {
-                    self.out.push(Effect::GateMoved);
+                    self.out.push(ExchangeEffect::GateMoved);
                 }
             }
-            Input::Applied { index, created, deleted } => self.entry_applied(index, &created, &deleted),
-            Input::InlineApplied { index, payload } => self.inline_applied(index, payload),
-            Input::Compacted { through } => {
+            ExchangeInput::Applied { index, created, deleted } => self.entry_applied(index, &created, &deleted),
+            ExchangeInput::InlineApplied { index, payload } => self.inline_applied(index, payload),
+            ExchangeInput::Compacted { through } => {
                 self.compacted = self.compacted.max(through);
                 self.compact();
             }
-            Input::ReplayFinished { applied } => {
+            ExchangeInput::ReplayFinished { applied } => {
                 self.applied = self.applied.max(applied);
                 self.replayed = applied;
                 self.reclamation.replay_finished();
                 self.inlines.replay_finished();
             }
-            Input::Leader { term, leader } => {
+            ExchangeInput::Leader { term, leader } => {
                 self.view.observe_leader(term, leader);
                 self.disseminate(|puts, round| puts.advance_all(round));
             }
-            Input::Membership { membership } => {
+            ExchangeInput::Membership { membership } => {
                 self.view.set_membership(membership);
                 self.disseminate(|puts, round| puts.advance_all(round));
             }
@@ -218,13 +218,13 @@ impl<P: Payload> Exchange<P> {
 
     /// Takes the effects requested since the last call, in order.
     #[must_use = "effects that aren't performed are promises that aren't kept"]
-    pub fn take_effects(&mut self) -> Vec<Effect<P>> {
+    pub fn take_effects(&mut self) -> Vec<ExchangeEffect<P>> {
         core::mem::take(&mut self.out)
     }
 
     /// As [`take_effects`](Self::take_effects), without an allocation for each call.
     #[must_use = "effects that aren't performed are promises that aren't kept"]
-    pub fn drain_effects(&mut self) -> impl Iterator<Item = Effect<P>> {
+    pub fn drain_effects(&mut self) -> impl Iterator<Item = ExchangeEffect<P>> {
         self.out.drain(..)
     }
 
@@ -236,14 +236,14 @@ impl<P: Payload> Exchange<P> {
     ///
     /// Entries held by an earlier call are forgotten unless they are in `entries` again: the caller keeps the held
     /// messages in order and always passes the first.
-    pub fn reserve_append(&mut self, entries: &[EntryNames]) -> usize {
+    pub fn reserve_append(&mut self, entries: &[EntryBlocks]) -> usize {
         let (admitted, held) = self.gate.reserve(entries, self.config.gate_names_max, &mut self.ledger);
         self.length_conflicts += held.conflicts;
         for name in held.unwanted {
-            self.fetches.unwant(name, Purpose::Gate(LogIndex::ZERO));
+            self.fetches.unwant(name, FetchPurpose::Gate(LogIndex::ZERO));
         }
         for (named, index) in held.wanted {
-            self.want(named, Purpose::Gate(index));
+            self.want(named, FetchPurpose::Gate(index));
         }
         self.draw_consequences();
         admitted
@@ -254,46 +254,46 @@ impl<P: Payload> Exchange<P> {
     /// `origin` is the node that accepted the put, unless it is this node: the origin is asked first for missing bytes.
     ///
     /// After `Enter`, `Wait` and `ProposalReady` the payloads stay leased until `ProposalClosed`.
-    pub fn reserve_proposal(&mut self, ticket: ProposalTicket, names: &[Named], origin: Option<NodeId>) -> Admission {
+    pub fn reserve_proposal(&mut self, ticket: ProposalTicket, names: &[BlockDescriptor], origin: Option<NodeId>) -> ProposalAdmission {
         if self.ledger.is_poisoned() {
-            return Admission::Refuse(ProposalRefusal::Poisoned);
+            return ProposalAdmission::Refuse(ProposalRefusal::Poisoned);
         }
-        let conflicts = |named: &Named| self.ledger.durable_length(named.name).is_some_and(|have| have != named.length);
+        let conflicts = |named: &BlockDescriptor| self.ledger.durable_length(named.name).is_some_and(|have| have != named.length);
         if names.iter().any(conflicts) {
             self.length_conflicts += 1;
-            return Admission::Refuse(ProposalRefusal::Length);
+            return ProposalAdmission::Refuse(ProposalRefusal::Length);
         }
         if self.proposals.waiting_count() >= self.config.proposals_max || self.proposals.is_open(ticket) {
-            return Admission::Refuse(ProposalRefusal::Full);
+            return ProposalAdmission::Refuse(ProposalRefusal::Full);
         }
         if self.is_full() && names.iter().any(|named| self.ledger.durable_length(named.name).is_none()) {
-            return Admission::Refuse(ProposalRefusal::StoreFull);
+            return ProposalAdmission::Refuse(ProposalRefusal::StoreFull);
         }
         let deadline = self.now.saturating_add(self.config.proposal_ticks_max);
         let lacking = self.proposals.open(ticket, names, deadline, &mut self.ledger);
         if lacking.is_empty() {
-            return Admission::Enter;
+            return ProposalAdmission::Enter;
         }
         for named in lacking {
-            self.want(named, Purpose::Proposal(origin));
+            self.want(named, FetchPurpose::Proposal(origin));
         }
         self.draw_consequences();
-        Admission::Wait
+        ProposalAdmission::Wait
     }
 
     /// Protects a block from reclamation while it is read, imported or transferred, until [released](Self::release).
     ///
     /// The block may be absent, and a reclamation in progress is not stopped, so check for the block after this call.
-    pub fn lease(&mut self, name: Multihash, holder: Holder) {
+    pub fn lease(&mut self, name: Multihash, holder: LeaseHolder) {
         self.ledger.lease(name, holder);
     }
 
     /// Returns a lease.
-    pub fn release(&mut self, name: Multihash, holder: Holder) {
+    pub fn release(&mut self, name: Multihash, holder: LeaseHolder) {
         self.ledger.release(name, holder);
     }
 
-    fn log_gained(&mut self, position: Position, names: Vec<Named>) {
+    fn log_gained(&mut self, position: Position, names: Vec<BlockDescriptor>) {
         for named in &names {
             self.ledger.log_gained(*named);
         }
@@ -328,7 +328,7 @@ impl<P: Payload> Exchange<P> {
             self.refuse_proposal(ticket, ProposalRefusal::NotHeld);
         }
         for name in self.repairs.overdue(self.now) {
-            self.end_repair(name, RepairEnd::Failed);
+            self.end_repair(name, RepairOutcome::Failed);
         }
         if self.now.is_multiple_of(self.config.retry_ticks.max(1)) {
             self.retry_inline(1);
@@ -341,7 +341,7 @@ impl<P: Payload> Exchange<P> {
     /// Retries bodies that failed for lack of space: one body every `retry_ticks`, and two more after each success.
     fn retry_inline(&mut self, count: usize) {
         for (place, payload) in self.inlines.take_failed(count) {
-            self.ledger.store(payload, Waiter::Inline(place), Space::Reserve, &mut self.out);
+            self.ledger.store(payload, PayloadWaiter::Inline(place), WriteSpace::Reserve, &mut self.out);
         }
     }
 
@@ -358,47 +358,47 @@ impl<P: Payload> Exchange<P> {
             None
         };
         if let Some(reason) = refusal {
-            self.out.push(Effect::PutFailed { op, reason });
+            self.out.push(ExchangeEffect::PutFailed { op, reason });
             return;
         }
         self.disseminate(|puts, round| puts.put(op, &payload, round));
     }
 
-    fn receive(&mut self, from: NodeId, message: Message) {
+    fn receive(&mut self, from: NodeId, message: ExchangeMessage) {
         match message {
             // The block is here already, perhaps because the bytes have overtaken their announcement.
-            Message::PushBegun(push) if self.ledger.needs_no_write(push.name) => {}
-            Message::PushBegun(push) => {
+            ExchangeMessage::PushBegun(push) if self.ledger.needs_no_write(push.name) => {}
+            ExchangeMessage::PushBegun(push) => {
                 let deadline = self.now.saturating_add(self.config.fetch_ticks_max);
                 self.arrivals.announce(push, from, deadline, self.config.announced_max);
             }
-            Message::Receipt(notice) if notice.ticket.counter == NOTICE_COUNTER => {
+            ExchangeMessage::Receipt(notice) if notice.ticket.counter == NOTICE_COUNTER => {
                 self.room_watch.noticed(from, self.now);
             }
-            Message::Receipt(receipt) => {
+            ExchangeMessage::Receipt(receipt) => {
                 if let Some(counter) = self.tickets.own(receipt.ticket) {
                     let answer = (receipt.name, receipt.verdict);
                     self.disseminate(|puts, round| puts.receipt(from, counter, answer, round));
                 }
             }
             // The peer lost patience with a push that is still on its way.
-            Message::Fetch(fetch) if self.dissemination.is_sending(fetch.name, from) => {}
-            Message::Fetch(fetch) => {
+            ExchangeMessage::Fetch(fetch) if self.dissemination.is_sending(fetch.name, from) => {}
+            ExchangeMessage::Fetch(fetch) => {
                 let rooms = (&mut self.ledger, &mut self.tickets, &mut self.out);
                 self.serves.asked(from, fetch, &self.config, rooms);
             }
-            Message::Missing(missing) => {
+            ExchangeMessage::Missing(missing) => {
                 if let Some(counter) = self.tickets.own(missing.ticket) {
                     self.fetches.missing(from, counter, missing.name, missing.reason, self.now);
                     self.may_fetch = true;
                 }
             }
-            Message::SnapshotWanted(_)
-            | Message::ExportOpened(_)
-            | Message::ChunkWanted(_)
-            | Message::ExportGone(_)
-            | Message::ExportClosed(_)
-            | Message::ExportNeeded(_) => self.receive_snapshot(from, message),
+            ExchangeMessage::SnapshotWanted(_)
+            | ExchangeMessage::ExportOpened(_)
+            | ExchangeMessage::ChunkWanted(_)
+            | ExchangeMessage::ExportGone(_)
+            | ExchangeMessage::ExportClosed(_)
+            | ExchangeMessage::ExportNeeded(_) => self.receive_snapshot(from, message),
         }
     }
 
@@ -416,15 +416,15 @@ impl<P: Payload> Exchange<P> {
             BulkHeader::Push { ticket, .. } => {
                 if expected.is_some() || self.makes_room(named) {
                     self.fetches.arrived(from, named.name, self.now, &self.config);
-                    self.ledger.store(payload, Waiter::Receipt { to: from, ticket }, space, &mut self.out);
+                    self.ledger.store(payload, PayloadWaiter::Receipt { to: from, ticket }, space, &mut self.out);
                 } else {
-                    self.send_receipt(from, ticket, named, Verdict::Refused(RefusalReason::Full));
+                    self.send_receipt(from, ticket, named, PushVerdict::Refused(RefusalReason::Full));
                 }
             }
             // An unexpected answer is dropped: a late answer, or an unrequested block.
             BulkHeader::Fetched { .. } if expected.is_some() => {
                 self.fetches.arrived(from, named.name, self.now, &self.config);
-                self.ledger.store(payload, Waiter::Fetch, space, &mut self.out);
+                self.ledger.store(payload, PayloadWaiter::Fetch, space, &mut self.out);
             }
             // Rows of a snapshot are not payloads: the shell reports them as `ChunkArrived`.
             BulkHeader::Fetched { .. } | BulkHeader::Chunk { .. } => {}
@@ -432,7 +432,7 @@ impl<P: Payload> Exchange<P> {
     }
 
     /// Whether a pushed block may be staged; if not, starts to evict the oldest staged blocks.
-    fn makes_room(&mut self, named: Named) -> bool {
+    fn makes_room(&mut self, named: BlockDescriptor) -> bool {
         if self.ledger.is_trusted(named.name) {
             return true;
         }
@@ -450,7 +450,7 @@ impl<P: Payload> Exchange<P> {
         arriving == 0 || arriving + length <= self.config.arriving_bytes_max
     }
 
-    fn want(&mut self, named: Named, purpose: Purpose) {
+    fn want(&mut self, named: BlockDescriptor, purpose: FetchPurpose) {
         self.may_fetch = true;
         self.fetches.want(named, purpose);
         self.ledger.stat(named.name, &mut self.out);
@@ -458,14 +458,14 @@ impl<P: Payload> Exchange<P> {
 
     fn close_proposal(&mut self, ticket: ProposalTicket) {
         for name in self.proposals.close(ticket, &mut self.ledger) {
-            self.fetches.unwant(name, Purpose::Proposal(None));
+            self.fetches.unwant(name, FetchPurpose::Proposal(None));
         }
     }
 
     fn refuse_proposal(&mut self, ticket: ProposalTicket, reason: ProposalRefusal) {
         if self.proposals.is_open(ticket) {
             self.close_proposal(ticket);
-            self.out.push(Effect::ProposalRefused { ticket, reason });
+            self.out.push(ExchangeEffect::ProposalRefused { ticket, reason });
         }
     }
 
@@ -490,7 +490,7 @@ impl<P: Payload> Exchange<P> {
         if !core::mem::take(&mut self.may_fetch) {
             return;
         }
-        let mut round = fetch::Round {
+        let mut round = fetch::FetchContext {
             now: self.now,
             config: &self.config,
             view: &self.view,
@@ -505,27 +505,27 @@ impl<P: Payload> Exchange<P> {
         }
     }
 
-    fn completed(&mut self, Completed { named, waiter, result }: Completed) {
+    fn completed(&mut self, CompletedWait { named, waiter, result }: CompletedWait) {
         match waiter {
-            Waiter::Put => self.disseminate(|puts, round| puts.stored(named.name, result, round)),
-            Waiter::Receipt { to, ticket } => {
+            PayloadWaiter::Put => self.disseminate(|puts, round| puts.stored(named.name, result, round)),
+            PayloadWaiter::Receipt { to, ticket } => {
                 let verdict = match result {
-                    Ok(()) => Verdict::Durable,
-                    Err(StoreFailure::Full) => Verdict::Refused(RefusalReason::Full),
-                    Err(StoreFailure::Poisoned) => Verdict::Refused(RefusalReason::Poisoned),
+                    Ok(()) => PushVerdict::Durable,
+                    Err(StoreFailure::Full) => PushVerdict::Refused(RefusalReason::Full),
+                    Err(StoreFailure::Poisoned) => PushVerdict::Refused(RefusalReason::Poisoned),
                 };
                 self.send_receipt(to, ticket, named, verdict);
             }
-            Waiter::Inline(place) => match result {
+            PayloadWaiter::Inline(place) => match result {
                 Ok(()) => {
                     self.inlines.durable(place);
-                    self.out.push(Effect::InlineStored { index: place.index, name: named.name });
+                    self.out.push(ExchangeEffect::InlineStored { index: place.index, name: named.name });
                     self.retry_inline(2);
                 }
                 Err(_) => self.inlines.failed(place),
             },
-            Waiter::Probe => self.room_watch.end_probe(&result),
-            Waiter::Fetch => {}
+            PayloadWaiter::Probe => self.room_watch.end_probe(&result),
+            PayloadWaiter::Fetch => {}
         }
     }
 
@@ -537,46 +537,46 @@ impl<P: Payload> Exchange<P> {
         self.fetches.unpark(name);
         self.fetches.written(name, self.ledger.presence(name), retry_at);
         if let Some(length) = self.ledger.durable_length(name) {
-            self.durable(Named { name, length });
+            self.durable(BlockDescriptor { name, length });
         } else if self.fetches.is_wanted(name) {
             self.ledger.stat(name, &mut self.out);
         }
         self.disseminate(|puts, round| puts.write_waiting(name, round));
     }
 
-    fn durable(&mut self, named: Named) {
+    fn durable(&mut self, named: BlockDescriptor) {
         if self.gate.lacks(named.name) {
             match self.gate.durable(named) {
-                GateMove::FirstComplete => self.out.push(Effect::GateMoved),
-                GateMove::Closer => {}
-                GateMove::Unmoved => self.length_conflicts += 1,
+                GateProgress::FirstComplete => self.out.push(ExchangeEffect::GateMoved),
+                GateProgress::Closer => {}
+                GateProgress::Unmoved => self.length_conflicts += 1,
             }
-            self.fetches.unwant(named.name, Purpose::Gate(LogIndex::ZERO));
+            self.fetches.unwant(named.name, FetchPurpose::Gate(LogIndex::ZERO));
         }
         // Every waiting proposal wanted the payload, including proposals still waiting for other payloads.
         for _ in 0..self.proposals.waiting_for(named.name) {
-            self.fetches.unwant(named.name, Purpose::Proposal(None));
+            self.fetches.unwant(named.name, FetchPurpose::Proposal(None));
         }
         for settled in self.proposals.durable(named) {
             match settled {
-                Settled::Ready(ticket) => self.out.push(Effect::ProposalReady { ticket }),
-                Settled::Refused(ticket, reason) => self.refuse_proposal(ticket, reason),
+                FinishedProposal::Ready(ticket) => self.out.push(ExchangeEffect::ProposalReady { ticket }),
+                FinishedProposal::Refused(ticket, reason) => self.refuse_proposal(ticket, reason),
             }
         }
-        self.end_repair(named.name, RepairEnd::Durable);
+        self.end_repair(named.name, RepairOutcome::Durable);
         self.importing(|import, round| import.durable(named.name, round));
     }
 
-    fn send_receipt(&mut self, to: NodeId, ticket: RemoteTicket, named: Named, verdict: Verdict) {
-        if verdict != Verdict::Durable {
+    fn send_receipt(&mut self, to: NodeId, ticket: RemoteTicket, named: BlockDescriptor, verdict: PushVerdict) {
+        if verdict != PushVerdict::Durable {
             self.arrivals.refuse(ticket, to, self.config.announced_max);
         }
-        let receipt = Receipt { ticket, name: named.name, length: named.length, verdict };
-        self.out.push(Effect::Send { to, message: Message::Receipt(receipt) });
+        let receipt = PushReceipt { ticket, name: named.name, length: named.length, verdict };
+        self.out.push(ExchangeEffect::Send { to, message: ExchangeMessage::Receipt(receipt) });
     }
 
-    fn disseminate(&mut self, act: impl FnOnce(&mut Dissemination<P>, &mut dissemination::Round<'_, P>)) {
-        let mut round = dissemination::Round {
+    fn disseminate(&mut self, act: impl FnOnce(&mut Dissemination<P>, &mut dissemination::DisseminationContext<'_, P>)) {
+        let mut round = dissemination::DisseminationContext {
             now: self.now,
             config: &self.config,
             view: &self.view,
@@ -590,7 +590,7 @@ impl<P: Payload> Exchange<P> {
 
 /// How a repair ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum RepairEnd {
+enum RepairOutcome {
     Durable,
     Failed,
 }

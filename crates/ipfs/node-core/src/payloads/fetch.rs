@@ -18,19 +18,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, NodeId};
 
-use crate::payloads::arrivals::Arrivals;
-use crate::payloads::config::Config;
-use crate::payloads::effect::{Effect, Space};
+use crate::payloads::arrivals::AnnouncedPayloads;
+use crate::payloads::config::ExchangeConfig;
+use crate::payloads::effect::{ExchangeEffect, WriteSpace};
 use crate::payloads::fetch_window::{FetchWindow, FetchWindows, SNAPSHOT_LEAST, snapshot_bytes_max};
-use crate::payloads::ledger::{Ledger, Presence};
-use crate::payloads::message::{Fetch, Message, MissingReason};
-use crate::payloads::payload::{Named, Payload};
-use crate::payloads::tickets::Tickets;
-use crate::payloads::view::View;
+use crate::payloads::ledger::{BlockLedger, LocalPresence};
+use crate::payloads::message::{PayloadRequest, ExchangeMessage, MissingReason};
+use crate::payloads::payload::{BlockDescriptor, Payload};
+use crate::payloads::tickets::TicketIssuer;
+use crate::payloads::view::ClusterView;
 
 /// Why a payload is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum FetchPurpose {
     /// An entry at this index waits at the gate.
     Gate(LogIndex),
     /// A proposal waits; the node, if known, probably has the bytes.
@@ -42,17 +42,17 @@ pub(crate) enum Purpose {
 
 #[derive(Debug, Default)]
 pub(crate) struct Fetches {
-    wants: BTreeMap<Multihash, Want>,
+    wants: BTreeMap<Multihash, WantedPayload>,
     /// Idle wants that aren't parked.
-    queues: Queues,
+    queues: FetchQueues,
     /// Idle wants that wait for a push, for the store or for the end of a pause.
     parked: BTreeSet<Multihash>,
     /// Whether the next `pump` checks all parked wants: after a tick or a change of connections.
     reviews_parked: bool,
     in_flight: BTreeMap<u64, Multihash>,
-    gate: Credit,
-    other: Credit,
-    snapshot: Credit,
+    gate: FetchCredit,
+    other: FetchCredit,
+    snapshot: FetchCredit,
     windows: FetchWindows,
     /// Bytes that may still be requested for a snapshot; overdrawn by at most one block.
     snapshot_tokens: i64,
@@ -68,24 +68,24 @@ pub(crate) struct Fetches {
 
 /// The wants of each pool, in the order of service.
 #[derive(Debug, Default)]
-struct Queues {
-    gate: Queue,
-    other: Queue,
-    snapshot: Queue,
+struct FetchQueues {
+    gate: FetchQueue,
+    other: FetchQueue,
+    snapshot: FetchQueue,
 }
 
-type Queue = BTreeSet<(Rank, Multihash)>;
+type FetchQueue = BTreeSet<(FetchPriority, Multihash)>;
 
 /// Entries at the gate by index, then proposals and repairs by arrival, then snapshots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
+enum FetchPriority {
     Gate(LogIndex),
     Other(u64),
     Snapshot(u64),
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Credit {
+pub(crate) struct FetchCredit {
     pub(crate) count: usize,
     pub(crate) bytes: u64,
     /// While fetches are single: the earliest tick of the next fetch.
@@ -93,14 +93,14 @@ pub(crate) struct Credit {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Pool {
+enum FetchPool {
     Gate,
     Other,
     Snapshot,
 }
 
 #[derive(Debug)]
-struct Want {
+struct WantedPayload {
     length: u32,
     gate: Option<LogIndex>,
     proposals: usize,
@@ -115,43 +115,43 @@ struct Want {
     retry_at: u64,
     /// A write failed for lack of space, and the store still accepts writes.
     found_no_room: bool,
-    stage: Stage,
+    stage: FetchStage,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum FetchStage {
     Idle,
     Asked {
         counter: u64,
         to: NodeId,
         since: u64,
-        pool: Pool,
+        pool: FetchPool,
     },
     /// The payload has arrived and is being written; the credit is still in use.
     Storing {
-        pool: Pool,
+        pool: FetchPool,
     },
 }
 
 impl Fetches {
     /// Adds a purpose for the payload.
-    pub(crate) fn want(&mut self, named: Named, purpose: Purpose) {
+    pub(crate) fn want(&mut self, named: BlockDescriptor, purpose: FetchPurpose) {
         self.arrivals += 1;
         let arrival = self.arrivals;
-        let want = self.wants.entry(named.name).or_insert_with(|| Want::new(named.length, arrival));
+        let want = self.wants.entry(named.name).or_insert_with(|| WantedPayload::new(named.length, arrival));
         let before = want.rank();
         match purpose {
             // The gate repeats its wants after every admitted entry.
-            Purpose::Gate(index) if want.gate == Some(index) => return,
-            Purpose::Gate(index) => want.gate = Some(want.gate.map_or(index, |gate| gate.min(index))),
-            Purpose::Proposal(origin) => {
+            FetchPurpose::Gate(index) if want.gate == Some(index) => return,
+            FetchPurpose::Gate(index) => want.gate = Some(want.gate.map_or(index, |gate| gate.min(index))),
+            FetchPurpose::Proposal(origin) => {
                 want.proposals += 1;
                 want.origin = origin.or(want.origin);
             }
-            Purpose::Repair => want.repair = true,
-            Purpose::Snapshot => want.snapshot = true,
+            FetchPurpose::Repair => want.repair = true,
+            FetchPurpose::Snapshot => want.snapshot = true,
         }
-        if want.stage == Stage::Idle {
+        if want.stage == FetchStage::Idle {
             self.parked.remove(&named.name);
             self.queues.remove(before, named.name);
             self.queues.insert(want.rank(), named.name);
@@ -159,14 +159,14 @@ impl Fetches {
     }
 
     /// Removes a purpose. Without a remaining purpose the fetch is forgotten, and a late answer is ignored.
-    pub(crate) fn unwant(&mut self, name: Multihash, purpose: Purpose) {
+    pub(crate) fn unwant(&mut self, name: Multihash, purpose: FetchPurpose) {
         let Some(want) = self.wants.get_mut(&name) else { return };
         let before = want.rank();
         match purpose {
-            Purpose::Gate(_) => want.gate = None,
-            Purpose::Proposal(_) => want.proposals = want.proposals.saturating_sub(1),
-            Purpose::Repair => want.repair = false,
-            Purpose::Snapshot => want.snapshot = false,
+            FetchPurpose::Gate(_) => want.gate = None,
+            FetchPurpose::Proposal(_) => want.proposals = want.proposals.saturating_sub(1),
+            FetchPurpose::Repair => want.repair = false,
+            FetchPurpose::Snapshot => want.snapshot = false,
         }
         let after = want.rank();
         let is_over = want.gate.is_none() && want.proposals == 0 && !want.repair && !want.snapshot;
@@ -189,35 +189,35 @@ impl Fetches {
 
     /// The space available to a received payload. Payloads for the gate may use the reserved space after a failed
     /// write.
-    pub(crate) fn space(&self, name: Multihash) -> Space {
-        let is_stuck = |want: &Want| want.gate.is_some() && want.found_no_room;
-        if self.wants.get(&name).is_some_and(is_stuck) { Space::Reserve } else { Space::Common }
+    pub(crate) fn space(&self, name: Multihash) -> WriteSpace {
+        let is_stuck = |want: &WantedPayload| want.gate.is_some() && want.found_no_room;
+        if self.wants.get(&name).is_some_and(is_stuck) { WriteSpace::Reserve } else { WriteSpace::Common }
     }
 
     /// Records a wanted payload, received by fetch or by push and now being written.
-    pub(crate) fn arrived(&mut self, from: NodeId, name: Multihash, now: u64, config: &Config) {
+    pub(crate) fn arrived(&mut self, from: NodeId, name: Multihash, now: u64, config: &ExchangeConfig) {
         self.heard.insert(from, now);
         let Some(want) = self.wants.get_mut(&name) else { return };
         match want.stage {
-            Stage::Asked { counter, pool, since, .. } => {
+            FetchStage::Asked { counter, pool, since, .. } => {
                 self.in_flight.remove(&counter);
-                want.stage = Stage::Storing { pool };
+                want.stage = FetchStage::Storing { pool };
                 let in_flight = self.credit(pool).count;
                 self.window(pool).answered(in_flight, (since, now), config);
             }
-            Stage::Idle | Stage::Storing { .. } => {}
+            FetchStage::Idle | FetchStage::Storing { .. } => {}
         }
     }
 
     /// Handles the end of a store operation on the block. After a write the credit is returned; a failed write is
     /// retried after a pause.
-    pub(crate) fn written(&mut self, name: Multihash, presence: Presence, retry_at: u64) {
+    pub(crate) fn written(&mut self, name: Multihash, presence: LocalPresence, retry_at: u64) {
         let Some(want) = self.wants.get_mut(&name) else { return };
-        let Stage::Storing { pool } = want.stage else { return };
-        if presence == Presence::Durable {
+        let FetchStage::Storing { pool } = want.stage else { return };
+        if presence == LocalPresence::Durable {
             self.credit(pool).paused_until = None;
         } else {
-            let may_try_reserve = pool == Pool::Gate && !want.found_no_room;
+            let may_try_reserve = pool == FetchPool::Gate && !want.found_no_room;
             want.retry_at = retry_at;
             want.found_no_room = true;
             // The want goes to the end of its queue, since other blocks may fit. At the gate, the index decides instead.
@@ -233,7 +233,7 @@ impl Fetches {
     /// Handles a peer's refusal to deliver the payload.
     pub(crate) fn missing(&mut self, from: NodeId, counter: u64, name: Multihash, reason: MissingReason, now: u64) {
         if let Some(want) = self.wants.get_mut(&name)
-            && let Stage::Asked { counter: current, to, pool, .. } = want.stage
+            && let FetchStage::Asked { counter: current, to, pool, .. } = want.stage
             && current == counter
             && to == from
         {
@@ -266,13 +266,13 @@ impl Fetches {
     }
 
     /// Gives up fetches from peers that took too long.
-    pub(crate) fn tick(&mut self, now: u64, config: &Config) {
+    pub(crate) fn tick(&mut self, now: u64, config: &ExchangeConfig) {
         self.reviews_parked = true;
         let rate = i64::try_from(config.snapshot_tick_bytes_max).unwrap_or(i64::MAX);
         self.snapshot_tokens = self.snapshot_tokens.saturating_add(rate).min(rate.saturating_mul(SNAPSHOT_BURST_TICKS));
         let (patience, heard) = (config.fetch_ticks_max, core::mem::take(&mut self.heard));
         let overdue = self.give_up_if(|to, since, pool| {
-            let moved_at = heard.get(&to).filter(|_| pool == Pool::Snapshot).copied().unwrap_or(since);
+            let moved_at = heard.get(&to).filter(|_| pool == FetchPool::Snapshot).copied().unwrap_or(since);
             let latest = since.saturating_add(patience.saturating_mul(QUEUED_PATIENCE));
             since.max(moved_at.min(latest)).saturating_add(patience) <= now
         });
@@ -281,14 +281,14 @@ impl Fetches {
     }
 
     /// Starts all possible fetches.
-    pub(crate) fn pump<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+    pub(crate) fn pump<P: Payload>(&mut self, round: &mut FetchContext<'_, P>) {
         if core::mem::take(&mut self.reviews_parked) {
             let may_start = |name: &Multihash| self.wants.get(name).is_some_and(|want| !want.must_wait(*name, round));
             for name in self.parked.iter().copied().filter(may_start).collect::<Vec<_>>() {
                 self.unpark(name);
             }
         }
-        for pool in [Pool::Gate, Pool::Other, Pool::Snapshot] {
+        for pool in [FetchPool::Gate, FetchPool::Other, FetchPool::Snapshot] {
             while let Some(&(rank, name)) = self.queues.of(pool).first()
                 && self.start_or_park(pool, name, round).is_continue()
             {
@@ -298,7 +298,7 @@ impl Fetches {
     }
 
     /// Starts the fetch of a queued want, or parks the want. Returns `Break` if the pool's credit or rate is used up.
-    fn start_or_park<P: Payload>(&mut self, pool: Pool, name: Multihash, round: &mut Round<'_, P>) -> ControlFlow<()> {
+    fn start_or_park<P: Payload>(&mut self, pool: FetchPool, name: Multihash, round: &mut FetchContext<'_, P>) -> ControlFlow<()> {
         #[cfg(test)]
         {
             self.looks += 1;
@@ -310,15 +310,15 @@ impl Fetches {
             return ControlFlow::Continue(());
         }
         let (credit, (count_max, bytes_max)) = match pool {
-            Pool::Gate => (&mut self.gate, (round.config.gate_fetches_max, round.config.gate_fetch_bytes_max)),
-            Pool::Other => (&mut self.other, (round.config.other_fetches_max, round.config.other_fetch_bytes_max)),
-            Pool::Snapshot => {
+            FetchPool::Gate => (&mut self.gate, (round.config.gate_fetches_max, round.config.gate_fetch_bytes_max)),
+            FetchPool::Other => (&mut self.other, (round.config.other_fetches_max, round.config.other_fetch_bytes_max)),
+            FetchPool::Snapshot => {
                 (&mut self.snapshot, (round.config.snapshot_fetches_max, round.config.snapshot_fetch_bytes_max))
             }
         };
-        let is_wide = pool == Pool::Snapshot && SNAPSHOT_LEAST <= credit.count;
+        let is_wide = pool == FetchPool::Snapshot && SNAPSHOT_LEAST <= credit.count;
         let bytes_max = if is_wide { bytes_max.min(snapshot_bytes_max(want.length)) } else { bytes_max };
-        let is_too_fast = pool == Pool::Snapshot && self.snapshot_tokens <= 0;
+        let is_too_fast = pool == FetchPool::Snapshot && self.snapshot_tokens <= 0;
         if is_too_fast || !credit.has_room(want.length, round.now, (count_max.min(window), bytes_max)) {
             return ControlFlow::Break(());
         }
@@ -333,15 +333,15 @@ impl Fetches {
             return ControlFlow::Continue(());
         };
         credit.take(want.length);
-        if pool == Pool::Snapshot {
+        if pool == FetchPool::Snapshot {
             self.snapshot_tokens -= i64::from(want.length);
         }
         let counter = round.tickets.draw();
         want.asked.insert(to);
-        want.stage = Stage::Asked { counter, to, since: round.now, pool };
+        want.stage = FetchStage::Asked { counter, to, since: round.now, pool };
         self.in_flight.insert(counter, name);
-        let fetch = Fetch { ticket: round.tickets.remote(counter), name, length: want.length };
-        round.out.push(Effect::Send { to, message: Message::Fetch(fetch) });
+        let fetch = PayloadRequest { ticket: round.tickets.remote(counter), name, length: want.length };
+        round.out.push(ExchangeEffect::Send { to, message: ExchangeMessage::Fetch(fetch) });
         ControlFlow::Continue(())
     }
 
@@ -358,26 +358,26 @@ impl Fetches {
         self.wants.len()
     }
 
-    pub(crate) const fn gate_credit(&self) -> Credit {
+    pub(crate) const fn gate_credit(&self) -> FetchCredit {
         self.gate
     }
 
-    pub(crate) const fn snapshot_credit(&self) -> Credit {
+    pub(crate) const fn snapshot_credit(&self) -> FetchCredit {
         self.snapshot
     }
 
-    pub(crate) const fn other_credit(&self) -> Credit {
+    pub(crate) const fn other_credit(&self) -> FetchCredit {
         self.other
     }
 
     /// Returns the pool of each fetch that was given up.
-    fn give_up_if(&mut self, overdue: impl Fn(NodeId, u64, Pool) -> bool) -> Vec<Pool> {
-        let (names, pools): (Vec<Multihash>, Vec<Pool>) = self
+    fn give_up_if(&mut self, overdue: impl Fn(NodeId, u64, FetchPool) -> bool) -> Vec<FetchPool> {
+        let (names, pools): (Vec<Multihash>, Vec<FetchPool>) = self
             .in_flight
             .values()
             .filter_map(|name| match self.wants.get(name)?.stage {
-                Stage::Asked { to, since, pool, .. } => overdue(to, since, pool).then_some((*name, pool)),
-                Stage::Idle | Stage::Storing { .. } => None,
+                FetchStage::Asked { to, since, pool, .. } => overdue(to, since, pool).then_some((*name, pool)),
+                FetchStage::Idle | FetchStage::Storing { .. } => None,
             })
             .unzip();
         for name in names {
@@ -390,14 +390,14 @@ impl Fetches {
     fn give_up(&mut self, name: Multihash) {
         let Some(want) = self.wants.get_mut(&name) else { return };
         let pool = match want.stage {
-            Stage::Idle => return,
-            Stage::Asked { counter, pool, .. } => {
+            FetchStage::Idle => return,
+            FetchStage::Asked { counter, pool, .. } => {
                 self.in_flight.remove(&counter);
                 pool
             }
-            Stage::Storing { pool } => pool,
+            FetchStage::Storing { pool } => pool,
         };
-        want.stage = Stage::Idle;
+        want.stage = FetchStage::Idle;
         self.queues.insert(want.rank(), name);
         let length = want.length;
         self.credit(pool).give_back(length);
@@ -411,68 +411,68 @@ impl Fetches {
         }
     }
 
-    const fn window(&mut self, pool: Pool) -> &mut FetchWindow {
+    const fn window(&mut self, pool: FetchPool) -> &mut FetchWindow {
         match pool {
-            Pool::Gate => &mut self.windows.gate,
-            Pool::Other => &mut self.windows.other,
-            Pool::Snapshot => &mut self.windows.snapshot,
+            FetchPool::Gate => &mut self.windows.gate,
+            FetchPool::Other => &mut self.windows.other,
+            FetchPool::Snapshot => &mut self.windows.snapshot,
         }
     }
 
-    const fn credit(&mut self, pool: Pool) -> &mut Credit {
+    const fn credit(&mut self, pool: FetchPool) -> &mut FetchCredit {
         match pool {
-            Pool::Gate => &mut self.gate,
-            Pool::Other => &mut self.other,
-            Pool::Snapshot => &mut self.snapshot,
+            FetchPool::Gate => &mut self.gate,
+            FetchPool::Other => &mut self.other,
+            FetchPool::Snapshot => &mut self.snapshot,
         }
     }
 }
 
 /// The context of [`Fetches::pump`].
 #[derive(Debug)]
-pub(crate) struct Round<'a, P> {
+pub(crate) struct FetchContext<'a, P> {
     pub(crate) now: u64,
-    pub(crate) config: &'a Config,
-    pub(crate) view: &'a View,
-    pub(crate) ledger: &'a Ledger<P>,
-    pub(crate) arrivals: &'a Arrivals,
-    pub(crate) tickets: &'a mut Tickets,
-    pub(crate) out: &'a mut Vec<Effect<P>>,
+    pub(crate) config: &'a ExchangeConfig,
+    pub(crate) view: &'a ClusterView,
+    pub(crate) ledger: &'a BlockLedger<P>,
+    pub(crate) arrivals: &'a AnnouncedPayloads,
+    pub(crate) tickets: &'a mut TicketIssuer,
+    pub(crate) out: &'a mut Vec<ExchangeEffect<P>>,
 }
 
-impl Queues {
-    const fn of(&mut self, pool: Pool) -> &mut Queue {
+impl FetchQueues {
+    const fn of(&mut self, pool: FetchPool) -> &mut FetchQueue {
         match pool {
-            Pool::Gate => &mut self.gate,
-            Pool::Other => &mut self.other,
-            Pool::Snapshot => &mut self.snapshot,
+            FetchPool::Gate => &mut self.gate,
+            FetchPool::Other => &mut self.other,
+            FetchPool::Snapshot => &mut self.snapshot,
         }
     }
 
-    fn insert(&mut self, rank: Rank, name: Multihash) {
+    fn insert(&mut self, rank: FetchPriority, name: Multihash) {
         self.of(rank.pool()).insert((rank, name));
     }
 
-    fn remove(&mut self, rank: Rank, name: Multihash) -> bool {
+    fn remove(&mut self, rank: FetchPriority, name: Multihash) -> bool {
         self.of(rank.pool()).remove(&(rank, name))
     }
 }
 
-impl Rank {
-    const fn pool(self) -> Pool {
+impl FetchPriority {
+    const fn pool(self) -> FetchPool {
         match self {
-            Self::Gate(_) => Pool::Gate,
-            Self::Other(_) => Pool::Other,
-            Self::Snapshot(_) => Pool::Snapshot,
+            Self::Gate(_) => FetchPool::Gate,
+            Self::Other(_) => FetchPool::Other,
+            Self::Snapshot(_) => FetchPool::Snapshot,
         }
     }
 }
 
-impl Want {
+impl WantedPayload {
     /// Whether a fetch would be too early: during a pause, before the store has reported the absence, or while a
     /// push is on its way.
-    fn must_wait<P: Payload>(&self, name: Multihash, round: &Round<'_, P>) -> bool {
-        round.now < self.retry_at || round.ledger.presence(name) != Presence::Absent || round.arrivals.is_arriving(name)
+    fn must_wait<P: Payload>(&self, name: Multihash, round: &FetchContext<'_, P>) -> bool {
+        round.now < self.retry_at || round.ledger.presence(name) != LocalPresence::Absent || round.arrivals.is_arriving(name)
     }
 
     const fn new(length: u32, arrival: u64) -> Self {
@@ -488,20 +488,20 @@ impl Want {
             absent: BTreeSet::new(),
             retry_at: 0,
             found_no_room: false,
-            stage: Stage::Idle,
+            stage: FetchStage::Idle,
         }
     }
 
-    const fn rank(&self) -> Rank {
+    const fn rank(&self) -> FetchPriority {
         match self.gate {
-            Some(index) => Rank::Gate(index),
-            None if self.proposals == 0 && !self.repair => Rank::Snapshot(self.arrival),
-            None => Rank::Other(self.arrival),
+            Some(index) => FetchPriority::Gate(index),
+            None if self.proposals == 0 && !self.repair => FetchPriority::Snapshot(self.arrival),
+            None => FetchPriority::Other(self.arrival),
         }
     }
 
-    fn next_peer(&self, view: &View) -> Option<NodeId> {
-        if let Rank::Snapshot(arrival) = self.rank() {
+    fn next_peer(&self, view: &ClusterView) -> Option<NodeId> {
+        if let FetchPriority::Snapshot(arrival) = self.rank() {
             // Rotate through the peers, so that no peer serves the whole state.
             let peers = view.connected();
             let first = usize::try_from(arrival).unwrap_or(0).checked_rem(peers.len())?;
@@ -512,13 +512,13 @@ impl Want {
     }
 
     /// Whether all connected peers, including the leader, lack a good copy.
-    fn is_absent_everywhere(&self, view: &View) -> bool {
+    fn is_absent_everywhere(&self, view: &ClusterView) -> bool {
         let leader = view.leader().is_some_and(|leader| self.absent.contains(&leader));
         leader && view.connected().iter().all(|peer| self.absent.contains(peer))
     }
 }
 
-impl Credit {
+impl FetchCredit {
     const fn has_room(&self, length: u32, now: u64, (count_max, bytes_max): (usize, u64)) -> bool {
         match self.paused_until {
             Some(until) => self.count == 0 && until <= now,

@@ -3,7 +3,7 @@
 //! Small blocks need thousands of fetches in flight to share frames, reads and syncs. On a narrow line so many fetches
 //! would time out and be answered twice.
 
-use crate::payloads::config::Config;
+use crate::payloads::config::ExchangeConfig;
 
 /// The window of each pool of fetches.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl FetchWindow {
     }
 
     /// Records the answer to one of `in_flight` fetches.
-    pub(crate) fn answered(&mut self, in_flight: usize, (asked_at, now): (u64, u64), config: &Config) {
+    pub(crate) fn answered(&mut self, in_flight: usize, (asked_at, now): (u64, u64), config: &ExchangeConfig) {
         let (waited, patience) = (now.saturating_sub(asked_at), config.fetch_ticks_max);
         let is_calm = self.overrun_at.is_none_or(|at| at.saturating_add(patience) <= now);
         // Answers in a mostly empty window prove nothing about a wider one.

@@ -9,12 +9,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, Position};
 
-use crate::payloads::ledger::Ledger;
-use crate::payloads::ledger::record::Holder;
-use crate::payloads::payload::{EntryNames, Named, Payload};
+use crate::payloads::ledger::BlockLedger;
+use crate::payloads::ledger::record::LeaseHolder;
+use crate::payloads::payload::{EntryBlocks, BlockDescriptor, Payload};
 
 #[derive(Debug, Default)]
-pub(crate) struct Gate {
+pub(crate) struct PayloadGate {
     /// The names of admitted entries not known to be in the log. Entries of two leaders may share an index: the older
     /// entry leaves the log only after the newer entry was admitted.
     admitted: BTreeMap<Position, Vec<Multihash>>,
@@ -29,25 +29,25 @@ pub(crate) struct Gate {
 
 /// The changes after a new look at the waiting entries.
 #[derive(Debug, Default)]
-pub(crate) struct Held {
+pub(crate) struct AdmissionChanges {
     /// Payloads wanted from now on, with the index of the waiting entry; lowest index first.
-    pub(crate) wanted: Vec<(Named, LogIndex)>,
+    pub(crate) wanted: Vec<(BlockDescriptor, LogIndex)>,
     /// Payloads not wanted any more.
     pub(crate) unwanted: Vec<Multihash>,
     /// Payloads with a durable copy of a different length than claimed by an entry.
     pub(crate) conflicts: u64,
 }
 
-impl Gate {
+impl PayloadGate {
     /// Admits the prefix of `entries` with durable payloads, and holds the rest, up to `names_max` names.
     pub(crate) fn reserve<P: Payload>(
         &mut self,
-        entries: &[EntryNames],
+        entries: &[EntryBlocks],
         names_max: usize,
-        ledger: &mut Ledger<P>,
-    ) -> (usize, Held) {
-        let mut held = Held::default();
-        let durable = |named: &Named, ledger: &Ledger<P>| ledger.durable_length(named.name) == Some(named.length);
+        ledger: &mut BlockLedger<P>,
+    ) -> (usize, AdmissionChanges) {
+        let mut held = AdmissionChanges::default();
+        let durable = |named: &BlockDescriptor, ledger: &BlockLedger<P>| ledger.durable_length(named.name) == Some(named.length);
         let prefix = entries.iter().take_while(|entry| entry.names.iter().all(|named| durable(named, ledger))).count();
         let (admitted, rest) = entries.split_at(prefix);
         for entry in admitted {
@@ -62,7 +62,7 @@ impl Gate {
             }
             for named in &entry.names {
                 if leased.insert(named.name) && !self.leased.contains(&named.name) {
-                    ledger.lease(named.name, Holder::Gate);
+                    ledger.lease(named.name, LeaseHolder::Gate);
                 }
                 if !durable(named, ledger) {
                     held.conflicts += u64::from(ledger.durable_length(named.name).is_some());
@@ -71,11 +71,11 @@ impl Gate {
             }
         }
         for name in self.leased.difference(&leased) {
-            ledger.release(*name, Holder::Gate);
+            ledger.release(*name, LeaseHolder::Gate);
         }
         held.unwanted.extend(self.lacking.keys().filter(|name| !lacking.contains_key(name)));
         for (name, (index, length)) in &lacking {
-            held.wanted.push((Named { name: *name, length: *length }, *index));
+            held.wanted.push((BlockDescriptor { name: *name, length: *length }, *index));
         }
         held.wanted.sort_unstable_by_key(|(named, index)| (*index, named.name));
         self.leased = leased;
@@ -86,14 +86,14 @@ impl Gate {
     }
 
     /// Records a durable payload, and tells whether the first waiting entry may be complete now.
-    pub(crate) fn durable(&mut self, named: Named) -> GateMove {
+    pub(crate) fn durable(&mut self, named: BlockDescriptor) -> GateProgress {
         match self.lacking.get(&named.name).copied() {
             Some((index, length)) if length == named.length => {
                 self.lacking.remove(&named.name);
                 self.first_lacks -= usize::from(Some(index) == self.waiting_for());
-                if self.first_lacks == 0 { GateMove::FirstComplete } else { GateMove::Closer }
+                if self.first_lacks == 0 { GateProgress::FirstComplete } else { GateProgress::Closer }
             }
-            Some(_) | None => GateMove::Unmoved,
+            Some(_) | None => GateProgress::Unmoved,
         }
     }
 
@@ -102,18 +102,18 @@ impl Gate {
     }
 
     /// Releases the leases of an appended entry: the log protects its payloads from now on.
-    pub(crate) fn appended<P: Payload>(&mut self, position: Position, ledger: &mut Ledger<P>) {
+    pub(crate) fn appended<P: Payload>(&mut self, position: Position, ledger: &mut BlockLedger<P>) {
         release_all(&self.admitted.remove(&position).unwrap_or_default(), ledger);
     }
 
     /// Releases admitted entries up to `position`: every such entry is in the durable log or was dropped.
-    pub(crate) fn persisted<P: Payload>(&mut self, position: Position, ledger: &mut Ledger<P>) {
+    pub(crate) fn persisted<P: Payload>(&mut self, position: Position, ledger: &mut BlockLedger<P>) {
         let covers = |admitted: Position| admitted.index <= position.index && admitted.term <= position.term;
         self.release_admitted(covers, ledger);
     }
 
     /// Releases dropped entries, waiting or admitted. Returns the names not wanted any more.
-    pub(crate) fn dropped<P: Payload>(&mut self, positions: &[Position], ledger: &mut Ledger<P>) -> Vec<Multihash> {
+    pub(crate) fn dropped<P: Payload>(&mut self, positions: &[Position], ledger: &mut BlockLedger<P>) -> Vec<Multihash> {
         let positions: BTreeSet<Position> = positions.iter().copied().collect();
         let is_dropped = |position: Position| positions.contains(&position);
         self.release_admitted(is_dropped, ledger);
@@ -122,7 +122,7 @@ impl Gate {
         }
         (self.waiting_for, self.first_lacks) = (None, 0);
         for name in core::mem::take(&mut self.leased) {
-            ledger.release(name, Holder::Gate);
+            ledger.release(name, LeaseHolder::Gate);
         }
         core::mem::take(&mut self.lacking).into_keys().collect()
     }
@@ -131,17 +131,17 @@ impl Gate {
         self.waiting_for.map(|position| position.index)
     }
 
-    fn admit<P: Payload>(&mut self, entry: &EntryNames, ledger: &mut Ledger<P>) {
+    fn admit<P: Payload>(&mut self, entry: &EntryBlocks, ledger: &mut BlockLedger<P>) {
         let names: Vec<Multihash> = entry.names.iter().map(|named| named.name).collect();
         for name in &names {
-            ledger.lease(*name, Holder::Gate);
+            ledger.lease(*name, LeaseHolder::Gate);
         }
         if let Some(before) = self.admitted.insert(entry.position, names) {
             release_all(&before, ledger);
         }
     }
 
-    fn release_admitted<P: Payload>(&mut self, is_over: impl Fn(Position) -> bool, ledger: &mut Ledger<P>) {
+    fn release_admitted<P: Payload>(&mut self, is_over: impl Fn(Position) -> bool, ledger: &mut BlockLedger<P>) {
         for (_, names) in self.admitted.extract_if(.., |position, _| is_over(*position)) {
             release_all(&names, ledger);
         }
@@ -150,7 +150,7 @@ impl Gate {
 
 /// The effect of a durable payload on the gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum GateMove {
+pub(crate) enum GateProgress {
     /// No entry was waiting for the payload.
     Unmoved,
     /// One missing payload fewer.
@@ -159,8 +159,8 @@ pub(crate) enum GateMove {
     FirstComplete,
 }
 
-fn release_all<P: Payload>(names: &[Multihash], ledger: &mut Ledger<P>) {
+fn release_all<P: Payload>(names: &[Multihash], ledger: &mut BlockLedger<P>) {
     for name in names {
-        ledger.release(*name, Holder::Gate);
+        ledger.release(*name, LeaseHolder::Gate);
     }
 }

@@ -4,7 +4,7 @@ use blockraft_types::{BootNonce, Incarnation, NodeId};
 
 /// A node, its data directory and its current process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Identity {
+pub struct ProcessIdentity {
     /// The node.
     pub node: NodeId,
     /// The data directory.

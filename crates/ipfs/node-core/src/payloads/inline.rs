@@ -9,49 +9,49 @@ use blockraft_types::LogIndex;
 use crate::payloads::payload::Payload;
 
 #[derive(Debug)]
-pub(crate) struct Inlines<P> {
-    pending: BTreeMap<LogIndex, Bodies<P>>,
+pub(crate) struct PendingInlineBodies<P> {
+    pending: BTreeMap<LogIndex, EntryBodies<P>>,
     /// Bodies whose write failed for lack of space.
-    failed: BTreeSet<InlinePlace>,
+    failed: BTreeSet<InlineBodyId>,
     bytes: u64,
-    replay: Replay,
+    replay: ReplayState,
 }
 
 /// Identifies a pending body without a search by name. A block that an entry has twice gets two places.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct InlinePlace {
+pub(crate) struct InlineBodyId {
     pub(crate) index: LogIndex,
     number: usize,
 }
 
 /// The bodies of an entry, in the order of their reports; `None` once durable.
 #[derive(Debug)]
-struct Bodies<P> {
+struct EntryBodies<P> {
     payloads: Vec<Option<P>>,
     left: usize,
 }
 
 /// Whether replay may still report further bodies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Replay {
+enum ReplayState {
     Running,
     Finished,
 }
 
-impl<P: Payload> Inlines<P> {
+impl<P: Payload> PendingInlineBodies<P> {
     pub(crate) const fn new() -> Self {
-        Self { pending: BTreeMap::new(), failed: BTreeSet::new(), bytes: 0, replay: Replay::Running }
+        Self { pending: BTreeMap::new(), failed: BTreeSet::new(), bytes: 0, replay: ReplayState::Running }
     }
 
-    pub(crate) fn add(&mut self, index: LogIndex, payload: P) -> InlinePlace {
+    pub(crate) fn add(&mut self, index: LogIndex, payload: P) -> InlineBodyId {
         self.bytes += u64::from(payload.length());
-        let bodies = self.pending.entry(index).or_insert(Bodies { payloads: Vec::new(), left: 0 });
+        let bodies = self.pending.entry(index).or_insert(EntryBodies { payloads: Vec::new(), left: 0 });
         bodies.payloads.push(Some(payload));
         bodies.left += 1;
-        InlinePlace { index, number: bodies.payloads.len() - 1 }
+        InlineBodyId { index, number: bodies.payloads.len() - 1 }
     }
 
-    pub(crate) fn durable(&mut self, place: InlinePlace) {
+    pub(crate) fn durable(&mut self, place: InlineBodyId) {
         let Some(bodies) = self.pending.get_mut(&place.index) else { return };
         let Some(payload) = bodies.payloads.get_mut(place.number).and_then(Option::take) else { return };
         self.bytes -= u64::from(payload.length());
@@ -61,29 +61,29 @@ impl<P: Payload> Inlines<P> {
         }
     }
 
-    pub(crate) fn failed(&mut self, place: InlinePlace) {
+    pub(crate) fn failed(&mut self, place: InlineBodyId) {
         self.failed.insert(place);
     }
 
     /// Takes up to `count` failed bodies for another attempt, lowest index first.
-    pub(crate) fn take_failed(&mut self, count: usize) -> Vec<(InlinePlace, P)> {
+    pub(crate) fn take_failed(&mut self, count: usize) -> Vec<(InlineBodyId, P)> {
         let failed = core::iter::from_fn(|| self.failed.pop_first()).take(count);
-        let payload = |place: InlinePlace| self.pending.get(&place.index)?.payloads.get(place.number)?.clone();
+        let payload = |place: InlineBodyId| self.pending.get(&place.index)?.payloads.get(place.number)?.clone();
         failed.filter_map(|place| Some((place, payload(place)?))).collect()
     }
 
     /// The highest index the log may be compacted to without losing a body.
     pub(crate) fn floor(&self) -> LogIndex {
         match self.replay {
-            Replay::Running => LogIndex::ZERO,
-            Replay::Finished => {
+            ReplayState::Running => LogIndex::ZERO,
+            ReplayState::Finished => {
                 self.pending.first_key_value().map_or(LogIndex(u64::MAX), |(index, _)| index.previous())
             }
         }
     }
 
     pub(crate) const fn replay_finished(&mut self) {
-        self.replay = Replay::Finished;
+        self.replay = ReplayState::Finished;
     }
 
     pub(crate) const fn bytes(&self) -> u64 {

@@ -3,17 +3,17 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, Membership, NodeId, Position, RemoteTicket, Term};
 
-use crate::payloads::debt::Measure;
-use crate::payloads::manifest::{Chunk, Manifest, Sealed};
-use crate::payloads::message::{BulkHeader, Message};
-use crate::payloads::payload::Named;
+use crate::payloads::debt::LagInputs;
+use crate::payloads::manifest::{SnapshotChunk, SnapshotManifest, SealOutcome};
+use crate::payloads::message::{BulkHeader, ExchangeMessage};
+use crate::payloads::payload::BlockDescriptor;
 use crate::payloads::ticket::{CheckTicket, ExportTicket, ProposalTicket, PutId, ServeTicket};
 
 /// An event.
 ///
 /// Events about the same subject must be reported in the order of their occurrence.
 #[derive(Clone, Debug)]
-pub enum Input<P> {
+pub enum ExchangeInput<P> {
     /// Time has passed.
     Tick,
 
@@ -21,7 +21,7 @@ pub enum Input<P> {
     /// then.
     Measured {
         /// The leader's view.
-        measure: Option<Measure>,
+        measure: Option<LagInputs>,
     },
 
     /// A client sent a payload to this node.
@@ -37,7 +37,7 @@ pub enum Input<P> {
         /// The put.
         op: PutId,
     },
-    /// The proposal's entry is in the log (after its [`Input::Appended`]) or never will be. Ends the leases and the
+    /// The proposal's entry is in the log (after its [`ExchangeInput::Appended`]) or never will be. Ends the leases and the
     /// wait.
     ProposalClosed {
         /// The proposal.
@@ -56,7 +56,7 @@ pub enum Input<P> {
         /// The sender.
         from: NodeId,
         /// The message.
-        message: Message,
+        message: ExchangeMessage,
     },
     /// A payload arrived over the bulk lane; the shell has verified the bytes against the name in the header.
     Arrived {
@@ -118,12 +118,12 @@ pub enum Input<P> {
     /// The answer to a `ListStore` effect.
     StoreListed {
         /// The page.
-        entries: Vec<Named>,
+        entries: Vec<BlockDescriptor>,
         /// The start of the next page; none at the end.
         next: Option<Multihash>,
     },
     /// The answer to a row question, valid for some moment since the question. Entries applied between that moment and
-    /// the answer are reported first, as [`Input::Applied`].
+    /// the answer are reported first, as [`ExchangeInput::Applied`].
     RowsChecked {
         /// The question.
         ticket: CheckTicket,
@@ -137,7 +137,7 @@ pub enum Input<P> {
         /// Term and index.
         position: Position,
         /// The blocks put by the entry.
-        names: Vec<Named>,
+        names: Vec<BlockDescriptor>,
     },
     /// The log is durable up to `position`, including the replacement of truncated entries.
     Persisted {
@@ -183,7 +183,7 @@ pub enum Input<P> {
         /// Term and index.
         position: Position,
         /// The blocks put by the entry.
-        names: Vec<Named>,
+        names: Vec<BlockDescriptor>,
     },
     /// The whole log has been reported. No block is reclaimed before this input.
     ReplayFinished {
@@ -205,7 +205,7 @@ pub enum Input<P> {
         /// The snapshot.
         export: ExportTicket,
         /// The manifest of the snapshot; none if the state can't be exported.
-        manifest: Option<Manifest>,
+        manifest: Option<SnapshotManifest>,
     },
     /// The lane has finished a chunk, whether or not the chunk arrived.
     ChunkSent {
@@ -219,14 +219,14 @@ pub enum Input<P> {
         /// The snapshot's ticket at the sender.
         export: RemoteTicket,
         /// The rows.
-        chunk: Chunk,
+        chunk: SnapshotChunk,
     },
     /// The rows of the last `ImportChunk` are written.
     ChunkImported,
     /// The import is durable, or doesn't match its manifest.
     ImportSealed {
         /// The result.
-        outcome: Sealed,
+        outcome: SealOutcome,
     },
     /// The data beside the state is deleted.
     ImportCleared,

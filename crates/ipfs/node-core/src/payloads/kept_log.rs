@@ -9,22 +9,22 @@ use blockraft_types::LogIndex;
 
 /// The cost of each kept entry, and the sum.
 #[derive(Debug, Default)]
-pub(crate) struct KeptLog {
-    entries: BTreeMap<LogIndex, Cost>,
-    total: Cost,
+pub(crate) struct RetainedLog {
+    entries: BTreeMap<LogIndex, RetentionCost>,
+    total: RetentionCost,
 }
 
 /// What a compaction would free.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Cost {
+pub(crate) struct RetentionCost {
     /// Bytes on the disk.
     pub(crate) bytes: u64,
     /// Each deleted block has a record in memory.
     pub(crate) deleted_blocks: u64,
 }
 
-impl KeptLog {
-    pub(crate) fn add(&mut self, index: LogIndex, cost: Cost) {
+impl RetainedLog {
+    pub(crate) fn add(&mut self, index: LogIndex, cost: RetentionCost) {
         for sum in [self.entries.entry(index).or_default(), &mut self.total] {
             sum.bytes += cost.bytes;
             sum.deleted_blocks += cost.deleted_blocks;
@@ -32,7 +32,7 @@ impl KeptLog {
     }
 
     /// Forgets the entries up to `pinned`, and returns the cost of the others.
-    pub(crate) fn keep_after(&mut self, pinned: LogIndex) -> Cost {
+    pub(crate) fn keep_after(&mut self, pinned: LogIndex) -> RetentionCost {
         while let Some(first) = self.entries.first_entry().filter(|first| *first.key() <= pinned) {
             let cost = first.remove();
             self.total.bytes -= cost.bytes;
@@ -42,7 +42,7 @@ impl KeptLog {
     }
 }
 
-impl Cost {
+impl RetentionCost {
     pub(crate) const fn of_commands(count: usize) -> Self {
         Self { bytes: count as u64 * COMMAND_BYTES, deleted_blocks: 0 }
     }

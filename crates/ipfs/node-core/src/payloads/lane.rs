@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
 
-use crate::payloads::config::Config;
+use crate::payloads::config::ExchangeConfig;
 use crate::payloads::status::LaneStatus;
 
 #[derive(Debug, Default)]
@@ -19,12 +19,12 @@ pub(crate) struct Lane {
     /// Blocks that may need this peer for their quorum, in the order of their puts.
     pub(crate) waiting: VecDeque<Multihash>,
     skipped_bytes: u64,
-    backoff: Backoff,
+    backoff: PushBackoff,
 }
 
 /// The consequences of wasted pushes.
 #[derive(Debug, Default)]
-struct Backoff {
+struct PushBackoff {
     /// How much narrower than `lane_bytes_max` the lane is.
     narrowed_bytes: u64,
     /// Whether a push was wasted since the last durable push.
@@ -39,7 +39,7 @@ struct Backoff {
 
 impl Lane {
     /// Whether a push of `length` bytes may start. Outside of a pause, an empty lane accepts a payload of any size.
-    pub(crate) const fn has_room(&self, length: u32, now: u64, config: &Config) -> bool {
+    pub(crate) const fn has_room(&self, length: u32, now: u64, config: &ExchangeConfig) -> bool {
         let width = config.lane_bytes_max - self.backoff.narrowed_bytes;
         self.backoff.paused_until <= now && (self.pushes == 0 || self.bytes + length as u64 <= width)
     }
@@ -50,7 +50,7 @@ impl Lane {
     }
 
     /// Records a push that the peer refused, or didn't answer in time.
-    pub(crate) fn wasted(&mut self, length: u32, now: u64, config: &Config) {
+    pub(crate) fn wasted(&mut self, length: u32, now: u64, config: &ExchangeConfig) {
         let backoff = &mut self.backoff;
         backoff.is_doubtful = true;
         backoff.narrowed_bytes = backoff.narrowed_bytes.saturating_add(length.into()).min(config.lane_bytes_max);
@@ -66,12 +66,12 @@ impl Lane {
     /// Records a push that is durable at the peer.
     pub(crate) fn kept(&mut self, length: u32) {
         let narrowed_bytes = self.backoff.narrowed_bytes.saturating_sub(length.div_ceil(KEPT_PER_WASTED).into());
-        self.backoff = Backoff { narrowed_bytes, until: self.backoff.until, ..Backoff::default() };
+        self.backoff = PushBackoff { narrowed_bytes, until: self.backoff.until, ..PushBackoff::default() };
     }
 
     /// Gives the lane its whole width.
     pub(crate) fn widen(&mut self) {
-        self.backoff = Backoff::default();
+        self.backoff = PushBackoff::default();
     }
 
     pub(crate) fn tick(&mut self, now: u64) {

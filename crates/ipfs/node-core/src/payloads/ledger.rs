@@ -17,20 +17,20 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use blockraft_blocks::Multihash;
 use blockraft_types::{BootNonce, LogIndex};
 
-use crate::payloads::config::Config;
+use crate::payloads::config::ExchangeConfig;
 use crate::payloads::cursor_map::CursorMap;
-use crate::payloads::effect::{Effect, Space, StoreIntent};
+use crate::payloads::effect::{ExchangeEffect, WriteSpace, StoreIntent};
 use crate::payloads::input::StoreFailure;
-use crate::payloads::ledger::record::{Grace, Holder, Record, Row, State, Waiter, count};
-use crate::payloads::ledger::schedule::{Due, Schedule};
-use crate::payloads::ledger::staging::{Charge, Location, Staging};
-use crate::payloads::payload::{Named, Payload};
-use crate::payloads::room::Room;
+use crate::payloads::ledger::record::{GraceState, LeaseHolder, LedgerRecord, CatalogVisibility, StorageState, PayloadWaiter, count};
+use crate::payloads::ledger::schedule::{ReclaimDeadline, ReclaimSchedule};
+use crate::payloads::ledger::staging::{StagingCharge, StagedLocation, StagingBudget};
+use crate::payloads::payload::{BlockDescriptor, Payload};
+use crate::payloads::room::StoreCapacity;
 use crate::payloads::status::LeaseCounts;
 
 /// Whether a block is available on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Presence {
+pub(crate) enum LocalPresence {
     /// The store must be asked.
     Unknown,
     /// An operation is in progress; its end is reported.
@@ -41,17 +41,17 @@ pub(crate) enum Presence {
 
 /// A finished wait.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Completed {
-    pub(crate) named: Named,
-    pub(crate) waiter: Waiter,
+pub(crate) struct CompletedWait {
+    pub(crate) named: BlockDescriptor,
+    pub(crate) waiter: PayloadWaiter,
     pub(crate) result: Result<(), StoreFailure>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Ledger<P> {
-    records: CursorMap<Record<P>>,
+pub(crate) struct BlockLedger<P> {
+    records: CursorMap<LedgerRecord<P>>,
     /// Blocks to be reclaimed unless they have a row.
-    due: Schedule,
+    due: ReclaimSchedule,
     /// Blocks that got a later tick than the present one, and enter `due` before its next use. Most blocks get their
     /// entry sooner, and so never enter.
     due_later: Vec<Multihash>,
@@ -60,10 +60,10 @@ pub(crate) struct Ledger<P> {
     held_blocks: usize,
     watched: BTreeSet<Multihash>,
     compacted: LogIndex,
-    completed: VecDeque<Completed>,
+    completed: VecDeque<CompletedWait>,
     changed: VecDeque<Multihash>,
     leases: LeaseCounts,
-    staging: Staging,
+    staging: StagingBudget,
     /// Bytes of payloads being written or waiting for another operation on their block.
     storing_bytes: u64,
     /// The number of payload writes in progress.
@@ -73,18 +73,18 @@ pub(crate) struct Ledger<P> {
     reclaiming: usize,
     reclaimed: u64,
     poisoned: bool,
-    room: Room,
+    room: StoreCapacity,
     stall_ticks: u64,
     now: u64,
     grace_ticks: u64,
     evict_ticks_min: u64,
 }
 
-impl<P: Payload> Ledger<P> {
-    pub(crate) fn new(config: &Config, boot: BootNonce) -> Self {
+impl<P: Payload> BlockLedger<P> {
+    pub(crate) fn new(config: &ExchangeConfig, boot: BootNonce) -> Self {
         Self {
             records: CursorMap::new(boot),
-            due: Schedule::default(),
+            due: ReclaimSchedule::default(),
             due_later: Vec::new(),
             held: BTreeMap::new(),
             held_blocks: 0,
@@ -93,14 +93,14 @@ impl<P: Payload> Ledger<P> {
             completed: VecDeque::new(),
             changed: VecDeque::new(),
             leases: LeaseCounts::default(),
-            staging: Staging::new(config),
+            staging: StagingBudget::new(config),
             storing_bytes: 0,
             writes: 0,
             write_moved_at: 0,
             reclaiming: 0,
             reclaimed: 0,
             poisoned: false,
-            room: Room::new(config.full_ticks),
+            room: StoreCapacity::new(config.full_ticks),
             stall_ticks: config.stall_ticks,
             now: 0,
             grace_ticks: config.grace_ticks,
@@ -122,40 +122,40 @@ impl<P: Payload> Ledger<P> {
         }
     }
 
-    pub(crate) fn presence(&self, name: Multihash) -> Presence {
+    pub(crate) fn presence(&self, name: Multihash) -> LocalPresence {
         match self.records.get(&name).map(|record| record.state) {
-            None | Some(State::Unknown) => Presence::Unknown,
-            Some(State::Statting | State::Storing(..) | State::Reclaiming) => Presence::Busy,
-            Some(State::Durable) => Presence::Durable,
-            Some(State::Absent | State::Damaged) => Presence::Absent,
+            None | Some(StorageState::Unknown) => LocalPresence::Unknown,
+            Some(StorageState::Statting | StorageState::Storing(..) | StorageState::Reclaiming) => LocalPresence::Busy,
+            Some(StorageState::Durable) => LocalPresence::Durable,
+            Some(StorageState::Absent | StorageState::Damaged) => LocalPresence::Absent,
         }
     }
 
     /// Whether the durable copy is so recent that another payload of the block needn't go to the store.
     pub(crate) fn is_trusted(&self, name: Multihash) -> bool {
-        self.records.get(&name).is_some_and(|record| record.state == State::Durable && self.now < record.trusted_until)
+        self.records.get(&name).is_some_and(|record| record.state == StorageState::Durable && self.now < record.trusted_until)
     }
 
     /// Whether another payload of the block would start no write: the copy is trusted, or is being written.
     pub(crate) fn needs_no_write(&self, name: Multihash) -> bool {
         self.is_trusted(name)
-            || self.records.get(&name).is_some_and(|record| matches!(record.state, State::Storing(..)))
+            || self.records.get(&name).is_some_and(|record| matches!(record.state, StorageState::Storing(..)))
     }
 
     /// The length of the durable copy.
     pub(crate) fn durable_length(&self, name: Multihash) -> Option<u32> {
-        self.records.get(&name).filter(|_| self.presence(name) == Presence::Durable).map(|record| record.length)
+        self.records.get(&name).filter(|_| self.presence(name) == LocalPresence::Durable).map(|record| record.length)
     }
 
     /// Leases the block, so that a reclamation can't start. The block may be absent.
-    pub(crate) fn lease(&mut self, name: Multihash, holder: Holder) {
-        let record = self.records.get_or_insert(name, Record::new);
+    pub(crate) fn lease(&mut self, name: Multihash, holder: LeaseHolder) {
+        let record = self.records.get_or_insert(name, LedgerRecord::new);
         *count(&mut record.leases, holder) += 1;
         *count(&mut self.leases, holder) += 1;
         self.settle(name);
     }
 
-    pub(crate) fn release(&mut self, name: Multihash, holder: Holder) {
+    pub(crate) fn release(&mut self, name: Multihash, holder: LeaseHolder) {
         if let Some(record) = self.records.get_mut(&name)
             && *count(&mut record.leases, holder) > 0
         {
@@ -166,37 +166,37 @@ impl<P: Payload> Ledger<P> {
     }
 
     /// Makes the payload durable, and reports the result to the waiter.
-    pub(crate) fn store(&mut self, payload: P, waiter: Waiter, space: Space, out: &mut Vec<Effect<P>>) {
+    pub(crate) fn store(&mut self, payload: P, waiter: PayloadWaiter, space: WriteSpace, out: &mut Vec<ExchangeEffect<P>>) {
         let named = payload.named();
         if self.poisoned {
-            self.completed.push_back(Completed { named, waiter, result: Err(StoreFailure::Poisoned) });
+            self.completed.push_back(CompletedWait { named, waiter, result: Err(StoreFailure::Poisoned) });
             return;
         }
         let now = self.now;
-        let record = self.records.get_or_insert(named.name, Record::new);
+        let record = self.records.get_or_insert(named.name, LedgerRecord::new);
         // A repeated request starts a new grace period: another node may rely on a new receipt.
-        if record.row != Row::Visible {
+        if record.row != CatalogVisibility::Visible {
             record.staged_since = Some(now);
         }
-        record.grace = Grace::Granted;
+        record.grace = GraceState::Granted;
         record.check = None;
         match record.state {
-            State::Durable if now < record.trusted_until => {
-                self.completed.push_back(Completed { named, waiter, result: Ok(()) });
+            StorageState::Durable if now < record.trusted_until => {
+                self.completed.push_back(CompletedWait { named, waiter, result: Ok(()) });
             }
             // An older copy may have rotted. The store keeps the copy only if intact.
-            State::Durable | State::Unknown | State::Absent | State::Damaged => {
+            StorageState::Durable | StorageState::Unknown | StorageState::Absent | StorageState::Damaged => {
                 let intent = record.intent();
-                record.state = State::Storing(intent, space);
+                record.state = StorageState::Storing(intent, space);
                 record.trusted_until = now.saturating_add(self.grace_ticks);
                 record.length = named.length;
                 record.waiters.push(waiter);
                 self.storing_bytes += u64::from(named.length);
                 self.write_begins();
-                out.push(Effect::Store { payload, intent, space });
+                out.push(ExchangeEffect::Store { payload, intent, space });
             }
-            State::Storing(..) => record.waiters.push(waiter),
-            State::Statting | State::Reclaiming => {
+            StorageState::Storing(..) => record.waiters.push(waiter),
+            StorageState::Statting | StorageState::Reclaiming => {
                 record.waiters.push(waiter);
                 if record.again.replace(Box::new((payload, StoreIntent::Keep))).is_none() {
                     self.storing_bytes += u64::from(named.length);
@@ -207,25 +207,25 @@ impl<P: Payload> Ledger<P> {
     }
 
     /// Asks the store for the block, unless the state is known or an operation is in progress.
-    pub(crate) fn stat(&mut self, name: Multihash, out: &mut Vec<Effect<P>>) {
-        let record = self.records.get_or_insert(name, Record::new);
-        if record.state == State::Unknown {
-            record.state = State::Statting;
-            out.push(Effect::Stat { name });
+    pub(crate) fn stat(&mut self, name: Multihash, out: &mut Vec<ExchangeEffect<P>>) {
+        let record = self.records.get_or_insert(name, LedgerRecord::new);
+        if record.state == StorageState::Unknown {
+            record.state = StorageState::Statting;
+            out.push(ExchangeEffect::Stat { name });
         }
         self.settle(name);
     }
 
     /// Records a missing or damaged copy found by a read.
     pub(crate) fn damaged(&mut self, name: Multihash, length: u32) {
-        let record = self.records.get_or_insert(name, Record::new);
+        let record = self.records.get_or_insert(name, LedgerRecord::new);
         // A copy known to be bad needs no question to the store; the answer to a question in progress will be ignored.
-        let is_statting = record.state == State::Statting && record.again.is_none();
-        if is_statting || matches!(record.state, State::Unknown | State::Durable | State::Absent) {
-            record.state = State::Damaged;
+        let is_statting = record.state == StorageState::Statting && record.again.is_none();
+        if is_statting || matches!(record.state, StorageState::Unknown | StorageState::Durable | StorageState::Absent) {
+            record.state = StorageState::Damaged;
             record.length = length;
-            if record.row != Row::Absent {
-                record.row = Row::Visible;
+            if record.row != CatalogVisibility::Absent {
+                record.row = CatalogVisibility::Visible;
             }
         }
         self.settle(name);
@@ -233,21 +233,21 @@ impl<P: Payload> Ledger<P> {
 
     pub(crate) fn stored(&mut self, name: Multihash, result: Result<(), StoreFailure>) {
         let Some(record) = self.records.get_mut(&name) else { return };
-        let State::Storing(intent, space) = record.state else { return };
+        let StorageState::Storing(intent, space) = record.state else { return };
         self.storing_bytes = self.storing_bytes.saturating_sub(u64::from(record.length));
         self.writes = self.writes.saturating_sub(1);
         self.write_moved_at = self.now;
         record.state = match (result, intent) {
-            (Ok(()), _) => State::Durable,
-            (Err(_), StoreIntent::Keep) => State::Unknown,
+            (Ok(()), _) => StorageState::Durable,
+            (Err(_), StoreIntent::Keep) => StorageState::Unknown,
             // The store may still report the bad copy as present.
-            (Err(_), StoreIntent::Replace) => State::Damaged,
+            (Err(_), StoreIntent::Replace) => StorageState::Damaged,
         };
         record.is_suspected = result.is_err();
-        let named = Named { name, length: record.length };
-        let is_probe = matches!(record.waiters[..], [Waiter::Probe]);
+        let named = BlockDescriptor { name, length: record.length };
+        let is_probe = matches!(record.waiters[..], [PayloadWaiter::Probe]);
         for waiter in core::mem::take(&mut record.waiters) {
-            self.completed.push_back(Completed { named, waiter, result });
+            self.completed.push_back(CompletedWait { named, waiter, result });
         }
         if is_probe {
             self.note_probe(named, result);
@@ -258,34 +258,34 @@ impl<P: Payload> Ledger<P> {
         self.settle(name);
     }
 
-    pub(crate) fn statted(&mut self, name: Multihash, length: Option<u32>, out: &mut Vec<Effect<P>>) {
-        let Some(record) = self.records.get_mut(&name).filter(|record| record.state == State::Statting) else {
+    pub(crate) fn statted(&mut self, name: Multihash, length: Option<u32>, out: &mut Vec<ExchangeEffect<P>>) {
+        let Some(record) = self.records.get_mut(&name).filter(|record| record.state == StorageState::Statting) else {
             return;
         };
         if let Some(length) = length {
-            record.state = State::Durable;
+            record.state = StorageState::Durable;
             record.length = length;
             record.trusted_until = 0;
         } else {
-            record.state = State::Absent;
+            record.state = StorageState::Absent;
         }
         self.store_again(name, out);
         self.changed.push_back(name);
         self.settle(name);
     }
 
-    pub(crate) fn removed(&mut self, name: Multihash, result: Result<(), StoreFailure>, out: &mut Vec<Effect<P>>) {
-        let Some(record) = self.records.get_mut(&name).filter(|record| record.state == State::Reclaiming) else {
+    pub(crate) fn removed(&mut self, name: Multihash, result: Result<(), StoreFailure>, out: &mut Vec<ExchangeEffect<P>>) {
+        let Some(record) = self.records.get_mut(&name).filter(|record| record.state == StorageState::Reclaiming) else {
             return;
         };
         self.reclaiming -= 1;
         if result.is_ok() {
-            record.state = State::Absent;
+            record.state = StorageState::Absent;
             self.reclaimed += 1;
         } else {
             // The block may or may not exist: retry after another grace period.
-            record.state = State::Unknown;
-            record.row = Row::Absent;
+            record.state = StorageState::Unknown;
+            record.row = CatalogVisibility::Absent;
             record.staged_since = Some(self.now);
         }
         self.note_failure(0, result);
@@ -294,9 +294,9 @@ impl<P: Payload> Ledger<P> {
         self.settle(name);
     }
 
-    pub(crate) fn log_gained(&mut self, named: Named) {
-        let record = self.records.get_or_insert(named.name, Record::new);
-        if record.state == State::Unknown {
+    pub(crate) fn log_gained(&mut self, named: BlockDescriptor) {
+        let record = self.records.get_or_insert(named.name, LedgerRecord::new);
+        if record.state == StorageState::Unknown {
             record.length = named.length;
             record.is_suspected = true;
         }
@@ -308,7 +308,7 @@ impl<P: Payload> Ledger<P> {
     pub(crate) fn log_lost(&mut self, name: Multihash, end: LogEnd) {
         if let Some(record) = self.records.get_mut(&name) {
             record.log_entries = record.log_entries.saturating_sub(1);
-            if end == LogEnd::Truncated && record.row != Row::Visible {
+            if end == LogEnd::Truncated && record.row != CatalogVisibility::Visible {
                 record.staged_since.get_or_insert(self.now);
             }
             self.settle(name);
@@ -318,7 +318,7 @@ impl<P: Payload> Ledger<P> {
     /// Records that the block has a row.
     pub(crate) fn created(&mut self, name: Multihash) {
         if let Some(record) = self.records.get_mut(&name) {
-            record.row = Row::Visible;
+            record.row = CatalogVisibility::Visible;
             record.staged_since = None;
             self.settle(name);
         }
@@ -326,8 +326,8 @@ impl<P: Payload> Ledger<P> {
 
     /// Records a delete by the entry at `index`: the bytes stay until the log is compacted past the entry.
     pub(crate) fn deleted(&mut self, name: Multihash, index: LogIndex) {
-        let record = self.records.get_or_insert(name, Record::new);
-        record.row = Row::Absent;
+        let record = self.records.get_or_insert(name, LedgerRecord::new);
+        record.row = CatalogVisibility::Absent;
         record.trusted_until = 0;
         record.held_until = record.held_until.max(index);
         self.held_blocks += usize::from(self.held.entry(index).or_default().insert(name));
@@ -357,7 +357,7 @@ impl<P: Payload> Ledger<P> {
         let names: Vec<Multihash> = self.records.keys().copied().collect();
         for name in names {
             if let Some(record) = self.records.get_mut(&name) {
-                record.row = Row::Unknown;
+                record.row = CatalogVisibility::Unknown;
                 record.check = None;
                 // An unprotected block is treated as staged now.
                 record.staged_since.get_or_insert(self.now);
@@ -373,11 +373,11 @@ impl<P: Payload> Ledger<P> {
 
     /// Records a listed block without a row: an orphan of an earlier process, unless the ledger already tracks the
     /// block. The listing may be outdated, so the block may be gone.
-    pub(crate) fn found_orphan(&mut self, named: Named) {
+    pub(crate) fn found_orphan(&mut self, named: BlockDescriptor) {
         if !self.listed(named.name) {
-            let mut record = Record::new();
+            let mut record = LedgerRecord::new();
             record.is_suspected = true;
-            record.grace = Grace::Orphan;
+            record.grace = GraceState::Orphan;
             record.length = named.length;
             record.staged_since = Some(self.now);
             self.records.get_or_insert(named.name, || record);
@@ -388,11 +388,11 @@ impl<P: Payload> Ledger<P> {
     /// Records a listed block, and tells whether the ledger already tracks the block and will consider its reclamation.
     pub(crate) fn listed(&mut self, name: Multihash) -> bool {
         let Some(record) = self.records.get_mut(&name) else { return false };
-        record.is_suspected |= record.state == State::Unknown;
+        record.is_suspected |= record.state == StorageState::Unknown;
         true
     }
 
-    pub(crate) fn next_completed(&mut self) -> Option<Completed> {
+    pub(crate) fn next_completed(&mut self) -> Option<CompletedWait> {
         self.completed.pop_front()
     }
 
@@ -456,22 +456,22 @@ impl<P: Payload> Ledger<P> {
         self.writes += 1;
     }
 
-    fn store_again(&mut self, name: Multihash, out: &mut Vec<Effect<P>>) {
+    fn store_again(&mut self, name: Multihash, out: &mut Vec<ExchangeEffect<P>>) {
         let Some(record) = self.records.get_mut(&name) else { return };
         let Some((payload, intent)) = record.again.take().map(|again| *again) else { return };
         if self.poisoned {
             let named = payload.named();
             self.storing_bytes = self.storing_bytes.saturating_sub(u64::from(named.length));
             for waiter in core::mem::take(&mut record.waiters) {
-                self.completed.push_back(Completed { named, waiter, result: Err(StoreFailure::Poisoned) });
+                self.completed.push_back(CompletedWait { named, waiter, result: Err(StoreFailure::Poisoned) });
             }
             return;
         }
-        record.state = State::Storing(intent, Space::Common);
+        record.state = StorageState::Storing(intent, WriteSpace::Common);
         record.trusted_until = self.now.saturating_add(self.grace_ticks);
         record.length = payload.length();
         self.write_begins();
-        out.push(Effect::Store { payload, intent, space: Space::Common });
+        out.push(ExchangeEffect::Store { payload, intent, space: WriteSpace::Common });
     }
 
     /// Updates the counts, the reclamation schedule and the tracking of a block after a change.
@@ -480,32 +480,32 @@ impl<P: Payload> Ledger<P> {
         let Some(record) = self.records.get_mut(&name) else { return };
 
         let logged = record.log_entries > 0;
-        let takes_room = matches!(record.state, State::Durable | State::Storing(..))
-            || (record.state == State::Unknown && record.is_suspected);
-        let staged = takes_room && !logged && record.row != Row::Visible;
+        let takes_room = matches!(record.state, StorageState::Durable | StorageState::Storing(..))
+            || (record.state == StorageState::Unknown && record.is_suspected);
+        let staged = takes_room && !logged && record.row != CatalogVisibility::Visible;
         if staged && record.staged_since.is_some() {
             let location =
-                if matches!(record.state, State::Storing(..)) { Location::Arriving } else { Location::Stored };
+                if matches!(record.state, StorageState::Storing(..)) { StagedLocation::Arriving } else { StagedLocation::Stored };
             record.charge = Some(self.staging.charge(record.charge, record.length, location));
         } else {
             self.staging.refund(record.charge.take());
         }
 
-        let busy = matches!(record.state, State::Statting | State::Storing(..) | State::Reclaiming);
+        let busy = matches!(record.state, StorageState::Statting | StorageState::Storing(..) | StorageState::Reclaiming);
         let used = logged || record.leases.total() > 0;
         let there = match record.state {
-            State::Durable => true,
-            State::Unknown => record.is_suspected || record.row == Row::Absent,
-            State::Statting | State::Storing(..) | State::Absent | State::Damaged | State::Reclaiming => false,
+            StorageState::Durable => true,
+            StorageState::Unknown => record.is_suspected || record.row == CatalogVisibility::Absent,
+            StorageState::Statting | StorageState::Storing(..) | StorageState::Absent | StorageState::Damaged | StorageState::Reclaiming => false,
         };
-        let forget = !busy && !used && (!there || record.row == Row::Visible) && record.leases.total() == 0;
-        let candidate = !busy && !used && there && record.row != Row::Visible;
-        let held_back = record.held_until > self.compacted && record.row == Row::Absent;
+        let forget = !busy && !used && (!there || record.row == CatalogVisibility::Visible) && record.leases.total() == 0;
+        let candidate = !busy && !used && there && record.row != CatalogVisibility::Visible;
+        let held_back = record.held_until > self.compacted && record.row == CatalogVisibility::Absent;
         let due = if candidate && !held_back {
             let ticks = if record.awaits_eviction() { self.evict_ticks_min } else { self.grace_ticks };
-            let since = record.staged_since.filter(|_| record.grace != Grace::Forfeited);
+            let since = record.staged_since.filter(|_| record.grace != GraceState::Forfeited);
             let tick = since.map_or(self.now, |since| since.saturating_add(ticks));
-            Some(Due { tick, is_surplus: record.charge == Some(Charge::Surplus) })
+            Some(ReclaimDeadline { tick, is_surplus: record.charge == Some(StagingCharge::Surplus) })
         } else {
             record.check = None;
             None

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, Position, Term};
 
-use crate::payloads::payload::Named;
+use crate::payloads::payload::BlockDescriptor;
 
 /// Names by entry. Memory grows with the un-compacted log, which the node bounds by compaction.
 #[derive(Debug, Default)]
-pub(crate) struct LogNames {
+pub(crate) struct LoggedBlocks {
     entries: BTreeMap<LogIndex, LoggedEntry>,
     /// Truncated entries, still possible on disk until an entry of a later term is durable.
     condemned: Vec<Truncation>,
@@ -24,7 +24,7 @@ pub(crate) struct LogNames {
 #[derive(Debug)]
 struct LoggedEntry {
     term: Term,
-    names: Vec<Named>,
+    names: Vec<BlockDescriptor>,
     /// Payload bytes of the log up to and including this entry.
     bytes_total: u64,
 }
@@ -33,13 +33,13 @@ struct LoggedEntry {
 struct Truncation {
     /// The latest truncated term.
     term: Term,
-    names: Vec<Named>,
+    names: Vec<BlockDescriptor>,
 }
 
-impl LogNames {
+impl LoggedBlocks {
     /// Records an entry at the end of the log. Earlier entries at the same or a higher index must have been truncated;
     /// if no truncation was reported, they are truncated now.
-    pub(crate) fn append(&mut self, position: Position, names: Vec<Named>) {
+    pub(crate) fn append(&mut self, position: Position, names: Vec<BlockDescriptor>) {
         self.truncate(position.index);
         let before = self.entries.last_key_value().map_or(self.bytes_before, |(_, entry)| entry.bytes_total);
         let bytes: u64 = names.iter().map(|named| u64::from(named.length)).sum();
@@ -61,9 +61,9 @@ impl LogNames {
 
     /// Returns the names of truncated entries that can't return. Terms only grow along a log, so an entry with a later
     /// term than the last truncated entry is durable only if the truncation is durable.
-    pub(crate) fn persisted(&mut self, position: Position) -> Vec<Named> {
+    pub(crate) fn persisted(&mut self, position: Position) -> Vec<BlockDescriptor> {
         let is_over = |truncation: &mut Truncation| truncation.term < position.term;
-        let names: Vec<Named> =
+        let names: Vec<BlockDescriptor> =
             self.condemned.extract_if(.., is_over).flat_map(|truncation| truncation.names).collect();
         self.names = self.names.saturating_sub(names.len());
         names
@@ -71,10 +71,10 @@ impl LogNames {
 
     /// Records an applied entry. Names in `visible` have a row that protects the block from now on; returns them as
     /// often as the entry named them. Their bytes still count.
-    pub(crate) fn applied(&mut self, index: LogIndex, visible: &[Multihash]) -> Vec<Named> {
+    pub(crate) fn applied(&mut self, index: LogIndex, visible: &[Multihash]) -> Vec<BlockDescriptor> {
         let Some(entry) = self.entries.get_mut(&index) else { return Vec::new() };
         // Most entries create exactly the blocks that they name.
-        let released: Vec<Named> = if entry.names.iter().map(|named| &named.name).eq(visible) {
+        let released: Vec<BlockDescriptor> = if entry.names.iter().map(|named| &named.name).eq(visible) {
             core::mem::take(&mut entry.names)
         } else {
             let visible: BTreeSet<&Multihash> = visible.iter().collect();
@@ -87,7 +87,7 @@ impl LogNames {
     }
 
     /// Returns the names of the first entries up to `through`, in limited steps, and the index reached.
-    pub(crate) fn compact_some(&mut self, through: LogIndex) -> (Vec<Named>, LogIndex) {
+    pub(crate) fn compact_some(&mut self, through: LogIndex) -> (Vec<BlockDescriptor>, LogIndex) {
         let mut names = Vec::new();
         for _ in 0..COMPACTED_AT_ONCE {
             match self.entries.first_entry() {
@@ -109,13 +109,13 @@ impl LogNames {
     }
 
     /// Returns the names of the entries up to `through`.
-    pub(crate) fn compact(&mut self, through: LogIndex) -> Vec<Named> {
+    pub(crate) fn compact(&mut self, through: LogIndex) -> Vec<BlockDescriptor> {
         let rest = self.entries.split_off(&through.next());
         let gone = core::mem::replace(&mut self.entries, rest);
         if let Some((_, last)) = gone.last_key_value() {
             self.bytes_before = last.bytes_total;
         }
-        let names: Vec<Named> = gone.into_values().flat_map(|entry| entry.names).collect();
+        let names: Vec<BlockDescriptor> = gone.into_values().flat_map(|entry| entry.names).collect();
         self.names = self.names.saturating_sub(names.len());
         names
     }

@@ -5,13 +5,13 @@ use blockraft_types::{ChainDigest, LogIndex, Membership, Position};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::payloads::payload::Named;
+use crate::payloads::payload::BlockDescriptor;
 
 /// The description of a snapshot.
 ///
 /// The rows follow in chunks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Manifest {
+pub struct SnapshotManifest {
     /// The last entry covered by the snapshot.
     pub position: Position,
     /// The chain digest of the last covered entry.
@@ -30,7 +30,7 @@ pub struct Manifest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManifestRow {
     /// The block.
-    pub named: Named,
+    pub named: BlockDescriptor,
     /// The entry that made the block visible.
     pub created: Position,
     /// Further data of the state machine about the block, opaque to the data plane. Empty for most blocks.
@@ -39,13 +39,13 @@ pub struct ManifestRow {
 
 /// A part of a snapshot's rows, in the order of their names.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Chunk {
+pub struct SnapshotChunk {
     /// The last name before the rows; none for the first chunk.
     pub after: Option<Multihash>,
     /// The rows.
     pub rows: Vec<ManifestRow>,
     /// Whether more rows follow.
-    pub rest: Rest,
+    pub rest: MoreRows,
     /// The state machine's data besides rows (sessions and imports of clients), opaque to the data plane. Sent with the
     /// last rows.
     pub clients: Bytes,
@@ -53,7 +53,7 @@ pub struct Chunk {
 
 /// Whether more rows follow a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Rest {
+pub enum MoreRows {
     /// More rows.
     More,
     /// No rows: the chunk was the last.
@@ -62,7 +62,7 @@ pub enum Rest {
 
 /// The result of making a snapshot durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sealed {
+pub enum SealOutcome {
     /// The snapshot is complete and durable.
     Whole,
     /// The snapshot doesn't match its manifest.

@@ -1,6 +1,6 @@
 //! Messages between the exchanges of different nodes.
 //!
-//! Small messages ([`Message`]) go over the control lane and may be lost; payloads go over the bulk lane behind a
+//! Small messages ([`ExchangeMessage`]) go over the control lane and may be lost; payloads go over the bulk lane behind a
 //! [`BulkHeader`]. The sender is responsible for versions and encoding. No content is trusted: the receiver's
 //! shell checks payloads against their names, and receipts must match the ticket of a push.
 
@@ -8,19 +8,19 @@ use blockraft_blocks::Multihash;
 use blockraft_types::{BodyDigest, LogIndex, RemoteTicket};
 use serde::{Deserialize, Serialize};
 
-use crate::payloads::manifest::{Manifest, Rest};
+use crate::payloads::manifest::{SnapshotManifest, MoreRows};
 
 /// A message for the control lane.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Message {
+pub enum ExchangeMessage {
     /// A push has been handed to the bulk lane.
     PushBegun(PushBegun),
     /// The result of a push.
-    Receipt(Receipt),
+    Receipt(PushReceipt),
     /// A request for a payload.
-    Fetch(Fetch),
+    Fetch(PayloadRequest),
     /// The answer to a fetch that fails.
-    Missing(Missing),
+    Missing(PayloadMissing),
     /// A member far behind asks for a snapshot.
     SnapshotWanted(SnapshotWanted),
     /// A snapshot is ready for export.
@@ -62,7 +62,7 @@ pub struct ExportOpened {
     /// The snapshot's ticket at the sender.
     pub export: RemoteTicket,
     /// The manifest of the snapshot.
-    pub manifest: Manifest,
+    pub manifest: SnapshotManifest,
 }
 
 /// Asks for the names of a snapshot after a cursor.
@@ -92,7 +92,7 @@ pub struct PushBegun {
 
 /// The answer to a push.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Receipt {
+pub struct PushReceipt {
     /// The ticket of the push.
     pub ticket: RemoteTicket,
     /// The block.
@@ -100,12 +100,12 @@ pub struct Receipt {
     /// The length in bytes.
     pub length: u32,
     /// The result.
-    pub verdict: Verdict,
+    pub verdict: PushVerdict,
 }
 
 /// The result of a push at the receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Verdict {
+pub enum PushVerdict {
     /// The payload would survive a power cut of the receiver.
     Durable,
     /// The payload was not kept.
@@ -123,7 +123,7 @@ pub enum RefusalReason {
 
 /// Asks a peer for a payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fetch {
+pub struct PayloadRequest {
     /// The question.
     pub ticket: RemoteTicket,
     /// The block.
@@ -134,7 +134,7 @@ pub struct Fetch {
 
 /// The answer to a fetch that can't be served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Missing {
+pub struct PayloadMissing {
     /// The ticket of the fetch.
     pub ticket: RemoteTicket,
     /// The block.
@@ -157,7 +157,7 @@ pub enum MissingReason {
 /// The header before a payload on the bulk lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BulkHeader {
-    /// A payload to be stored by the receiver, answered by a [`Receipt`].
+    /// A payload to be stored by the receiver, answered by a [`PushReceipt`].
     Push {
         /// The push.
         ticket: RemoteTicket,
@@ -166,7 +166,7 @@ pub enum BulkHeader {
     },
     /// A payload requested by the receiver.
     Fetched {
-        /// The ticket of the [`Fetch`].
+        /// The ticket of the [`PayloadRequest`].
         ticket: RemoteTicket,
         /// The expected name of the payload.
         name: Multihash,
@@ -178,7 +178,7 @@ pub enum BulkHeader {
         /// The last name before the rows.
         after: Option<Multihash>,
         /// Whether more rows follow.
-        rest: Rest,
+        rest: MoreRows,
         /// The expected digest of the bytes.
         digest: BodyDigest,
     },

@@ -17,14 +17,14 @@ pub trait Payload: Clone + Debug {
     fn length(&self) -> u32;
 
     /// The name and the length.
-    fn named(&self) -> Named {
-        Named { name: self.name(), length: self.length() }
+    fn named(&self) -> BlockDescriptor {
+        BlockDescriptor { name: self.name(), length: self.length() }
     }
 }
 
 /// A block as named by a log entry, and the simplest [`Payload`]: without bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Named {
+pub struct BlockDescriptor {
     /// The block's multihash.
     pub name: Multihash,
     /// The length in bytes.
@@ -33,14 +33,14 @@ pub struct Named {
 
 /// The payloads needed by an entry: the blocks of its puts, except inlined bodies.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EntryNames {
+pub struct EntryBlocks {
     /// Term and index of the entry.
     pub position: Position,
     /// The named blocks; empty for entries without payloads.
-    pub names: Vec<Named>,
+    pub names: Vec<BlockDescriptor>,
 }
 
-impl Payload for Named {
+impl Payload for BlockDescriptor {
     fn name(&self) -> Multihash {
         self.name
     }

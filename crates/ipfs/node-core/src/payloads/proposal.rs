@@ -5,35 +5,35 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::Multihash;
 
 use crate::payloads::effect::ProposalRefusal;
-use crate::payloads::ledger::Ledger;
-use crate::payloads::ledger::record::Holder;
-use crate::payloads::payload::{Named, Payload};
+use crate::payloads::ledger::BlockLedger;
+use crate::payloads::ledger::record::LeaseHolder;
+use crate::payloads::payload::{BlockDescriptor, Payload};
 use crate::payloads::ticket::ProposalTicket;
 
 #[derive(Debug, Default)]
-pub(crate) struct Proposals {
-    open: BTreeMap<ProposalTicket, Proposal>,
+pub(crate) struct PendingProposals {
+    open: BTreeMap<ProposalTicket, PendingProposal>,
     waiting: BTreeMap<Multihash, BTreeSet<ProposalTicket>>,
     waiting_count: usize,
 }
 
 #[derive(Debug)]
-struct Proposal {
-    names: Vec<Named>,
+struct PendingProposal {
+    names: Vec<BlockDescriptor>,
     /// The names that weren't durable at the start, each with every length claimed for it.
-    claims: BTreeSet<Named>,
+    claims: BTreeSet<BlockDescriptor>,
     missing: BTreeSet<Multihash>,
     deadline: u64,
 }
 
 /// A finished wait.
 #[derive(Debug)]
-pub(crate) enum Settled {
+pub(crate) enum FinishedProposal {
     Ready(ProposalTicket),
     Refused(ProposalTicket, ProposalRefusal),
 }
 
-impl Proposals {
+impl PendingProposals {
     pub(crate) const fn waiting_count(&self) -> usize {
         self.waiting_count
     }
@@ -42,14 +42,14 @@ impl Proposals {
     pub(crate) fn open<P: Payload>(
         &mut self,
         ticket: ProposalTicket,
-        names: &[Named],
+        names: &[BlockDescriptor],
         deadline: u64,
-        ledger: &mut Ledger<P>,
-    ) -> Vec<Named> {
+        ledger: &mut BlockLedger<P>,
+    ) -> Vec<BlockDescriptor> {
         for named in names {
-            ledger.lease(named.name, Holder::Proposer);
+            ledger.lease(named.name, LeaseHolder::Proposer);
         }
-        let claims: BTreeSet<Named> =
+        let claims: BTreeSet<BlockDescriptor> =
             names.iter().filter(|named| ledger.durable_length(named.name).is_none()).copied().collect();
         let missing: BTreeSet<Multihash> = claims.iter().map(|named| named.name).collect();
         for name in &missing {
@@ -57,7 +57,7 @@ impl Proposals {
         }
         self.waiting_count += usize::from(!missing.is_empty());
         let lacking = claims.iter().copied().collect();
-        self.open.insert(ticket, Proposal { names: names.to_vec(), claims, missing, deadline });
+        self.open.insert(ticket, PendingProposal { names: names.to_vec(), claims, missing, deadline });
         lacking
     }
 
@@ -67,28 +67,28 @@ impl Proposals {
 
     /// Records a durable payload, and returns the proposals ready or refused by now. The caller closes refused
     /// proposals.
-    pub(crate) fn durable(&mut self, durable: Named) -> Vec<Settled> {
+    pub(crate) fn durable(&mut self, durable: BlockDescriptor) -> Vec<FinishedProposal> {
         let mut settled = Vec::new();
         for ticket in self.waiting.remove(&durable.name).unwrap_or_default() {
             let Some(proposal) = self.open.get_mut(&ticket) else { continue };
             proposal.missing.remove(&durable.name);
-            let any_length = Named { length: 0, ..durable }..=Named { length: u32::MAX, ..durable };
+            let any_length = BlockDescriptor { length: 0, ..durable }..=BlockDescriptor { length: u32::MAX, ..durable };
             if proposal.claims.range(any_length).any(|claim| claim.length != durable.length) {
-                settled.push(Settled::Refused(ticket, ProposalRefusal::Length));
+                settled.push(FinishedProposal::Refused(ticket, ProposalRefusal::Length));
                 self.waiting_count -= usize::from(proposal.missing.is_empty());
             } else if proposal.missing.is_empty() {
                 self.waiting_count -= 1;
-                settled.push(Settled::Ready(ticket));
+                settled.push(FinishedProposal::Ready(ticket));
             }
         }
         settled
     }
 
     /// Ends the leases, and returns the names still missing.
-    pub(crate) fn close<P: Payload>(&mut self, ticket: ProposalTicket, ledger: &mut Ledger<P>) -> BTreeSet<Multihash> {
+    pub(crate) fn close<P: Payload>(&mut self, ticket: ProposalTicket, ledger: &mut BlockLedger<P>) -> BTreeSet<Multihash> {
         let Some(proposal) = self.open.remove(&ticket) else { return BTreeSet::new() };
         for named in &proposal.names {
-            ledger.release(named.name, Holder::Proposer);
+            ledger.release(named.name, LeaseHolder::Proposer);
         }
         self.waiting_count -= usize::from(!proposal.missing.is_empty());
         for name in &proposal.missing {
@@ -112,7 +112,7 @@ impl Proposals {
         if self.waiting_count == 0 {
             return Vec::new();
         }
-        let is_overdue = |proposal: &Proposal| !proposal.missing.is_empty() && proposal.deadline <= now;
+        let is_overdue = |proposal: &PendingProposal| !proposal.missing.is_empty() && proposal.deadline <= now;
         self.open.iter().filter(|(_, proposal)| is_overdue(proposal)).map(|(ticket, _)| *ticket).collect()
     }
 

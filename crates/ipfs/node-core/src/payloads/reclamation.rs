@@ -21,19 +21,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::Multihash;
 use blockraft_types::{LostTail, Term};
 
-use crate::payloads::config::Config;
-use crate::payloads::effect::Effect;
-use crate::payloads::ledger::Ledger;
-use crate::payloads::payload::{Named, Payload};
+use crate::payloads::config::ExchangeConfig;
+use crate::payloads::effect::ExchangeEffect;
+use crate::payloads::ledger::BlockLedger;
+use crate::payloads::payload::{BlockDescriptor, Payload};
 use crate::payloads::status::SweepStatus;
 use crate::payloads::ticket::CheckTicket;
-use crate::payloads::tickets::Tickets;
+use crate::payloads::tickets::TicketIssuer;
 
 #[derive(Debug)]
 pub(crate) struct Reclamation {
-    checks: BTreeMap<CheckTicket, Check>,
+    checks: BTreeMap<CheckTicket, ReclaimCheck>,
     checking: usize,
-    sweep: Sweep,
+    sweep: StartupSweep,
     /// Whether the next page of the store answers another component. Pages have no tickets.
     is_lent: bool,
     /// Holds the sweep: the blocks of lost entries would look like orphans.
@@ -41,16 +41,16 @@ pub(crate) struct Reclamation {
 }
 
 #[derive(Debug)]
-enum Check {
+enum ReclaimCheck {
     /// Blocks due for reclamation.
     Due(Vec<Multihash>),
     /// Blocks of a sweep page unknown to the ledger, and the start of the next page.
-    Swept(Vec<Named>, Option<Multihash>),
+    Swept(Vec<BlockDescriptor>, Option<Multihash>),
 }
 
 /// The sweep through the store after start-up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Sweep {
+enum StartupSweep {
     AwaitReplay,
     /// The next page starts after this name, at this tick.
     Pause {
@@ -67,7 +67,7 @@ enum Sweep {
 
 impl Reclamation {
     pub(crate) const fn new() -> Self {
-        Self { checks: BTreeMap::new(), checking: 0, sweep: Sweep::AwaitReplay, is_lent: false, lost: None }
+        Self { checks: BTreeMap::new(), checking: 0, sweep: StartupSweep::AwaitReplay, is_lent: false, lost: None }
     }
 
     pub(crate) const fn log_lost(&mut self, lost: LostTail) {
@@ -80,18 +80,18 @@ impl Reclamation {
     }
 
     pub(crate) fn replay_finished(&mut self) {
-        if self.sweep == Sweep::AwaitReplay {
-            self.sweep = Sweep::Pause { after: None, until: 0 };
+        if self.sweep == StartupSweep::AwaitReplay {
+            self.sweep = StartupSweep::Pause { after: None, until: 0 };
         }
     }
 
     pub(crate) fn tick<P: Payload>(
         &mut self,
         now: u64,
-        config: &Config,
-        (ledger, tickets, out): (&mut Ledger<P>, &mut Tickets, &mut Vec<Effect<P>>),
+        config: &ExchangeConfig,
+        (ledger, tickets, out): (&mut BlockLedger<P>, &mut TicketIssuer, &mut Vec<ExchangeEffect<P>>),
     ) {
-        if self.sweep == Sweep::AwaitReplay || ledger.is_poisoned() {
+        if self.sweep == StartupSweep::AwaitReplay || ledger.is_poisoned() {
             return;
         }
         let room = config.reclaims_max.saturating_sub(self.checking + ledger.reclaiming());
@@ -99,23 +99,23 @@ impl Reclamation {
             let ticket = CheckTicket(tickets.draw());
             let names = ledger.check_due(ticket, room);
             if !names.is_empty() {
-                self.ask(ticket, Check::Due(names.clone()), names, out);
+                self.ask(ticket, ReclaimCheck::Due(names.clone()), names, out);
             }
         }
-        if let Sweep::Pause { after, until } = self.sweep
+        if let StartupSweep::Pause { after, until } = self.sweep
             && until <= now
             && self.lost.is_none()
             && !self.is_lent
             && ledger.staged_and_surplus_blocks() < config.staged_blocks_max
         {
-            self.sweep = Sweep::Page { again: None };
-            out.push(Effect::ListStore { after, limit: config.sweep_page });
+            self.sweep = StartupSweep::Page { again: None };
+            out.push(ExchangeEffect::ListStore { after, limit: config.sweep_page });
         }
     }
 
     /// Lets another component ask for a page of the store, unless a page is expected.
     pub(crate) const fn lend_listing(&mut self) -> bool {
-        let is_free = !self.is_lent && matches!(self.sweep, Sweep::Pause { .. } | Sweep::Done);
+        let is_free = !self.is_lent && matches!(self.sweep, StartupSweep::Pause { .. } | StartupSweep::Done);
         self.is_lent |= is_free;
         is_free
     }
@@ -128,21 +128,21 @@ impl Reclamation {
     /// Handles a page of the sweep.
     pub(crate) fn listed<P: Payload>(
         &mut self,
-        entries: Vec<Named>,
+        entries: Vec<BlockDescriptor>,
         next: Option<Multihash>,
         pause_until: u64,
-        (ledger, tickets, out): (&mut Ledger<P>, &mut Tickets, &mut Vec<Effect<P>>),
+        (ledger, tickets, out): (&mut BlockLedger<P>, &mut TicketIssuer, &mut Vec<ExchangeEffect<P>>),
     ) {
-        if !matches!(self.sweep, Sweep::Page { .. }) {
+        if !matches!(self.sweep, StartupSweep::Page { .. }) {
             return;
         }
-        let unknown: Vec<Named> = entries.into_iter().filter(|named| !ledger.listed(named.name)).collect();
+        let unknown: Vec<BlockDescriptor> = entries.into_iter().filter(|named| !ledger.listed(named.name)).collect();
         if unknown.is_empty() {
             self.next_page(next, pause_until);
             return;
         }
         let names = unknown.iter().map(|named| named.name).collect();
-        self.ask(CheckTicket(tickets.draw()), Check::Swept(unknown, next), names, out);
+        self.ask(CheckTicket(tickets.draw()), ReclaimCheck::Swept(unknown, next), names, out);
     }
 
     /// Handles the answer to a row question.
@@ -151,18 +151,18 @@ impl Reclamation {
         ticket: CheckTicket,
         absent: &[Multihash],
         pause_until: u64,
-        (ledger, out): (&mut Ledger<P>, &mut Vec<Effect<P>>),
+        (ledger, out): (&mut BlockLedger<P>, &mut Vec<ExchangeEffect<P>>),
     ) {
         let absent: BTreeSet<Multihash> = absent.iter().copied().collect();
         match self.checks.remove(&ticket) {
             None => {}
-            Some(Check::Due(names)) => {
+            Some(ReclaimCheck::Due(names)) => {
                 self.checking -= names.len();
                 for name in names {
                     ledger.row_checked(name, ticket, absent.contains(&name), out);
                 }
             }
-            Some(Check::Swept(unknown, next)) => {
+            Some(ReclaimCheck::Swept(unknown, next)) => {
                 self.checking -= unknown.len();
                 // Orphans are checked again after the grace period, so that any use in the meantime counts.
                 for named in unknown.into_iter().filter(|named| absent.contains(&named.name)) {
@@ -176,9 +176,9 @@ impl Reclamation {
     /// Starts the sweep again, because all rows may have changed.
     pub(crate) fn sweep_again(&mut self, at: u64) {
         match &mut self.sweep {
-            Sweep::AwaitReplay => {}
-            Sweep::Page { again } => *again = Some(at),
-            Sweep::Pause { .. } | Sweep::Done => self.sweep = Sweep::Pause { after: None, until: at },
+            StartupSweep::AwaitReplay => {}
+            StartupSweep::Page { again } => *again = Some(at),
+            StartupSweep::Pause { .. } | StartupSweep::Done => self.sweep = StartupSweep::Pause { after: None, until: at },
         }
     }
 
@@ -188,23 +188,23 @@ impl Reclamation {
 
     pub(crate) const fn sweep(&self) -> SweepStatus {
         match self.sweep {
-            Sweep::AwaitReplay => SweepStatus::Waiting,
-            Sweep::Pause { .. } | Sweep::Page { .. } => SweepStatus::Running,
-            Sweep::Done => SweepStatus::Done,
+            StartupSweep::AwaitReplay => SweepStatus::Waiting,
+            StartupSweep::Pause { .. } | StartupSweep::Page { .. } => SweepStatus::Running,
+            StartupSweep::Done => SweepStatus::Done,
         }
     }
 
     fn next_page(&mut self, next: Option<Multihash>, until: u64) {
         self.sweep = match (self.sweep, next) {
-            (Sweep::Page { again: Some(at) }, _) => Sweep::Pause { after: None, until: at },
-            (_, Some(next)) => Sweep::Pause { after: Some(next), until },
-            (_, None) => Sweep::Done,
+            (StartupSweep::Page { again: Some(at) }, _) => StartupSweep::Pause { after: None, until: at },
+            (_, Some(next)) => StartupSweep::Pause { after: Some(next), until },
+            (_, None) => StartupSweep::Done,
         };
     }
 
-    fn ask<P>(&mut self, ticket: CheckTicket, check: Check, names: Vec<Multihash>, out: &mut Vec<Effect<P>>) {
+    fn ask<P>(&mut self, ticket: CheckTicket, check: ReclaimCheck, names: Vec<Multihash>, out: &mut Vec<ExchangeEffect<P>>) {
         self.checking += names.len();
         self.checks.insert(ticket, check);
-        out.push(Effect::CheckRows { ticket, names });
+        out.push(ExchangeEffect::CheckRows { ticket, names });
     }
 }

@@ -4,7 +4,7 @@
 //! It then tries to store a probe block every second, until one fits.
 
 #[derive(Debug)]
-pub(crate) struct Room {
+pub(crate) struct StoreCapacity {
     /// The tick until which the last refusal is recent.
     full_until: u64,
     full_ticks: u64,
@@ -14,7 +14,7 @@ pub(crate) struct Room {
     refused: Option<u32>,
 }
 
-impl Room {
+impl StoreCapacity {
     pub(crate) const fn new(full_ticks: u64) -> Self {
         Self { full_until: 0, full_ticks, is_short: false, refused: None }
     }

@@ -11,12 +11,12 @@ use std::collections::BTreeMap;
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_types::NodeId;
 
-use crate::payloads::message::{Message, Receipt, RefusalReason, Verdict};
+use crate::payloads::message::{ExchangeMessage, PushReceipt, RefusalReason, PushVerdict};
 use crate::payloads::payload::Payload;
-use crate::payloads::tickets::Tickets;
+use crate::payloads::tickets::TicketIssuer;
 
 #[derive(Debug)]
-pub(crate) struct RoomWatch<P> {
+pub(crate) struct CapacityMonitor<P> {
     /// Ticks between two probes, and between two notices.
     interval: u64,
     /// The tick of the next probe and notice; none while the store has room.
@@ -28,26 +28,26 @@ pub(crate) struct RoomWatch<P> {
     full_peers: BTreeMap<NodeId, u64>,
 }
 
-impl<P: Payload> RoomWatch<P> {
+impl<P: Payload> CapacityMonitor<P> {
     pub(crate) fn new(interval: u64) -> Self {
         Self { interval: interval.max(1), due: None, probe: None, is_probing: false, full_peers: BTreeMap::new() }
     }
 
     /// Begins the next interval of a shortage if it is due, and returns the notice for the peers.
-    pub(crate) fn next_notice(&mut self, now: u64, tickets: &Tickets) -> Option<Message> {
+    pub(crate) fn next_notice(&mut self, now: u64, tickets: &TicketIssuer) -> Option<ExchangeMessage> {
         if self.due.is_some_and(|due| now < due) {
             return None;
         }
         self.due = Some(now.saturating_add(self.interval));
         let (ticket, name) = (tickets.remote(NOTICE_COUNTER), Multihash::of(HashCode::Sha2_256, &[]));
-        Some(Message::Receipt(Receipt { ticket, name, length: 0, verdict: Verdict::Refused(RefusalReason::Full) }))
+        Some(ExchangeMessage::Receipt(PushReceipt { ticket, name, length: 0, verdict: PushVerdict::Refused(RefusalReason::Full) }))
     }
 
     /// A new block about as long as the refused block, unless a probe is in progress.
     pub(crate) fn begin_probe(
         &mut self,
         refused: u32,
-        tickets: &mut Tickets,
+        tickets: &mut TicketIssuer,
         hash: impl FnOnce(Vec<u8>) -> Option<P>,
     ) -> Option<P> {
         if self.is_probing {

@@ -23,23 +23,23 @@ use std::collections::VecDeque;
 
 use blockraft_blocks::Multihash;
 
-use crate::payloads::config::Config;
-use crate::payloads::effect::Effect;
-use crate::payloads::ledger::Ledger;
-use crate::payloads::manifest::{Chunk, Rest};
-use crate::payloads::payload::{Named, Payload};
+use crate::payloads::config::ExchangeConfig;
+use crate::payloads::effect::ExchangeEffect;
+use crate::payloads::ledger::BlockLedger;
+use crate::payloads::manifest::{SnapshotChunk, MoreRows};
+use crate::payloads::payload::{BlockDescriptor, Payload};
 use crate::payloads::reclamation::Reclamation;
 
 /// A walk through the store.
 #[derive(Debug)]
-pub(crate) struct Shedding {
+pub(crate) struct SnapshotCleanup {
     /// Stored blocks that are not compared yet.
-    page: VecDeque<Named>,
-    listing: Listing,
+    page: VecDeque<BlockDescriptor>,
+    listing: StoreListingState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Listing {
+enum StoreListingState {
     Next { after: Option<Multihash> },
     Asked,
     Over,
@@ -47,7 +47,7 @@ enum Listing {
 
 /// What the walk needs next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Need {
+pub(crate) enum CleanupStep {
     /// The store has to list or to delete.
     Store,
     NextChunk,
@@ -55,17 +55,17 @@ pub(crate) enum Need {
     Nothing,
 }
 
-impl Shedding {
+impl SnapshotCleanup {
     pub(crate) const fn new() -> Self {
-        Self { page: VecDeque::new(), listing: Listing::Next { after: None } }
+        Self { page: VecDeque::new(), listing: StoreListingState::Next { after: None } }
     }
 
     /// Takes a page of the store, unless an earlier walk asked for the page.
-    pub(crate) fn listed(&mut self, entries: Vec<Named>, next: Option<Multihash>) {
-        if self.listing == Listing::Asked {
+    pub(crate) fn listed(&mut self, entries: Vec<BlockDescriptor>, next: Option<Multihash>) {
+        if self.listing == StoreListingState::Asked {
             // A store that withholds its listing would be asked for ever.
             self.listing =
-                if next.is_none() || entries.is_empty() { Listing::Over } else { Listing::Next { after: next } };
+                if next.is_none() || entries.is_empty() { StoreListingState::Over } else { StoreListingState::Next { after: next } };
             self.page = entries.into();
         }
     }
@@ -73,27 +73,27 @@ impl Shedding {
     /// Drops the stored blocks in the range of `chunk` that the chunk doesn't name, or leaves in a bucket.
     pub(crate) fn compare<P: Payload>(
         &mut self,
-        chunk: &Chunk,
-        (config, is_dispensable): (&Config, fn(&[u8]) -> bool),
-        (ledger, reclamation, out): (&mut Ledger<P>, &mut Reclamation, &mut Vec<Effect<P>>),
-    ) -> Need {
-        while let Some(&Named { name, .. }) = self.page.front() {
+        chunk: &SnapshotChunk,
+        (config, is_dispensable): (&ExchangeConfig, fn(&[u8]) -> bool),
+        (ledger, reclamation, out): (&mut BlockLedger<P>, &mut Reclamation, &mut Vec<ExchangeEffect<P>>),
+    ) -> CleanupStep {
+        while let Some(&BlockDescriptor { name, .. }) = self.page.front() {
             match chunk.rows.binary_search_by_key(&name, |row| row.named.name) {
                 Ok(place) if chunk.rows.get(place).is_some_and(|row| !is_dispensable(&row.bond)) => {}
                 // A store that lists out of order must not lose the blocks of earlier chunks.
                 Err(_) if Some(name) <= chunk.after => {}
-                Err(place) if place == chunk.rows.len() && chunk.rest == Rest::More => return Need::NextChunk,
-                _ if config.reclaims_max <= ledger.reclaiming() + reclamation.checking() => return Need::Store,
+                Err(place) if place == chunk.rows.len() && chunk.rest == MoreRows::More => return CleanupStep::NextChunk,
+                _ if config.reclaims_max <= ledger.reclaiming() + reclamation.checking() => return CleanupStep::Store,
                 _ => ledger.shed(name, out),
             }
             self.page.pop_front();
         }
-        if let Listing::Next { after } = self.listing
+        if let StoreListingState::Next { after } = self.listing
             && reclamation.lend_listing()
         {
-            self.listing = Listing::Asked;
-            out.push(Effect::ListStore { after, limit: config.sweep_page });
+            self.listing = StoreListingState::Asked;
+            out.push(ExchangeEffect::ListStore { after, limit: config.sweep_page });
         }
-        if self.listing == Listing::Over { Need::Nothing } else { Need::Store }
+        if self.listing == StoreListingState::Over { CleanupStep::Nothing } else { CleanupStep::Store }
     }
 }

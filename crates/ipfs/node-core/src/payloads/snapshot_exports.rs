@@ -17,40 +17,40 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, NodeId, RemoteTicket};
 
-use crate::payloads::config::Config;
-use crate::payloads::effect::Effect;
-use crate::payloads::kept_log::{Cost, KeptLog};
-use crate::payloads::ledger::{Ledger, Presence};
-use crate::payloads::manifest::Manifest;
-use crate::payloads::message::{ChunkWanted, ExportNeeded, ExportOpened, Message, SnapshotWanted};
+use crate::payloads::config::ExchangeConfig;
+use crate::payloads::effect::ExchangeEffect;
+use crate::payloads::kept_log::{RetentionCost, RetainedLog};
+use crate::payloads::ledger::{BlockLedger, LocalPresence};
+use crate::payloads::manifest::SnapshotManifest;
+use crate::payloads::message::{ChunkWanted, ExportNeeded, ExportOpened, ExchangeMessage, SnapshotWanted};
 use crate::payloads::payload::Payload;
 use crate::payloads::ticket::ExportTicket;
-use crate::payloads::tickets::Tickets;
+use crate::payloads::tickets::TicketIssuer;
 
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotExports {
-    open: BTreeMap<ExportTicket, Export>,
+    open: BTreeMap<ExportTicket, ExportState>,
     /// Deleted blocks whose length the store has yet to tell, with their delete entry.
     unmeasured: BTreeMap<Multihash, LogIndex>,
 }
 
 #[derive(Debug)]
-struct Export {
+struct ExportState {
     to: NodeId,
     /// The ticket of the receiver's question.
     asked: RemoteTicket,
     /// The log after this entry is kept.
     pinned: LogIndex,
-    kept: KeptLog,
+    kept: RetainedLog,
     /// Set once the view is open.
-    manifest: Option<Manifest>,
-    reading: Reading,
+    manifest: Option<SnapshotManifest>,
+    reading: ExportReadState,
     used_at: u64,
     /// The receiver has disconnected and not used the export since. It may have stopped, or restarted and forgotten it.
     is_interrupted: bool,
 }
 
-impl Export {
+impl ExportState {
     const fn note_request(&mut self, now: u64) {
         self.used_at = now;
         self.is_interrupted = false;
@@ -59,7 +59,7 @@ impl Export {
 
 /// The use of the consistent view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Reading {
+enum ExportReadState {
     Idle,
     /// A chunk is on its way from the table to the lane.
     Chunk,
@@ -73,8 +73,8 @@ impl SnapshotExports {
         &mut self,
         from: NodeId,
         wanted: SnapshotWanted,
-        (now, applied, config): (u64, LogIndex, &Config),
-        (tickets, out): (&mut Tickets, &mut Vec<Effect<P>>),
+        (now, applied, config): (u64, LogIndex, &ExchangeConfig),
+        (tickets, out): (&mut TicketIssuer, &mut Vec<ExchangeEffect<P>>),
     ) {
         let known = self.open.iter_mut().find(|(_, export)| export.to == from);
         if let Some((&ticket, export)) = known {
@@ -91,30 +91,30 @@ impl SnapshotExports {
         }
         let ticket = ExportTicket(tickets.draw());
         // Pin the log before the view opens, so that no entry after the view can be compacted.
-        let export = Export {
+        let export = ExportState {
             to: from,
             asked: wanted.ticket,
             pinned: applied,
-            kept: KeptLog::default(),
+            kept: RetainedLog::default(),
             manifest: None,
-            reading: Reading::Idle,
+            reading: ExportReadState::Idle,
             used_at: now,
             is_interrupted: false,
         };
         self.open.insert(ticket, export);
-        out.push(Effect::OpenExport { export: ticket });
+        out.push(ExchangeEffect::OpenExport { export: ticket });
     }
 
     /// The view for an export is open, or can't be opened.
     pub(crate) fn opened<P>(
         &mut self,
         ticket: ExportTicket,
-        manifest: Option<Manifest>,
-        tickets: &Tickets,
-        out: &mut Vec<Effect<P>>,
+        manifest: Option<SnapshotManifest>,
+        tickets: &TicketIssuer,
+        out: &mut Vec<ExchangeEffect<P>>,
     ) {
         let Some(export) = self.open.get_mut(&ticket) else {
-            out.push(Effect::CloseExport { export: ticket });
+            out.push(ExchangeEffect::CloseExport { export: ticket });
             return;
         };
         let Some(manifest) = manifest else {
@@ -131,31 +131,31 @@ impl SnapshotExports {
         &mut self,
         from: NodeId,
         wanted: ChunkWanted,
-        (now, config): (u64, &Config),
-        (tickets, out): (&Tickets, &mut Vec<Effect<P>>),
+        (now, config): (u64, &ExchangeConfig),
+        (tickets, out): (&TicketIssuer, &mut Vec<ExchangeEffect<P>>),
     ) {
         let ticket = tickets.own(wanted.export).map(ExportTicket);
         let export = ticket.and_then(|ticket| Some((ticket, self.open.get_mut(&ticket)?)));
-        let is_readable = |export: &Export| export.manifest.is_some() && export.reading != Reading::Over;
+        let is_readable = |export: &ExportState| export.manifest.is_some() && export.reading != ExportReadState::Over;
         let Some((ticket, export)) = export.filter(|(_, export)| export.to == from && is_readable(export)) else {
-            out.push(Effect::Send { to: from, message: Message::ExportGone(wanted.export) });
+            out.push(ExchangeEffect::Send { to: from, message: ExchangeMessage::ExportGone(wanted.export) });
             return;
         };
         export.note_request(now);
         // Send one chunk at a time, so that repeated questions cost nothing.
-        if export.reading == Reading::Idle {
-            export.reading = Reading::Chunk;
+        if export.reading == ExportReadState::Idle {
+            export.reading = ExportReadState::Chunk;
             let (rows_max, payload_bytes_max) = (config.chunk_rows_max, config.chunk_payload_bytes_max);
             let (to, remote, after) = (from, wanted.export, wanted.after);
-            out.push(Effect::SendChunk { to, export: ticket, remote, after, rows_max, payload_bytes_max });
+            out.push(ExchangeEffect::SendChunk { to, export: ticket, remote, after, rows_max, payload_bytes_max });
         }
     }
 
     /// The lane has taken or lost a chunk.
     pub(crate) fn chunk_sent(&mut self, ticket: ExportTicket, now: u64) {
         if let Some(export) = self.open.get_mut(&ticket) {
-            if export.reading == Reading::Chunk {
-                export.reading = Reading::Idle;
+            if export.reading == ExportReadState::Chunk {
+                export.reading = ExportReadState::Idle;
             }
             export.used_at = now;
         }
@@ -167,12 +167,12 @@ impl SnapshotExports {
         from: NodeId,
         needed: ExportNeeded,
         (now, applied): (u64, LogIndex),
-        (tickets, out): (&Tickets, &mut Vec<Effect<P>>),
+        (tickets, out): (&TicketIssuer, &mut Vec<ExchangeEffect<P>>),
     ) {
         let ticket = tickets.own(needed.export).map(ExportTicket);
         let export = ticket.and_then(|ticket| Some((ticket, self.open.get_mut(&ticket)?)));
         let open = export.filter(|(_, export)| export.to == from);
-        let gone = Effect::Send { to: from, message: Message::ExportGone(needed.export) };
+        let gone = ExchangeEffect::Send { to: from, message: ExchangeMessage::ExportGone(needed.export) };
         let Some((ticket, export)) = open else { return out.push(gone) };
         let Some(covered) = export.manifest.as_ref().map(|manifest| manifest.position.index) else { return };
         export.note_request(now);
@@ -181,8 +181,8 @@ impl SnapshotExports {
         }
         export.pinned = export.pinned.max(needed.after);
         let is_level = applied.since(export.pinned) <= LEVEL_ENTRIES_MAX;
-        if core::mem::replace(&mut export.reading, Reading::Over) != Reading::Over {
-            out.push(Effect::CloseExport { export: ticket });
+        if core::mem::replace(&mut export.reading, ExportReadState::Over) != ExportReadState::Over {
+            out.push(ExchangeEffect::CloseExport { export: ticket });
         }
         if is_level {
             self.open.remove(&ticket);
@@ -191,7 +191,7 @@ impl SnapshotExports {
     }
 
     /// The receiver no longer needs the snapshot.
-    pub(crate) fn closed<P>(&mut self, from: NodeId, ticket: ExportTicket, out: &mut Vec<Effect<P>>) {
+    pub(crate) fn closed<P>(&mut self, from: NodeId, ticket: ExportTicket, out: &mut Vec<ExchangeEffect<P>>) {
         if self.open.get(&ticket).is_some_and(|export| export.to == from) {
             self.close(ticket, out);
         }
@@ -202,7 +202,7 @@ impl SnapshotExports {
     }
 
     /// Adds to the cost of the applied entry at `index`.
-    pub(crate) fn charge(&mut self, index: LogIndex, cost: Cost) {
+    pub(crate) fn charge(&mut self, index: LogIndex, cost: RetentionCost) {
         self.open.values_mut().for_each(|export| export.kept.add(index, cost));
     }
 
@@ -211,8 +211,8 @@ impl SnapshotExports {
         &mut self,
         name: Multihash,
         index: LogIndex,
-        ledger: &mut Ledger<P>,
-        out: &mut Vec<Effect<P>>,
+        ledger: &mut BlockLedger<P>,
+        out: &mut Vec<ExchangeEffect<P>>,
     ) {
         if self.open.values().any(|export| export.pinned < index) {
             self.unmeasured.insert(name, index);
@@ -222,12 +222,12 @@ impl SnapshotExports {
     }
 
     /// Charges a deleted block once no store operation on the block is in progress.
-    pub(crate) fn measured<P: Payload>(&mut self, name: Multihash, ledger: &Ledger<P>) {
+    pub(crate) fn measured<P: Payload>(&mut self, name: Multihash, ledger: &BlockLedger<P>) {
         if let Some(&index) = self.unmeasured.get(&name)
-            && ledger.presence(name) != Presence::Busy
+            && ledger.presence(name) != LocalPresence::Busy
         {
             self.unmeasured.remove(&name);
-            self.charge(index, Cost { bytes: ledger.durable_length(name).map_or(0, u64::from), deleted_blocks: 1 });
+            self.charge(index, RetentionCost { bytes: ledger.durable_length(name).map_or(0, u64::from), deleted_blocks: 1 });
         }
     }
 
@@ -235,11 +235,11 @@ impl SnapshotExports {
     /// applied entries after an index.
     pub(crate) fn tick<P>(
         &mut self,
-        (now, applied, config): (u64, LogIndex, &Config),
+        (now, applied, config): (u64, LogIndex, &ExchangeConfig),
         written: impl Fn(LogIndex) -> u64,
-        out: &mut Vec<Effect<P>>,
+        out: &mut Vec<ExchangeEffect<P>>,
     ) {
-        let is_over = |export: &mut Export| {
+        let is_over = |export: &mut ExportState| {
             let kept = export.kept.keep_after(export.pinned);
             // Deletes alone take no further space.
             let bytes = kept.bytes.min(written(export.pinned));
@@ -254,12 +254,12 @@ impl SnapshotExports {
     }
 
     /// Closes the exports that keep the entry at `index` in the log.
-    pub(crate) fn close_keeping<P>(&mut self, index: LogIndex, out: &mut Vec<Effect<P>>) {
+    pub(crate) fn close_keeping<P>(&mut self, index: LogIndex, out: &mut Vec<ExchangeEffect<P>>) {
         self.close_if(|export| export.pinned < index, out);
     }
 
     /// As [`close_keeping`](Self::close_keeping), but spares the exports that are in use.
-    pub(crate) fn close_interrupted_keeping<P>(&mut self, index: LogIndex, out: &mut Vec<Effect<P>>) {
+    pub(crate) fn close_interrupted_keeping<P>(&mut self, index: LogIndex, out: &mut Vec<ExchangeEffect<P>>) {
         self.close_if(|export| export.is_interrupted && export.pinned < index, out);
     }
 
@@ -272,21 +272,21 @@ impl SnapshotExports {
         self.open.len()
     }
 
-    fn close_if<P>(&mut self, is_chosen: impl Fn(&mut Export) -> bool, out: &mut Vec<Effect<P>>) {
+    fn close_if<P>(&mut self, is_chosen: impl Fn(&mut ExportState) -> bool, out: &mut Vec<ExchangeEffect<P>>) {
         let chosen: Vec<ExportTicket> =
             self.open.iter_mut().filter_map(|(ticket, export)| is_chosen(export).then_some(*ticket)).collect();
         chosen.into_iter().for_each(|ticket| self.close(ticket, out));
     }
 
-    fn close<P>(&mut self, ticket: ExportTicket, out: &mut Vec<Effect<P>>) {
-        if self.open.remove(&ticket).is_some_and(|export| export.reading != Reading::Over) {
-            out.push(Effect::CloseExport { export: ticket });
+    fn close<P>(&mut self, ticket: ExportTicket, out: &mut Vec<ExchangeEffect<P>>) {
+        if self.open.remove(&ticket).is_some_and(|export| export.reading != ExportReadState::Over) {
+            out.push(ExchangeEffect::CloseExport { export: ticket });
         }
     }
 }
 
-fn told<P>(to: NodeId, asked: RemoteTicket, export: RemoteTicket, manifest: Manifest) -> Effect<P> {
-    Effect::Send { to, message: Message::ExportOpened(ExportOpened { ticket: asked, export, manifest }) }
+fn told<P>(to: NodeId, asked: RemoteTicket, export: RemoteTicket, manifest: SnapshotManifest) -> ExchangeEffect<P> {
+    ExchangeEffect::Send { to, message: ExchangeMessage::ExportOpened(ExportOpened { ticket: asked, export, manifest }) }
 }
 
 /// A receiver lacking at most so many entries counts as caught up.

@@ -16,31 +16,31 @@ use std::collections::{BTreeSet, VecDeque};
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, NodeId, Position, RemoteTicket};
 
-use crate::payloads::config::Config;
-use crate::payloads::effect::Effect;
-use crate::payloads::fetch::{Fetches, Purpose};
-use crate::payloads::ledger::record::Holder;
-use crate::payloads::ledger::{Ledger, Presence};
+use crate::payloads::config::ExchangeConfig;
+use crate::payloads::effect::ExchangeEffect;
+use crate::payloads::fetch::{Fetches, FetchPurpose};
+use crate::payloads::ledger::record::LeaseHolder;
+use crate::payloads::ledger::{BlockLedger, LocalPresence};
 use crate::payloads::lost_blocks::LostBlocks;
-use crate::payloads::manifest::{Chunk, Manifest, Rest, Sealed};
-use crate::payloads::message::{ChunkWanted, ExportNeeded, ExportOpened, Message, SnapshotWanted};
-use crate::payloads::payload::{Named, Payload};
+use crate::payloads::manifest::{SnapshotChunk, SnapshotManifest, MoreRows, SealOutcome};
+use crate::payloads::message::{ChunkWanted, ExportNeeded, ExportOpened, ExchangeMessage, SnapshotWanted};
+use crate::payloads::payload::{BlockDescriptor, Payload};
 use crate::payloads::reclamation::Reclamation;
-use crate::payloads::shedding::{Need, Shedding};
-use crate::payloads::tickets::Tickets;
-use crate::payloads::view::View;
+use crate::payloads::shedding::{CleanupStep, SnapshotCleanup};
+use crate::payloads::tickets::TicketIssuer;
+use crate::payloads::view::ClusterView;
 
 #[derive(Debug)]
 pub(crate) struct SnapshotImport {
     /// The leader's last offer: the leader, and the last entry to be covered by the snapshot.
     offer: Option<(NodeId, LogIndex)>,
-    stage: Stage,
-    setbacks: Setbacks,
+    stage: ImportStage,
+    setbacks: ImportFailures,
     /// The greatest position that the log has held since the start.
     newest: Position,
-    leftovers: Leftovers,
+    leftovers: LeftoverRows,
     /// The installed snapshot; the exporting peer keeps its log after the snapshot until the local log has caught up.
-    followed: Option<Followed>,
+    followed: Option<FollowedExport>,
     /// The number of names that the state machine has stored since the start.
     pub(crate) imported: u64,
     /// The number of non-empty blocks of the current snapshot that it has stored.
@@ -49,7 +49,7 @@ pub(crate) struct SnapshotImport {
 
 /// What the attempts since the first offer have met.
 #[derive(Debug)]
-struct Setbacks {
+struct ImportFailures {
     lost: LostBlocks,
     /// Whether the store has dropped blocks since an import last stopped for lack of room.
     has_shed: bool,
@@ -60,17 +60,17 @@ struct Setbacks {
     silences: u32,
 }
 
-impl Setbacks {
+impl ImportFailures {
     const NONE: Self = Self { lost: LostBlocks::new(), has_shed: false, unfit_bytes: None, pauses: 0, silences: 0 };
 
     /// The ticks that a request for a chunk gets. One silence may be a dead peer; further ones suggest a slow line.
-    fn chunk_patience(&self, config: &Config) -> u64 {
+    fn chunk_patience(&self, config: &ExchangeConfig) -> u64 {
         let doubled = config.fetch_ticks_max.saturating_mul(1 << self.silences.saturating_sub(1).min(16));
         doubled.min(config.export_ticks_max / 2).max(config.fetch_ticks_max)
     }
 
     /// The ticks before the next attempt. Each attempt reads all names, so a large state gets longer pauses.
-    fn pause(&self, manifest: &Manifest, config: &Config) -> u64 {
+    fn pause(&self, manifest: &SnapshotManifest, config: &ExchangeConfig) -> u64 {
         let doubled = config.fetch_ticks_max.saturating_mul(2 << self.pauses.min(16));
         doubled.min(config.export_ticks_max / 2).max((manifest.blocks / 1_000).saturating_mul(config.sweep_ticks))
     }
@@ -79,13 +79,13 @@ impl Setbacks {
 /// Whether rows of an interrupted earlier import may exist beside the state. Such rows protect their payloads from
 /// reclamation, so that the next import finds the payloads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Leftovers {
+enum LeftoverRows {
     Possible,
     None,
 }
 
 #[derive(Debug)]
-enum Stage {
+enum ImportStage {
     Idle,
     /// The manifest was requested.
     Asking {
@@ -93,19 +93,19 @@ enum Stage {
         counter: u64,
         asked_at: u64,
     },
-    Pulling(Box<Pull>),
+    Pulling(Box<SnapshotDownload>),
     /// All blocks are here, except some that only members that are away may have.
     Resting {
         until: u64,
     },
     /// The state machine is making the import durable.
-    Sealing(Source),
+    Sealing(SnapshotSource),
     /// The snapshot was passed to consensus, which decides.
-    Complete(Source),
+    Complete(SnapshotSource),
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Followed {
+struct FollowedExport {
     from: NodeId,
     export: RemoteTicket,
     /// The last durable entry of the local log, and the last entry reported to the exporting peer.
@@ -116,34 +116,34 @@ struct Followed {
 
 /// Where a snapshot comes from.
 #[derive(Clone, Debug)]
-struct Source {
+struct SnapshotSource {
     from: NodeId,
     export: RemoteTicket,
-    manifest: Manifest,
+    manifest: SnapshotManifest,
 }
 
 #[derive(Debug)]
-struct Pull {
-    source: Source,
+struct SnapshotDownload {
+    source: SnapshotSource,
     /// The first chunk is being completed.
-    chunks: VecDeque<Filling>,
+    chunks: VecDeque<IncompleteChunk>,
     /// The last name of the last received chunk.
     after: Option<Multihash>,
-    names: Names,
+    names: ChunkRequestState,
     questions: u32,
     /// When the exporting peer was last told that the snapshot is needed.
     told_at: u64,
     /// When the last payload was found durable.
     moved_at: u64,
     /// Set if the names only serve to make room.
-    shedding: Option<Shedding>,
+    shedding: Option<SnapshotCleanup>,
     /// Whether rows were left out, so that the snapshot can't be installed.
     has_gaps: bool,
 }
 
 /// Whether more chunks are expected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Names {
+enum ChunkRequestState {
     /// The next chunk can be requested.
     Next,
     /// The next chunk was requested.
@@ -155,46 +155,46 @@ enum Names {
 
 /// A chunk with payloads still being collected.
 #[derive(Debug)]
-struct Filling {
-    chunk: Chunk,
+struct IncompleteChunk {
+    chunk: SnapshotChunk,
     /// The number of rows examined so far.
     begun: usize,
     /// The examined blocks that are not durable on this node.
     missing: BTreeSet<Multihash>,
-    handed: Handed,
+    handed: HandoverState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Handed {
+enum HandoverState {
     NotYet,
     /// The state machine is writing the rows.
     Over,
 }
 
 /// The context of an import step.
-pub(crate) struct Round<'a, P> {
+pub(crate) struct ImportContext<'a, P> {
     pub(crate) now: u64,
-    pub(crate) config: &'a Config,
-    pub(crate) view: &'a View,
+    pub(crate) config: &'a ExchangeConfig,
+    pub(crate) view: &'a ClusterView,
     pub(crate) applied: LogIndex,
     pub(crate) lacks_room: bool,
     pub(crate) is_left_out: fn(&[u8]) -> bool,
     pub(crate) is_dispensable: fn(&[u8]) -> bool,
     pub(crate) reclamation: &'a mut Reclamation,
-    pub(crate) ledger: &'a mut Ledger<P>,
+    pub(crate) ledger: &'a mut BlockLedger<P>,
     pub(crate) fetches: &'a mut Fetches,
-    pub(crate) tickets: &'a mut Tickets,
-    pub(crate) out: &'a mut Vec<Effect<P>>,
+    pub(crate) tickets: &'a mut TicketIssuer,
+    pub(crate) out: &'a mut Vec<ExchangeEffect<P>>,
 }
 
 impl SnapshotImport {
     pub(crate) const fn new() -> Self {
         Self {
             offer: None,
-            stage: Stage::Idle,
-            setbacks: Setbacks::NONE,
+            stage: ImportStage::Idle,
+            setbacks: ImportFailures::NONE,
             newest: Position::ZERO,
-            leftovers: Leftovers::Possible,
+            leftovers: LeftoverRows::Possible,
             followed: None,
             imported: 0,
             snapshot_blocks: 0,
@@ -203,15 +203,15 @@ impl SnapshotImport {
 
     /// Handles an offer: the leader can't send the entries missing here. A running import continues if its snapshot is
     /// recent enough, whatever its source.
-    pub(crate) fn offered<P: Payload>(&mut self, from: NodeId, least: LogIndex, round: &mut Round<'_, P>) {
+    pub(crate) fn offered<P: Payload>(&mut self, from: NodeId, least: LogIndex, round: &mut ImportContext<'_, P>) {
         self.offer = Some((from, least));
         let covers = match &self.stage {
-            Stage::Idle => false,
-            Stage::Asking { from: asked, .. } => *asked == from,
-            Stage::Pulling(pull) => least <= pull.source.manifest.position.index,
+            ImportStage::Idle => false,
+            ImportStage::Asking { from: asked, .. } => *asked == from,
+            ImportStage::Pulling(pull) => least <= pull.source.manifest.position.index,
             // The snapshot is about to be installed, and meanwhile no other import may write beside the state. If the
             // snapshot is too old, the leader's next offer will tell.
-            Stage::Resting { .. } | Stage::Sealing(_) | Stage::Complete(_) => true,
+            ImportStage::Resting { .. } | ImportStage::Sealing(_) | ImportStage::Complete(_) => true,
         };
         if !covers {
             self.ask(round);
@@ -219,14 +219,14 @@ impl SnapshotImport {
     }
 
     /// Ends the import: the log grows without a snapshot.
-    pub(crate) fn log_grows<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+    pub(crate) fn log_grows<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         self.offer = None;
-        let is_under_way = matches!(self.stage, Stage::Asking { .. } | Stage::Pulling(_) | Stage::Resting { .. });
+        let is_under_way = matches!(self.stage, ImportStage::Asking { .. } | ImportStage::Pulling(_) | ImportStage::Resting { .. });
         if is_under_way {
-            self.setbacks = Setbacks::NONE;
+            self.setbacks = ImportFailures::NONE;
             self.abandon(round);
         }
-        if is_under_way || self.is_idle() && self.leftovers == Leftovers::Possible {
+        if is_under_way || self.is_idle() && self.leftovers == LeftoverRows::Possible {
             self.clear(round);
         }
     }
@@ -238,14 +238,14 @@ impl SnapshotImport {
 
     /// A missed block may be available now.
     pub(crate) const fn end_rest(&mut self) {
-        if let Stage::Resting { until } = &mut self.stage {
+        if let ImportStage::Resting { until } = &mut self.stage {
             *until = 0;
         }
     }
 
     /// Handles a page of the store.
-    pub(crate) fn listed<P: Payload>(&mut self, page: Vec<Named>, next: Option<Multihash>, round: &mut Round<'_, P>) {
-        if let Stage::Pulling(pull) = &mut self.stage
+    pub(crate) fn listed<P: Payload>(&mut self, page: Vec<BlockDescriptor>, next: Option<Multihash>, round: &mut ImportContext<'_, P>) {
+        if let ImportStage::Pulling(pull) = &mut self.stage
             && let Some(shedding) = &mut pull.shedding
         {
             shedding.listed(page, next);
@@ -261,9 +261,9 @@ impl SnapshotImport {
     }
 
     /// Handles an opened export at a peer.
-    pub(crate) fn opened<P: Payload>(&mut self, from: NodeId, opened: ExportOpened, round: &mut Round<'_, P>) {
+    pub(crate) fn opened<P: Payload>(&mut self, from: NodeId, opened: ExportOpened, round: &mut ImportContext<'_, P>) {
         let counter = round.tickets.own(opened.ticket);
-        let Stage::Asking { from: asked, counter: expected, .. } = self.stage else { return };
+        let ImportStage::Asking { from: asked, counter: expected, .. } = self.stage else { return };
         if asked != from || counter != Some(expected) {
             return;
         }
@@ -274,55 +274,55 @@ impl SnapshotImport {
         let position = opened.manifest.position;
         let supersedes = self.newest < position && round.applied < position.index;
         self.setbacks.lost.begin();
-        self.stage = Stage::Pulling(Box::new(Pull {
-            source: Source { from, export: opened.export, manifest: opened.manifest },
+        self.stage = ImportStage::Pulling(Box::new(SnapshotDownload {
+            source: SnapshotSource { from, export: opened.export, manifest: opened.manifest },
             chunks: VecDeque::new(),
             after: None,
-            names: Names::Next,
+            names: ChunkRequestState::Next,
             questions: 0,
             told_at: round.now,
             moved_at: round.now,
-            shedding: (round.lacks_room && supersedes && !self.setbacks.has_shed).then(Shedding::new),
+            shedding: (round.lacks_room && supersedes && !self.setbacks.has_shed).then(SnapshotCleanup::new),
             has_gaps: false,
         }));
         self.advance(round);
     }
 
     /// Handles a closed export at a peer.
-    pub(crate) fn gone<P: Payload>(&mut self, export: RemoteTicket, round: &mut Round<'_, P>) {
+    pub(crate) fn gone<P: Payload>(&mut self, export: RemoteTicket, round: &mut ImportContext<'_, P>) {
         self.followed.take_if(|followed| followed.export == export);
-        if matches!(&self.stage, Stage::Pulling(pull) if pull.source.export == export && pull.names != Names::All) {
+        if matches!(&self.stage, ImportStage::Pulling(pull) if pull.source.export == export && pull.names != ChunkRequestState::All) {
             self.ask(round);
         }
     }
 
     /// Accepts the next rows. Unrequested rows and rows of other snapshots are dropped.
-    pub(crate) fn arrived<P: Payload>(&mut self, export: RemoteTicket, chunk: Chunk, round: &mut Round<'_, P>) {
-        let Stage::Pulling(pull) = &mut self.stage else { return };
+    pub(crate) fn arrived<P: Payload>(&mut self, export: RemoteTicket, chunk: SnapshotChunk, round: &mut ImportContext<'_, P>) {
+        let ImportStage::Pulling(pull) = &mut self.stage else { return };
         let is_next = pull.source.export == export && chunk.after == pull.after;
-        if !is_next || !matches!(pull.names, Names::Asked { .. }) || !is_in_order(&chunk) {
+        if !is_next || !matches!(pull.names, ChunkRequestState::Asked { .. }) || !is_in_order(&chunk) {
             return;
         }
         pull.questions = 0;
         pull.after = chunk.rows.last().map(|row| row.named.name).or(pull.after);
         pull.names = match chunk.rest {
-            Rest::More => Names::Next,
-            Rest::Nothing => Names::All,
+            MoreRows::More => ChunkRequestState::Next,
+            MoreRows::Nothing => ChunkRequestState::All,
         };
-        pull.chunks.push_back(Filling { chunk, begun: 0, missing: BTreeSet::new(), handed: Handed::NotYet });
+        pull.chunks.push_back(IncompleteChunk { chunk, begun: 0, missing: BTreeSet::new(), handed: HandoverState::NotYet });
         self.advance(round);
     }
 
     /// Handles a durable payload.
-    pub(crate) fn durable<P: Payload>(&mut self, name: Multihash, round: &mut Round<'_, P>) {
+    pub(crate) fn durable<P: Payload>(&mut self, name: Multihash, round: &mut ImportContext<'_, P>) {
         if self.setbacks.lost.found(name) {
             self.end_rest();
         }
-        let Stage::Pulling(pull) = &mut self.stage else { return };
+        let ImportStage::Pulling(pull) = &mut self.stage else { return };
         let mut found = false;
         for filling in &mut pull.chunks {
             if filling.missing.remove(&name) {
-                round.fetches.unwant(name, Purpose::Snapshot);
+                round.fetches.unwant(name, FetchPurpose::Snapshot);
                 found = true;
             }
         }
@@ -332,72 +332,72 @@ impl SnapshotImport {
             if round.config.export_ticks_max / 4 <= waited {
                 pull.told_at = round.now;
                 let needed = ExportNeeded { export: pull.source.export, after: pull.source.manifest.position.index };
-                round.out.push(Effect::Send { to: pull.source.from, message: Message::ExportNeeded(needed) });
+                round.out.push(ExchangeEffect::Send { to: pull.source.from, message: ExchangeMessage::ExportNeeded(needed) });
             }
             self.advance(round);
         }
     }
 
     /// The state machine has stored the first chunk beside its state: the rows protect their blocks from now on.
-    pub(crate) fn imported<P: Payload>(&mut self, round: &mut Round<'_, P>) {
-        let Stage::Pulling(pull) = &mut self.stage else { return };
-        let Some(filling) = pull.chunks.pop_front_if(|filling| filling.handed == Handed::Over) else { return };
+    pub(crate) fn imported<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
+        let ImportStage::Pulling(pull) = &mut self.stage else { return };
+        let Some(filling) = pull.chunks.pop_front_if(|filling| filling.handed == HandoverState::Over) else { return };
         self.imported += filling.chunk.rows.len() as u64;
         let blocks = filling.chunk.rows.iter().filter(|row| row.named.length > 0).count() as u64;
         self.snapshot_blocks = filling.chunk.after.map_or(0, |_| self.snapshot_blocks) + blocks;
         // Without this call the ledger would keep a record of every block until the end of the grace period.
         filling.chunk.rows.iter().for_each(|row| round.ledger.created(row.named.name));
         release(&filling, round.ledger);
-        if filling.chunk.rest == Rest::Nothing && pull.has_gaps {
+        if filling.chunk.rest == MoreRows::Nothing && pull.has_gaps {
             if self.setbacks.lost.first().is_none() {
                 return self.ask(round);
             }
             let until = round.now.saturating_add(self.setbacks.pause(&pull.source.manifest, round.config));
             self.setbacks.pauses = self.setbacks.pauses.saturating_add(1);
             self.abandon(round);
-            self.stage = Stage::Resting { until };
+            self.stage = ImportStage::Resting { until };
             return;
         }
-        if filling.chunk.rest == Rest::Nothing {
+        if filling.chunk.rest == MoreRows::Nothing {
             let source = pull.source.clone();
-            round.out.push(Effect::SealImport { manifest: source.manifest.clone() });
-            self.stage = Stage::Sealing(source);
+            round.out.push(ExchangeEffect::SealImport { manifest: source.manifest.clone() });
+            self.stage = ImportStage::Sealing(source);
             return;
         }
         self.advance(round);
     }
 
     /// Handles the end of sealing: the import is durable, or doesn't match its manifest.
-    pub(crate) fn sealed<P: Payload>(&mut self, outcome: Sealed, round: &mut Round<'_, P>) {
-        let Stage::Sealing(source) = &self.stage else { return };
+    pub(crate) fn sealed<P: Payload>(&mut self, outcome: SealOutcome, round: &mut ImportContext<'_, P>) {
+        let ImportStage::Sealing(source) = &self.stage else { return };
         match outcome {
-            Sealed::Whole => {
-                round.out.push(Effect::SnapshotComplete { manifest: source.manifest.clone() });
-                self.stage = Stage::Complete(source.clone());
+            SealOutcome::Whole => {
+                round.out.push(ExchangeEffect::SnapshotComplete { manifest: source.manifest.clone() });
+                self.stage = ImportStage::Complete(source.clone());
             }
-            Sealed::Broken => self.ask(round),
+            SealOutcome::Broken => self.ask(round),
         }
     }
 
     /// Consensus has installed the snapshot: delete the previous state.
-    pub(crate) fn installed<P: Payload>(&mut self, position: Position, round: &mut Round<'_, P>) {
-        if let Stage::Complete(source) = &self.stage
+    pub(crate) fn installed<P: Payload>(&mut self, position: Position, round: &mut ImportContext<'_, P>) {
+        if let ImportStage::Complete(source) = &self.stage
             && source.manifest.position == position
         {
             let (from, export, last) = (source.from, source.export, position.index);
-            self.followed = Some(Followed { from, export, durable: last, told: last, told_at: round.now });
-            self.stage = Stage::Idle;
-            round.out.extend(self.setbacks.lost.first().map(|name| Effect::SnapshotStuck { name, position }));
-            (self.offer, self.setbacks) = (None, Setbacks::NONE);
+            self.followed = Some(FollowedExport { from, export, durable: last, told: last, told_at: round.now });
+            self.stage = ImportStage::Idle;
+            round.out.extend(self.setbacks.lost.first().map(|name| ExchangeEffect::SnapshotStuck { name, position }));
+            (self.offer, self.setbacks) = (None, ImportFailures::NONE);
             self.clear(round);
         }
     }
 
     /// Consensus doesn't need the snapshot: delete the import.
-    pub(crate) fn unneeded<P: Payload>(&mut self, position: Position, round: &mut Round<'_, P>) {
-        if matches!(&self.stage, Stage::Complete(source) if source.manifest.position == position) {
+    pub(crate) fn unneeded<P: Payload>(&mut self, position: Position, round: &mut ImportContext<'_, P>) {
+        if matches!(&self.stage, ImportStage::Complete(source) if source.manifest.position == position) {
             self.abandon(round);
-            (self.offer, self.setbacks) = (None, Setbacks::NONE);
+            (self.offer, self.setbacks) = (None, ImportFailures::NONE);
             self.clear(round);
         }
     }
@@ -406,65 +406,65 @@ impl SnapshotImport {
     ///
     /// The import goes on without the block. The row stays only if the block is lost for certain: an earlier snapshot
     /// missed the same row, and no member is away.
-    pub(crate) fn nobody_has<P: Payload>(&mut self, name: Multihash, round: &mut Round<'_, P>) {
-        let Stage::Pulling(pull) = &mut self.stage else { return };
+    pub(crate) fn nobody_has<P: Payload>(&mut self, name: Multihash, round: &mut ImportContext<'_, P>) {
+        let ImportStage::Pulling(pull) = &mut self.stage else { return };
         let Some(filling) = pull.chunks.iter_mut().find(|filling| filling.missing.contains(&name)) else { return };
         let Some(row) = filling.chunk.rows.iter().find(|row| row.named.name == name) else { return };
         let is_again = self.setbacks.lost.missed(row);
-        let Manifest { position, membership, .. } = &pull.source.manifest;
+        let SnapshotManifest { position, membership, .. } = &pull.source.manifest;
         if self.setbacks.lost.first() == Some(name) {
-            round.out.push(Effect::SnapshotStuck { name, position: *position });
+            round.out.push(ExchangeEffect::SnapshotStuck { name, position: *position });
         }
         filling.missing.remove(&name);
-        round.fetches.unwant(name, Purpose::Snapshot);
+        round.fetches.unwant(name, FetchPurpose::Snapshot);
         let is_away = |node| node != round.view.me() && !round.view.is_connected(node);
         if !is_again || membership.members().any(|(node, _)| is_away(node)) {
             filling.chunk.rows.retain(|row| row.named.name != name);
             filling.begun -= 1;
-            round.ledger.release(name, Holder::Transfer);
+            round.ledger.release(name, LeaseHolder::Transfer);
             pull.has_gaps = true;
         }
         self.advance(round);
     }
 
-    pub(crate) fn tick<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+    pub(crate) fn tick<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         if let Some(followed) = &mut self.followed
             && followed.told < followed.durable
             && followed.told_at.saturating_add(round.config.retry_ticks) <= round.now
         {
             (followed.told, followed.told_at) = (followed.durable, round.now);
             let needed = ExportNeeded { export: followed.export, after: followed.durable };
-            round.out.push(Effect::Send { to: followed.from, message: Message::ExportNeeded(needed) });
+            round.out.push(ExchangeEffect::Send { to: followed.from, message: ExchangeMessage::ExportNeeded(needed) });
         }
         let patience = round.config.fetch_ticks_max;
         match &mut self.stage {
-            Stage::Asking { asked_at, .. } if asked_at.saturating_add(patience) <= round.now => self.ask(round),
-            Stage::Resting { until } if *until <= round.now => self.ask(round),
-            Stage::Pulling(pull) => {
+            ImportStage::Asking { asked_at, .. } if asked_at.saturating_add(patience) <= round.now => self.ask(round),
+            ImportStage::Resting { until } if *until <= round.now => self.ask(round),
+            ImportStage::Pulling(pull) => {
                 let patience = self.setbacks.chunk_patience(round.config);
-                if matches!(pull.names, Names::Asked { at } if at.saturating_add(patience) <= round.now) {
+                if matches!(pull.names, ChunkRequestState::Asked { at } if at.saturating_add(patience) <= round.now) {
                     // On a slow line, the chunk may wait behind a long block, which a new beginning would discard.
                     let awaits_blocks = pull.chunks.iter().any(|filling| !filling.missing.is_empty());
                     if CHUNK_QUESTIONS_MAX <= pull.questions && !awaits_blocks {
                         self.setbacks.silences = self.setbacks.silences.saturating_add(1);
                         return self.ask(round);
                     }
-                    pull.names = Names::Next;
+                    pull.names = ChunkRequestState::Next;
                 }
                 self.advance(round);
                 self.watch_room(round);
             }
-            Stage::Idle | Stage::Asking { .. } | Stage::Resting { .. } | Stage::Sealing(_) | Stage::Complete(_) => {}
+            ImportStage::Idle | ImportStage::Asking { .. } | ImportStage::Resting { .. } | ImportStage::Sealing(_) | ImportStage::Complete(_) => {}
         }
     }
 
     /// Begins again after a pause if payloads find no room: a newer snapshot may name fewer blocks.
-    fn watch_room<P: Payload>(&mut self, round: &mut Round<'_, P>) {
-        let Stage::Pulling(pull) = &self.stage else { return };
+    fn watch_room<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
+        let ImportStage::Pulling(pull) = &self.stage else { return };
         if !round.lacks_room || pull.chunks.iter().all(|chunk| chunk.missing.is_empty()) {
             return;
         }
-        let Source { from, export, manifest } = &pull.source;
+        let SnapshotSource { from, export, manifest } = &pull.source;
         let (waited, pause) = (round.now.saturating_sub(pull.moved_at), self.setbacks.pause(manifest, round.config));
         if pause <= waited {
             if core::mem::take(&mut self.setbacks.has_shed) {
@@ -474,7 +474,7 @@ impl SnapshotImport {
             self.ask(round);
         } else if waited == pause / 2 && self.setbacks.unfit_bytes.is_some() {
             // A peer has few exports, and other members need their turn.
-            round.out.push(Effect::Send { to: *from, message: Message::ExportClosed(*export) });
+            round.out.push(ExchangeEffect::Send { to: *from, message: ExchangeMessage::ExportClosed(*export) });
         }
     }
 
@@ -483,66 +483,66 @@ impl SnapshotImport {
     }
 
     pub(crate) const fn is_idle(&self) -> bool {
-        matches!(self.stage, Stage::Idle)
+        matches!(self.stage, ImportStage::Idle)
     }
 
-    fn clear<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+    fn clear<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         self.snapshot_blocks = 0;
-        self.leftovers = Leftovers::None;
-        round.out.push(Effect::ClearImport);
+        self.leftovers = LeftoverRows::None;
+        round.out.push(ExchangeEffect::ClearImport);
     }
 
     /// Asks the current leader for a snapshot, starting from the first name.
-    fn ask<P: Payload>(&mut self, round: &mut Round<'_, P>) {
+    fn ask<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         self.abandon(round);
         let Some((from, least)) = self.offer else { return };
         let counter = round.tickets.draw();
         let wanted = SnapshotWanted { ticket: round.tickets.remote(counter), least };
-        round.out.push(Effect::Send { to: from, message: Message::SnapshotWanted(wanted) });
-        self.leftovers = Leftovers::Possible;
-        self.stage = Stage::Asking { from, counter, asked_at: round.now };
+        round.out.push(ExchangeEffect::Send { to: from, message: ExchangeMessage::SnapshotWanted(wanted) });
+        self.leftovers = LeftoverRows::Possible;
+        self.stage = ImportStage::Asking { from, counter, asked_at: round.now };
     }
 
     /// Gives up the import, with its leases and fetches, and closes the peer's export.
-    fn abandon<P: Payload>(&mut self, round: &mut Round<'_, P>) {
-        let source = match core::mem::replace(&mut self.stage, Stage::Idle) {
-            Stage::Idle | Stage::Asking { .. } | Stage::Resting { .. } => return,
-            Stage::Sealing(source) | Stage::Complete(source) => source,
-            Stage::Pulling(pull) => {
-                let Pull { source, chunks, .. } = *pull;
+    fn abandon<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
+        let source = match core::mem::replace(&mut self.stage, ImportStage::Idle) {
+            ImportStage::Idle | ImportStage::Asking { .. } | ImportStage::Resting { .. } => return,
+            ImportStage::Sealing(source) | ImportStage::Complete(source) => source,
+            ImportStage::Pulling(pull) => {
+                let SnapshotDownload { source, chunks, .. } = *pull;
                 for filling in &chunks {
                     release(filling, round.ledger);
-                    filling.missing.iter().for_each(|name| round.fetches.unwant(*name, Purpose::Snapshot));
+                    filling.missing.iter().for_each(|name| round.fetches.unwant(*name, FetchPurpose::Snapshot));
                 }
                 source
             }
         };
-        round.out.push(Effect::Send { to: source.from, message: Message::ExportClosed(source.export) });
+        round.out.push(ExchangeEffect::Send { to: source.from, message: ExchangeMessage::ExportClosed(source.export) });
     }
 
     /// Starts all possible steps: requests names, examines rows, and passes a complete chunk on.
-    fn advance<P: Payload>(&mut self, round: &mut Round<'_, P>) {
-        let Stage::Pulling(pull) = &mut self.stage else { return };
+    fn advance<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
+        let ImportStage::Pulling(pull) = &mut self.stage else { return };
         while let (Some(shedding), Some(filling)) = (&mut pull.shedding, pull.chunks.front()) {
             match shedding.compare(
                 &filling.chunk,
                 (round.config, round.is_dispensable),
                 (round.ledger, round.reclamation, round.out),
             ) {
-                Need::Store => break,
-                Need::NextChunk => drop(pull.chunks.pop_front()),
-                Need::Nothing => {
+                CleanupStep::Store => break,
+                CleanupStep::NextChunk => drop(pull.chunks.pop_front()),
+                CleanupStep::Nothing => {
                     self.setbacks.has_shed = true;
                     return self.ask(round);
                 }
             }
         }
-        if pull.names == Names::Next && pull.chunks.len() < CHUNKS_AHEAD {
-            pull.names = Names::Asked { at: round.now };
+        if pull.names == ChunkRequestState::Next && pull.chunks.len() < CHUNKS_AHEAD {
+            pull.names = ChunkRequestState::Asked { at: round.now };
             pull.told_at = round.now;
             pull.questions = pull.questions.saturating_add(1);
             let wanted = ChunkWanted { export: pull.source.export, after: pull.after };
-            round.out.push(Effect::Send { to: pull.source.from, message: Message::ChunkWanted(wanted) });
+            round.out.push(ExchangeEffect::Send { to: pull.source.from, message: ExchangeMessage::ChunkWanted(wanted) });
         }
         if pull.shedding.is_some() {
             return;
@@ -554,37 +554,37 @@ impl SnapshotImport {
             {
                 filling.begun += 1;
                 let name = row.named.name;
-                round.ledger.lease(name, Holder::Transfer);
-                if !(round.is_left_out)(&row.bond) && round.ledger.presence(name) != Presence::Durable {
+                round.ledger.lease(name, LeaseHolder::Transfer);
+                if !(round.is_left_out)(&row.bond) && round.ledger.presence(name) != LocalPresence::Durable {
                     filling.missing.insert(name);
                     missing += 1;
-                    round.fetches.want(row.named, Purpose::Snapshot);
+                    round.fetches.want(row.named, FetchPurpose::Snapshot);
                     round.ledger.stat(name, round.out);
                 }
             }
         }
         if let Some(filling) = pull.chunks.front_mut()
-            && filling.handed == Handed::NotYet
+            && filling.handed == HandoverState::NotYet
             && filling.begun == filling.chunk.rows.len()
             && filling.missing.is_empty()
         {
-            filling.handed = Handed::Over;
-            round.out.push(Effect::ImportChunk { chunk: filling.chunk.clone() });
+            filling.handed = HandoverState::Over;
+            round.out.push(ExchangeEffect::ImportChunk { chunk: filling.chunk.clone() });
         }
     }
 }
 
-fn release<P: Payload>(filling: &Filling, ledger: &mut Ledger<P>) {
+fn release<P: Payload>(filling: &IncompleteChunk, ledger: &mut BlockLedger<P>) {
     for row in filling.chunk.rows.iter().take(filling.begun) {
-        ledger.release(row.named.name, Holder::Transfer);
+        ledger.release(row.named.name, LeaseHolder::Transfer);
     }
 }
 
 /// Whether the names are ascending, starting after the cursor.
-fn is_in_order(chunk: &Chunk) -> bool {
+fn is_in_order(chunk: &SnapshotChunk) -> bool {
     let names = || chunk.after.iter().chain(chunk.rows.iter().map(|row| &row.named.name));
     names().zip(names().skip(1)).all(|(name, next)| name < next)
-        && (chunk.rest == Rest::Nothing || !chunk.rows.is_empty())
+        && (chunk.rest == MoreRows::Nothing || !chunk.rows.is_empty())
 }
 
 /// The maximum number of chunks in memory: the first is being completed, the second has begun.

@@ -2,14 +2,14 @@
 
 use blockraft_types::{LogIndex, NodeId};
 
-use crate::payloads::config::Config;
-use crate::payloads::debt::Debt;
+use crate::payloads::config::ExchangeConfig;
+use crate::payloads::debt::ReplicationLag;
 
 /// Current counts and bytes, with their limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Status {
+pub struct ExchangeStatus {
     /// The limits of the values below.
-    pub bounds: Config,
+    pub bounds: ExchangeConfig,
     /// Names tracked by the exchange: in the log, leased, staged or being written. Independent of the size of the
     /// store.
     pub names: usize,
@@ -18,7 +18,7 @@ pub struct Status {
     /// Leases by holder.
     pub leases: LeaseCounts,
     /// Blocks stored or being written without an entry or a row, as far as they count towards
-    /// [`Config::staged_blocks_max`].
+    /// [`ExchangeConfig::staged_blocks_max`].
     pub staged_blocks: usize,
     /// Bytes of staged blocks.
     pub staged_bytes: u64,
@@ -70,7 +70,7 @@ pub struct Status {
     /// peer, worth an alarm.
     pub length_conflicts: u64,
     /// The lag of every member, known only at the leader; empty elsewhere.
-    pub debts: Vec<Debt>,
+    pub debts: Vec<ReplicationLag>,
     /// The progress of the sweep after start-up.
     pub sweep: SweepStatus,
     /// Whether the store accepts writes.

@@ -3,13 +3,13 @@
 use blockraft_types::{BootNonce, Incarnation, RemoteTicket};
 
 #[derive(Debug)]
-pub(crate) struct Tickets {
+pub(crate) struct TicketIssuer {
     incarnation: Incarnation,
     boot: BootNonce,
     last: u64,
 }
 
-impl Tickets {
+impl TicketIssuer {
     pub(crate) const fn new(incarnation: Incarnation, boot: BootNonce) -> Self {
         Self { incarnation, boot, last: 0 }
     }

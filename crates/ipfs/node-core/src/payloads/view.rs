@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_types::{Membership, NodeId, Term};
 
 #[derive(Debug)]
-pub(crate) struct View {
+pub(crate) struct ClusterView {
     me: NodeId,
     membership: Membership,
     term: Term,
@@ -15,7 +15,7 @@ pub(crate) struct View {
     targets: Vec<NodeId>,
 }
 
-impl View {
+impl ClusterView {
     pub(crate) fn new(me: NodeId) -> Self {
         Self {
             me,

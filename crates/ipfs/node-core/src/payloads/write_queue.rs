@@ -4,31 +4,31 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 
-use crate::payloads::payload::Named;
+use crate::payloads::payload::BlockDescriptor;
 
 #[derive(Debug)]
 pub(crate) struct WriteQueue {
-    blocks: BTreeMap<Place, Named>,
+    blocks: BTreeMap<QueuePosition, BlockDescriptor>,
     bytes: u64,
 }
 
 /// The place of a block in the queue, until the block is removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place(u64);
+pub(crate) struct QueuePosition(u64);
 
 impl WriteQueue {
     pub(crate) const fn new() -> Self {
         Self { blocks: BTreeMap::new(), bytes: 0 }
     }
 
-    pub(crate) fn push(&mut self, name: Multihash, length: u32) -> Place {
-        let place = Place(self.blocks.last_key_value().map_or(0, |(last, _)| last.0 + 1));
-        self.blocks.insert(place, Named { name, length });
+    pub(crate) fn push(&mut self, name: Multihash, length: u32) -> QueuePosition {
+        let place = QueuePosition(self.blocks.last_key_value().map_or(0, |(last, _)| last.0 + 1));
+        self.blocks.insert(place, BlockDescriptor { name, length });
         self.bytes += u64::from(length);
         place
     }
 
-    pub(crate) fn remove(&mut self, place: Place) {
+    pub(crate) fn remove(&mut self, place: QueuePosition) {
         if let Some(block) = self.blocks.remove(&place) {
             self.bytes -= u64::from(block.length);
         }
@@ -37,7 +37,7 @@ impl WriteQueue {
     /// Removes the oldest block, if a store with a backlog of `backlog` bytes has room for that block. An idle store
     /// takes any block.
     pub(crate) fn pop(&mut self, backlog: u64, backlog_max: u64) -> Option<Multihash> {
-        let (&place, &Named { name, length }) = self.blocks.first_key_value()?;
+        let (&place, &BlockDescriptor { name, length }) = self.blocks.first_key_value()?;
         if 0 < backlog && backlog_max < backlog + u64::from(length) {
             return None;
         }

@@ -1,6 +1,6 @@
 //! Whether a put should wait for the uploads. The catalog tells, so followers judge like the leader.
 
-use blockraft_catalog::cold::{Phase, Tier};
+use blockraft_catalog::cold::{TierPhase, BucketTier};
 use blockraft_types::NodeId;
 
 use crate::tiering::policy::{ColdPolicy, room_for};
@@ -9,10 +9,10 @@ use crate::tiering::policy::{ColdPolicy, room_for};
 ///
 /// The object store ends a request without progress, and the leader reports that. So no pack is too slow.
 #[must_use]
-pub fn is_draining(policy: &ColdPolicy, tier: &Tier, leader: NodeId) -> bool {
+pub fn is_draining(policy: &ColdPolicy, tier: &BucketTier, leader: NodeId) -> bool {
     let queued = tier.queued.bytes.saturating_add(tier.queued.blocks.saturating_mul(room_for(0)));
     let trouble = tier.report_of(leader).and_then(|report| report.trouble.as_ref());
-    (tier.phase == Phase::Attached && !tier.is_moving())
+    (tier.phase == TierPhase::Attached && !tier.is_moving())
         && policy.eighths(3).is_some_and(|bytes| bytes < queued)
         && trouble.is_none_or(|trouble| SIDE_CHORES.iter().any(|chore| trouble.as_str().starts_with(chore)))
 }

@@ -10,38 +10,38 @@
 
 mod survey;
 
-use blockraft_catalog::cold::{Backfill, Checkpoint, CheckpointState, ColdChange, HistoryChange, Phase, Stamp};
+use blockraft_catalog::cold::{BackfillProgress, Checkpoint, CheckpointState, ColdChange, HistoryChange, TierPhase, CommandPosition};
 use blockraft_objects::ErrorKind;
 use bytes::Bytes;
 use tracing::{info, warn};
 
 use crate::packs::chunk;
 use crate::packs::layout::CATALOGS;
-use crate::packs::manifest::{self, Backup};
-use crate::tiering::checkpoint::survey::Survey;
-use crate::tiering::draft::Draft;
-use crate::tiering::error::{ColdError, Refusals};
+use crate::packs::manifest::{self, BackupManifest};
+use crate::tiering::checkpoint::survey::CheckpointSurvey;
+use crate::tiering::draft::CheckpointDraft;
+use crate::tiering::error::{ColdError, DeferredErrors};
 use crate::tiering::folder::checkpoint_id;
 use crate::tiering::guard::DeleteGuard;
-use crate::tiering::parents::Parents;
+use crate::tiering::parents::ParentManifests;
 use crate::tiering::point::{self, PointTimer};
-use crate::tiering::work::{IDLE, Pause, Round};
+use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Checkpointer {
     /// The newest checkpoint, and its time, or the earlier time at which this leader saw it: clocks may differ.
-    newest: Option<(Stamp, u64)>,
-    survey: Survey,
+    newest: Option<(CommandPosition, u64)>,
+    survey: CheckpointSurvey,
     /// Periodic checkpoints pause while none can be removed, or they would use up the catalog's limit.
     is_removal_blocked: bool,
     /// The consecutive checkpoints that each replaced a damaged one.
     repairs: u32,
-    parents: Parents,
+    parents: ParentManifests,
     points: PointTimer,
 }
 
 impl Checkpointer {
-    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         trust_own_catalog(round)?;
         if round.tier.history.is_none() {
             return point::change(round, HistoryChange::Keep).await.map(|_| 0);
@@ -50,7 +50,7 @@ impl Checkpointer {
             Ok(()) => self.remove_old(round).await?.end(),
             // An old object whose reads keep failing must not stop new restore points.
             Err(error @ ColdError::Bucket(_)) => {
-                self.survey = Survey::default();
+                self.survey = CheckpointSurvey::default();
                 Err(error)
             }
             Err(error) => return Err(error),
@@ -64,8 +64,8 @@ impl Checkpointer {
         removed.and(stored)
     }
 
-    async fn remove_old(&mut self, round: &Round<'_>) -> Result<Refusals, ColdError> {
-        let mut refusals = Refusals::default();
+    async fn remove_old(&mut self, round: &TaskRound<'_>) -> Result<DeferredErrors, ColdError> {
+        let mut refusals = DeferredErrors::default();
         let is_old = |it: &&Checkpoint| is_dispensable(round, it) && !self.survey.keeps(round, it.begun);
         let old: Vec<_> = round.tier.checkpoints.iter().filter(is_old).collect();
         // Other tasks report an alarm and a shared prefix. The backoff after an error here would delay restore points.
@@ -86,8 +86,8 @@ impl Checkpointer {
     }
 
     /// Stores a checkpoint or a restore point, if one is due. `age` has the seconds since the newest checkpoint.
-    async fn store(&mut self, round: &Round<'_>, age: u64) -> Result<Pause, ColdError> {
-        if round.tier.backfill != Backfill::Done || round.tier.is_in_doubt {
+    async fn store(&mut self, round: &TaskRound<'_>, age: u64) -> Result<PauseBeats, ColdError> {
+        if round.tier.backfill != BackfillProgress::Done || round.tier.is_in_doubt {
             return Ok(IDLE);
         }
         self.repairs = if self.survey.damage.is_some() { self.repairs } else { 0 };
@@ -115,7 +115,7 @@ impl Checkpointer {
     }
 
     /// Stores a restore point, if one is due. False if the point has nothing to build on.
-    async fn keep_points_up(&mut self, round: &Round<'_>) -> Result<bool, ColdError> {
+    async fn keep_points_up(&mut self, round: &TaskRound<'_>) -> Result<bool, ColdError> {
         if self.points.is_due(round) {
             trust_own_catalog(round)?;
             let Some(parent) = self.parents.of_point(round).await? else { return Ok(false) };
@@ -124,7 +124,7 @@ impl Checkpointer {
         Ok(true)
     }
 
-    async fn create(&mut self, round: &Round<'_>) -> Result<(Stamp, Backup), ColdError> {
+    async fn create(&mut self, round: &TaskRound<'_>) -> Result<(CommandPosition, BackupManifest), ColdError> {
         let mut folder = round.folder().await?;
         let is_full = self.survey.lacks_dump(round) || self.survey.has_old_spare(round);
         let parent = if is_full { None } else { self.parents.of_checkpoint(round).await? };
@@ -133,12 +133,12 @@ impl Checkpointer {
         let begun = round.change(ColdChange::BeginCheckpoint(round.host.seconds())).await?;
         let (tier, _) = round.tier_now()?;
         let checkpoint = tier.checkpoints.iter().find(|other| other.begun == begun).ok_or(ColdError::Outdated)?;
-        let mut draft = Draft::take(round, checkpoint.time, parent.as_ref()).await?;
+        let mut draft = CheckpointDraft::take(round, checkpoint.time, parent.as_ref()).await?;
         drop(turn);
         while let Some((key, bytes)) = draft.next_chunk(round).await? {
             self.put_chunk(round, &key, bytes, draft.backup.chunks.len() == 1).await?;
         }
-        let Draft { backup, through, .. } = draft;
+        let CheckpointDraft { backup, through, .. } = draft;
 
         round.change(ColdChange::CompleteCheckpoint(begun, through)).await?;
         // A complete checkpoint holds its packs until a newer one is published, so the leader doesn't give this one up.
@@ -155,7 +155,7 @@ impl Checkpointer {
     }
 
     /// Outlasts an outage, and stores the restore points that fall due during a long checkpoint.
-    async fn put_chunk(&mut self, round: &Round<'_>, key: &str, bytes: Bytes, is_first: bool) -> Result<(), ColdError> {
+    async fn put_chunk(&mut self, round: &TaskRound<'_>, key: &str, bytes: Bytes, is_first: bool) -> Result<(), ColdError> {
         let since = round.host.now();
         loop {
             let put = async { round.folder().await?.put_checked(key, bytes.clone()).await };
@@ -167,7 +167,7 @@ impl Checkpointer {
                 Err(error) => pause_after(round, &error).await?,
             }
         }
-        let now = round.work.round(&[Phase::Attached])?.ok_or(ColdError::Outdated)?;
+        let now = round.work.round(&[TierPhase::Attached])?.ok_or(ColdError::Outdated)?;
         let failure = self.keep_points_up(&now).await.err();
         if failure.is_some() || self.survey.damage.is_none() {
             round.work.gauge.note(CHORE, failure.map(|error| error.to_string()));
@@ -176,12 +176,12 @@ impl Checkpointer {
     }
 
     /// `age` has the seconds since the newest checkpoint.
-    fn is_due(&self, round: &Round<'_>, age: u64) -> bool {
+    fn is_due(&self, round: &TaskRound<'_>, age: u64) -> bool {
         let tier = &round.tier;
         let Some(newest) = tier.published().next_back() else {
             // A checkpoint holds the log while it packs the queue, which may begin with all blocks of the cluster.
             let is_short = tier.queued.bytes <= FIRST_PACKS_MAX * round.policy.full_pack_bytes();
-            return Stamp::ZERO < tier.checkpoint_wanted || is_short;
+            return CommandPosition::ZERO < tier.checkpoint_wanted || is_short;
         };
         let is_periodic = round.policy.checkpoint_interval.as_secs() <= age
             && self.survey.has_outdated(round)
@@ -191,12 +191,12 @@ impl Checkpointer {
 }
 
 /// Fails unless this member's catalog may be saved: a copy of a wrong catalog must not become the newest state.
-fn trust_own_catalog(round: &Round<'_>) -> Result<(), ColdError> {
+fn trust_own_catalog(round: &TaskRound<'_>) -> Result<(), ColdError> {
     if round.member.has_trusted_catalog()? { Ok(()) } else { round.trust_catalog() }
 }
 
 /// Whether the checkpoint was given up, or has enough successors.
-fn is_dispensable(round: &Round<'_>, checkpoint: &Checkpoint) -> bool {
+fn is_dispensable(round: &TaskRound<'_>, checkpoint: &Checkpoint) -> bool {
     let successors = round.tier.published().filter(|other| checkpoint.begun < other.begun).count();
     match checkpoint.state {
         CheckpointState::Open | CheckpointState::Dropped => true,
@@ -205,7 +205,7 @@ fn is_dispensable(round: &Round<'_>, checkpoint: &Checkpoint) -> bool {
     }
 }
 
-async fn remove(round: &Round<'_>, guard: &DeleteGuard<'_>, checkpoint: &Checkpoint) -> Result<(), ColdError> {
+async fn remove(round: &TaskRound<'_>, guard: &DeleteGuard<'_>, checkpoint: &Checkpoint) -> Result<(), ColdError> {
     round.change(ColdChange::DropCheckpoint(checkpoint.begun)).await?;
     if round.tier.owns(checkpoint.epoch) {
         let (folder, id) = (round.folder().await?, checkpoint_id(checkpoint));
@@ -213,7 +213,7 @@ async fn remove(round: &Round<'_>, guard: &DeleteGuard<'_>, checkpoint: &Checkpo
         let number = |name: &str| name.strip_prefix(&id)?.strip_prefix('.')?.parse().ok();
         // Later states may build on a checkpoint that was ever complete.
         let (tier, _) = round.tier_now()?;
-        let was_open = |other: &Checkpoint| other.begun == checkpoint.begun && other.through == Stamp(u64::MAX);
+        let was_open = |other: &Checkpoint| other.begun == checkpoint.begun && other.through == CommandPosition(u64::MAX);
         if tier.history.is_none() || tier.checkpoints.iter().any(was_open) {
             for number in folder.list(CATALOGS, number).await?.into_keys() {
                 guard.delete(&chunk::key(&id, number)).await?;
@@ -224,7 +224,7 @@ async fn remove(round: &Round<'_>, guard: &DeleteGuard<'_>, checkpoint: &Checkpo
 }
 
 /// Reports a failed request, and waits before its repetition.
-async fn pause_after(round: &Round<'_>, error: &ColdError) -> Result<(), ColdError> {
+async fn pause_after(round: &TaskRound<'_>, error: &ColdError) -> Result<(), ColdError> {
     if !round.work.gauge.note(CHORE, Some(error.to_string())) {
         warn!(chore = CHORE, %error, "bucket_chore_failed");
     }

@@ -4,7 +4,7 @@ use core::fmt;
 use core::pin::pin;
 use std::sync::Arc;
 
-use blockraft_catalog::cold::Phase;
+use blockraft_catalog::cold::TierPhase;
 use futures::future::{BoxFuture, FutureExt, join_all, join5, ready, select};
 use parking_lot::Mutex;
 use tracing::{info, warn};
@@ -13,48 +13,48 @@ use crate::tiering::backlog::PACKING;
 use crate::tiering::checkpoint::Checkpointer;
 use crate::tiering::error::ColdError;
 use crate::tiering::eviction::Evictor;
-use crate::tiering::expiry::Expirer;
-use crate::tiering::fetch_back::Fetcher;
-use crate::tiering::gauge::Gauge;
-use crate::tiering::guard::Watcher;
-use crate::tiering::host::Member;
+use crate::tiering::expiry::PointExpirer;
+use crate::tiering::fetch_back::BlockFetcher;
+use crate::tiering::gauge::TieringState;
+use crate::tiering::guard::OwnershipWatcher;
+use crate::tiering::host::TieringMember;
 use crate::tiering::ownership::KnownOwnership;
 use crate::tiering::queue::Packer;
-use crate::tiering::refill::Refiller;
-use crate::tiering::report::{self, Reporter};
+use crate::tiering::refill::LocalStoreRefiller;
+use crate::tiering::report::{self, StatusReporter};
 use crate::tiering::returning::store_offers;
 use crate::tiering::scrub::Scrubber;
-use crate::tiering::sweep::Sweeper;
-use crate::tiering::tidy::Tidier;
-use crate::tiering::upload::Uploader;
-use crate::tiering::work::{IDLE, Pause, Round, Work};
+use crate::tiering::sweep::BucketSweeper;
+use crate::tiering::tidy::PackCompactor;
+use crate::tiering::upload::PackUploader;
+use crate::tiering::work::{IDLE, PauseBeats, TaskRound, TieringContext};
 use crate::tiering::{checkpoint, purge};
 
 /// The work of one member on the cluster's bucket. Without a bucket, the chores only look at the catalog now and then.
-pub struct Chores(Work);
+pub struct TieringTasks(TieringContext);
 
 /// One round of a chore with the state `S`.
-type Step<S> = for<'a> fn(&'a mut S, &'a Round<'a>) -> BoxFuture<'a, Result<Pause, ColdError>>;
+type TaskStep<S> = for<'a> fn(&'a mut S, &'a TaskRound<'a>) -> BoxFuture<'a, Result<PauseBeats, ColdError>>;
 
-impl Chores {
+impl TieringTasks {
     /// The chores of `member`.
     #[must_use]
-    pub fn new(member: Arc<dyn Member>, gauge: Arc<Gauge>) -> Self {
-        let (uploader, queue_turn) = (Uploader::default(), tokio::sync::Mutex::new(()));
+    pub fn new(member: Arc<dyn TieringMember>, gauge: Arc<TieringState>) -> Self {
+        let (uploader, queue_turn) = (PackUploader::default(), tokio::sync::Mutex::new(()));
         let (check_turn, orphans) = Default::default();
-        Self(Work { member, gauge, uploader, queue_turn, check_turn, orphans, fetched_back: Mutex::default() })
+        Self(TieringContext { member, gauge, uploader, queue_turn, check_turn, orphans, fetched_back: Mutex::default() })
     }
 
     /// The chores of every member. Never ends.
     pub async fn serve(&self) {
-        let in_use = &[Phase::Probing, Phase::Attached, Phase::Detaching];
-        let reports = self.repeat("reporting", in_use, |state: &mut Reporter, round| state.round(round).boxed());
+        let in_use = &[TierPhase::Probing, TierPhase::Attached, TierPhase::Detaching];
+        let reports = self.repeat("reporting", in_use, |state: &mut StatusReporter, round| state.round(round).boxed());
         // One chore, so that no eviction is under way while the blocks come back.
         let copies = self.repeat(
             "keeping copies",
-            &[Phase::Attached, Phase::Detaching],
-            |(fetcher, refiller, evictor): &mut (Fetcher, Refiller, Evictor), round| match round.tier.phase {
-                Phase::Detaching => fetcher.round(round).boxed(),
+            &[TierPhase::Attached, TierPhase::Detaching],
+            |(fetcher, refiller, evictor): &mut (BlockFetcher, LocalStoreRefiller, Evictor), round| match round.tier.phase {
+                TierPhase::Detaching => fetcher.round(round).boxed(),
                 // The successor may delete the packs.
                 _ if round.work.gauge.replaced_in() == Some(round.tier.id) => ready(Ok(IDLE)).boxed(),
                 _ if round.policy.local_bytes.is_none() => refiller.round(round).boxed(),
@@ -72,7 +72,7 @@ impl Chores {
     }
 
     async fn watch_prefix(&self) {
-        let (member, phases) = (&self.0.member, &[Phase::Attached, Phase::Detaching]);
+        let (member, phases) = (&self.0.member, &[TierPhase::Attached, TierPhase::Detaching]);
         let has_bucket = || matches!(self.0.round(phases), Ok(Some(_)));
         // After a crash, the catalog may not have applied the attachment yet.
         while !has_bucket() && member.catch_up().await.is_err() {
@@ -81,7 +81,7 @@ impl Chores {
         if !has_bucket() {
             self.0.gauge.ownership.end_startup();
         }
-        self.repeat("checking the prefix", phases, |state: &mut Watcher, round| state.round(round).boxed()).await;
+        self.repeat("checking the prefix", phases, |state: &mut OwnershipWatcher, round| state.round(round).boxed()).await;
     }
 
     /// Tells the member what the cluster has recorded, however long its own checks take or fail.
@@ -102,9 +102,9 @@ impl Chores {
     async fn catch_up_and_check(&self) -> Result<(), ColdError> {
         let member = &self.0.member;
         member.catch_up().await?;
-        let Some(round) = self.0.round(&[Phase::Attached, Phase::Detaching])? else { return Ok(()) };
+        let Some(round) = self.0.round(&[TierPhase::Attached, TierPhase::Detaching])? else { return Ok(()) };
         // A check that has found an unknown state waits for a leader, which must not pass for a silent bucket.
-        let timeout = member.sleep(Gauge::FIRST_CHECK_TIMEOUT).then(|()| member.catch_up());
+        let timeout = member.sleep(TieringState::FIRST_CHECK_TIMEOUT).then(|()| member.catch_up());
         let result = select(pin!(round.check_prefix()), timeout).await.factor_first().0;
         match result {
             Err(ColdError::Cluster(_) | ColdError::Outdated) => result,
@@ -115,9 +115,9 @@ impl Chores {
 
     /// The chores of the leader. Never ends.
     pub async fn lead(&self) {
-        let (member, attached) = (&self.0.member, &[Phase::Attached]);
+        let (member, attached) = (&self.0.member, &[TierPhase::Attached]);
         // A catalog from before a forced recovery would take the objects of the lost members for its own.
-        while !matches!(self.0.round(&[Phase::Attached, Phase::Detaching]), Ok(Some(_)))
+        while !matches!(self.0.round(&[TierPhase::Attached, TierPhase::Detaching]), Ok(Some(_)))
             || member.catch_up().await.is_err()
         {
             member.sleep(member.policy().beat * IDLE).await;
@@ -127,12 +127,12 @@ impl Chores {
         join_all([
             self.repeat(PACKING, attached, |state: &mut Packer, round| state.round(round).boxed()),
             self.repeat(checkpoint::CHORE, attached, |state: &mut Checkpointer, round| state.round(round).boxed()),
-            self.repeat("removing restore points", attached, |state: &mut Expirer, round| state.round(round).boxed()),
-            self.repeat("tidying packs", attached, |state: &mut Tidier, round| state.round(round).boxed()),
-            self.repeat("sweeping", attached, |state: &mut Sweeper, round| state.round(round).boxed()),
+            self.repeat("removing restore points", attached, |state: &mut PointExpirer, round| state.round(round).boxed()),
+            self.repeat("tidying packs", attached, |state: &mut PackCompactor, round| state.round(round).boxed()),
+            self.repeat("sweeping", attached, |state: &mut BucketSweeper, round| state.round(round).boxed()),
             self.repeat("purging", attached, |(): &mut (), round| purge::round(round).boxed()),
             self.repeat("scrubbing", attached, |state: &mut Scrubber, round| state.round(round).boxed()),
-            self.repeat("detaching", &[Phase::Detaching], |(): &mut (), round| report::end_detachment(round).boxed()),
+            self.repeat("detaching", &[TierPhase::Detaching], |(): &mut (), round| report::end_detachment(round).boxed()),
         ])
         .await;
     }
@@ -140,12 +140,12 @@ impl Chores {
     fn repeat<S: Default + Send + 'static>(
         &self,
         chore: &'static str,
-        phases: &'static [Phase],
-        step: Step<S>,
+        phases: &'static [TierPhase],
+        step: TaskStep<S>,
     ) -> BoxFuture<'_, ()> {
         let work = &self.0;
         let rounds = async move {
-            let (mut state, mut failures, trouble) = (S::default(), 0_u32, Trouble(&work.gauge, chore));
+            let (mut state, mut failures, trouble) = (S::default(), 0_u32, TaskFailure(&work.gauge, chore));
             loop {
                 let done = match work.round(phases) {
                     Ok(Some(round)) => step(&mut state, &round).await,
@@ -165,7 +165,7 @@ impl Chores {
     }
 }
 
-impl fmt::Debug for Chores {
+impl fmt::Debug for TieringTasks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Chores").finish_non_exhaustive()
     }
@@ -181,9 +181,9 @@ impl Drop for InformOnDrop<'_> {
 }
 
 /// The failure of a chore, which ends with the chore.
-struct Trouble<'a>(&'a Gauge, &'static str);
+struct TaskFailure<'a>(&'a TieringState, &'static str);
 
-impl Trouble<'_> {
+impl TaskFailure<'_> {
     fn note(&self, error: Option<&ColdError>) {
         let Self(gauge, chore) = *self;
         match error {
@@ -196,7 +196,7 @@ impl Trouble<'_> {
     }
 }
 
-impl Drop for Trouble<'_> {
+impl Drop for TaskFailure<'_> {
     fn drop(&mut self) {
         self.0.note(self.1, None);
     }

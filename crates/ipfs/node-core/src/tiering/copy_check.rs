@@ -6,16 +6,16 @@
 //! that another cluster has taken over is refused.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{PackState, Stamp, Tier};
+use blockraft_catalog::cold::{PackState, CommandPosition, BucketTier};
 
 use crate::packs::chunk;
 use crate::packs::layout::{CATALOGS, INDEXES, MANIFESTS, MOVE_NOTICE, PACKS, POINTS, PackId};
-use crate::packs::manifest::{self, Backup};
+use crate::packs::manifest::{self, BackupManifest};
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{Folder, checkpoint_id, object_of};
-use crate::tiering::work::Round;
+use crate::tiering::folder::{BucketPrefix, checkpoint_id, object_of};
+use crate::tiering::work::TaskRound;
 
-impl Folder {
+impl BucketPrefix {
     /// The id for a move that accepts data loss, made from a random number. The id tells the members of that choice.
     ///
     /// A move accepts data loss exactly if this function leaves its id unchanged.
@@ -28,7 +28,7 @@ impl Folder {
     ///
     /// # Errors
     /// A request failed, or the marker is missing.
-    pub async fn update_move_notice(&self, tier: &Tier) -> Result<(), ColdError> {
+    pub async fn update_move_notice(&self, tier: &BucketTier) -> Result<(), ColdError> {
         self.check_marker().await?;
         let Some(moved) = tier.moved().filter(|moved| moved.address != tier.address) else {
             return self.delete_unmarked(MOVE_NOTICE).await;
@@ -42,7 +42,7 @@ impl Folder {
 /// Fails unless this member can use the folder of `moved`, and finds each needed object there with its length.
 ///
 /// A move that accepts data loss needs only the objects that can still be copied from the old folder.
-pub(crate) async fn check(round: &Round<'_>, moved: &Tier) -> Result<(), ColdError> {
+pub(crate) async fn check(round: &TaskRound<'_>, moved: &BucketTier) -> Result<(), ColdError> {
     let open = async {
         let copy = round.host.folder(moved).await?;
         copy.refuse_rival().await.map(|()| copy)
@@ -63,11 +63,11 @@ pub(crate) async fn check(round: &Round<'_>, moved: &Tier) -> Result<(), ColdErr
         Ok(old) => old.check_marker().await.is_ok().then_some(old),
         Err(_) => None,
     };
-    let accepts_loss = Folder::lossy_move_id(moved.id) == moved.id;
+    let accepts_loss = BucketPrefix::lossy_move_id(moved.id) == moved.id;
     if accepts_loss && old.is_none() {
         return Ok(());
     }
-    let folders = Folders { copy, old };
+    let folders = ComparedPrefixes { copy, old };
     let compare = async {
         folders.check_packs(round).await?;
         folders.check_checkpoints(&round.tier).await
@@ -82,15 +82,15 @@ pub(crate) async fn check(round: &Round<'_>, moved: &Tier) -> Result<(), ColdErr
     }
 }
 
-struct Folders {
-    copy: Folder,
-    old: Option<Folder>,
+struct ComparedPrefixes {
+    copy: BucketPrefix,
+    old: Option<BucketPrefix>,
 }
 
-impl Folders {
-    async fn check_packs(&self, round: &Round<'_>) -> Result<(), ColdError> {
+impl ComparedPrefixes {
+    async fn check_packs(&self, round: &TaskRound<'_>) -> Result<(), ColdError> {
         let packs = self.copy.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
-        let (indexes, mut after) = (self.copy.list(INDEXES, PackId::parse).await?, Stamp::ZERO);
+        let (indexes, mut after) = (self.copy.list(INDEXES, PackId::parse).await?, CommandPosition::ZERO);
         loop {
             let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
             let Some(last) = page.last() else { return Ok(()) };
@@ -110,14 +110,14 @@ impl Folders {
         }
     }
 
-    async fn check_checkpoints(&self, tier: &Tier) -> Result<(), ColdError> {
+    async fn check_checkpoints(&self, tier: &BucketTier) -> Result<(), ColdError> {
         let chunks = self.copy.list(CATALOGS, |name| Some(format!("{CATALOGS}/{name}"))).await?;
         let point = tier.history.map(|history| history.newest.time).filter(|time| 0 < *time);
         let point = point.map(|time| (POINTS, manifest::id(time, tier.epoch.0)));
         for (folder, id) in tier.published().map(|it| (MANIFESTS, checkpoint_id(it))).chain(point).collect::<Vec<_>>() {
             let length = self.copy.list(folder, manifest::parse_id).await?.remove(&id).unwrap_or(0);
             let key = format!("{folder}/{id}");
-            let Ok(backup) = Backup::decode(&id, &self.copy.read(&key, 0..length).await?.unwrap_or_default()) else {
+            let Ok(backup) = BackupManifest::decode(&id, &self.copy.read(&key, 0..length).await?.unwrap_or_default()) else {
                 self.excuse(&key, length + 1).await?;
                 continue;
             };

@@ -1,6 +1,6 @@
 //! A checkpoint or a restore point on its way into the bucket: first its queued blocks, then the chunks of its catalog.
 
-use blockraft_catalog::cold::{Placed, Stamp};
+use blockraft_catalog::cold::{TieredBlock, CommandPosition};
 use blockraft_catalog::{CatalogState, RowError};
 use bytes::Bytes;
 use futures::future::join_all;
@@ -8,30 +8,30 @@ use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 
 use crate::packs::chunk;
-use crate::packs::manifest::{self, Backup};
+use crate::packs::manifest::{self, BackupManifest};
 use crate::tiering::error::ColdError;
-use crate::tiering::gather::{ASKED_MAX, Batches};
+use crate::tiering::gather::{ASKED_MAX, PackBatcher};
 use crate::tiering::host::CheckpointPart;
-use crate::tiering::work::Round;
+use crate::tiering::work::TaskRound;
 
-pub(crate) struct Draft {
+pub(crate) struct CheckpointDraft {
     /// The manifest, with the chunks so far.
-    pub(crate) backup: Backup,
+    pub(crate) backup: BackupManifest,
     /// No later pack holds a block of the state.
-    pub(crate) through: Stamp,
+    pub(crate) through: CommandPosition,
     parts: BoxStream<'static, Result<CheckpointPart, RowError>>,
     pages: Vec<u8>,
     chunk_bytes_max: usize,
 }
 
-impl Draft {
+impl CheckpointDraft {
     /// Takes the state for the checkpoint or point that was just begun with `time`, and packs the queued blocks. The
     /// catalog is an increment over `parent`, or else whole. The caller has the turn of the queue.
-    pub(crate) async fn take(round: &Round<'_>, time: u64, parent: Option<&Backup>) -> Result<Self, ColdError> {
+    pub(crate) async fn take(round: &TaskRound<'_>, time: u64, parent: Option<&BackupManifest>) -> Result<Self, ColdError> {
         let hold = round.member.hold_log();
         let parts = parent.map_or_else(|| round.member.view(), |it| round.member.view_since(it.position.index));
         let mut parts = parts.fuse().boxed();
-        let (mut open, mut through, mut lost) = (Batches::default(), Stamp::ZERO, 0);
+        let (mut open, mut through, mut lost) = (PackBatcher::default(), CommandPosition::ZERO, 0);
         let first_page = loop {
             match parts.try_next().await?.ok_or(ColdError::Outdated)? {
                 CheckpointPart::Queued(blocks) => {
@@ -54,18 +54,18 @@ impl Draft {
 
         let CatalogState { position, blocks, bytes, .. } = first_page.state().ok_or(ColdError::Outdated)?;
         let (id, cluster) = (manifest::id(time, tier.epoch.0), round.member.cluster().to_string());
-        let mut backup = Backup::new(id, cluster, time, position, (blocks, bytes));
+        let mut backup = BackupManifest::new(id, cluster, time, position, (blocks, bytes));
         (backup.is_checkpoint, backup.lost_blocks) = (true, lost);
         if let Some(parent) = parent {
             backup.build_on(parent);
         }
         let chunk_bytes_max = if parent.is_some() { INCREMENT_CHUNK_BYTES_MAX } else { CHUNK_BYTES_MAX };
-        let (through, pages) = (through.max(Stamp::end_of(position.index)), chunk::frame(&first_page.encode()));
+        let (through, pages) = (through.max(CommandPosition::end_of(position.index)), chunk::frame(&first_page.encode()));
         Ok(Self { backup, through, parts, pages, chunk_bytes_max })
     }
 
     /// The key and the bytes of the next chunk, which the caller has to store.
-    pub(crate) async fn next_chunk(&mut self, round: &Round<'_>) -> Result<Option<(String, Bytes)>, ColdError> {
+    pub(crate) async fn next_chunk(&mut self, round: &TaskRound<'_>) -> Result<Option<(String, Bytes)>, ColdError> {
         let mut pages = core::mem::take(&mut self.pages);
         while let Some(CheckpointPart::Page(page)) = self.parts.try_next().await? {
             let page = chunk::frame(&page.encode());
@@ -86,7 +86,7 @@ impl Draft {
 }
 
 /// Packs blocks of the checkpoint, also those that were deleted since. Returns the pack, and counts the `lost` blocks.
-async fn pack_all(round: &Round<'_>, blocks: &[Placed], lost: &mut u64) -> Result<Stamp, ColdError> {
+async fn pack_all(round: &TaskRound<'_>, blocks: &[TieredBlock], lost: &mut u64) -> Result<CommandPosition, ColdError> {
     let (pack, lacking) = round.pack(blocks).await?;
     for group in lacking.chunks(ASKED_MAX) {
         for block in group {

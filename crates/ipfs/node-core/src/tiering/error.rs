@@ -105,12 +105,12 @@ pub enum ColdError {
 
 /// Puts off the bucket's refusals until the end of a round: a locked object mustn't stop the work on others.
 #[derive(Debug, Default)]
-pub(crate) struct Refusals {
+pub(crate) struct DeferredErrors {
     first: Option<ColdError>,
     count: usize,
 }
 
-impl Refusals {
+impl DeferredErrors {
     /// Runs `work`, unless so many requests were refused that the key is the likely cause.
     pub(crate) async fn attempt<T>(
         &mut self,

@@ -1,4 +1,4 @@
-//! Each member deletes copies of packed blocks by their [`Rank`], once the copies take 5/8 of the room, down to half.
+//! Each member deletes copies of packed blocks by their [`EvictionRank`], once the copies take 5/8 of the room, down to half.
 //!
 //! A first walk through the store measures the bytes by rank, and a second walk evicts. So the chore keeps no list of
 //! blocks, and also finds copies that a repair has brought back.
@@ -13,18 +13,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_blocks::store::Listed;
-use blockraft_catalog::cold::{Pack, Stamp};
-use blockraft_catalog::{RowError, Vertex};
+use blockraft_blocks::store::ListedBlock;
+use blockraft_catalog::cold::{PackRecord, CommandPosition};
+use blockraft_catalog::{RowError, DagNodeId};
 use blockraft_types::LogIndex;
 use futures::FutureExt;
 use futures::future::{Either, select};
 
 use crate::tiering::error::ColdError;
-use crate::tiering::heat::Rank;
-use crate::tiering::host::Rows;
+use crate::tiering::heat::EvictionRank;
+use crate::tiering::host::TieringCatalog;
 use crate::tiering::policy::room_for;
-use crate::tiering::work::{IDLE, Pause, Round};
+use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Evictor {
@@ -37,18 +37,18 @@ pub(crate) struct Evictor {
 /// The bytes of evictable copies by rank, with the last entry that needs one of them. Neighbouring ranks share a sum once
 /// there are many.
 #[derive(Debug, Default)]
-struct Ranks(BTreeMap<Rank, (u64, LogIndex)>);
+struct EvictableBytes(BTreeMap<EvictionRank, (u64, LogIndex)>);
 
 /// The bucket's answers about the packs of one eviction.
 #[derive(Debug, Default)]
-struct Presence {
-    is_there: BTreeMap<Stamp, bool>,
+struct PackPresence {
+    is_there: BTreeMap<CommandPosition, bool>,
     /// The catalog is trusted from then on: puts need the room most during an outage.
     has_failed: bool,
 }
 
 impl Evictor {
-    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let Some((high, low)) = round.policy.eighths(5).zip(round.policy.eighths(4)) else { return Ok(IDLE) };
         let (gauge, begun) = (&round.work.gauge, round.host.now());
         if core::mem::replace(&mut self.packed, round.tier.packed.blocks) < round.tier.packed.blocks {
@@ -86,14 +86,14 @@ impl Evictor {
 }
 
 /// The time until the store is measured without cause.
-fn recount(round: &Round<'_>, rest: Duration) -> Duration {
+fn recount(round: &TaskRound<'_>, rest: Duration) -> Duration {
     (round.policy.beat * RECOUNT_BEATS).max(100 * rest)
 }
 
 /// The bytes of all copies, and the ranks of the evictable ones that no entry after `through` needs. Corrects the gauge.
-async fn measure(round: &Round<'_>, through: LogIndex) -> Result<(u64, Ranks), ColdError> {
+async fn measure(round: &TaskRound<'_>, through: LogIndex) -> Result<(u64, EvictableBytes), ColdError> {
     let counted = round.work.gauge.local_bytes();
-    let (mut bytes, mut ranks, mut after) = (0, Ranks::default(), None);
+    let (mut bytes, mut ranks, mut after) = (0, EvictableBytes::default(), None);
     loop {
         let page = round.member.list_copies(after).await?;
         bytes += page.entries.iter().map(|copy| room_for(copy.length)).sum::<u64>();
@@ -109,7 +109,7 @@ async fn measure(round: &Round<'_>, through: LogIndex) -> Result<(u64, Ranks), C
 }
 
 /// Has the log compacted, and waits a while for that. Returns how far copies may go, at most `through`.
-async fn compact(round: &Round<'_>, through: LogIndex) -> Result<LogIndex, ColdError> {
+async fn compact(round: &TaskRound<'_>, through: LogIndex) -> Result<LogIndex, ColdError> {
     let mut compacted = round.member.want_compaction(through).await?;
     for _ in 0..COMPACTION_BEATS {
         if through <= compacted {
@@ -122,8 +122,8 @@ async fn compact(round: &Round<'_>, through: LogIndex) -> Result<LogIndex, ColdE
 }
 
 /// Evicts the copies up to the rank `last` that no entry after `through` needs.
-async fn evict(round: &Round<'_>, last: Rank, through: LogIndex) -> Result<(), ColdError> {
-    let (mut after, mut presence) = (None, Presence::default());
+async fn evict(round: &TaskRound<'_>, last: EvictionRank, through: LogIndex) -> Result<(), ColdError> {
+    let (mut after, mut presence) = (None, PackPresence::default());
     loop {
         let page = round.member.list_copies(after).await?;
         let found = ranked(round, page.entries, through).await?.into_iter();
@@ -154,10 +154,10 @@ async fn evict(round: &Round<'_>, last: Rank, through: LogIndex) -> Result<(), C
 
 /// The evictable copies that no entry after `through` needs, each with the entry that needs it.
 async fn ranked(
-    round: &Round<'_>,
-    copies: Vec<Listed>,
+    round: &TaskRound<'_>,
+    copies: Vec<ListedBlock>,
     through: LogIndex,
-) -> Result<Vec<(Listed, LogIndex, Rank)>, ColdError> {
+) -> Result<Vec<(ListedBlock, LogIndex, EvictionRank)>, ColdError> {
     let gauge = Arc::clone(&round.work.gauge);
     let ranking = round.host.scan(move |rows| {
         let mut ranked = Vec::new();
@@ -173,28 +173,28 @@ async fn ranked(
 }
 
 /// Whether a pin has found links in the block.
-fn has_links(rows: &Rows, multihash: Multihash) -> Result<bool, RowError> {
+fn has_links(rows: &TieringCatalog, multihash: Multihash) -> Result<bool, RowError> {
     for codec in rows.bond(&multihash)?.value.into_iter().flat_map(|bond| bond.linked) {
-        if rows.links(&Vertex { multihash, codec })?.value.is_some_and(|links| !links.as_slice().is_empty()) {
+        if rows.links(&DagNodeId { multihash, codec })?.value.is_some_and(|links| !links.as_slice().is_empty()) {
             return Ok(true);
         }
     }
     Ok(false)
 }
 
-async fn evictable(round: &Round<'_>, copies: &[Listed]) -> Result<Vec<Option<LogIndex>>, ColdError> {
+async fn evictable(round: &TaskRound<'_>, copies: &[ListedBlock]) -> Result<Vec<Option<LogIndex>>, ColdError> {
     let copies = copies.to_vec();
     round.host.scan(move |rows| needs(rows, &copies)).await
 }
 
-fn needs(rows: &Rows, copies: &[Listed]) -> Result<Vec<Option<LogIndex>>, RowError> {
+fn needs(rows: &TieringCatalog, copies: &[ListedBlock]) -> Result<Vec<Option<LogIndex>>, RowError> {
     let names: Vec<Multihash> = copies.iter().map(|copy| copy.multihash).collect();
     rows.evictable(&names)
 }
 
-impl Presence {
+impl PackPresence {
     /// The copies, except those whose packs have vanished.
-    async fn dispensable(&mut self, round: &Round<'_>, copies: Vec<Listed>) -> Result<Vec<Listed>, ColdError> {
+    async fn dispensable(&mut self, round: &TaskRound<'_>, copies: Vec<ListedBlock>) -> Result<Vec<ListedBlock>, ColdError> {
         let located = round.host.scan(move |rows| {
             copies.into_iter().map(|copy| Ok((copy, rows.located(&copy.multihash)?))).collect::<Result<Vec<_>, _>>()
         });
@@ -209,7 +209,7 @@ impl Presence {
     }
 
     /// Whether the bucket denies the pack. Fails if the whole folder is gone.
-    async fn lacks(&mut self, round: &Round<'_>, pack: &Pack) -> Result<bool, ColdError> {
+    async fn lacks(&mut self, round: &TaskRound<'_>, pack: &PackRecord) -> Result<bool, ColdError> {
         if !self.has_failed && !self.is_there.contains_key(&pack.id) {
             let asking = async { round.folder().await?.has(pack).await }.boxed();
             match select(asking, round.member.sleep(round.policy.beat * ANSWER_BEATS)).await {
@@ -229,8 +229,8 @@ impl Presence {
     }
 }
 
-impl Ranks {
-    fn add(&mut self, rank: Rank, bytes: u64, needed: LogIndex) {
+impl EvictableBytes {
+    fn add(&mut self, rank: EvictionRank, bytes: u64, needed: LogIndex) {
         let sum = self.0.entry(rank).or_default();
         *sum = (sum.0 + bytes, sum.1.max(needed));
         if RANKS_MAX < self.0.len() {
@@ -247,7 +247,7 @@ impl Ranks {
 
     /// The first rank through which the copies have `wanted` bytes, or the last rank; and the last entry that needs one of
     /// those copies. `None` without copies.
-    fn covering(&self, wanted: u64) -> Option<(Rank, LogIndex)> {
+    fn covering(&self, wanted: u64) -> Option<(EvictionRank, LogIndex)> {
         let (mut sum, mut through, mut last) = (0, LogIndex::ZERO, None);
         for (rank, (bytes, needed)) in &self.0 {
             (sum, through, last) = (sum + bytes, through.max(*needed), Some(*rank));
@@ -275,12 +275,12 @@ const COMPACTION_BEATS: u32 = 30;
 mod tests {
     use blockraft_blocks::HashCode;
 
-    use super::{LogIndex, Multihash, RANKS_MAX, Ranks};
-    use crate::tiering::heat::Heat;
+    use super::{LogIndex, Multihash, RANKS_MAX, EvictableBytes};
+    use crate::tiering::heat::AccessTimes;
 
     #[test]
     fn ranks_stay_bounded_and_cover_little_more_than_the_wanted_bytes() {
-        let (mut ranks, heat, name) = (Ranks::default(), Heat::default(), Multihash::of(HashCode::Blake3, b""));
+        let (mut ranks, heat, name) = (EvictableBytes::default(), AccessTimes::default(), Multihash::of(HashCode::Blake3, b""));
         assert_eq!(ranks.covering(1), None);
         // A store lists its copies by their hashes.
         for index in (0..100_000).map(|number| LogIndex(number * 61_803 % 100_000 + 1)) {

@@ -2,36 +2,36 @@
 
 use std::collections::BTreeSet;
 
-use blockraft_catalog::cold::{CheckpointState, HistoryChange, Point, Stamp, Tier};
+use blockraft_catalog::cold::{CheckpointState, HistoryChange, RestorePoint, CommandPosition, BucketTier};
 
 use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
 use crate::packs::manifest;
-use crate::tiering::error::{ColdError, Refusals};
-use crate::tiering::folder::{Folder, checkpoint_id};
+use crate::tiering::error::{ColdError, DeferredErrors};
+use crate::tiering::folder::{BucketPrefix, checkpoint_id};
 use crate::tiering::parents::read_manifest;
 use crate::tiering::point;
-use crate::tiering::wary_clock::WaryClock;
-use crate::tiering::work::{IDLE, Pause, Round};
+use crate::tiering::wary_clock::RetentionClock;
+use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
-pub(crate) struct Expirer {
+pub(crate) struct PointExpirer {
     /// The newest point at the last listing, and the id of the first point that was within the period.
-    listed: Option<(Stamp, Option<String>)>,
+    listed: Option<(CommandPosition, Option<String>)>,
     /// The oldest base and the checkpoints at the last removal of chunks.
-    cleared: Option<(u64, Vec<Stamp>)>,
-    clock: Option<WaryClock>,
+    cleared: Option<(u64, Vec<CommandPosition>)>,
+    clock: Option<RetentionClock>,
 }
 
-impl Expirer {
-    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+impl PointExpirer {
+    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let Some(history) = round.tier.history.filter(|it| it.oldest.time <= it.newest.time) else { return Ok(IDLE) };
         let period = round.policy.restore_period.unwrap_or(round.policy.removal_delay).as_secs();
-        let clock = self.clock.get_or_insert(WaryClock::new(history.newest.time));
+        let clock = self.clock.get_or_insert(RetentionClock::new(history.newest.time));
         let now = clock.advance(round.host.seconds(), period);
         // The times of points may be ahead of the clock.
         let since = if period == 0 { u64::MAX } else { now.saturating_sub(period) };
         let start = manifest::id(since.min(history.newest.time), round.tier.epoch.0);
-        let is_settled = |(newest, next): &(Stamp, Option<String>)| {
+        let is_settled = |(newest, next): &(CommandPosition, Option<String>)| {
             *newest == history.newest.stamp && next.as_ref().is_none_or(|next| start < *next)
         };
         if !self.listed.as_ref().is_some_and(is_settled) {
@@ -49,7 +49,7 @@ impl Expirer {
 }
 
 /// Gives up the points that no time from `since` on needs. Returns the id of the first later point.
-pub(crate) async fn expire(round: &Round<'_>, since: u64) -> Result<Option<String>, ColdError> {
+pub(crate) async fn expire(round: &TaskRound<'_>, since: u64) -> Result<Option<String>, ColdError> {
     let Some(history) = round.tier.history else { return Ok(None) };
     let (folder, id) = (round.folder().await?, |time| manifest::id(time, round.tier.epoch.0));
     let mut points = folder.list(POINTS, |name| own_id(&round.tier, name).filter(|id| id == name)).await?;
@@ -58,7 +58,7 @@ pub(crate) async fn expire(round: &Round<'_>, since: u64) -> Result<Option<Strin
     let mut oldest = history.oldest;
     while let Some((id, length)) = candidates.pop_last() {
         let Some(backup) = read_manifest(&folder, POINTS, &id, length).await? else { continue };
-        oldest = Point::new(Stamp::end_of(backup.position.index), backup.time, backup.base());
+        oldest = RestorePoint::new(CommandPosition::end_of(backup.position.index), backup.time, backup.base());
         break;
     }
     // The manifests go before the hold on their packs ends: a takeover relies on each manifest that it finds.
@@ -72,7 +72,7 @@ pub(crate) async fn expire(round: &Round<'_>, since: u64) -> Result<Option<Strin
 }
 
 /// The keys of this epoch's chunks that are older than the base of all points, and no layer of a checkpoint.
-pub(crate) async fn unused_chunks(tier: &Tier, folder: &Folder) -> Result<Vec<String>, ColdError> {
+pub(crate) async fn unused_chunks(tier: &BucketTier, folder: &BucketPrefix) -> Result<Vec<String>, ColdError> {
     let Some(history) = tier.history else { return Ok(Vec::new()) };
     let base = manifest::id(history.oldest.base, tier.epoch.0);
     let old = |name: &str| Some((own_id(tier, name).filter(|id| *id < base)?, format!("{CATALOGS}/{name}")));
@@ -99,12 +99,12 @@ pub(crate) async fn unused_chunks(tier: &Tier, folder: &Folder) -> Result<Vec<St
 }
 
 /// The id in the name of a manifest or a chunk of the present epoch.
-fn own_id(tier: &Tier, name: &str) -> Option<String> {
+fn own_id(tier: &BucketTier, name: &str) -> Option<String> {
     manifest::parse_id(name.split('.').next()?).filter(|id| id.ends_with(&format!("-{:08x}", tier.epoch.0)))
 }
 
-async fn remove(round: &Round<'_>, keys: Vec<String>) -> Result<Refusals, ColdError> {
-    let mut refusals = Refusals::default();
+async fn remove(round: &TaskRound<'_>, keys: Vec<String>) -> Result<DeferredErrors, ColdError> {
+    let mut refusals = DeferredErrors::default();
     for key in keys {
         refusals.attempt(round.delete_guard().await?.delete(&key)).await?;
     }

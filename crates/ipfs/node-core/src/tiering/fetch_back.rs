@@ -5,22 +5,22 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{Placed, Stamp};
+use blockraft_catalog::cold::{TieredBlock, CommandPosition};
 use futures::future::try_join_all;
 
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::Folder;
+use crate::tiering::folder::BucketPrefix;
 use crate::tiering::gather::spans;
-use crate::tiering::work::{IDLE, Pause, Round};
+use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
-pub(crate) struct Fetcher {
+pub(crate) struct BlockFetcher {
     /// A question, and the pack through which all blocks are back for it. A failed round goes on from there.
-    done: (Stamp, Stamp),
+    done: (CommandPosition, CommandPosition),
 }
 
-impl Fetcher {
-    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+impl BlockFetcher {
+    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let since = round.tier.since;
         if *round.work.fetched_back.lock() == Some(since) {
             return Ok(IDLE);
@@ -32,7 +32,7 @@ impl Fetcher {
         if round.member.want_compaction(since.index()).await? < since.index() {
             return Ok(1);
         }
-        let mut after = if self.done.0 == since { self.done.1 } else { Stamp::ZERO };
+        let mut after = if self.done.0 == since { self.done.1 } else { CommandPosition::ZERO };
         let (mut folder, mut lacking) = (None, None);
         loop {
             let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
@@ -56,16 +56,16 @@ impl Fetcher {
 
 /// Returns a block without a good copy, if there is one. A member with all blocks doesn't need the bucket.
 pub(crate) async fn fetch_pack(
-    round: &Round<'_>,
-    folder: &mut Option<Folder>,
-    id: Stamp,
+    round: &TaskRound<'_>,
+    folder: &mut Option<BucketPrefix>,
+    id: CommandPosition,
 ) -> Result<Option<Multihash>, ColdError> {
     let (mut after, mut lacking) = (None, None);
     loop {
         let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
         let Some(last) = page.last() else { return Ok(lacking) };
         after = Some(*last);
-        let mut missing: Vec<Placed> = Vec::new();
+        let mut missing: Vec<TieredBlock> = Vec::new();
         for span in spans(&page) {
             // Hashed, since the pack won't be there to repair a copy.
             let copies = round.member.copies(&span.iter().map(|block| block.name).collect::<Vec<_>>()).await?;

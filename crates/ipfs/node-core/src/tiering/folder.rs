@@ -12,7 +12,7 @@ use core::ops::Range;
 use std::sync::Arc;
 
 use blockraft_catalog::Label;
-use blockraft_catalog::cold::{Checkpoint, Epoch, Pack, Stamp, Tier};
+use blockraft_catalog::cold::{Checkpoint, Epoch, PackRecord, CommandPosition, BucketTier};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_types::{ClusterId, NodeId};
 use bytes::Bytes;
@@ -24,14 +24,14 @@ use crate::tiering::error::ColdError;
 
 /// The objects of one attachment. Keys are relative to the folder.
 #[derive(Clone, Debug)]
-pub struct Folder {
+pub struct BucketPrefix {
     pub(crate) store: Arc<dyn ObjectStore>,
     pub(crate) name: String,
     /// The key of the object that lets this cluster write and delete.
     pub(crate) marker: String,
 }
 
-impl Folder {
+impl BucketPrefix {
     /// The name of the folder for the attachment `id`.
     #[must_use]
     pub fn name(cluster: ClusterId, id: u64) -> String {
@@ -40,11 +40,11 @@ impl Folder {
 
     /// The name of the cluster's folder, which another cluster or attachment may have made.
     #[must_use]
-    pub fn name_of(cluster: ClusterId, tier: &Tier) -> String {
+    pub fn name_of(cluster: ClusterId, tier: &BucketTier) -> String {
         tier.tenure.as_ref().map_or_else(|| Self::name(cluster, tier.id), |tenure| tenure.folder.to_string())
     }
 
-    /// A folder, without a request. `holder` [names the marker](Tier::holder) after a takeover.
+    /// A folder, without a request. `holder` [names the marker](BucketTier::holder) after a takeover.
     #[must_use]
     pub fn new(store: Arc<dyn ObjectStore>, name: String, holder: Option<&Label>) -> Self {
         let marker = holder.map_or_else(|| CLUSTER_MARKER.to_owned(), |holder| format!("{HOLDERS}/{holder}"));
@@ -75,7 +75,7 @@ impl Folder {
     ///
     /// # Errors
     /// As [`open`](Self::open).
-    pub async fn reopen(store: Arc<dyn ObjectStore>, name: String, live: &[Pack]) -> Result<Self, ColdError> {
+    pub async fn reopen(store: Arc<dyn ObjectStore>, name: String, live: &[PackRecord]) -> Result<Self, ColdError> {
         let folder = Self::new(store, name, None);
         folder.mend_marker(live).await?;
         Ok(folder)
@@ -85,7 +85,7 @@ impl Folder {
     ///
     /// # Errors
     /// As [`open`](Self::open). The marker of another cluster is never overruled.
-    pub async fn mend_marker(&self, live: &[Pack]) -> Result<(), ColdError> {
+    pub async fn mend_marker(&self, live: &[PackRecord]) -> Result<(), ColdError> {
         let unmarked = match self.check_marker().await {
             Err(error @ ColdError::Unmarked { .. }) => error,
             checked => return checked,
@@ -126,7 +126,7 @@ impl Folder {
     /// The request failed.
     pub async fn read_pack(
         &self,
-        pack: &Pack,
+        pack: &PackRecord,
         range: Range<u64>,
         progress: &(dyn Fn(usize) + Send + Sync),
     ) -> Result<Option<Bytes>, ObjectError> {
@@ -143,7 +143,7 @@ impl Folder {
     ///
     /// # Errors
     /// A request failed, or the marker is missing too, as in a folder that isn't mounted.
-    pub async fn has(&self, pack: &Pack) -> Result<bool, ColdError> {
+    pub async fn has(&self, pack: &PackRecord) -> Result<bool, ColdError> {
         let end = u64::from(pack.length);
         match self.read(&pack_key(pack), end.saturating_sub(1)..end).await? {
             Some(_) => Ok(true),
@@ -293,7 +293,7 @@ fn call_of(epoch: Epoch, node: NodeId) -> String {
 
 /// The key of a pack in its folder.
 #[must_use]
-pub fn pack_key(pack: &Pack) -> String {
+pub fn pack_key(pack: &PackRecord) -> String {
     object_of(pack).pack_key()
 }
 
@@ -304,13 +304,13 @@ pub fn checkpoint_id(checkpoint: &Checkpoint) -> String {
 }
 
 /// The name of a pack's objects: the epoch, the id and the nonce.
-pub(crate) fn object_of(pack: &Pack) -> PackId {
+pub(crate) fn object_of(pack: &PackRecord) -> PackId {
     PackId((pack.epoch.0 as u128) << 96 | (pack.id.0 as u128) << 32 | pack.nonce as u128)
 }
 
 /// The epoch and the id in the name of a pack.
-pub(crate) const fn origin_of(PackId(name): PackId) -> (Epoch, Stamp) {
-    (Epoch((name >> 96) as u32), Stamp((name >> 32) as u64))
+pub(crate) const fn origin_of(PackId(name): PackId) -> (Epoch, CommandPosition) {
+    (Epoch((name >> 96) as u32), CommandPosition((name >> 32) as u64))
 }
 
 /// The epoch in the id of a checkpoint or restore point.

@@ -11,24 +11,24 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::cold::{Epoch, Tier};
+use blockraft_catalog::cold::{Epoch, BucketTier};
 use bytes::Bytes;
 
 use crate::packs::chunk;
 use crate::packs::forks::{FORKS, adoption_key, fork_key, origins, parse_fork};
 use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
-use crate::packs::manifest::{self, Backup};
+use crate::packs::manifest::{self, BackupManifest};
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{Folder, epoch_of};
+use crate::tiering::folder::{BucketPrefix, epoch_of};
 
-impl Folder {
+impl BucketPrefix {
     /// The id of the newest state that an adoption would remove, and whose last writes this cluster never had.
     ///
     /// A state counts if its catalog is complete: even without some packs, a restore can save the other blocks.
     ///
     /// # Errors
     /// A request to the bucket failed.
-    pub async fn later_state(&self, tier: &Tier) -> Result<Option<String>, ColdError> {
+    pub async fn later_state(&self, tier: &BucketTier) -> Result<Option<String>, ColdError> {
         let forks = self.forks(tier).await?;
         let is_later = |id: &String| {
             let fork = forks.iter().find(|fork| epoch_of(fork) == epoch_of(id)).or(forks.first());
@@ -42,7 +42,7 @@ impl Folder {
         let chunks = self.list(CATALOGS, chunk::listed_key).await?;
         for ((id, key), length) in later.into_iter().rev() {
             if let Some(bytes) = self.read(&key, 0..length).await?
-                && Backup::decode(&id, &bytes).is_ok_and(|state| state.missing_chunk(&chunks).is_none())
+                && BackupManifest::decode(&id, &bytes).is_ok_and(|state| state.missing_chunk(&chunks).is_none())
             {
                 return Ok(Some(id));
             }
@@ -56,7 +56,7 @@ impl Folder {
     }
 
     /// Records a forced recovery or an adoption that `tier` has applied.
-    pub(crate) async fn update_notices(&self, tier: &Tier) -> Result<(), ColdError> {
+    pub(crate) async fn update_notices(&self, tier: &BucketTier) -> Result<(), ColdError> {
         if let Some(id) = recovered_state(tier).filter(|_| tier.is_in_doubt) {
             self.note_fork(&id, tier.epoch).await?;
         }
@@ -72,7 +72,7 @@ impl Folder {
 
     /// The state that the current epoch continues, then the one that its predecessor continued, and so on back to the
     /// last adoption.
-    async fn forks(&self, tier: &Tier) -> Result<Vec<String>, ColdError> {
+    async fn forks(&self, tier: &BucketTier) -> Result<Vec<String>, ColdError> {
         let mut notices = origins(self.list(FORKS, parse_fork).await?.into_keys());
         let mut forks = Vec::from_iter(notices.remove(&tier.epoch.0).or_else(|| recovered_state(tier)));
         while let Some(epoch) = forks.last().map(String::as_str).and_then(epoch_of)
@@ -86,7 +86,7 @@ impl Folder {
 }
 
 /// The last state that was begun before a forced recovery, as long as the new epoch has begun none.
-fn recovered_state(tier: &Tier) -> Option<String> {
+fn recovered_state(tier: &BucketTier) -> Option<String> {
     Some(manifest::id(tier.checkpoint_time, tier.former.last()?.0))
 }
 

@@ -1,80 +1,80 @@
 //! Collects blocks from the local store, the bucket and the peers, and fills packs.
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::cold::{Amount, Placed, Stamp};
+use blockraft_catalog::cold::{BlockTotals, TieredBlock, CommandPosition};
 use futures::future::join_all;
 
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{Folder, pack_key};
-use crate::tiering::upload::{Filling, Reserved, Uploader};
-use crate::tiering::work::Round;
+use crate::tiering::folder::{BucketPrefix, pack_key};
+use crate::tiering::upload::{PackBuffer, ReservedPack, PackUploader};
+use crate::tiering::work::TaskRound;
 
 /// Divides blocks into packs.
 #[derive(Debug, Default)]
-pub(crate) struct Batches {
-    blocks: Vec<Placed>,
-    amount: Amount,
+pub(crate) struct PackBatcher {
+    blocks: Vec<TieredBlock>,
+    amount: BlockTotals,
 }
 
 /// A pack before the upload, and the blocks that had no good copy.
-pub(crate) struct Gathered {
-    pub(crate) reserved: Option<Reserved>,
-    pub(crate) lacking: Vec<Placed>,
+pub(crate) struct GatheredPack {
+    pub(crate) reserved: Option<ReservedPack>,
+    pub(crate) lacking: Vec<TieredBlock>,
 }
 
-impl Batches {
+impl PackBatcher {
     /// Adds a block. Returns the earlier blocks once a pack is full.
-    pub(crate) fn push(&mut self, round: &Round<'_>, block: Placed) -> Option<Vec<Placed>> {
-        let full = Uploader::is_full(&round.policy, self.amount, block.length).then(|| self.take());
+    pub(crate) fn push(&mut self, round: &TaskRound<'_>, block: TieredBlock) -> Option<Vec<TieredBlock>> {
+        let full = PackUploader::is_full(&round.policy, self.amount, block.length).then(|| self.take());
         self.blocks.push(block);
         self.amount.add(block.length);
         full
     }
 
     /// Whether no further block would join.
-    pub(crate) fn is_full(&self, round: &Round<'_>) -> bool {
-        Uploader::is_full(&round.policy, self.amount, 0)
+    pub(crate) fn is_full(&self, round: &TaskRound<'_>) -> bool {
+        PackUploader::is_full(&round.policy, self.amount, 0)
     }
 
-    pub(crate) fn take(&mut self) -> Vec<Placed> {
+    pub(crate) fn take(&mut self) -> Vec<TieredBlock> {
         core::mem::take(self).blocks
     }
 }
 
-impl Round<'_> {
+impl TaskRound<'_> {
     /// Packs the blocks with a good copy. Returns the pack, and the blocks without a copy.
-    pub(crate) async fn pack(&self, blocks: &[Placed]) -> Result<(Option<Stamp>, Vec<Placed>), ColdError> {
+    pub(crate) async fn pack(&self, blocks: &[TieredBlock]) -> Result<(Option<CommandPosition>, Vec<TieredBlock>), ColdError> {
         let folder = self.folder().await?;
-        let Gathered { reserved, lacking } = self.gather(&folder, blocks).await?;
+        let GatheredPack { reserved, lacking } = self.gather(&folder, blocks).await?;
         let Some(reserved) = reserved else { return Ok((None, lacking)) };
         Ok((Some(reserved.upload(self.host, &self.tier, &folder).await?), lacking))
     }
 
     /// Fills and reserves a pack.
-    pub(crate) async fn gather(&self, folder: &Folder, blocks: &[Placed]) -> Result<Gathered, ColdError> {
-        let (mut filling, mut lacking) = (Filling::new(blocks.iter().map(|block| block.length)), Vec::new());
+    pub(crate) async fn gather(&self, folder: &BucketPrefix, blocks: &[TieredBlock]) -> Result<GatheredPack, ColdError> {
+        let (mut filling, mut lacking) = (PackBuffer::new(blocks.iter().map(|block| block.length)), Vec::new());
         for span in spans(blocks) {
             let copies = self.collect(folder, span, !lacking.is_empty()).await?;
             lacking.extend(span.iter().zip(&copies).filter(|(_, copy)| copy.is_none()).map(|(block, _)| *block));
             filling.extend(copies.into_iter().flatten());
         }
         let reserved = self.work.uploader.reserve(self.host, &self.tier, filling, self.seen).await?;
-        Ok(Gathered { reserved, lacking })
+        Ok(GatheredPack { reserved, lacking })
     }
 
     /// A good copy of each block of a [span](spans); `None` without a copy. `has_lost` tells of a miss in an earlier span.
     pub(crate) async fn collect(
         &self,
-        folder: &Folder,
-        span: &[Placed],
+        folder: &BucketPrefix,
+        span: &[TieredBlock],
         has_lost: bool,
     ) -> Result<Vec<Option<Block>>, ColdError> {
         let names: Vec<Multihash> = span.iter().map(|block| block.name).collect();
         let mut copies = self.member.copies(&names).await?;
-        let missing = |copies: &[Option<Block>]| -> Vec<(usize, Placed)> {
+        let missing = |copies: &[Option<Block>]| -> Vec<(usize, TieredBlock)> {
             span.iter().copied().enumerate().zip(copies).filter(|(_, copy)| copy.is_none()).map(|(at, _)| at).collect()
         };
-        let (places, blocks): (Vec<usize>, Vec<Placed>) = missing(&copies).into_iter().unzip();
+        let (places, blocks): (Vec<usize>, Vec<TieredBlock>) = missing(&copies).into_iter().unzip();
         let packed = self.read_packed(folder, &blocks).await?;
         fill(&mut copies, places, packed);
         // Peers deny a lost block slowly. So the questions end after a miss, and the next attempt begins elsewhere.
@@ -98,7 +98,7 @@ impl Round<'_> {
     }
 
     /// Reads blocks of a span from the pack, with one request. Queued blocks and blocks of a forgotten pack are missing.
-    pub(crate) async fn read_packed(&self, folder: &Folder, span: &[Placed]) -> Result<Vec<Option<Block>>, ColdError> {
+    pub(crate) async fn read_packed(&self, folder: &BucketPrefix, span: &[TieredBlock]) -> Result<Vec<Option<Block>>, ColdError> {
         let id = span.first().and_then(|block| block.pack);
         let Some(pack) = id.map(|id| self.host.rows().pack(id)).transpose()?.and_then(|pack| pack.value) else {
             return Ok(vec![None; span.len()]);
@@ -113,9 +113,9 @@ impl Round<'_> {
     /// Reads and hashes blocks of one object, at the given offsets.
     pub(crate) async fn read_ranges(
         &self,
-        folder: &Folder,
+        folder: &BucketPrefix,
         key: &str,
-        span: &[Placed],
+        span: &[TieredBlock],
     ) -> Result<Vec<Option<Block>>, ColdError> {
         let blocks: Vec<_> = span.iter().map(|block| (block.name, block.at, block.length)).collect();
         let start = blocks.iter().map(|(_, at, _)| *at).min().unwrap_or(0);
@@ -131,10 +131,10 @@ impl Round<'_> {
 }
 
 /// Divides blocks into runs that one request can read.
-pub(crate) fn spans(mut blocks: &[Placed]) -> impl Iterator<Item = &[Placed]> {
+pub(crate) fn spans(mut blocks: &[TieredBlock]) -> impl Iterator<Item = &[TieredBlock]> {
     core::iter::from_fn(move || {
         let (first, mut bytes) = (blocks.first()?, 0);
-        let joins = |block: &&Placed| {
+        let joins = |block: &&TieredBlock| {
             bytes = match block.pack {
                 Some(_) => block.at.abs_diff(first.at),
                 None => bytes,

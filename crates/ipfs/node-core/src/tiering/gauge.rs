@@ -6,19 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::RowError;
-use blockraft_catalog::cold::Stamp;
+use blockraft_catalog::cold::CommandPosition;
 use blockraft_types::LogIndex;
 use parking_lot::Mutex;
 
-use crate::tiering::heat::Heat;
-use crate::tiering::host::Rows;
-use crate::tiering::offers::Offers;
+use crate::tiering::heat::AccessTimes;
+use crate::tiering::host::TieringCatalog;
+use crate::tiering::offers::PromotionQueue;
 use crate::tiering::ownership::KnownOwnership;
 use crate::tiering::policy::{ColdPolicy, room_for};
 
 /// A member's local bytes and present failures.
 #[derive(Debug, Default)]
-pub struct Gauge {
+pub struct TieringState {
     /// The bytes of the last measurement, and all bytes stored since that measurement began.
     local_bytes: AtomicU64,
     evicted_bytes: AtomicU64,
@@ -29,14 +29,14 @@ pub struct Gauge {
     /// The catalog's installed snapshots when that count began. Set after the count.
     pub(crate) counted_snapshots: AtomicU64,
     pub(crate) oldest_check: Mutex<Option<u64>>,
-    pub(crate) heat: Mutex<Heat>,
-    pub(crate) offers: Offers,
+    pub(crate) heat: Mutex<AccessTimes>,
+    pub(crate) offers: PromotionQueue,
     pub(crate) ownership: KnownOwnership,
-    suspects: Mutex<BTreeSet<Stamp>>,
+    suspects: Mutex<BTreeSet<CommandPosition>>,
     troubles: Mutex<BTreeMap<&'static str, String>>,
 }
 
-impl Gauge {
+impl TieringState {
     /// How long writes wait for the first check of the bucket. A cluster that starts during a bucket outage must still
     /// accept them.
     pub const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -79,7 +79,7 @@ impl Gauge {
     /// As [`lacking_bytes`](Self::lacking_bytes), but `None` from a snapshot until the next count. Only a snapshot adds
     /// packed blocks to the catalog without their copies.
     #[must_use]
-    pub fn current_lacking_bytes(&self, rows: &Rows) -> Option<u64> {
+    pub fn current_lacking_bytes(&self, rows: &TieringCatalog) -> Option<u64> {
         let is_current = self.counted_snapshots.load(Ordering::SeqCst) == rows.installed_snapshots();
         self.lacking_bytes().filter(|_| is_current)
     }
@@ -104,7 +104,7 @@ impl Gauge {
     }
 
     /// Notes a pack that was found missing or wrong. The next report marks the pack.
-    pub fn suspect(&self, pack: Stamp) {
+    pub fn suspect(&self, pack: CommandPosition) {
         let mut suspects = self.suspects.lock();
         if suspects.len() < SUSPECTS_MAX {
             suspects.insert(pack);
@@ -146,7 +146,7 @@ impl Gauge {
     ///
     /// # Errors
     /// The catalog can't be read.
-    pub fn read_replacement(&self, rows: &Rows) -> Result<(), RowError> {
+    pub fn read_replacement(&self, rows: &TieringCatalog) -> Result<(), RowError> {
         self.ownership.read_record(rows)
     }
 
@@ -170,7 +170,7 @@ impl Gauge {
         self.moved_at.store(now.as_millis() as u64, Ordering::Relaxed);
     }
 
-    pub(crate) fn take_suspects(&self) -> BTreeSet<Stamp> {
+    pub(crate) fn take_suspects(&self) -> BTreeSet<CommandPosition> {
         core::mem::take(&mut self.suspects.lock())
     }
 

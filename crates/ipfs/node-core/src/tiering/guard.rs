@@ -24,23 +24,23 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::Label;
-use blockraft_catalog::cold::{Epoch, Tier};
+use blockraft_catalog::cold::{Epoch, BucketTier};
 use futures::future::try_join4;
 
 use crate::packs::forks::adoption_key;
 use crate::packs::layout::{MANIFESTS, POINTS};
 use crate::packs::manifest;
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{Folder, epoch_of, unless_absent};
-use crate::tiering::ownership::Ownership;
-use crate::tiering::replacement::Replacement;
-use crate::tiering::work::{IDLE, Pause, Round};
+use crate::tiering::folder::{BucketPrefix, epoch_of, unless_absent};
+use crate::tiering::ownership::PrefixOwnership;
+use crate::tiering::replacement::ReplacementMarker;
+use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
 
 /// Proof that this cluster is the only owner of its prefix, that the prefix holds no newer history, and that no catalog
 /// alarm is raised. Packs, indexes, chunks and manifests are deleted only through this type.
 pub(crate) struct DeleteGuard<'a> {
-    round: &'a Round<'a>,
-    folder: Folder,
+    round: &'a TaskRound<'a>,
+    folder: BucketPrefix,
 }
 
 impl DeleteGuard<'_> {
@@ -52,7 +52,7 @@ impl DeleteGuard<'_> {
     }
 }
 
-impl Round<'_> {
+impl TaskRound<'_> {
     pub(crate) async fn delete_guard(&self) -> Result<DeleteGuard<'_>, ColdError> {
         self.allow_deletes().await?;
         Ok(DeleteGuard { round: self, folder: self.folder().await? })
@@ -61,8 +61,8 @@ impl Round<'_> {
     /// Fails if the cluster was replaced. A state that it saved would look newer than those of its successor.
     pub(crate) async fn allow_saving(&self) -> Result<(), ColdError> {
         match self.ownership(PROOF_BEATS).await? {
-            Ownership::Sole | Ownership::Shared(_) => Ok(()),
-            Ownership::Replaced(error) => Err(error),
+            PrefixOwnership::Sole | PrefixOwnership::Shared(_) => Ok(()),
+            PrefixOwnership::Replaced(error) => Err(error),
         }
     }
 
@@ -77,21 +77,21 @@ impl Round<'_> {
     }
 
     /// The result of a check that ended at most `age_max` beats ago.
-    async fn ownership(&self, age_max: u32) -> Result<Ownership, ColdError> {
+    async fn ownership(&self, age_max: u32) -> Result<PrefixOwnership, ColdError> {
         let (_turn, known) = (self.work.check_turn.lock().await, &self.work.gauge.ownership);
         if let Some((time, ownership)) = known.get(self.tier.id) {
             let age_max = match ownership {
-                Ownership::Sole => age_max,
+                PrefixOwnership::Sole => age_max,
                 // This check ends at the missing marker, so it is cheap.
-                Ownership::Replaced(ColdError::TakenOver { .. }) => 0,
-                Ownership::Shared(_) | Ownership::Replaced(_) => age_max.min(PROOF_BEATS),
+                PrefixOwnership::Replaced(ColdError::TakenOver { .. }) => 0,
+                PrefixOwnership::Shared(_) | PrefixOwnership::Replaced(_) => age_max.min(PROOF_BEATS),
             };
             if !self.has_passed(Some(time), self.policy.beat * age_max) {
                 return Ok(ownership);
             }
         }
         let ownership = match check(self).await {
-            Err(error @ ColdError::TakenOver { .. }) => Ownership::Replaced(error),
+            Err(error @ ColdError::TakenOver { .. }) => PrefixOwnership::Replaced(error),
             checked => checked?,
         };
         // A round from before a move must not overwrite the result for the new prefix.
@@ -102,21 +102,21 @@ impl Round<'_> {
 }
 
 /// Every member checks the prefix for itself: at startup, when the members' failures have changed, when its result differs
-/// from the cluster's [`Replacement`], and otherwise rarely. It then updates that record.
+/// from the cluster's [`ReplacementMarker`], and otherwise rarely. It then updates that record.
 #[derive(Debug, Default)]
-pub(crate) struct Watcher {
+pub(crate) struct OwnershipWatcher {
     /// The members' failures at the last check.
     failures: Vec<Label>,
     /// Whether the cluster was marked as replaced in the last round.
     saw_record: bool,
 }
 
-impl Watcher {
-    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+impl OwnershipWatcher {
+    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let (tier, known) = (&round.tier, &round.work.gauge.ownership);
         let failures: Vec<Label> = tier.reports.iter().filter_map(|report| report.trouble.clone()).collect();
         // The record is read first: only a check that began later may clear it.
-        let record = Replacement::read(round.host.rows())?.value;
+        let record = ReplacementMarker::read(round.host.rows())?.value;
         let is_recorded = record.applies_to(tier);
         let found_replaced = || known.found_replaced_in() == Some(tier.id);
         let is_settled = failures == self.failures && is_recorded == found_replaced();
@@ -141,14 +141,14 @@ impl Watcher {
         };
         known.read_record(round.host.rows())?;
         known.end_startup();
-        self.saw_record |= Replacement::read(round.host.rows())?.value.applies_to(tier);
+        self.saw_record |= ReplacementMarker::read(round.host.rows())?.value.applies_to(tier);
         let ownership = ownership?;
         self.failures = failures;
         ownership.require_sole().and(updated).map(|()| IDLE)
     }
 }
 
-async fn check(round: &Round<'_>) -> Result<Ownership, ColdError> {
+async fn check(round: &TaskRound<'_>) -> Result<PrefixOwnership, ColdError> {
     let folder = round.folder().await?;
     let list = async |name| Ok(folder.list(name, manifest::parse_id).await?);
     let ((), rival, checkpoints, points) =
@@ -162,21 +162,21 @@ async fn check(round: &Round<'_>) -> Result<Ownership, ColdError> {
         (tier, _) = round.tier_now()?;
     }
     if let Some(id) = newer_state(&tier, ids()) {
-        return Ok(Ownership::Replaced(ColdError::NewerHistory { id: id.clone() }));
+        return Ok(PrefixOwnership::Replaced(ColdError::NewerHistory { id: id.clone() }));
     }
     Ok(match (recovered_elsewhere(round, &tier, &folder, &checkpoints).await?, rival) {
-        (Ownership::Sole, Some(key)) => Ownership::Shared(ColdError::Shared { key }),
+        (PrefixOwnership::Sole, Some(key)) => PrefixOwnership::Shared(ColdError::Shared { key }),
         (ownership, _) => ownership,
     })
 }
 
 /// The first state of the current epoch that is later than all that the catalog has begun.
-fn newer_state<'a>(tier: &Tier, ids: impl Iterator<Item = &'a String>) -> Option<&'a String> {
+fn newer_state<'a>(tier: &BucketTier, ids: impl Iterator<Item = &'a String>) -> Option<&'a String> {
     let last_begun = manifest::id(tier.checkpoint_time, tier.epoch.0);
     ids.filter(|id| epoch_of(id) == Some(tier.epoch)).filter(|id| last_begun < **id).min()
 }
 
-fn unknown_epoch(tier: &Tier, id: &str) -> Option<Epoch> {
+fn unknown_epoch(tier: &BucketTier, id: &str) -> Option<Epoch> {
     epoch_of(id).filter(|epoch| !tier.owns(*epoch) && !tier.former.contains(epoch))
 }
 
@@ -185,23 +185,23 @@ fn unknown_epoch(tier: &Tier, id: &str) -> Option<Epoch> {
 /// That cluster replaces this one only once it has adopted the prefix. Until then, the recovery may be a rehearsal or a
 /// mistake.
 async fn recovered_elsewhere(
-    round: &Round<'_>,
-    tier: &Tier,
-    folder: &Folder,
+    round: &TaskRound<'_>,
+    tier: &BucketTier,
+    folder: &BucketPrefix,
     checkpoints: &BTreeMap<String, u64>,
-) -> Result<Ownership, ColdError> {
-    let mut ownership = Ownership::Sole;
+) -> Result<PrefixOwnership, ColdError> {
+    let mut ownership = PrefixOwnership::Sole;
     for (id, length) in checkpoints {
         let Some(epoch) = unknown_epoch(tier, id) else { continue };
         let state = folder.read(&manifest::key(id), 0..*length).await?.unwrap_or_default();
-        let Ok(state) = manifest::Backup::decode(id, &state) else { continue };
+        let Ok(state) = manifest::BackupManifest::decode(id, &state) else { continue };
         if state.is_checkpoint && state.cluster == round.member.cluster().to_string() {
             let states = format!("{MANIFESTS}/*-{0:08x} and {POINTS}/*-{0:08x}", epoch.0);
             if folder.has_adopted(epoch).await? {
                 let keys = format!("{}, {states}", adoption_key(epoch.0));
-                return Ok(Ownership::Replaced(ColdError::Adopted { keys }));
+                return Ok(PrefixOwnership::Replaced(ColdError::Adopted { keys }));
             }
-            ownership = Ownership::Shared(ColdError::Shared { key: states });
+            ownership = PrefixOwnership::Shared(ColdError::Shared { key: states });
         }
     }
     Ok(ownership)

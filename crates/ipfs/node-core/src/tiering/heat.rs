@@ -12,15 +12,15 @@ use blockraft_types::LogIndex;
 
 /// The last read of each block, in two generations of bounded size. Blocks with the same fingerprint share their reads.
 #[derive(Debug, Default)]
-pub(crate) struct Heat {
-    young: BTreeMap<u64, Read>,
-    old: BTreeMap<u64, Read>,
+pub(crate) struct AccessTimes {
+    young: BTreeMap<u64, AccessRecord>,
+    old: BTreeMap<u64, AccessRecord>,
     reads: u32,
     evictions: u16,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Read {
+struct AccessRecord {
     applied: LogIndex,
     number: u32,
     evictions: u16,
@@ -29,17 +29,17 @@ struct Read {
 
 /// Copies of a lower rank are evicted first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Rank {
+pub(crate) struct EvictionRank {
     pub(crate) has_links: bool,
     is_popular: bool,
     /// The log's position at the last put or read, and the number of that read.
     used: (LogIndex, u32),
 }
 
-impl Heat {
+impl AccessTimes {
     pub(crate) fn note_read(&mut self, name: &Multihash, applied: LogIndex) {
         self.reads = self.reads.wrapping_add(1);
-        let read = Read { applied, number: self.reads, evictions: self.evictions, is_repeated: self.is_recent(name) };
+        let read = AccessRecord { applied, number: self.reads, evictions: self.evictions, is_repeated: self.is_recent(name) };
         if GENERATION_MAX <= self.young.len() {
             self.old = core::mem::take(&mut self.young);
         }
@@ -55,13 +55,13 @@ impl Heat {
     }
 
     /// The rank of a block without links, whose last put is the entry `needed`.
-    pub(crate) fn rank(&self, name: &Multihash, needed: LogIndex) -> Rank {
+    pub(crate) fn rank(&self, name: &Multihash, needed: LogIndex) -> EvictionRank {
         let (read, put) = (self.recent(name), (needed, 0));
         let used = read.map_or(put, |read| put.max((read.applied, read.number)));
-        Rank { has_links: false, is_popular: read.is_some_and(|read| read.is_repeated), used }
+        EvictionRank { has_links: false, is_popular: read.is_some_and(|read| read.is_repeated), used }
     }
 
-    fn recent(&self, name: &Multihash) -> Option<&Read> {
+    fn recent(&self, name: &Multihash) -> Option<&AccessRecord> {
         let key = fingerprint(name);
         let read = self.young.get(&key).or_else(|| self.old.get(&key));
         read.filter(|read| self.evictions.wrapping_sub(read.evictions) < EVICTIONS_MAX)
@@ -81,16 +81,16 @@ const EVICTIONS_MAX: u16 = 64;
 mod tests {
     use blockraft_blocks::HashCode;
 
-    use super::{EVICTIONS_MAX, Heat, LogIndex, Multihash, Rank};
+    use super::{EVICTIONS_MAX, AccessTimes, LogIndex, Multihash, EvictionRank};
 
     #[test]
     fn ranks_rise_with_the_last_use_repeated_reads_and_links_until_the_reads_fade() {
         let [old, once, later, new, twice] = [0, 1, 2, 3, 4].map(|byte| Multihash::of(HashCode::Blake3, &[byte]));
-        let mut heat = Heat::default();
+        let mut heat = AccessTimes::default();
         [twice, twice, once, later].iter().for_each(|name| heat.note_read(name, LogIndex(5)));
         let ranks = [(old, 4), (once, 3), (later, 2), (new, 6), (twice, 1)];
         let ranks = ranks.map(|(name, put)| heat.rank(&name, LogIndex(put)));
-        assert!(ranks.is_sorted_by(|a, b| a < b) && ranks[4] < Rank { has_links: true, ..ranks[0] });
+        assert!(ranks.is_sorted_by(|a, b| a < b) && ranks[4] < EvictionRank { has_links: true, ..ranks[0] });
         (0..EVICTIONS_MAX).for_each(|_| heat.note_eviction());
         assert!(heat.rank(&twice, LogIndex(1)) < ranks[0]);
     }

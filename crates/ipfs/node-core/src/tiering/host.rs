@@ -6,25 +6,25 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, Page};
-use blockraft_catalog::cold::{ColdChange, ColdCommand, Placed, Stamp, Tier};
+use blockraft_catalog::cold::{ColdChange, ColdCommand, TieredBlock, CommandPosition, BucketTier};
 use blockraft_catalog::dump::DumpPage;
-use blockraft_catalog::{CatalogReader, Export, ReferenceChange, RowError, Table};
+use blockraft_catalog::{CatalogReader, CatalogExport, ReferenceChange, RowError, Table};
 use blockraft_types::{ClusterId, LogIndex, NodeId};
 use futures::stream::{self, BoxStream};
 use tokio::sync::oneshot;
 
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::Folder;
+use crate::tiering::folder::BucketPrefix;
 use crate::tiering::policy::ColdPolicy;
 
 /// The catalog of the member.
-pub type Rows = CatalogReader<Arc<dyn Table>>;
+pub type TieringCatalog = CatalogReader<Arc<dyn Table>>;
 
 /// A catalog with a log, a bucket, time and chance: enough to store packs.
 #[async_trait]
-pub trait Host: Send + Sync {
+pub trait TieringHost: Send + Sync {
     /// The catalog.
-    fn rows(&self) -> &Rows;
+    fn rows(&self) -> &TieringCatalog;
 
     /// The settings, which may change between calls.
     fn policy(&self) -> ColdPolicy;
@@ -39,15 +39,15 @@ pub trait Host: Send + Sync {
     async fn run_aside(&self, work: Box<dyn FnOnce() + Send>);
 
     /// Commits a command, and waits for the local catalog. Returns the stamp; `None` for a refused command.
-    async fn commit(&self, command: ColdCommand) -> Result<Option<Stamp>, ColdError>;
+    async fn commit(&self, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError>;
 
-    /// The [opened](Folder::open) folder of the cluster.
-    async fn folder(&self, tier: &Tier) -> Result<Folder, ColdError>;
+    /// The [opened](BucketPrefix::open) folder of the cluster.
+    async fn folder(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError>;
 }
 
 /// A running member, with a block store and peers.
 #[async_trait]
-pub trait Member: Host {
+pub trait TieringMember: TieringHost {
     /// The cluster.
     fn cluster(&self) -> ClusterId;
 
@@ -131,26 +131,26 @@ pub trait Member: Host {
 #[derive(Debug)]
 pub enum CheckpointPart {
     /// Blocks that wait for a pack. All these parts come first.
-    Queued(Vec<Placed>),
+    Queued(Vec<TieredBlock>),
     /// A page of the dump.
     Page(DumpPage),
 }
 
 /// The parts of a state, in order.
-pub fn checkpoint_parts<'a>(export: &'a Export<'_>) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
+pub fn checkpoint_parts<'a>(export: &'a CatalogExport<'_>) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
     parts(export, export.dump())
 }
 
 /// As [`checkpoint_parts`], with the increment over the state at `since` in place of the dump.
 pub fn increment_parts<'a>(
-    export: &'a Export<'_>,
+    export: &'a CatalogExport<'_>,
     since: LogIndex,
 ) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
     parts(export, export.increment(since))
 }
 
 fn parts<'a>(
-    export: &'a Export<'_>,
+    export: &'a CatalogExport<'_>,
     pages: impl Iterator<Item = Result<DumpPage, RowError>> + 'a,
 ) -> impl Iterator<Item = Result<CheckpointPart, RowError>> + 'a {
     let queued = core::iter::successors(Some(export.queued(None)), |page| {
@@ -159,7 +159,7 @@ fn parts<'a>(
     queued.map(|page| page.map(CheckpointPart::Queued)).chain(pages.map(|page| page.map(CheckpointPart::Page)))
 }
 
-impl dyn Host + '_ {
+impl dyn TieringHost + '_ {
     /// The result of blocking work.
     pub(crate) async fn aside<T: Send + 'static>(
         &self,
@@ -173,7 +173,7 @@ impl dyn Host + '_ {
     /// Reads many records.
     pub(crate) async fn scan<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&Rows) -> Result<T, RowError> + Send + 'static,
+        read: impl FnOnce(&TieringCatalog) -> Result<T, RowError> + Send + 'static,
     ) -> Result<T, ColdError> {
         let rows = self.rows().clone();
         Ok(self.aside(move || read(&rows)).await??)
@@ -183,7 +183,7 @@ impl dyn Host + '_ {
     ///
     /// # Errors
     /// [`ColdError::Outdated`] if the command is refused.
-    pub async fn change(&self, tier: &Tier, change: ColdChange) -> Result<Stamp, ColdError> {
+    pub async fn change(&self, tier: &BucketTier, change: ColdChange) -> Result<CommandPosition, ColdError> {
         self.commit(ColdCommand { tier: tier.id, change }).await?.ok_or(ColdError::Outdated)
     }
 

@@ -6,14 +6,14 @@
 //! object, which disappear once their blocks are uploaded again or deleted.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{Amount, ColdChange, Offsets, Place, Stamp, Tier};
+use blockraft_catalog::cold::{BlockTotals, ColdChange, BlockOffsets, TierLocation, CommandPosition, BucketTier};
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::packs::index::Index;
 use crate::packs::layout::{INDEXES, PACKS, PackId};
 use crate::tiering::error::ColdError;
 use crate::tiering::folder::origin_of;
-use crate::tiering::host::Host;
+use crate::tiering::host::TieringHost;
 
 /// Gives unpacked blocks their places in the packs whose keys `accepts`. `state` is the position of the checkpoint.
 ///
@@ -23,9 +23,9 @@ use crate::tiering::host::Host;
 /// # Errors
 /// See [`ColdError`].
 pub async fn inherit(
-    host: &dyn Host,
-    tier: &Tier,
-    state: Stamp,
+    host: &dyn TieringHost,
+    tier: &BucketTier,
+    state: CommandPosition,
     accepts: &(dyn Fn(&str) -> bool + Sync),
 ) -> Result<(), ColdError> {
     let folder = &host.folder(tier).await?;
@@ -46,9 +46,9 @@ pub async fn inherit(
     Ok(())
 }
 
-async fn record(host: &dyn Host, tier: &Tier, object: PackId, mut index: Index) -> Result<(), ColdError> {
+async fn record(host: &dyn TieringHost, tier: &BucketTier, object: PackId, mut index: Index) -> Result<(), ColdError> {
     let (rows, (epoch, id)) = (host.rows(), origin_of(object));
-    let (mut written, mut offsets) = (Amount::default(), Vec::new());
+    let (mut written, mut offsets) = (BlockTotals::default(), Vec::new());
     // In key order, neighbouring lookups and writes share pages of the table.
     index.blocks.sort_by_key(|(name, ..)| *name);
     for blocks in index.blocks.chunks(LIST_LIMIT_MAX) {
@@ -56,7 +56,7 @@ async fn record(host: &dyn Host, tier: &Tier, object: PackId, mut index: Index) 
         let found = rows.visible_many(&names)?.value.into_iter().zip(rows.places(&names)?);
         for (&(name, offset, length), (row, place)) in blocks.iter().zip(found) {
             written.add(length);
-            if row.is_some_and(|row| row.length == length) && !matches!(place, Some(Place::Packed { .. })) {
+            if row.is_some_and(|row| row.length == length) && !matches!(place, Some(TierLocation::Packed { .. })) {
                 offsets.push((name, offset));
             }
         }
@@ -76,7 +76,7 @@ async fn record(host: &dyn Host, tier: &Tier, object: PackId, mut index: Index) 
         Err(ColdError::Outdated) => return Ok(()),
         opened => opened?,
     };
-    for offsets in Offsets::lists(&offsets) {
+    for offsets in BlockOffsets::lists(&offsets) {
         host.change(tier, ColdChange::Locate(id, offsets)).await?;
     }
     host.change(tier, ColdChange::Seal(id)).await.map(drop)

@@ -8,13 +8,13 @@ use tokio::sync::Notify;
 
 /// A bounded queue for one taker. Reads never wait for the disk: a block that finds no place returns at a later read.
 #[derive(Debug, Default)]
-pub(crate) struct Offers {
+pub(crate) struct PromotionQueue {
     /// The blocks, and their bytes.
     queue: Mutex<(VecDeque<Block>, usize)>,
     added: Notify,
 }
 
-impl Offers {
+impl PromotionQueue {
     pub(crate) fn add(&self, block: &Block) {
         let (blocks, bytes) = &mut *self.queue.lock();
         let has_room = blocks.len() < BLOCKS_MAX && *bytes < BYTES_MAX;

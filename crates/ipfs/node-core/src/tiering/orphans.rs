@@ -7,13 +7,13 @@ use crate::packs::layout::{MANIFESTS, POINTS};
 
 /// The orphans of the last sweep. Listings have no timestamps, so the delay counts from when this process first saw one.
 #[derive(Debug, Default)]
-pub(crate) struct Orphans {
+pub(crate) struct OrphanTracker {
     first_seen: BTreeMap<String, Duration>,
     /// The number of adopted epochs whose saved states are known to be deleted.
     pub(crate) cleared_epochs: usize,
 }
 
-impl Orphans {
+impl OrphanTracker {
     /// Records the current orphans, and returns those that have waited for `delay`. `None` while a manifest still waits,
     /// because it may need any of the others.
     pub(crate) fn due(&mut self, mut keys: Vec<String>, now: Duration, delay: Duration) -> Option<Vec<String>> {
@@ -38,11 +38,11 @@ pub(crate) fn is_manifest(key: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{Duration, Orphans};
+    use super::{Duration, OrphanTracker};
 
     #[test]
     fn each_orphan_waits_for_the_delay_and_for_all_manifests() {
-        let mut orphans = Orphans::default();
+        let mut orphans = OrphanTracker::default();
         let mut due = |keys: &str, now| {
             let keys = keys.split(' ').map(str::to_owned).collect();
             orphans.due(keys, Duration::from_secs(now), Duration::from_secs(10)).map(|keys| keys.join(" "))

@@ -7,12 +7,12 @@ use blockraft_types::LogIndex;
 use tokio::sync::watch;
 
 use crate::tiering::error::ColdError;
-use crate::tiering::host::Rows;
-use crate::tiering::replacement::Replacement;
+use crate::tiering::host::TieringCatalog;
+use crate::tiering::replacement::ReplacementMarker;
 
 /// The result of a check of the prefix. The errors say what was found, and what to do.
 #[derive(Clone, Debug)]
-pub(crate) enum Ownership {
+pub(crate) enum PrefixOwnership {
     Sole,
     /// A second cluster may need the objects, so nothing is deleted.
     Shared(ColdError),
@@ -20,7 +20,7 @@ pub(crate) enum Ownership {
     Replaced(ColdError),
 }
 
-impl Ownership {
+impl PrefixOwnership {
     pub(crate) fn require_sole(self) -> Result<(), ColdError> {
         match self {
             Self::Sole => Ok(()),
@@ -29,28 +29,28 @@ impl Ownership {
     }
 }
 
-/// The member's last result, which a failed check doesn't change, and a copy of the cluster's [`Replacement`].
+/// The member's last result, which a failed check doesn't change, and a copy of the cluster's [`ReplacementMarker`].
 #[derive(Debug, Default)]
-pub(crate) struct KnownOwnership(watch::Sender<Known>);
+pub(crate) struct KnownOwnership(watch::Sender<OwnershipState>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct OwnershipState {
     has_started: bool,
     /// Whether the member has caught up since the start, read the record, and tried to check the prefix that is in use.
     is_informed: bool,
     /// The attachment in which the catalog marks the cluster as replaced, and the state that was read.
     recorded: (Option<u64>, LogIndex),
     /// The attachment id, the time of the check, and its result.
-    last: Option<(u64, Duration, Ownership)>,
+    last: Option<(u64, Duration, PrefixOwnership)>,
 }
 
 impl KnownOwnership {
-    pub(crate) fn get(&self, attachment: u64) -> Option<(Duration, Ownership)> {
+    pub(crate) fn get(&self, attachment: u64) -> Option<(Duration, PrefixOwnership)> {
         let (id, time, ownership) = self.0.borrow().last.clone()?;
         (id == attachment).then_some((time, ownership))
     }
 
-    pub(crate) fn set(&self, attachment: u64, time: Duration, ownership: Ownership) {
+    pub(crate) fn set(&self, attachment: u64, time: Duration, ownership: PrefixOwnership) {
         self.0.send_modify(|known| known.last = Some((attachment, time, ownership)));
     }
 
@@ -60,7 +60,7 @@ impl KnownOwnership {
 
     /// The attachment in which this member's last check found the cluster replaced.
     pub(crate) fn found_replaced_in(&self) -> Option<u64> {
-        if let Some((id, _, Ownership::Replaced(_))) = self.0.borrow().last { Some(id) } else { None }
+        if let Some((id, _, PrefixOwnership::Replaced(_))) = self.0.borrow().last { Some(id) } else { None }
     }
 
     /// The attachment in which the cluster was replaced, according to the record or to this member's last check.
@@ -70,8 +70,8 @@ impl KnownOwnership {
     }
 
     /// Updates the copy of the record, which spares each write a catalog lookup.
-    pub(crate) fn read_record(&self, rows: &Rows) -> Result<(), RowError> {
-        let AsOf { position, value: record } = Replacement::read(rows)?;
+    pub(crate) fn read_record(&self, rows: &TieringCatalog) -> Result<(), RowError> {
+        let AsOf { position, value: record } = ReplacementMarker::read(rows)?;
         let tier = if record.exists() { rows.tier()?.value } else { None };
         let attachment = tier.filter(|tier| record.applies_to(tier)).map(|tier| tier.id);
         self.0.send_modify(|known| {

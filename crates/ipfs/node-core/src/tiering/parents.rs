@@ -20,22 +20,22 @@ use tracing::warn;
 
 use crate::packs::chunk;
 use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
-use crate::packs::manifest::{self, Backup, Layer};
+use crate::packs::manifest::{self, BackupManifest, DumpLayer};
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{Folder, checkpoint_id};
-use crate::tiering::work::Round;
+use crate::tiering::folder::{BucketPrefix, checkpoint_id};
+use crate::tiering::work::TaskRound;
 
 /// The manifests of the newest checkpoint and point, as far as this leader knows them.
 #[derive(Debug, Default)]
-pub(crate) struct Parents {
-    pub(crate) checkpoint: Option<Backup>,
-    pub(crate) chunks: Chunks,
-    pub(crate) point: Option<Backup>,
+pub(crate) struct ParentManifests {
+    pub(crate) checkpoint: Option<BackupManifest>,
+    pub(crate) chunks: ChunkChecker,
+    pub(crate) point: Option<BackupManifest>,
 }
 
-impl Parents {
+impl ParentManifests {
     /// `None` if a full checkpoint is due.
-    pub(crate) async fn of_checkpoint(&mut self, round: &Round<'_>) -> Result<Option<Backup>, ColdError> {
+    pub(crate) async fn of_checkpoint(&mut self, round: &TaskRound<'_>) -> Result<Option<BackupManifest>, ColdError> {
         let candidates = self.candidates(round).await?.map(|parent| parent.filter(|it| !is_outgrown(round, it)));
         let Some(parent) = first_in_journal(round, candidates).await? else { return Ok(None) };
         self.chunks.hash_sample(round, &[&parent]).await?;
@@ -43,7 +43,7 @@ impl Parents {
     }
 
     /// `None` if a checkpoint has to come first.
-    pub(crate) async fn of_point(&mut self, round: &Round<'_>) -> Result<Option<Backup>, ColdError> {
+    pub(crate) async fn of_point(&mut self, round: &TaskRound<'_>) -> Result<Option<BackupManifest>, ColdError> {
         let [checkpoint, point] = self.candidates(round).await?;
         let layers_max = checkpoint.map_or(0, |it| it.layers().len()) + POINT_LAYERS_MAX;
         let candidates = [point.filter(|it| it.layers().len() < layers_max), checkpoint];
@@ -52,7 +52,7 @@ impl Parents {
     }
 
     /// The newest checkpoint of this epoch, and a later point with the same base.
-    async fn candidates(&mut self, round: &Round<'_>) -> Result<[Option<&Backup>; 2], ColdError> {
+    async fn candidates(&mut self, round: &TaskRound<'_>) -> Result<[Option<&BackupManifest>; 2], ColdError> {
         let tier = &round.tier;
         let newest = tier.published().next_back().filter(|it| it.epoch == tier.epoch);
         let Some((newest, history)) = newest.zip(tier.history) else { return Ok([None, None]) };
@@ -66,11 +66,11 @@ impl Parents {
             self.point = find_manifest(&folder, POINTS, &manifest::id(history.newest.time, tier.epoch.0)).await?;
         }
         let checkpoint = self.checkpoint.as_ref().filter(|it| history.begun.base <= it.base());
-        Ok([checkpoint, self.point.as_ref().filter(|it| Some(it.base()) == checkpoint.map(Backup::base))])
+        Ok([checkpoint, self.point.as_ref().filter(|it| Some(it.base()) == checkpoint.map(BackupManifest::base))])
     }
 }
 
-async fn first_in_journal(round: &Round<'_>, candidates: [Option<&Backup>; 2]) -> Result<Option<Backup>, ColdError> {
+async fn first_in_journal(round: &TaskRound<'_>, candidates: [Option<&BackupManifest>; 2]) -> Result<Option<BackupManifest>, ColdError> {
     for parent in candidates {
         if let Some(since) = parent.map(|it| it.position.index)
             && round.host.scan(move |rows| rows.knows_changes(since)).await?
@@ -83,18 +83,18 @@ async fn first_in_journal(round: &Round<'_>, candidates: [Option<&Backup>; 2]) -
 
 /// Checks catalog chunks, and remembers the keys of those with wrong bytes.
 #[derive(Debug, Default)]
-pub(crate) struct Chunks(BTreeSet<String>);
+pub(crate) struct ChunkChecker(BTreeSet<String>);
 
-impl Chunks {
+impl ChunkChecker {
     /// The lengths of the stored chunks by key, without those that are known to be damaged.
-    pub(crate) async fn list(&mut self, folder: &Folder) -> Result<BTreeMap<String, u64>, ColdError> {
+    pub(crate) async fn list(&mut self, folder: &BucketPrefix) -> Result<BTreeMap<String, u64>, ColdError> {
         let mut listing = folder.list(CATALOGS, chunk::listed_key).await?;
         self.0.retain(|key| listing.remove(key).is_some());
         Ok(listing)
     }
 
     /// Hashes a random sample of the chunks that `states` need.
-    pub(crate) async fn hash_sample(&mut self, round: &Round<'_>, states: &[&Backup]) -> Result<(), ColdError> {
+    pub(crate) async fn hash_sample(&mut self, round: &TaskRound<'_>, states: &[&BackupManifest]) -> Result<(), ColdError> {
         let distinct: BTreeSet<_> = states.iter().flat_map(|state| state.needed_chunks()).collect();
         let (folder, mut all) = (round.folder().await?, Vec::from_iter(distinct));
         let (first, mut sampled) = (round.host.random() as usize % all.len().max(1), 0);
@@ -115,7 +115,7 @@ impl Chunks {
     }
 
     /// `None` if `parent` has lost a chunk, which all later states would lack too.
-    async fn if_intact(&mut self, round: &Round<'_>, parent: Backup) -> Result<Option<Backup>, ColdError> {
+    async fn if_intact(&mut self, round: &TaskRound<'_>, parent: BackupManifest) -> Result<Option<BackupManifest>, ColdError> {
         let folder = round.folder().await?;
         let Some(lost) = parent.missing_chunk(&self.list(&folder).await?) else { return Ok(Some(parent)) };
         folder.check_marker().await?;
@@ -132,10 +132,10 @@ pub(crate) fn unless_refused<T>(read: Result<Option<T>, ColdError>) -> Result<Op
     }
 }
 
-fn is_outgrown(round: &Round<'_>, parent: &Backup) -> bool {
+fn is_outgrown(round: &TaskRound<'_>, parent: &BackupManifest) -> bool {
     let layers = parent.layers();
     let Some((dump, increments)) = layers.split_first() else { return true };
-    let bytes = |layer: &Layer| layer.chunks.iter().map(|(length, _)| length).sum::<u64>();
+    let bytes = |layer: &DumpLayer| layer.chunks.iter().map(|(length, _)| length).sum::<u64>();
     bytes(dump) <= increments.iter().map(bytes).sum::<u64>().max(round.policy.small_catalog_bytes)
         || CHECKPOINT_LAYERS_MAX <= layers.len()
         // The dump has the names of the purged blocks.
@@ -145,19 +145,19 @@ fn is_outgrown(round: &Round<'_>, parent: &Backup) -> bool {
 }
 
 /// `None` if the manifest is missing or damaged.
-pub(crate) async fn find_manifest(folder: &Folder, subfolder: &str, id: &str) -> Result<Option<Backup>, ColdError> {
+pub(crate) async fn find_manifest(folder: &BucketPrefix, subfolder: &str, id: &str) -> Result<Option<BackupManifest>, ColdError> {
     let found = folder.list(subfolder, |name| (name == id).then_some(())).await?.remove(&());
     read_manifest(folder, subfolder, id, found.unwrap_or(0)).await
 }
 
 /// As [`find_manifest`], with a known length.
 pub(crate) async fn read_manifest(
-    folder: &Folder,
+    folder: &BucketPrefix,
     subfolder: &str,
     id: &str,
     length: u64,
-) -> Result<Option<Backup>, ColdError> {
-    Ok(folder.read(&format!("{subfolder}/{id}"), 0..length).await?.and_then(|bytes| Backup::decode(id, &bytes).ok()))
+) -> Result<Option<BackupManifest>, ColdError> {
+    Ok(folder.read(&format!("{subfolder}/{id}"), 0..length).await?.and_then(|bytes| BackupManifest::decode(id, &bytes).ok()))
 }
 
 const SAMPLE_BYTES: u64 = 16 << 20;

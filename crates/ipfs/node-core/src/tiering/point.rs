@@ -39,20 +39,20 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::cold::{ColdChange, HistoryChange, Stamp};
+use blockraft_catalog::cold::{ColdChange, HistoryChange, CommandPosition};
 use tracing::debug;
 
-use crate::packs::manifest::{self, Backup};
-use crate::tiering::draft::Draft;
+use crate::packs::manifest::{self, BackupManifest};
+use crate::tiering::draft::CheckpointDraft;
 use crate::tiering::error::ColdError;
-use crate::tiering::work::Round;
+use crate::tiering::work::TaskRound;
 
 /// The newest point, and its time, or the earlier time at which this leader saw it: clocks may differ.
 #[derive(Debug, Default)]
-pub(crate) struct PointTimer(Option<(Stamp, Duration)>);
+pub(crate) struct PointTimer(Option<(CommandPosition, Duration)>);
 
 impl PointTimer {
-    pub(crate) fn is_due(&mut self, round: &Round<'_>) -> bool {
+    pub(crate) fn is_due(&mut self, round: &TaskRound<'_>) -> bool {
         let Some(history) = round.tier.history else { return false };
         let (newest, now) = (history.newest, round.host.now());
         let known = self.0.filter(|(stamp, _)| *stamp == newest.stamp);
@@ -60,13 +60,13 @@ impl PointTimer {
         self.0 = Some((newest.stamp, time));
         // A point packs the queue, so it mustn't shorten the delay of packs.
         let is_old = round.policy.point_interval.max(round.policy.pack_delay) <= now.saturating_sub(time);
-        let lags = |checkpoint: Stamp| newest.stamp < checkpoint || is_old && newest.stamp < round.tier.changed;
+        let lags = |checkpoint: CommandPosition| newest.stamp < checkpoint || is_old && newest.stamp < round.tier.changed;
         newest.stamp < history.wanted || round.tier.published().next_back().is_some_and(|it| lags(it.begun))
     }
 }
 
 /// Stores the present state as an increment over `parent`.
-pub(crate) async fn create(round: &Round<'_>, parent: &Backup) -> Result<Backup, ColdError> {
+pub(crate) async fn create(round: &TaskRound<'_>, parent: &BackupManifest) -> Result<BackupManifest, ColdError> {
     let folder = round.folder().await?;
     // An outage mustn't use up times: they would run ahead of the clock.
     folder.check_marker().await?;
@@ -74,7 +74,7 @@ pub(crate) async fn create(round: &Round<'_>, parent: &Backup) -> Result<Backup,
     let turn = round.work.queue_turn.lock().await;
     let begun = change(round, HistoryChange::Begin(round.host.seconds(), parent.base())).await?;
     let history = round.tier_now()?.0.history.filter(|it| it.begun.stamp == begun).ok_or(ColdError::Outdated)?;
-    let mut draft = Draft::take(round, history.begun.time, Some(parent)).await?;
+    let mut draft = CheckpointDraft::take(round, history.begun.time, Some(parent)).await?;
     drop(turn);
     while let Some((key, bytes)) = draft.next_chunk(round).await? {
         folder.put_checked(&key, bytes).await?;
@@ -84,7 +84,7 @@ pub(crate) async fn create(round: &Round<'_>, parent: &Backup) -> Result<Backup,
 }
 
 /// Makes the checkpoint `begun` a point too, which outlasts the checkpoint. If that is too late, asks for a point.
-pub(crate) async fn share(round: &Round<'_>, begun: Stamp, backup: &Backup) -> Result<(), ColdError> {
+pub(crate) async fn share(round: &TaskRound<'_>, begun: CommandPosition, backup: &BackupManifest) -> Result<(), ColdError> {
     match change(round, HistoryChange::Share(begun, backup.base())).await {
         Ok(_) => publish(round, begun, backup).await,
         Err(ColdError::Outdated) => change(round, HistoryChange::Want).await.map(drop),
@@ -92,13 +92,13 @@ pub(crate) async fn share(round: &Round<'_>, begun: Stamp, backup: &Backup) -> R
     }
 }
 
-async fn publish(round: &Round<'_>, begun: Stamp, backup: &Backup) -> Result<(), ColdError> {
+async fn publish(round: &TaskRound<'_>, begun: CommandPosition, backup: &BackupManifest) -> Result<(), ColdError> {
     round.folder().await?.put_checked(&manifest::point_key(&backup.id), backup.encode()).await?;
     change(round, HistoryChange::Publish(begun)).await?;
     debug!(id = backup.id, "stored_restore_point");
     Ok(())
 }
 
-pub(crate) async fn change(round: &Round<'_>, change: HistoryChange) -> Result<Stamp, ColdError> {
+pub(crate) async fn change(round: &TaskRound<'_>, change: HistoryChange) -> Result<CommandPosition, ColdError> {
     round.change(ColdChange::History(change)).await
 }

@@ -3,22 +3,22 @@
 //! The walk through the packs repacks and removes. This chore takes the checkpoints and restore points out of its way.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{ColdChange, PackState, Stamp};
+use blockraft_catalog::cold::{ColdChange, PackState, CommandPosition};
 use tracing::info;
 
 use crate::tiering::error::ColdError;
 use crate::tiering::expiry::expire;
 use crate::tiering::folder::pack_key;
-use crate::tiering::sweep::{Cause, has_checkpoint, sweep};
-use crate::tiering::work::{IDLE, Pause, Round};
+use crate::tiering::sweep::{SweepReason, has_checkpoint, sweep};
+use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
 
-pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
+pub(crate) async fn round(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
     let tier = &round.tier;
     if tier.purge_wanted <= tier.purged {
         return Ok(IDLE);
     }
     // The last change of a pack that has to go.
-    let (mut after, mut changed) = (Stamp::ZERO, None);
+    let (mut after, mut changed) = (CommandPosition::ZERO, None);
     while after < tier.purge_wanted {
         let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
         after = page.last().map_or(tier.purge_wanted, |last| last.id);
@@ -36,13 +36,13 @@ pub(crate) async fn round(round: &Round<'_>) -> Result<Pause, ColdError> {
         if !tier.adopted.is_empty() && !has_checkpoint(tier) {
             return Ok(IDLE);
         }
-        sweep(round, Cause::Purge).await?;
+        sweep(round, SweepReason::Purge).await?;
         round.change(ColdChange::EndPurge(tier.purge_wanted)).await?;
         info!("purged_bucket");
         return Ok(IDLE);
     };
     // The first checkpoint after the request is full, so no layer keeps the names of the blocks.
-    let changed = if tier.history.is_some() { changed.max(Stamp::end_of(tier.purge_wanted.index())) } else { changed };
+    let changed = if tier.history.is_some() { changed.max(CommandPosition::end_of(tier.purge_wanted.index())) } else { changed };
     // Two independent checkpoints replace the old ones, so that one lost object can't destroy all saved states.
     if round.policy.checkpoints_kept.clamp(1, 2) <= tier.published().filter(|it| changed < it.begun).count() {
         round.delete_guard().await?;

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::Names;
-use blockraft_catalog::cold::{Backfill, ColdChange, Placed};
+use blockraft_catalog::cold::{BackfillProgress, ColdChange, TieredBlock};
 use futures::TryStreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::sync::Mutex;
@@ -12,22 +12,22 @@ use tracing::info;
 
 use crate::tiering::backlog::PACKING;
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::Folder;
-use crate::tiering::gather::Batches;
-use crate::tiering::upload::Uploader;
-use crate::tiering::work::{Pause, Round};
+use crate::tiering::folder::BucketPrefix;
+use crate::tiering::gather::PackBatcher;
+use crate::tiering::upload::PackUploader;
+use crate::tiering::work::{PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Packer {
     /// The last block that was tried. Blocks before it are left in the queue only for lack of a copy.
-    after: Option<Placed>,
+    after: Option<TieredBlock>,
     /// Since when the queue has blocks, or the last time that it was packed to its end.
     waiting_since: Option<Duration>,
 }
 
 impl Packer {
-    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
-        if round.tier.backfill != Backfill::Done {
+    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+        if round.tier.backfill != BackfillProgress::Done {
             return backfill(round).await;
         }
         if round.tier.queued.blocks == 0 {
@@ -36,7 +36,7 @@ impl Packer {
         }
         let since = *self.waiting_since.get_or_insert_with(|| round.host.now());
         let is_overdue = round.has_passed(Some(since), round.policy.pack_delay);
-        if !is_overdue && !Uploader::is_full(&round.policy, round.tier.queued, 0) {
+        if !is_overdue && !PackUploader::is_full(&round.policy, round.tier.queued, 0) {
             return Ok(1);
         }
         let _turn = round.work.queue_turn.lock().await;
@@ -55,23 +55,23 @@ impl Packer {
 }
 
 /// Queues the next blocks from before the attachment.
-async fn backfill(round: &Round<'_>) -> Result<Pause, ColdError> {
-    let after = if let Backfill::Through(name) = round.tier.backfill { Some(name) } else { None };
+async fn backfill(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+    let after = if let BackfillProgress::Through(name) = round.tier.backfill { Some(name) } else { None };
     let page = round.host.scan(move |rows| rows.list(after, LIST_LIMIT_MAX)).await?.value;
     let names: Vec<_> = page.rows.iter().map(|(name, _)| *name).collect();
     let names = Names::lists(&names).next().unwrap_or_default();
-    round.change(ColdChange::Enqueue(names, page.next.map_or(Backfill::Done, Backfill::Through))).await?;
+    round.change(ColdChange::Enqueue(names, page.next.map_or(BackfillProgress::Done, BackfillProgress::Through))).await?;
     Ok(0)
 }
 
 /// The blocks of the next packs, and whether they reach the end of the queue. The last pack needn't be full if the
 /// blocks are overdue.
 async fn next_batches(
-    round: &Round<'_>,
-    mut after: Option<Placed>,
+    round: &TaskRound<'_>,
+    mut after: Option<TieredBlock>,
     is_overdue: bool,
-) -> Result<(Vec<Vec<Placed>>, bool), ColdError> {
-    let (mut batches, mut open, mut blocks) = (Vec::new(), Batches::default(), 0);
+) -> Result<(Vec<Vec<TieredBlock>>, bool), ColdError> {
+    let (mut batches, mut open, mut blocks) = (Vec::new(), PackBatcher::default(), 0);
     while batches.len() < ROUND_PACKS_MAX && (batches.is_empty() || blocks < ROUND_BLOCKS_MAX) {
         let page = round.host.scan(move |rows| rows.contents(None, after.as_ref())).await?.value;
         if page.is_empty() {
@@ -86,7 +86,7 @@ async fn next_batches(
 }
 
 /// Fills a pack while the one before is uploaded. Packs are reserved in order, so that a reader can read ahead.
-async fn upload(round: &Round<'_>, batches: Vec<Vec<Placed>>) -> Result<(), ColdError> {
+async fn upload(round: &TaskRound<'_>, batches: Vec<Vec<TieredBlock>>) -> Result<(), ColdError> {
     let (folder, filling) = (&round.folder().await?, &Mutex::new(()));
     let (mut batches, mut uploads) = (batches.into_iter(), FuturesUnordered::new());
     loop {
@@ -106,10 +106,10 @@ async fn upload(round: &Round<'_>, batches: Vec<Vec<Placed>>) -> Result<(), Cold
 }
 
 async fn upload_one(
-    round: &Round<'_>,
-    folder: &Folder,
+    round: &TaskRound<'_>,
+    folder: &BucketPrefix,
     filling: &Mutex<()>,
-    batch: Vec<Placed>,
+    batch: Vec<TieredBlock>,
 ) -> Result<(), ColdError> {
     let turn = filling.lock().await;
     let Some(reserved) = round.gather(folder, &batch).await?.reserved else { return Ok(()) };

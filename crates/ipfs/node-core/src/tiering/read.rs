@@ -4,19 +4,19 @@ use core::ops::Range;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::cold::{Located, Pack};
+use blockraft_catalog::cold::{PackedBlock, PackRecord};
 use bytes::Bytes;
 
 use crate::tiering::error::ColdError;
 use crate::tiering::folder::pack_key;
-use crate::tiering::gauge::Gauge;
-use crate::tiering::host::Rows;
+use crate::tiering::gauge::TieringState;
+use crate::tiering::host::TieringCatalog;
 
 /// The packs of a cluster, perhaps behind a cache.
 #[async_trait]
 pub trait PackSource: Send + Sync {
     /// The bytes of a range; `None` if the pack is missing or too short.
-    async fn bytes(&self, pack: &Pack, range: Range<u64>, attempt: Attempt) -> Result<Option<Bytes>, ColdError>;
+    async fn bytes(&self, pack: &PackRecord, range: Range<u64>, attempt: ReadAttempt) -> Result<Option<Bytes>, ColdError>;
 
     /// The block, if the bytes hash to the name.
     async fn verify(&self, name: Multihash, bytes: Bytes) -> Option<Block> {
@@ -29,7 +29,7 @@ pub trait PackSource: Send + Sync {
 
 /// Whether a cache may answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Attempt {
+pub enum ReadAttempt {
     /// The cache may answer.
     First,
     /// The first answer was wrong.
@@ -42,13 +42,13 @@ pub enum Attempt {
 /// The bucket failed, or the pack is damaged. A peer may still have a copy.
 pub async fn read(
     source: &dyn PackSource,
-    rows: &Rows,
-    gauge: &Gauge,
+    rows: &TieringCatalog,
+    gauge: &TieringState,
     name: Multihash,
 ) -> Result<Option<Block>, ColdError> {
     let mut failed = None;
-    while let Some(Located { pack, offset, length, .. }) = rows.located(&name)? {
-        let attempt = if failed == Some(pack.id) { Attempt::Again } else { Attempt::First };
+    while let Some(PackedBlock { pack, offset, length, .. }) = rows.located(&name)? {
+        let attempt = if failed == Some(pack.id) { ReadAttempt::Again } else { ReadAttempt::First };
         let range = u64::from(offset)..u64::from(offset) + u64::from(length);
         let bytes = source.bytes(&pack, range, attempt).await?;
         if let Some(bytes) = bytes
@@ -58,7 +58,7 @@ pub async fn read(
         }
         // The block may have moved, and its old pack may be gone.
         source.catch_up().await?;
-        if attempt == Attempt::Again && rows.located(&name)?.is_some_and(|now| now.pack.id == pack.id) {
+        if attempt == ReadAttempt::Again && rows.located(&name)?.is_some_and(|now| now.pack.id == pack.id) {
             gauge.suspect(pack.id);
             return Err(ColdError::Damaged { key: pack_key(&pack) });
         }

@@ -9,28 +9,28 @@ use core::sync::atomic::Ordering;
 use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{Pack, Stamp};
+use blockraft_catalog::cold::{PackRecord, CommandPosition};
 use blockraft_objects::ErrorKind;
 
 use crate::tiering::error::ColdError;
 use crate::tiering::fetch_back::fetch_pack;
-use crate::tiering::work::{IDLE, Pause, Round};
+use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
-pub(crate) struct Refiller {
+pub(crate) struct LocalStoreRefiller {
     /// The end of the last count, and the time until the next one.
     counted: Option<(Duration, Duration)>,
     /// The bytes that the second walk has yet to fetch.
     wanted: u64,
     /// The position of the second walk.
-    after: Stamp,
+    after: CommandPosition,
     /// The adopted epochs at the last count.
     adopted: usize,
 }
 
-impl Refiller {
+impl LocalStoreRefiller {
     /// Fetches the blocks of one pack.
-    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let is_due = self.counted.is_none_or(|(at, rest)| round.has_passed(Some(at), rest));
         let is_outdated = round.work.gauge.current_lacking_bytes(round.host.rows()).is_none();
         if is_due || is_outdated || self.adopted != round.tier.adopted.len() {
@@ -47,7 +47,7 @@ impl Refiller {
         }
         let after = self.after;
         let Some(pack) = round.host.scan(move |rows| rows.packs(after, 1)).await?.pop() else {
-            (self.after, self.wanted) = (Stamp::ZERO, 0);
+            (self.after, self.wanted) = (CommandPosition::ZERO, 0);
             return Ok(IDLE);
         };
         let before = if is_wanted(round, &pack) { lacking(round, pack.id).await? } else { 0 };
@@ -69,13 +69,13 @@ impl Refiller {
         fetched.map(|_| 0)
     }
 
-    async fn count(&mut self, round: &Round<'_>) -> Result<(), ColdError> {
+    async fn count(&mut self, round: &TaskRound<'_>) -> Result<(), ColdError> {
         if self.counted.is_none() {
             // A snapshot brings no packed block.
             round.member.catch_up().await?;
         }
         let snapshots = round.host.rows().installed_snapshots();
-        let (begun, mut after, mut all, mut wanted) = (round.host.now(), Stamp::ZERO, 0, 0);
+        let (begun, mut after, mut all, mut wanted) = (round.host.now(), CommandPosition::ZERO, 0, 0);
         loop {
             let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
             let Some(last) = packs.last() else { break };
@@ -91,19 +91,19 @@ impl Refiller {
         let now = round.host.now();
         // The upper bound is for a clock that jumps.
         let rest = (100 * now.saturating_sub(begun)).min(REST_MAX).max(round.policy.beat * RECOUNT_BEATS);
-        let after = if self.wanted == 0 { Stamp::ZERO } else { self.after };
+        let after = if self.wanted == 0 { CommandPosition::ZERO } else { self.after };
         *self = Self { counted: Some((now, rest)), wanted, after, adopted: round.tier.adopted.len() };
         Ok(())
     }
 }
 
 /// The leader heals damaged packs, and a takeover copies nothing before its adoption.
-fn is_wanted(round: &Round<'_>, pack: &Pack) -> bool {
+fn is_wanted(round: &TaskRound<'_>, pack: &PackRecord) -> bool {
     !pack.is_damaged && !round.tier.borrows(pack)
 }
 
 /// The bytes of a pack's blocks without a local copy. The empty block counts as one byte.
-async fn lacking(round: &Round<'_>, id: Stamp) -> Result<u64, ColdError> {
+async fn lacking(round: &TaskRound<'_>, id: CommandPosition) -> Result<u64, ColdError> {
     let (mut after, mut bytes) = (None, 0);
     loop {
         let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;

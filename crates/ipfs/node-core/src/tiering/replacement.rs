@@ -5,16 +5,16 @@
 //!
 //! It is the reference `blockraft/replaced`. Only a successful check that began after the record was read deletes it.
 
-use blockraft_catalog::cold::Tier;
-use blockraft_catalog::{AsOf, Label, ReferenceChange, Reserved, RowError, Target};
+use blockraft_catalog::cold::BucketTier;
+use blockraft_catalog::{AsOf, Label, ReferenceChange, Reserved, RowError, ReferenceTarget};
 
-use crate::tiering::host::Rows;
+use crate::tiering::host::TieringCatalog;
 
 /// The reference in one state of the catalog.
-pub(crate) struct Replacement(Option<Target>);
+pub(crate) struct ReplacementMarker(Option<ReferenceTarget>);
 
-impl Replacement {
-    pub(crate) fn read(rows: &Rows) -> Result<AsOf<Self>, RowError> {
+impl ReplacementMarker {
+    pub(crate) fn read(rows: &TieringCatalog) -> Result<AsOf<Self>, RowError> {
         let AsOf { position, value } = rows.reference(&name())?;
         Ok(AsOf { position, value: Self(value.map(|reference| reference.target)) })
     }
@@ -23,12 +23,12 @@ impl Replacement {
         self.0.is_some()
     }
 
-    pub(crate) fn applies_to(&self, tier: &Tier) -> bool {
+    pub(crate) fn applies_to(&self, tier: &BucketTier) -> bool {
         self.0.as_ref().is_some_and(|target| *target == record(tier))
     }
 
     /// The change that marks the cluster as replaced in `tier`.
-    pub(crate) fn set(self, tier: &Tier) -> ReferenceChange {
+    pub(crate) fn set(self, tier: &BucketTier) -> ReferenceChange {
         ReferenceChange { name: name(), expected: self.0, target: Some(record(tier)) }
     }
 
@@ -41,26 +41,26 @@ fn name() -> Label {
     Label::new(Reserved::Replaced.prefix()).expect("the name is short")
 }
 
-fn record(tier: &Tier) -> Target {
-    Target::of_record(&(tier.id, tier.epoch.0)).expect("two numbers fit into a record")
+fn record(tier: &BucketTier) -> ReferenceTarget {
+    ReferenceTarget::of_record(&(tier.id, tier.epoch.0)).expect("two numbers fit into a record")
 }
 
 #[cfg(test)]
 mod tests {
-    use blockraft_catalog::cold::{Epoch, Tier};
+    use blockraft_catalog::cold::{Epoch, BucketTier};
 
-    use super::{Replacement, record};
+    use super::{ReplacementMarker, record};
 
     #[test]
     fn a_record_has_its_golden_bytes_and_applies_to_one_attachment_and_epoch() {
         let tier = |id, epoch| {
-            let mut tier = Tier::default();
+            let mut tier = BucketTier::default();
             (tier.id, tier.epoch) = (id, Epoch(epoch));
             tier
         };
         let target = record(&tier(300, 7));
         assert_eq!(target.0.to_bytes(), b"\x01\x55\x00\x04\x01\xac\x02\x07");
-        let replacement = Replacement(Some(target));
+        let replacement = ReplacementMarker(Some(target));
         assert_eq!(
             [tier(300, 7), tier(301, 7), tier(300, 8)].map(|it| replacement.applies_to(&it)),
             [true, false, false]

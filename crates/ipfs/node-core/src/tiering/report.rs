@@ -3,27 +3,27 @@
 use core::time::Duration;
 
 use blockraft_catalog::Label;
-use blockraft_catalog::cold::{ColdChange, Phase, Report, Stamp, Tier};
+use blockraft_catalog::cold::{ColdChange, TierPhase, Report, CommandPosition, BucketTier};
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use tracing::{info, warn};
 
 use crate::tiering::copy_check;
 use crate::tiering::error::ColdError;
 use crate::tiering::folder::pack_key;
-use crate::tiering::ownership::Ownership;
-use crate::tiering::work::{IDLE, Pause, Round};
+use crate::tiering::ownership::PrefixOwnership;
+use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
-pub(crate) struct Reporter {
+pub(crate) struct StatusReporter {
     /// The question for which every kind of request has worked.
-    proved: Option<Stamp>,
+    proved: Option<CommandPosition>,
     /// When the bucket was last tried, and the failure then.
     tried: Option<(Duration, Option<String>)>,
     reported_at: Option<Duration>,
 }
 
-impl Reporter {
-    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+impl StatusReporter {
+    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let (tier, node, gauge) = (&round.tier, round.member.node(), &round.work.gauge);
         if let Some(moved) = tier.moved() {
             return self.report_copy(round, &moved).await;
@@ -40,7 +40,7 @@ impl Reporter {
         let reported = tier.report_of(node);
         let failure = self.try_bucket(round, reported.is_none()).await;
         let is_ready = match tier.phase {
-            Phase::Detaching => *round.work.fetched_back.lock() == Some(tier.since),
+            TierPhase::Detaching => *round.work.fetched_back.lock() == Some(tier.since),
             _ => self.proved == Some(tier.since) || tier.is_ready(node),
         };
         let report = Report { node, is_ready, trouble: failure.or_else(|| gauge.trouble()).map(shortened) };
@@ -51,11 +51,11 @@ impl Reporter {
             round.change(ColdChange::Report(tier.since, report)).await?;
             self.reported_at = Some(round.host.now());
         }
-        Ok(if tier.phase == Phase::Attached { IDLE } else { 1 })
+        Ok(if tier.phase == TierPhase::Attached { IDLE } else { 1 })
     }
 
     /// Checks the copy once for each question.
-    async fn report_copy(&mut self, round: &Round<'_>, moved: &Tier) -> Result<Pause, ColdError> {
+    async fn report_copy(&mut self, round: &TaskRound<'_>, moved: &BucketTier) -> Result<PauseBeats, ColdError> {
         let node = round.member.node();
         if round.tier.report_of(node).is_some() {
             // A takeover of the old folder still gets its answer.
@@ -68,7 +68,7 @@ impl Reporter {
     }
 
     /// The failure of the last try.
-    async fn try_bucket(&mut self, round: &Round<'_>, is_asked: bool) -> Option<String> {
+    async fn try_bucket(&mut self, round: &TaskRound<'_>, is_asked: bool) -> Option<String> {
         let (tried_at, failure) = self.tried.clone().unzip();
         let has_failed = failure.clone().flatten().is_some();
         let beats = if has_failed { RETRY_BEATS } else { CHECK_BEATS };
@@ -87,7 +87,7 @@ impl Reporter {
         };
         let failure = tried.await.err();
         if let Some(error @ ColdError::TakenOver { .. }) = &failure {
-            round.work.gauge.ownership.set(round.tier.id, round.host.now(), Ownership::Replaced(error.clone()));
+            round.work.gauge.ownership.set(round.tier.id, round.host.now(), PrefixOwnership::Replaced(error.clone()));
         }
         let is_replaced = round.work.gauge.replaced_in() == Some(round.tier.id);
         let failure = failure.map(|error| match error {
@@ -104,7 +104,7 @@ impl Reporter {
 }
 
 /// The leader ends a detachment once every member has all blocks.
-pub(crate) async fn end_detachment(round: &Round<'_>) -> Result<Pause, ColdError> {
+pub(crate) async fn end_detachment(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
     if round.member.members().into_iter().all(|node| round.tier.is_ready(node)) {
         round.change(ColdChange::Detach(round.tier.since)).await?;
         info!("detached_bucket");

@@ -8,10 +8,10 @@ use blockraft_blocks::Block;
 use futures::future::join_all;
 
 use crate::tiering::policy::room_for;
-use crate::tiering::work::Work;
+use crate::tiering::work::TieringContext;
 
 /// Never ends.
-pub(crate) async fn store_offers(work: &Work) {
+pub(crate) async fn store_offers(work: &TieringContext) {
     let mut patience = ROOM_BEATS;
     loop {
         let blocks = work.gauge.offers.first(KEPT_AT_ONCE).await;
@@ -29,7 +29,7 @@ pub(crate) async fn store_offers(work: &Work) {
 }
 
 /// How many of the blocks fit below 11/16 of the room: enough to cause an eviction, and too little to slow puts.
-fn fitting(work: &Work, blocks: &[Block]) -> usize {
+fn fitting(work: &TieringContext, blocks: &[Block]) -> usize {
     let (bytes_max, mut bytes) = (work.member.policy().local_bytes.unwrap_or(0) / 16 * 11, work.gauge.local_bytes());
     let fits = |block: &&Block| {
         bytes += room_for(block.bytes().len() as u32);
@@ -38,7 +38,7 @@ fn fitting(work: &Work, blocks: &[Block]) -> usize {
     blocks.iter().take_while(fits).count()
 }
 
-async fn keep(work: &Work, block: Block) {
+async fn keep(work: &TieringContext, block: Block) {
     // The block may have been deleted since the read. And a copy that can't be evicted would take the room of puts.
     if matches!(work.member.rows().evictable(&[*block.multihash()]).as_deref(), Ok([Some(_)])) {
         let _the_pack_has_it = work.member.keep(block).await;

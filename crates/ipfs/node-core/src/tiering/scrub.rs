@@ -8,40 +8,40 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{ColdChange, Pack, Stamp};
+use blockraft_catalog::cold::{ColdChange, PackRecord, CommandPosition};
 
 use crate::tiering::error::ColdError;
 use crate::tiering::gather::spans;
-use crate::tiering::work::{IDLE, Pause, Round};
+use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Scrubber {
     /// The position of the walk that fills `due`; zero between walks.
-    after: Stamp,
+    after: CommandPosition,
     /// The packs that have waited longest, by the time of their last check. That time is in the catalog, so a new leader
     /// goes on in the same order.
-    due: BTreeSet<(u64, Stamp)>,
+    due: BTreeSet<(u64, CommandPosition)>,
     /// The oldest check that the walk has met.
     oldest: Option<u64>,
 }
 
 impl Scrubber {
     /// Looks through a page of packs, or checks the pack that has waited longest.
-    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let Some(interval) = round.policy.scrub_interval else { return Ok(IDLE) };
-        let is_old = |pack: &Pack| round.has_passed(Some(Duration::from_secs(pack.checked)), interval);
-        let is_in_use = |pack: &Pack| 0 < pack.live.blocks && !pack.is_damaged;
-        let is_due = |pack: &Pack| is_in_use(pack) && is_old(pack);
+        let is_old = |pack: &PackRecord| round.has_passed(Some(Duration::from_secs(pack.checked)), interval);
+        let is_in_use = |pack: &PackRecord| 0 < pack.live.blocks && !pack.is_damaged;
+        let is_due = |pack: &PackRecord| is_in_use(pack) && is_old(pack);
         let after = self.after;
-        if after != Stamp::ZERO || self.due.is_empty() {
+        if after != CommandPosition::ZERO || self.due.is_empty() {
             let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
-            self.after = page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map_or(Stamp::ZERO, |pack| pack.id);
+            self.after = page.last().filter(|_| page.len() == LIST_LIMIT_MAX).map_or(CommandPosition::ZERO, |pack| pack.id);
             self.due.extend(page.iter().filter(|pack| is_due(pack)).map(|pack| (pack.checked, pack.id)));
             self.oldest = page.iter().filter(|pack| is_in_use(pack)).map(|pack| pack.checked).chain(self.oldest).min();
             while DUE_MAX < self.due.len() {
                 self.due.pop_last();
             }
-            if self.after != Stamp::ZERO {
+            if self.after != CommandPosition::ZERO {
                 return Ok(if self.due.is_empty() { IDLE } else { 1 });
             }
             *round.work.gauge.oldest_check.lock() = self.oldest.take();
@@ -56,7 +56,7 @@ impl Scrubber {
     }
 }
 
-async fn is_whole(round: &Round<'_>, id: Stamp) -> Result<bool, ColdError> {
+async fn is_whole(round: &TaskRound<'_>, id: CommandPosition) -> Result<bool, ColdError> {
     let (folder, mut after) = (round.folder().await?, None);
     loop {
         let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;

@@ -12,23 +12,23 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{ColdChange, Epoch, Pack, PackState, Place, Stamp, Tier};
+use blockraft_catalog::cold::{ColdChange, Epoch, PackRecord, PackState, TierLocation, CommandPosition, BucketTier};
 use blockraft_types::LogIndex;
 use tracing::{info, warn};
 
 use crate::packs::index::Index;
 use crate::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
 use crate::packs::manifest;
-use crate::tiering::error::{ColdError, Refusals};
+use crate::tiering::error::{ColdError, DeferredErrors};
 use crate::tiering::expiry::unused_chunks;
-use crate::tiering::folder::{Folder, checkpoint_id, epoch_of, object_of, origin_of, pack_key};
-use crate::tiering::gather::{Batches, spans};
+use crate::tiering::folder::{BucketPrefix, checkpoint_id, epoch_of, object_of, origin_of, pack_key};
+use crate::tiering::gather::{PackBatcher, spans};
 use crate::tiering::orphans::is_manifest;
-use crate::tiering::upload::Filling;
-use crate::tiering::work::{IDLE, Pause, Round};
+use crate::tiering::upload::PackBuffer;
+use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
-pub(crate) struct Sweeper {
+pub(crate) struct BucketSweeper {
     swept_at: Option<Duration>,
     /// The adopted epochs at that time, and whether the present epoch had a checkpoint.
     saw: (usize, bool),
@@ -36,15 +36,15 @@ pub(crate) struct Sweeper {
 
 /// Why the bucket is swept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Cause {
+pub(crate) enum SweepReason {
     /// No object is removed while a pack needs healing: an operator may find the last copy of a block there.
     Time,
     /// Orphans don't wait for the removal delay.
     Purge,
 }
 
-impl Sweeper {
-    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+impl BucketSweeper {
+    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let beats = if 0 < round.tier.damaged_packs { DAMAGED_BEATS } else { SWEEP_BEATS };
         let adopted = round.tier.adopted.len();
         let saw = (adopted, 0 < adopted && has_checkpoint(&round.tier));
@@ -53,7 +53,7 @@ impl Sweeper {
             interval = interval.min(round.policy.removal_delay);
         }
         if round.tier.is_in_doubt || saw != self.saw || round.has_passed(self.swept_at, interval) {
-            sweep(round, Cause::Time).await?;
+            sweep(round, SweepReason::Time).await?;
             *self = Self { swept_at: Some(round.host.now()), saw };
         }
         Ok(IDLE)
@@ -61,25 +61,25 @@ impl Sweeper {
 }
 
 /// Whether a checkpoint of the present epoch proves that the cluster needs no unrecorded object of an earlier epoch.
-pub(crate) fn has_checkpoint(tier: &Tier) -> bool {
+pub(crate) fn has_checkpoint(tier: &BucketTier) -> bool {
     tier.published().any(|checkpoint| checkpoint.epoch == tier.epoch)
 }
 
 /// Whether the pack may hold the only copy of a queued block: its upload may have ended in the history before a forced
 /// recovery, without this catalog.
-pub(crate) fn may_have_unplaced_blocks(tier: &Tier, pack: &Pack) -> bool {
+pub(crate) fn may_have_unplaced_blocks(tier: &BucketTier, pack: &PackRecord) -> bool {
     let lacks_places = pack.state == PackState::Open || pack.dead_since == Some(pack.id);
     lacks_places && pack.epoch != tier.epoch && !has_checkpoint(tier)
 }
 
-pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdError> {
+pub(crate) async fn sweep(round: &TaskRound<'_>, cause: SweepReason) -> Result<(), ColdError> {
     let folder = round.folder().await?;
     folder.check_marker().await?;
     folder.update_notices(&round.tier).await?;
     let mut packs = folder.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
     let mut indexes = folder.list(INDEXES, PackId::parse).await?;
     // The records are read after the listing, and no earlier than the state of the round.
-    let (mut after, mut unfinished) = (Stamp::ZERO, BTreeMap::new());
+    let (mut after, mut unfinished) = (CommandPosition::ZERO, BTreeMap::new());
     loop {
         let page = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
         let Some(last) = page.last() else { break };
@@ -122,33 +122,33 @@ pub(crate) async fn sweep(round: &Round<'_>, cause: Cause) -> Result<(), ColdErr
     let orphans = packs.chain(indexes.into_keys().filter(is_orphan).map(PackId::index_key)).collect();
     match remove_orphans(round, &folder, orphans, cause).await {
         // The check of the prefix reports this, and repeating the sweep wouldn't help.
-        Err(ColdError::Shared { .. }) if cause == Cause::Time => Ok(()),
+        Err(ColdError::Shared { .. }) if cause == SweepReason::Time => Ok(()),
         removed => removed,
     }
 }
 
 /// Removes the `orphans` among the packs and indexes, and the saved states that have no record.
 async fn remove_orphans(
-    round: &Round<'_>,
-    folder: &Folder,
+    round: &TaskRound<'_>,
+    folder: &BucketPrefix,
     mut orphans: Vec<String>,
-    cause: Cause,
+    cause: SweepReason,
 ) -> Result<(), ColdError> {
     for subfolder in [CATALOGS, POINTS, MANIFESTS] {
         let names =
             folder.list(subfolder, |name| is_stale(&round.tier, subfolder, name).then(|| name.to_owned())).await?;
         orphans.extend(names.into_keys().map(|name| format!("{subfolder}/{name}")));
     }
-    if cause == Cause::Time && 0 < round.tier_now()?.0.damaged_packs {
+    if cause == SweepReason::Time && 0 < round.tier_now()?.0.damaged_packs {
         if !orphans.iter().any(|key| is_manifest(key)) {
             round.work.orphans.lock().cleared_epochs = round.tier.adopted.len();
         }
         return Ok(());
     }
     let guard = round.delete_guard().await?;
-    let delay = if cause == Cause::Purge { Duration::ZERO } else { round.policy.removal_delay };
+    let delay = if cause == SweepReason::Purge { Duration::ZERO } else { round.policy.removal_delay };
     let Some(orphans) = round.work.orphans.lock().due(orphans, round.host.now(), delay) else { return Ok(()) };
-    let mut refusals = Refusals::default();
+    let mut refusals = DeferredErrors::default();
     // Manifests go first, and one that stays keeps the rest.
     for key in orphans.iter().rev() {
         let delete = guard.delete(key);
@@ -165,15 +165,15 @@ async fn remove_orphans(
     Ok(())
 }
 
-fn is_inherited(tier: &Tier, pack: &Pack) -> bool {
+fn is_inherited(tier: &BucketTier, pack: &PackRecord) -> bool {
     tier.holder().is_some() && pack.epoch != tier.epoch
 }
 
 /// Reads the copies that a takeover has preferred to those in `spare`, and marks their packs if they are damaged. The
 /// original may have made the spare to heal them.
 async fn check_chosen_copies(
-    round: &Round<'_>,
-    folder: &Folder,
+    round: &TaskRound<'_>,
+    folder: &BucketPrefix,
     spare: PackId,
     index_bytes: u64,
 ) -> Result<(), ColdError> {
@@ -183,7 +183,7 @@ async fn check_chosen_copies(
         let mut chosen = Vec::new();
         for (name, ..) in Index::decode(&index).unwrap_or_default().blocks {
             if let Some(at) = rows.located(&name)?.filter(|at| is_inherited(&tier, &at.pack) && !at.pack.is_damaged) {
-                let place = Place::Packed { pack: at.pack.id, offset: at.offset, needed: LogIndex::ZERO };
+                let place = TierLocation::Packed { pack: at.pack.id, offset: at.offset, needed: LogIndex::ZERO };
                 chosen.push(place.of(name, at.length));
             }
         }
@@ -201,7 +201,7 @@ async fn check_chosen_copies(
 }
 
 /// A listing may be older than the pack.
-async fn confirm_missing(round: &Round<'_>, folder: &Folder, pack: &Pack) -> Result<(), ColdError> {
+async fn confirm_missing(round: &TaskRound<'_>, folder: &BucketPrefix, pack: &PackRecord) -> Result<(), ColdError> {
     if !folder.has(pack).await? {
         warn!(key = folder.path(&pack_key(pack)), "pack_missing");
         round.change(ColdChange::MarkDamaged(pack.id)).await?;
@@ -210,7 +210,7 @@ async fn confirm_missing(round: &Round<'_>, folder: &Folder, pack: &Pack) -> Res
 }
 
 /// Whether the name of a manifest or a chunk belongs to a checkpoint that has no record and never will.
-fn is_stale(tier: &Tier, subfolder: &str, name: &str) -> bool {
+fn is_stale(tier: &BucketTier, subfolder: &str, name: &str) -> bool {
     let Some(id) = name.split('.').next().and_then(manifest::parse_id) else { return false };
     let Some(Epoch(epoch)) = epoch_of(&id) else { return false };
     // Points and layers outlast the records of their checkpoints. Those of the present epoch expire.
@@ -226,7 +226,7 @@ fn is_stale(tier: &Tier, subfolder: &str, name: &str) -> bool {
 
 /// Packs blocks anew from packs in which they have no place: the blocks of damaged packs, and queued blocks, whose copies a
 /// full follower may have dropped before its forced recovery.
-async fn rescue(round: &Round<'_>, folder: &Folder, indexes: &BTreeMap<PackId, u64>) -> Result<(), ColdError> {
+async fn rescue(round: &TaskRound<'_>, folder: &BucketPrefix, indexes: &BTreeMap<PackId, u64>) -> Result<(), ColdError> {
     for (&object, length) in indexes {
         let index = folder.read(&object.index_key(), 0..*length).await?.unwrap_or_default();
         let wanted = round.host.scan(move |rows| {
@@ -234,17 +234,17 @@ async fn rescue(round: &Round<'_>, folder: &Folder, indexes: &BTreeMap<PackId, u
             for (name, offset, length) in Index::decode(&index).unwrap_or_default().blocks {
                 let is_visible = rows.visible(&name)?.value.is_some_and(|row| row.length == length);
                 if is_visible && rows.located(&name)?.is_none_or(|at| at.pack.is_damaged) && names.insert(name) {
-                    let place = Place::Packed { pack: origin_of(object).1, offset, needed: LogIndex::ZERO };
+                    let place = TierLocation::Packed { pack: origin_of(object).1, offset, needed: LogIndex::ZERO };
                     wanted.push(place.of(name, length));
                 }
             }
             Ok(wanted)
         });
-        let mut open = Batches::default();
+        let mut open = PackBatcher::default();
         let mut batches: Vec<_> = wanted.await?.into_iter().filter_map(|block| open.push(round, block)).collect();
         batches.push(open.take());
         for batch in batches {
-            let mut filling = Filling::new(batch.iter().map(|block| block.length));
+            let mut filling = PackBuffer::new(batch.iter().map(|block| block.length));
             for span in spans(&batch) {
                 filling.extend(round.read_ranges(folder, &object.pack_key(), span).await?.into_iter().flatten());
             }

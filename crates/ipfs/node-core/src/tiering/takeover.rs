@@ -29,25 +29,25 @@ use crate::packs::forks::{FORKS, origins, parse_fork};
 use crate::packs::layout::{CATALOGS, CLUSTER_MARKER, HOLDERS, MANIFESTS, PACKS, POINTS, PackId};
 use crate::packs::manifest;
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{CALL, Folder, PROBES, epoch_of, origin_of};
+use crate::tiering::folder::{CALL, BucketPrefix, PROBES, epoch_of, origin_of};
 
 /// How long a takeover waits for a sign of the original.
 #[derive(Clone, Copy, Debug)]
-pub struct Hearing {
+pub struct TakeoverWait {
     /// The time for each call. Members look for a call every 300 [beats](crate::tiering::ColdPolicy::beat).
     pub time: Duration,
     /// Waits.
     pub sleep: fn(Duration) -> BoxFuture<'static, ()>,
 }
 
-impl Folder {
+impl BucketPrefix {
     /// Makes this folder's marker the only one, so that no other cluster writes or deletes here. From then on, the
     /// folder keeps a copy of each block of the checkpoint or point `id`. Returns the change for the new catalog.
     ///
     /// # Errors
     /// [`ColdError::InUse`] if another cluster shows a sign of life. That cluster keeps the folder.
     /// [`ColdError::Outdated`] if the folder lacks the manifest of `id`.
-    pub async fn take_over(&self, id: &str, epoch: Epoch, hearing: Hearing) -> Result<ColdChange, ColdError> {
+    pub async fn take_over(&self, id: &str, epoch: Epoch, hearing: TakeoverWait) -> Result<ColdChange, ColdError> {
         if self.is_answered(hearing).await? {
             return Err(ColdError::InUse { folder: self.name.clone() });
         }
@@ -70,7 +70,7 @@ impl Folder {
     /// # Errors
     /// That cluster still runs, may have deleted objects of the original, or has saved a state and `accepts_loss` is false.
     /// Nothing was changed then.
-    pub async fn undo_takeover(&self, hearing: Hearing, accepts_loss: bool) -> Result<(), ColdError> {
+    pub async fn undo_takeover(&self, hearing: TakeoverWait, accepts_loss: bool) -> Result<(), ColdError> {
         let refusal = |reason: &str| Err(ColdError::Local(format!("nothing was changed, because {reason}")));
         let holders = self.names(HOLDERS).await?;
         let Some(holder) = holders.first() else { return refusal("no takeover holds this prefix: check the address") };
@@ -138,7 +138,7 @@ impl Folder {
     }
 
     /// Leaves a call, and tells whether a member deletes it in time.
-    async fn is_answered(&self, Hearing { time, sleep }: Hearing) -> Result<bool, ColdError> {
+    async fn is_answered(&self, TakeoverWait { time, sleep }: TakeoverWait) -> Result<bool, ColdError> {
         if time.is_zero() {
             return Ok(false);
         }

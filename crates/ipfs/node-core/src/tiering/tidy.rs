@@ -3,19 +3,19 @@
 use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{Amount, ColdChange, Pack, PackState, Stamp};
+use blockraft_catalog::cold::{BlockTotals, ColdChange, PackRecord, PackState, CommandPosition};
 use blockraft_objects::ErrorKind;
 use tracing::debug;
 
-use crate::tiering::error::{ColdError, Refusals};
+use crate::tiering::error::{ColdError, DeferredErrors};
 use crate::tiering::folder::object_of;
-use crate::tiering::gather::Batches;
+use crate::tiering::gather::PackBatcher;
 use crate::tiering::sweep::may_have_unplaced_blocks;
-use crate::tiering::work::{IDLE, Pause, Round};
+use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
-pub(crate) struct Tidier {
-    after: Stamp,
+pub(crate) struct PackCompactor {
+    after: CommandPosition,
     /// When the last walk began that tried to heal packs.
     healed_at: Option<Duration>,
     /// Whether the present walk tries to heal packs.
@@ -24,19 +24,19 @@ pub(crate) struct Tidier {
     has_walked: bool,
 }
 
-impl Tidier {
+impl PackCompactor {
     /// Deals with a page of packs.
-    pub(crate) async fn round(&mut self, round: &Round<'_>) -> Result<Pause, ColdError> {
+    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
         let after = self.after;
         let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
-        if after == Stamp::ZERO {
+        if after == CommandPosition::ZERO {
             self.heals =
                 0 < round.tier.damaged_packs && round.has_passed(self.healed_at, round.policy.beat * HEAL_BEATS);
             self.healed_at = if self.heals { Some(round.host.now()) } else { self.healed_at };
         }
         // A page that fails mustn't keep the walk from the other pages.
-        self.after = packs.last().filter(|_| packs.len() == LIST_LIMIT_MAX).map_or(Stamp::ZERO, |last| last.id);
-        let mut refusals = Refusals::default();
+        self.after = packs.last().filter(|_| packs.len() == LIST_LIMIT_MAX).map_or(CommandPosition::ZERO, |last| last.id);
+        let mut refusals = DeferredErrors::default();
         for pack in &packs {
             match pack.state {
                 PackState::Condemned { .. } => refusals.attempt(advance(round, pack)).await?,
@@ -44,31 +44,31 @@ impl Tidier {
             }
         }
         let full = round.policy.full_pack_bytes();
-        let is_small = |pack: &Pack| !pack.is_damaged && weight(pack.live) < full / SMALL_PART;
+        let is_small = |pack: &PackRecord| !pack.is_damaged && weight(pack.live) < full / SMALL_PART;
         let in_use = packs.iter().filter(|pack| pack.state == PackState::Sealed && 0 < pack.live.blocks);
         let in_use = in_use.filter(|pack| pack.is_damaged || !round.tier.borrows(pack));
         let merges = MERGED_MIN <= in_use.clone().filter(|pack| is_small(pack)).count();
-        let is_due = |pack: &&Pack| match pack.is_damaged {
+        let is_due = |pack: &&PackRecord| match pack.is_damaged {
             true => self.heals,
             false => {
                 2 * weight(pack.live) < weight(pack.written) || round.tier.purges(pack) || merges && is_small(pack)
             }
         };
-        let due: Vec<&Pack> = in_use.filter(is_due).collect();
+        let due: Vec<&PackRecord> = in_use.filter(is_due).collect();
         let repacked = repack(round, &due).await;
         if matches!(&repacked, Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused) {
             repack_readable(round, &due).await?;
         }
         repacked?;
         // A new leader soon reaches the place of the old one, and a purge takes several walks.
-        self.has_walked |= self.after == Stamp::ZERO;
+        self.has_walked |= self.after == CommandPosition::ZERO;
         let hurries = !self.has_walked || round.tier.purged < round.tier.purge_wanted;
-        refusals.end().map(|()| if hurries && self.after != Stamp::ZERO { 0 } else { IDLE })
+        refusals.end().map(|()| if hurries && self.after != CommandPosition::ZERO { 0 } else { IDLE })
     }
 }
 
 /// Takes the next step in the life of a pack, if one is due.
-async fn advance(round: &Round<'_>, pack: &Pack) -> Result<(), ColdError> {
+async fn advance(round: &TaskRound<'_>, pack: &PackRecord) -> Result<(), ColdError> {
     let (tier, now) = (&round.tier, round.host.seconds());
     // Failing uploads must not fill the bucket.
     let is_urgent = !pack.is_verified || tier.purges(pack);
@@ -103,7 +103,7 @@ async fn advance(round: &Round<'_>, pack: &Pack) -> Result<(), ColdError> {
 }
 
 /// Repacks without the packs whose reads are refused, as in an archive.
-async fn repack_readable(round: &Round<'_>, packs: &[&Pack]) -> Result<(), ColdError> {
+async fn repack_readable(round: &TaskRound<'_>, packs: &[&PackRecord]) -> Result<(), ColdError> {
     let (folder, mut readable) = (round.folder().await?, Vec::new());
     folder.check_marker().await?;
     for &pack in packs {
@@ -119,8 +119,8 @@ async fn repack_readable(round: &Round<'_>, packs: &[&Pack]) -> Result<(), ColdE
 }
 
 /// Moves the live blocks of the packs into new packs. A block without a good copy stays where it is.
-async fn repack(round: &Round<'_>, packs: &[&Pack]) -> Result<(), ColdError> {
-    let mut open = Batches::default();
+async fn repack(round: &TaskRound<'_>, packs: &[&PackRecord]) -> Result<(), ColdError> {
+    let mut open = PackBatcher::default();
     for pack in packs {
         let (id, mut after) = (pack.id, None);
         loop {
@@ -138,7 +138,7 @@ async fn repack(round: &Round<'_>, packs: &[&Pack]) -> Result<(), ColdError> {
 }
 
 /// About the bytes that the blocks take in a pack and its index.
-const fn weight(amount: Amount) -> u64 {
+const fn weight(amount: BlockTotals) -> u64 {
     amount.bytes + 80 * amount.blocks
 }
 

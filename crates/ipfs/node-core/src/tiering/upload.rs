@@ -4,48 +4,48 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_catalog::cold::{Amount, ColdChange, Offsets, Pack, Stamp, Tier};
+use blockraft_catalog::cold::{BlockTotals, ColdChange, BlockOffsets, PackRecord, CommandPosition, BucketTier};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::packs::index::Index;
 use crate::packs::pack::{BLOCKS_MAX, HEAD_BYTES_MAX, OpenPack};
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{Folder, object_of};
-use crate::tiering::host::Host;
+use crate::tiering::folder::{BucketPrefix, object_of};
+use crate::tiering::host::TieringHost;
 use crate::tiering::policy::ColdPolicy;
 
 /// Stores packs, and knows the packs that are under way.
 #[derive(Debug, Default)]
-pub struct Uploader {
+pub struct PackUploader {
     nonces: Arc<Mutex<BTreeSet<u32>>>,
 }
 
 /// The blocks of a pack, in memory.
 #[derive(Debug)]
-pub(crate) struct Filling {
+pub(crate) struct PackBuffer {
     pack: Option<OpenPack>,
     capacity: usize,
-    written: Amount,
+    written: BlockTotals,
     names: BTreeSet<Multihash>,
 }
 
 /// A pack with a record in the catalog, before its upload.
 #[derive(Debug)]
-pub(crate) struct Reserved {
-    pack: Pack,
+pub(crate) struct ReservedPack {
+    pack: PackRecord,
     bytes: Bytes,
     index: Index,
-    _under_way: UnderWay,
+    _under_way: InFlightUpload,
 }
 
 #[derive(Debug)]
-struct UnderWay(Arc<Mutex<BTreeSet<u32>>>, u32);
+struct InFlightUpload(Arc<Mutex<BTreeSet<u32>>>, u32);
 
-impl Uploader {
+impl PackUploader {
     /// Whether a pack with `amount` is closed before a block of `next` bytes.
     #[must_use]
-    pub fn is_full(policy: &ColdPolicy, amount: Amount, next: u32) -> bool {
+    pub fn is_full(policy: &ColdPolicy, amount: BlockTotals, next: u32) -> bool {
         let full = policy.full_pack_bytes();
         0 < amount.blocks && (full <= amount.bytes || full < next.into() || BLOCKS_MAX as u64 <= amount.blocks)
     }
@@ -54,9 +54,9 @@ impl Uploader {
     ///
     /// # Errors
     /// See [`ColdError`].
-    pub async fn store(&self, host: &dyn Host, tier: &Tier, blocks: Vec<Block>) -> Result<(), ColdError> {
-        let (folder, seen) = (host.folder(tier).await?, Stamp::end_of(host.rows().state().position.index));
-        let mut filling = Filling::new(blocks.iter().map(|block| block.bytes().len() as u32));
+    pub async fn store(&self, host: &dyn TieringHost, tier: &BucketTier, blocks: Vec<Block>) -> Result<(), ColdError> {
+        let (folder, seen) = (host.folder(tier).await?, CommandPosition::end_of(host.rows().state().position.index));
+        let mut filling = PackBuffer::new(blocks.iter().map(|block| block.bytes().len() as u32));
         filling.extend(blocks);
         let Some(reserved) = self.reserve(host, tier, filling, seen).await? else { return Ok(()) };
         reserved.upload(host, tier, &folder).await.map(drop)
@@ -65,31 +65,31 @@ impl Uploader {
     /// Opens a pack for blocks that were visible at `seen` or later; `None` without blocks.
     pub(crate) async fn reserve(
         &self,
-        host: &dyn Host,
-        tier: &Tier,
-        Filling { pack, written, .. }: Filling,
-        seen: Stamp,
-    ) -> Result<Option<Reserved>, ColdError> {
+        host: &dyn TieringHost,
+        tier: &BucketTier,
+        PackBuffer { pack, written, .. }: PackBuffer,
+        seen: CommandPosition,
+    ) -> Result<Option<ReservedPack>, ColdError> {
         let Some((bytes, index)) = pack.map(OpenPack::close) else { return Ok(None) };
         let (nonce, length, time) = (host.random(), bytes.len() as u32, host.seconds());
         self.nonces.lock().insert(nonce);
-        let _under_way = UnderWay(Arc::clone(&self.nonces), nonce);
+        let _under_way = InFlightUpload(Arc::clone(&self.nonces), nonce);
         let id = host.change(tier, ColdChange::Reserve { nonce, length, written, seen, time }).await?;
         let pack = host.rows().pack(id)?.value.ok_or(ColdError::Outdated)?;
-        Ok(Some(Reserved { pack, bytes, index, _under_way }))
+        Ok(Some(ReservedPack { pack, bytes, index, _under_way }))
     }
 
     /// Whether this process is at work on an open pack.
-    pub(crate) fn is_uploading(&self, pack: &Pack) -> bool {
+    pub(crate) fn is_uploading(&self, pack: &PackRecord) -> bool {
         self.nonces.lock().contains(&pack.nonce)
     }
 }
 
-impl Filling {
+impl PackBuffer {
     /// Room for blocks with these lengths.
     pub(crate) fn new(lengths: impl Iterator<Item = u32>) -> Self {
         let capacity = lengths.map(|length| length as usize + HEAD_BYTES_MAX).sum::<usize>() + 2 * HEAD_BYTES_MAX;
-        Self { pack: None, capacity, written: Amount::default(), names: BTreeSet::new() }
+        Self { pack: None, capacity, written: BlockTotals::default(), names: BTreeSet::new() }
     }
 
     /// Takes each block once: a delete and a put between two pages of the queue list a block twice.
@@ -104,9 +104,9 @@ impl Filling {
     }
 }
 
-impl Reserved {
+impl ReservedPack {
     /// Uploads the pack, reads it back, and records the places of its blocks. Returns the id of the pack.
-    pub(crate) async fn upload(self, host: &dyn Host, tier: &Tier, folder: &Folder) -> Result<Stamp, ColdError> {
+    pub(crate) async fn upload(self, host: &dyn TieringHost, tier: &BucketTier, folder: &BucketPrefix) -> Result<CommandPosition, ColdError> {
         let Self { pack, bytes, index, _under_way } = self;
         let (object, digest) = (object_of(&pack), |bytes: Bytes| move || Multihash::of(HashCode::Blake3, &bytes));
         // With a digest, the pack and the read pack needn't be in memory together.
@@ -118,7 +118,7 @@ impl Reserved {
             return Err(ColdError::NotStored { key: folder.path(&object.pack_key()) });
         }
         let offsets: Vec<_> = index.blocks.into_iter().map(|(name, offset, _)| (name, offset)).collect();
-        for offsets in Offsets::lists(&offsets) {
+        for offsets in BlockOffsets::lists(&offsets) {
             host.change(tier, ColdChange::Locate(pack.id, offsets)).await?;
         }
         host.change(tier, ColdChange::Seal(pack.id)).await?;
@@ -126,7 +126,7 @@ impl Reserved {
     }
 }
 
-impl Drop for UnderWay {
+impl Drop for InFlightUpload {
     fn drop(&mut self) {
         self.0.lock().remove(&self.1);
     }

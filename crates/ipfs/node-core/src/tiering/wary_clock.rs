@@ -9,7 +9,7 @@
 
 /// Follows a leap of the clock only after the restore period, when all points from before the leap are surely old.
 #[derive(Debug)]
-pub(crate) struct WaryClock {
+pub(crate) struct RetentionClock {
     /// The last reading, in seconds since 1970.
     read: u64,
     /// The time without the leaps that are still in doubt.
@@ -18,7 +18,7 @@ pub(crate) struct WaryClock {
     doubted_for: u64,
 }
 
-impl WaryClock {
+impl RetentionClock {
     /// A new leader can't tell an idle time since the `newest` point from a leap.
     pub(crate) const fn new(newest: u64) -> Self {
         Self { read: newest, believed: newest, doubted_for: 0 }
@@ -41,11 +41,11 @@ const STEP_SECONDS_MAX: u64 = 60;
 
 #[cfg(test)]
 mod tests {
-    use super::WaryClock;
+    use super::RetentionClock;
 
     #[test]
     fn a_leap_counts_only_after_the_period() {
-        let mut clock = WaryClock::new(1_000);
+        let mut clock = RetentionClock::new(1_000);
         let times = [9_000, 1_010, 1_050, 9_000, 9_050, 9_100, 9_150].map(|now| clock.advance(now, 200));
         assert_eq!(times, [1_060, 1_010, 1_050, 1_110, 1_160, 1_210, 9_150]);
     }

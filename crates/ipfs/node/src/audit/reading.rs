@@ -11,25 +11,25 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tracing::{error, warn};
 
-use crate::audit::records::Records;
+use crate::audit::records::AuditRecords;
 use crate::runtime;
 use crate::work_tracker::WorkToken;
 
 /// The latest reading. A thread ends as soon as the place for its finding is gone.
 #[derive(Debug, Default)]
-pub(crate) struct Readings {
+pub(crate) struct AuditReadState {
     latest: Mutex<Option<(LogIndex, Arc<OnceLock<AuditFinding>>)>>,
     pub(super) ended: Arc<Notify>,
 }
 
 /// Begins readings, and cancels the latest when dropped.
-pub(super) struct Starter {
-    pub(super) readings: Arc<Readings>,
+pub(super) struct AuditReadStarter {
+    pub(super) readings: Arc<AuditReadState>,
     pub(super) rows: CatalogReader<Arc<dyn Table>>,
     pub(super) work_token: WorkToken,
 }
 
-impl Readings {
+impl AuditReadState {
     /// The finding for an applied round; `None` during the reading, and once a later round has begun.
     pub(super) fn finding(&self, round: LogIndex) -> Option<AuditFinding> {
         match &*self.latest.lock() {
@@ -43,10 +43,10 @@ impl Readings {
     }
 }
 
-impl Starter {
+impl AuditReadStarter {
     /// Called by the apply, which waits only until the thread has its view: a view can't move between threads.
     pub(super) fn begin(&self) {
-        let Some(round) = Records::read(&self.rows).ok().and_then(|records| records.value.round()) else { return };
+        let Some(round) = AuditRecords::read(&self.rows).ok().and_then(|records| records.value.round()) else { return };
         let (finding, (viewing, viewed)) = (Arc::new(OnceLock::new()), mpsc::sync_channel(0));
         let (rows, place, ended) = (self.rows.clone(), Arc::downgrade(&finding), Arc::clone(&self.readings.ended));
         let work_token = self.work_token.clone();
@@ -66,7 +66,7 @@ impl Starter {
     }
 }
 
-impl Drop for Starter {
+impl Drop for AuditReadStarter {
     fn drop(&mut self) {
         *self.readings.latest.lock() = None;
     }

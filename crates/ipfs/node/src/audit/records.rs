@@ -5,33 +5,33 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::audit::{AUDIT_ALARM, AUDIT_REFERENCES, AUDIT_ROUND};
-use blockraft_catalog::{AsOf, CatalogReader, Label, Reference, ReferenceChange, RowError, Table, Target};
+use blockraft_catalog::{AsOf, CatalogReader, Label, Reference, ReferenceChange, RowError, Table, ReferenceTarget};
 use blockraft_protocol::client::{AuditFinding, AuditScope, CatalogAlarm, CatalogAudit};
 use blockraft_types::{LogIndex, NodeId};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// All references of comparisons at one moment.
-pub(crate) struct Records(BTreeMap<String, Reference>);
+pub(crate) struct AuditRecords(BTreeMap<String, Reference>);
 
 #[derive(Clone, Copy)]
-pub(super) struct Round {
+pub(super) struct AuditRound {
     pub(super) index: LogIndex,
     pub(super) scope: AuditScope,
     /// In seconds since 1970.
     pub(super) begun: u64,
 }
 
-impl Records {
+impl AuditRecords {
     pub(crate) fn read(rows: &CatalogReader<Arc<dyn Table>>) -> Result<AsOf<Self>, RowError> {
         let AsOf { position, value } = rows.references(AUDIT_REFERENCES, None, LIST_LIMIT_MAX)?;
         let named = value.references.into_iter().map(|(name, reference)| (name.into(), reference));
         Ok(AsOf { position, value: Self(named.collect()) })
     }
 
-    pub(super) fn round(&self) -> Option<Round> {
+    pub(super) fn round(&self) -> Option<AuditRound> {
         let (scope, begun) = self.record(AUDIT_ROUND)?;
-        Some(Round { index: self.0.get(AUDIT_ROUND)?.set.index, scope, begun })
+        Some(AuditRound { index: self.0.get(AUDIT_ROUND)?.set.index, scope, begun })
     }
 
     /// The change that begins a round.
@@ -48,7 +48,7 @@ impl Records {
     pub(crate) fn audit(&self, members: &[NodeId]) -> CatalogAudit {
         let mut audit = CatalogAudit::default();
         audit.alarm = self.alarm();
-        if let Some(Round { index, scope, begun }) = self.round() {
+        if let Some(AuditRound { index, scope, begun }) = self.round() {
             let finding = |node| match self.record::<(LogIndex, AuditFinding)>(&report_name(node)) {
                 Some((round, finding)) if round == index => finding,
                 _ => AuditFinding::Awaited,
@@ -98,7 +98,7 @@ impl Records {
         ReferenceChange {
             name: Label::new(name).expect("the names are short"),
             expected: self.0.get(name).map(|reference| reference.target.clone()),
-            target: record.map(|record| Target::of_record(&record).expect("the longest record has NAMED_MAX ids")),
+            target: record.map(|record| ReferenceTarget::of_record(&record).expect("the longest record has NAMED_MAX ids")),
         }
     }
 }

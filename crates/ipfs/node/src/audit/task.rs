@@ -16,15 +16,15 @@ use blockraft_types::{NodeId, Role};
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error, info};
 
-use crate::audit::reading::Starter;
-use crate::audit::records::Records;
-use crate::node::{Node, Shared};
+use crate::audit::reading::AuditReadStarter;
+use crate::audit::records::AuditRecords;
+use crate::node::{Node, NodeState};
 use crate::scrub::state::now;
 use crate::work_tracker::WorkToken;
 
 /// Takes part in rounds from this call on, until the future or the last handle of the node is dropped.
-pub(crate) fn audit(shared: &Arc<Shared>, work_token: WorkToken) -> impl Future<Output = ()> + use<> {
-    let starter = Starter { readings: Arc::clone(&shared.readings), rows: shared.reader.rows.clone(), work_token };
+pub(crate) fn audit(shared: &Arc<NodeState>, work_token: WorkToken) -> impl Future<Output = ()> + use<> {
+    let starter = AuditReadStarter { readings: Arc::clone(&shared.readings), rows: shared.reader.rows.clone(), work_token };
     let hook: Arc<dyn Fn() + Send + Sync> = Arc::new(move || starter.begin());
     shared.rows.on_audit(Arc::downgrade(&hook));
     let (ended, shared) = (Arc::clone(&shared.readings.ended), Arc::downgrade(shared));
@@ -59,7 +59,7 @@ impl Auditor {
             (self.underflows, self.wants_recount) = (shared.rows.underflows(), true);
             error!(count = self.underflows, "count_underflowed");
         }
-        let (records, members) = (shared.reader.read_aside(Records::read).await?.value, node.audited_members());
+        let (records, members) = (shared.reader.read_aside(AuditRecords::read).await?.value, node.audited_members());
         let audit = records.audit(&members);
         if audit.members.contains(&(own, AuditFinding::Awaited))
             // The table shows the entry a moment before the reading begins.
@@ -105,7 +105,7 @@ impl Auditor {
 }
 
 /// An up-to-date voter whose catalog is fit for snapshots and restore points, which only a leader makes.
-fn trusted_successor(node: &Node, records: &Records) -> Option<NodeId> {
+fn trusted_successor(node: &Node, records: &AuditRecords) -> Option<NodeId> {
     let (core, silence_max) = (node.shared.driver.status().core, node.shared.election_ticks_min);
     let is_fit = |id: &NodeId| core.check_successor(*id, core.commit_index, silence_max).is_ok() && records.trusts(*id);
     core.successors(silence_max).into_iter().find(is_fit)

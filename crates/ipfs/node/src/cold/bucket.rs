@@ -6,8 +6,8 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_catalog::cold::{Pack, Tier};
-use blockraft_node_core::tiering::{ColdError, ColdPolicy, Folder, Gauge};
+use blockraft_catalog::cold::{PackRecord, BucketTier};
+use blockraft_node_core::tiering::{ColdError, ColdPolicy, BucketPrefix, TieringState};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
 use blockraft_protocol::client::BucketTraffic;
 use blockraft_types::ClusterId;
@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout};
 
-use crate::cold::counted::Counted;
+use crate::cold::counted::CountingStore;
 use crate::runtime;
 
 /// Turns the address of a bucket into an object store, with this node's keys.
@@ -32,21 +32,21 @@ pub(crate) struct Bucket {
     cluster: ClusterId,
     opener: watch::Sender<Option<Arc<dyn BucketOpener>>>,
     pub(crate) policy: Mutex<ColdPolicy>,
-    pub(crate) gauge: Arc<Gauge>,
+    pub(crate) gauge: Arc<TieringState>,
     pub(crate) traffic: Arc<Mutex<BucketTraffic>>,
     /// Places for the repairs that failed cold reads begin.
     pub(crate) repairs: Arc<Semaphore>,
     /// When an adoption last called the old cluster. Locked while it waits for a response.
     pub(crate) called_at: tokio::sync::Mutex<Option<Instant>>,
-    opened: Mutex<Option<Opened>>,
+    opened: Mutex<Option<OpenedBucket>>,
     /// Held while the folder is opened: concurrent callers share the result.
     opening: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug)]
-struct Opened {
+struct OpenedBucket {
     tier: u64,
-    folder: Result<Folder, ColdError>,
+    folder: Result<BucketPrefix, ColdError>,
     at: Instant,
     has_failed: Arc<AtomicBool>,
 }
@@ -77,7 +77,7 @@ impl Bucket {
     }
 
     /// The cluster's folder. After a failure, the bucket is opened anew.
-    pub(crate) async fn folder(&self, tier: &Tier) -> Result<Folder, ColdError> {
+    pub(crate) async fn folder(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError> {
         if let Some(known) = self.known(tier.id) {
             return known;
         }
@@ -90,22 +90,22 @@ impl Bucket {
             Ok(folder) => folder.check_marker().await.map(|()| folder),
             Err(error) => Err(error.into()),
         };
-        *self.opened.lock() = Some(Opened { tier: tier.id, folder: folder.clone(), at: Instant::now(), has_failed });
+        *self.opened.lock() = Some(OpenedBucket { tier: tier.id, folder: folder.clone(), at: Instant::now(), has_failed });
         folder
     }
 
     /// Marks the folder of an attachment, whose `live` packs tell the right server from a wrong one.
-    pub(crate) async fn mark_folder(&self, tier: &Tier, live: &[Pack]) -> Result<Folder, ColdError> {
+    pub(crate) async fn mark_folder(&self, tier: &BucketTier, live: &[PackRecord]) -> Result<BucketPrefix, ColdError> {
         let folder = self.unchecked(tier, Arc::default()).await?;
         folder.mend_marker(live).await.map(|()| folder)
     }
 
-    pub(crate) fn folder_name(&self, tier: &Tier) -> String {
-        Folder::name_of(self.cluster, tier)
+    pub(crate) fn folder_name(&self, tier: &BucketTier) -> String {
+        BucketPrefix::name_of(self.cluster, tier)
     }
 
-    pub(crate) async fn unchecked(&self, tier: &Tier, has_failed: Arc<AtomicBool>) -> Result<Folder, ObjectError> {
-        Ok(Folder::new(self.store(tier.address.as_str(), has_failed).await?, self.folder_name(tier), tier.holder()))
+    pub(crate) async fn unchecked(&self, tier: &BucketTier, has_failed: Arc<AtomicBool>) -> Result<BucketPrefix, ObjectError> {
+        Ok(BucketPrefix::new(self.store(tier.address.as_str(), has_failed).await?, self.folder_name(tier), tier.holder()))
     }
 
     /// Why the bucket couldn't be opened the last time.
@@ -113,14 +113,14 @@ impl Bucket {
         self.opened.lock().as_ref()?.folder.clone().err()
     }
 
-    /// See [`Gauge::is_crowded`].
+    /// See [`TieringState::is_crowded`].
     pub(crate) fn is_crowded(&self) -> bool {
         self.gauge.is_crowded(&self.policy.lock())
     }
 
-    fn known(&self, tier: u64) -> Option<Result<Folder, ColdError>> {
+    fn known(&self, tier: u64) -> Option<Result<BucketPrefix, ColdError>> {
         let (pause, opened) = (self.policy.lock().beat * REOPEN_BEATS, self.opened.lock());
-        let Opened { folder, at, has_failed, .. } = opened.as_ref().filter(|opened| opened.tier == tier)?;
+        let OpenedBucket { folder, at, has_failed, .. } = opened.as_ref().filter(|opened| opened.tier == tier)?;
         let works = folder.is_ok() && !has_failed.load(Ordering::Relaxed);
         (works || at.elapsed() < pause).then(|| folder.clone())
     }
@@ -128,7 +128,7 @@ impl Bucket {
     async fn store(&self, address: &str, has_failed: Arc<AtomicBool>) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         let unable = || ObjectError::new(ErrorKind::Refused, "this node opens no buckets: call `set_bucket_opener`");
         let opener = self.opener.borrow().clone().ok_or_else(unable)?;
-        Ok(Arc::new(Counted { store: opener.open(address).await?, traffic: Arc::clone(&self.traffic), has_failed }))
+        Ok(Arc::new(CountingStore { store: opener.open(address).await?, traffic: Arc::clone(&self.traffic), has_failed }))
     }
 }
 

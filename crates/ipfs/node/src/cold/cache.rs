@@ -1,7 +1,7 @@
 //! The blocks that are on their way from packs, or have just arrived.
 //!
 //! Only blocks that somebody has named are fetched. Neighbours that are named at about the same time share a request,
-//! and a request ends when nobody holds a [`Claim`] on its blocks.
+//! and a request ends when nobody holds a [`CacheClaim`] on its blocks.
 
 use core::fmt;
 use core::ops::Range;
@@ -10,8 +10,8 @@ use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 
-use blockraft_catalog::cold::{Pack, Stamp};
-use blockraft_node_core::tiering::{ColdError, Folder};
+use blockraft_catalog::cold::{PackRecord, CommandPosition};
+use blockraft_node_core::tiering::{ColdError, BucketPrefix};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{Shared, join_all};
@@ -21,8 +21,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::runtime;
 
-pub(crate) struct Cache {
-    state: Mutex<State>,
+pub(crate) struct BucketReadCache {
+    state: Mutex<CacheState>,
     /// The KiB that requests may have under way.
     room: Semaphore,
     /// The KiB that all read-ahead may hold.
@@ -30,21 +30,21 @@ pub(crate) struct Cache {
 }
 
 /// Keeps the request for a block going, and then its bytes in memory.
-pub(crate) type Claim = Arc<Arrival>;
+pub(crate) type CacheClaim = Arc<FetchedBytes>;
 
 /// The bytes, and whether they came with the request of another block.
-type Arrival = Shared<oneshot::Receiver<Result<(Option<Bytes>, bool), ColdError>>>;
+type FetchedBytes = Shared<oneshot::Receiver<Result<(Option<Bytes>, bool), ColdError>>>;
 
 #[derive(Default)]
-struct State {
+struct CacheState {
     /// By pack and offset. The stamp of a pack is never used again, also after a detachment.
-    claims: BTreeMap<(Stamp, u64), Weak<Arrival>>,
+    claims: BTreeMap<(CommandPosition, u64), Weak<FetchedBytes>>,
     /// The length of `claims` after the last removal of ended ones.
     swept: usize,
     /// Awaited blocks without a request yet.
-    gathered: Vec<Wanted>,
+    gathered: Vec<RangeRequest>,
     /// The last blocks that were read, with their cost in bytes. They bridge the time until the local copy.
-    recent: VecDeque<(Claim, u64)>,
+    recent: VecDeque<(CacheClaim, u64)>,
     recent_bytes: u64,
     /// When bytes last arrived.
     moved_at: Option<Instant>,
@@ -53,29 +53,29 @@ struct State {
     /// The bytes of all the node's reads from the bucket when it fell silent.
     silent_at: Option<u64>,
     /// A request to a silent bucket that outlives its reader. Its answer ends the silence.
-    probe: Option<Claim>,
+    probe: Option<CacheClaim>,
 }
 
-struct Wanted {
-    folder: Folder,
-    pack: Pack,
+struct RangeRequest {
+    folder: BucketPrefix,
+    pack: PackRecord,
     range: Range<u64>,
     answer: oneshot::Sender<Result<(Option<Bytes>, bool), ColdError>>,
 }
 
-impl Default for Cache {
+impl Default for BucketReadCache {
     fn default() -> Self {
         let (room, ahead) = (Semaphore::new(UNDER_WAY_KIB_MAX as usize), Arc::new(Semaphore::new(AHEAD_KIB_MAX)));
         Self { state: Mutex::default(), room, ahead }
     }
 }
 
-impl Cache {
+impl BucketReadCache {
     /// The bytes of a block, or `None` if the pack is missing or too short; and whether no request began for them.
     pub(crate) async fn read(
         self: &Arc<Self>,
-        folder: &Folder,
-        pack: &Pack,
+        folder: &BucketPrefix,
+        pack: &PackRecord,
         range: Range<u64>,
     ) -> Result<(Option<Bytes>, bool), ColdError> {
         let cost = (range.end - range.start).max(RECENT_COST_MIN);
@@ -93,7 +93,7 @@ impl Cache {
             (claim, is_known)
         };
         let stopping = |_| ColdError::Local("the node is stopping".into());
-        let (bytes, is_shared) = Arrival::clone(&claim).await.map_err(stopping)??;
+        let (bytes, is_shared) = FetchedBytes::clone(&claim).await.map_err(stopping)??;
         self.state.lock().remember(claim, cost);
         Ok((bytes, is_known || is_shared))
     }
@@ -101,8 +101,8 @@ impl Cache {
     /// Forgets a block, and reads it by itself.
     pub(crate) async fn read_anew(
         &self,
-        folder: &Folder,
-        pack: &Pack,
+        folder: &BucketPrefix,
+        pack: &PackRecord,
         range: Range<u64>,
     ) -> Result<Option<Bytes>, ColdError> {
         self.state.lock().claims.remove(&(pack.id, range.start));
@@ -112,9 +112,9 @@ impl Cache {
     /// Fetches blocks that a reader will await soon, unless they would hold up blocks that are awaited now.
     pub(crate) fn read_ahead(
         self: &Arc<Self>,
-        folder: &Folder,
-        blocks: Vec<(Pack, Range<u64>)>,
-    ) -> Option<(Vec<Claim>, OwnedSemaphorePermit)> {
+        folder: &BucketPrefix,
+        blocks: Vec<(PackRecord, Range<u64>)>,
+    ) -> Option<(Vec<CacheClaim>, OwnedSemaphorePermit)> {
         let mut state = self.state.lock();
         let is_slow = state.slow_at.is_some_and(|at| at.elapsed() < SLOW_FOR);
         if is_slow || (self.room.available_permits() as u64) < UNDER_WAY_KIB_MAX / 2 {
@@ -175,9 +175,9 @@ impl Cache {
     }
 
     /// Begins a request for each run of neighbours. The gaps in a run add at most an eighth to its blocks and their heads.
-    fn request(self: &Arc<Self>, mut wanted: Vec<Wanted>) {
+    fn request(self: &Arc<Self>, mut wanted: Vec<RangeRequest>) {
         wanted.sort_by_key(|block| (block.pack.id, block.range.start));
-        let allowance = |block: &Wanted| (block.range.end - block.range.start) * 9 / 8 + HEAD_BYTES_MAX;
+        let allowance = |block: &RangeRequest| (block.range.end - block.range.start) * 9 / 8 + HEAD_BYTES_MAX;
         let mut wanted = wanted.into_iter().peekable();
         while let Some(first) = wanted.next() {
             let (pack, start, mut allowed) = (first.pack.id, first.range.start, allowance(&first));
@@ -192,7 +192,7 @@ impl Cache {
         }
     }
 
-    async fn fetch(self: Arc<Self>, mut run: Vec<Wanted>) {
+    async fn fetch(self: Arc<Self>, mut run: Vec<RangeRequest>) {
         let Some((first, last)) = run.first().zip(run.last()) else { return };
         let (folder, pack, start, end) = (first.folder.clone(), first.pack, first.range.start, last.range.end);
         let read = tokio::select! {
@@ -200,7 +200,7 @@ impl Cache {
             _ = join_all(run.iter_mut().map(|block| block.answer.closed())) => return,
             read = self.get(&folder, &pack, start..end) => read,
         };
-        for Wanted { range, answer, .. } in run {
+        for RangeRequest { range, answer, .. } in run {
             let part = (range.start - start) as usize..(range.end - start) as usize;
             // A copy, so that a block doesn't keep its neighbours in memory.
             let copy = |bytes: Bytes| bytes.get(part).map(Bytes::copy_from_slice);
@@ -208,7 +208,7 @@ impl Cache {
         }
     }
 
-    async fn get(&self, folder: &Folder, pack: &Pack, range: Range<u64>) -> Result<Option<Bytes>, ColdError> {
+    async fn get(&self, folder: &BucketPrefix, pack: &PackRecord, range: Range<u64>) -> Result<Option<Bytes>, ColdError> {
         let (begun, kib) =
             (Instant::now(), ((range.end - range.start) >> 10).clamp(REQUEST_KIB_MIN, UNDER_WAY_KIB_MAX));
         let _room = self.room.acquire_many(kib as u32).await;
@@ -224,15 +224,15 @@ impl Cache {
     }
 }
 
-impl fmt::Debug for Cache {
+impl fmt::Debug for BucketReadCache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Cache").finish_non_exhaustive()
     }
 }
 
-impl State {
+impl CacheState {
     /// A claim on a block, and what to fetch if the claim is new. A failure is never handed to a later reader.
-    fn claim(&mut self, folder: &Folder, pack: &Pack, range: Range<u64>) -> (Claim, Option<Wanted>) {
+    fn claim(&mut self, folder: &BucketPrefix, pack: &PackRecord, range: Range<u64>) -> (CacheClaim, Option<RangeRequest>) {
         let key = (pack.id, range.start);
         if let Some(claim) = self.claims.get(&key).and_then(Weak::upgrade).filter(|it| outcome(it) != Some(false)) {
             return (claim, None);
@@ -244,10 +244,10 @@ impl State {
         let (answer, arrival) = oneshot::channel();
         let claim = Arc::new(arrival.shared());
         self.claims.insert(key, Arc::downgrade(&claim));
-        (claim, Some(Wanted { folder: folder.clone(), pack: *pack, range, answer }))
+        (claim, Some(RangeRequest { folder: folder.clone(), pack: *pack, range, answer }))
     }
 
-    fn remember(&mut self, claim: Claim, cost: u64) {
+    fn remember(&mut self, claim: CacheClaim, cost: u64) {
         self.recent.push_back((claim, cost));
         self.recent_bytes += cost;
         while RECENT_BYTES_MAX < self.recent_bytes
@@ -259,7 +259,7 @@ impl State {
 }
 
 /// Whether the bytes have come; `None` while the request is under way.
-fn outcome(arrival: &Arrival) -> Option<bool> {
+fn outcome(arrival: &FetchedBytes) -> Option<bool> {
     arrival.clone().now_or_never().map(|arrived| matches!(arrived, Ok(Ok((Some(_), _)))))
 }
 

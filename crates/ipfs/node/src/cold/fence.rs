@@ -6,21 +6,21 @@
 use core::time::Duration;
 use std::sync::{Arc, OnceLock, Weak};
 
-use blockraft_catalog::cold::Tier;
-use blockraft_catalog::{AnyCommand, GraphCommand, Request, batch};
+use blockraft_catalog::cold::BucketTier;
+use blockraft_catalog::{AnyCommand, DagCommand, Request, batch};
 use blockraft_log::LogReader;
-use blockraft_node_core::member::write_error::{Obstacle, WriteError};
-use blockraft_node_core::tiering::{Gauge, Rows};
+use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
+use blockraft_node_core::tiering::{TieringState, TieringCatalog};
 use blockraft_types::{GroupId, LogIndex};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::runtime;
 
 #[derive(Debug)]
-pub(crate) struct Fence {
-    gauge: Arc<Gauge>,
+pub(crate) struct BucketFence {
+    gauge: Arc<TieringState>,
     /// Weak, because a task with a writer may end a moment after the node.
-    rows: Weak<Rows>,
+    rows: Weak<TieringCatalog>,
     /// See [`starts_with_bucket`].
     starts_with_bucket: bool,
     /// The end of the wait for the first check of the bucket.
@@ -29,10 +29,10 @@ pub(crate) struct Fence {
     request_timeout: Duration,
 }
 
-impl Fence {
+impl BucketFence {
     pub(crate) const fn new(
-        gauge: Arc<Gauge>,
-        rows: Weak<Rows>,
+        gauge: Arc<TieringState>,
+        rows: Weak<TieringCatalog>,
         starts_with_bucket: bool,
         request_timeout: Duration,
     ) -> Self {
@@ -43,7 +43,7 @@ impl Fence {
     /// bucket. The time of the first attempt to check it doesn't count against the request timeout.
     pub(crate) async fn pass(&self) -> Result<(), WriteError> {
         let refusal = |within, reason| WriteError::NotProposed { within, reason, leader: None };
-        let decide = || if self.knows_replaced() { Err(refusal(Duration::ZERO, Obstacle::Replaced)) } else { Ok(()) };
+        let decide = || if self.knows_replaced() { Err(refusal(Duration::ZERO, NotProposedReason::Replaced)) } else { Ok(()) };
         self.await_first_check().await;
         if let Some(informed) = self.gauge.first_result()
             && self.may_have_bucket()
@@ -51,7 +51,7 @@ impl Fence {
             // A refusal needs no quorum.
             decide()?;
             let waited = Box::pin(timeout(self.request_timeout, runtime::ordered(informed))).await;
-            waited.map_err(|_| refusal(self.request_timeout, Obstacle::NoLeader))?;
+            waited.map_err(|_| refusal(self.request_timeout, NotProposedReason::NoLeader))?;
         }
         decide()
     }
@@ -70,7 +70,7 @@ impl Fence {
         if let Some(checked) = self.gauge.first_check()
             && self.may_have_bucket()
         {
-            let deadline = *self.deadline.get_or_init(|| Instant::now() + Gauge::FIRST_CHECK_TIMEOUT);
+            let deadline = *self.deadline.get_or_init(|| Instant::now() + TieringState::FIRST_CHECK_TIMEOUT);
             drop(Box::pin(timeout_at(deadline, runtime::ordered(checked))).await);
         }
     }
@@ -84,17 +84,17 @@ impl Fence {
     }
 
     fn attachment(&self) -> Option<u64> {
-        self.rows.upgrade()?.tier().ok()?.value.filter(Tier::is_in_use).map(|tier| tier.id)
+        self.rows.upgrade()?.tier().ok()?.value.filter(BucketTier::is_in_use).map(|tier| tier.id)
     }
 }
 
 /// Whether the catalog or the log shows a bucket. After a crash, the catalog may be older than the attachment, and it may
 /// pass through a detachment while the log is replayed.
-pub(crate) fn starts_with_bucket(rows: &Rows, log: &dyn LogReader, group: GroupId, last: LogIndex) -> bool {
+pub(crate) fn starts_with_bucket(rows: &TieringCatalog, log: &dyn LogReader, group: GroupId, last: LogIndex) -> bool {
     if rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use())) {
         return true;
     }
-    let is_cold = |request: &Request| matches!(request.command, AnyCommand::Graph(GraphCommand::Cold(_)));
+    let is_cold = |request: &Request| matches!(request.command, AnyCommand::Graph(DagCommand::Cold(_)));
     let mut next = rows.state().position.index.next();
     // The driver reads the same entries, and reports a failure.
     while let Ok(entries) = log.entries(group, next, last, READ_BYTES_MAX)

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Block, Lookup, Multihash, Page, VouchedBlock};
-use blockraft_catalog::cold::{ColdCommand, Stamp, Tier};
-use blockraft_catalog::{GraphCommand, GraphOutcome, ReferenceChange, RowError};
+use blockraft_catalog::cold::{ColdCommand, CommandPosition, BucketTier};
+use blockraft_catalog::{DagCommand, DagOutcome, ReferenceChange, RowError};
 use blockraft_node_core::member::config::Identity;
 use blockraft_node_core::payloads::Exchange;
 use blockraft_node_core::payloads::ticket::CheckTicket;
 use blockraft_node_core::tiering::{
-    CheckpointPart, Chores, ColdError, ColdPolicy, Folder, Host, Member, PackSource, Rows, checkpoint_parts,
+    CheckpointPart, TieringTasks, ColdError, ColdPolicy, BucketPrefix, TieringHost, TieringMember, PackSource, TieringCatalog, checkpoint_parts,
     increment_parts,
 };
 use blockraft_types::{ClusterId, LogIndex, NodeId, Role};
@@ -24,19 +24,19 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep};
 
-use crate::audit::records::Records;
-use crate::plane::group_gate::Inputs;
+use crate::audit::records::AuditRecords;
+use crate::plane::group_gate::InputBatch;
 use crate::plane::log_holds::LogHolds;
-use crate::read::reader::Reader;
+use crate::read::reader::BlockReader;
 use crate::runtime;
 use crate::work_tracker::WorkToken;
-use crate::write::writer::Writer;
+use crate::write::writer::CommandWriter;
 
 #[derive(Debug)]
 pub(crate) struct ColdHost {
     pub(crate) identity: Identity,
-    pub(crate) reader: Reader,
-    pub(crate) writer: Writer,
+    pub(crate) reader: BlockReader,
+    pub(crate) writer: CommandWriter,
     pub(crate) log_holds: LogHolds,
     // Fields are dropped in order, so the token goes last.
     pub(crate) work_token: WorkToken,
@@ -47,7 +47,7 @@ impl ColdHost {
     pub(crate) async fn do_chores(self) {
         let (mut roles, bucket) = (runtime::task_roles(self.reader.driver.roles()), Arc::clone(&self.reader.bucket));
         let fence = Arc::clone(&self.reader.removal_fence);
-        let (writer, chores) = (self.writer.clone(), Chores::new(Arc::new(self), Arc::clone(&bucket.gauge)));
+        let (writer, chores) = (self.writer.clone(), TieringTasks::new(Arc::new(self), Arc::clone(&bucket.gauge)));
         let lead = async {
             while roles.wait_for(|status| status.role == Role::Leader).await.is_ok() {
                 tokio::select! {
@@ -94,23 +94,23 @@ impl ColdHost {
         call: impl FnOnce(&mut Exchange<VouchedBlock>) -> T + Send + 'static,
     ) -> Result<T, ColdError> {
         let (answer, answered) = oneshot::channel();
-        let call = Inputs::Call(Box::new(move |exchange| drop(answer.send(call(exchange)))));
+        let call = InputBatch::Call(Box::new(move |exchange| drop(answer.send(call(exchange)))));
         self.reader.driver.gate(call).map_err(of_cluster)?;
         answered.await.map_err(of_cluster)
     }
 }
 
-/// As [`Host::commit`].
-pub(crate) async fn commit(writer: &Writer, reader: &Reader, command: ColdCommand) -> Result<Option<Stamp>, ColdError> {
+/// As [`TieringHost::commit`].
+pub(crate) async fn commit(writer: &CommandWriter, reader: &BlockReader, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError> {
     // These commands make room for the puts that may be waiting.
-    let done = writer.run_without_room(None, GraphCommand::Cold(command).into()).await.map_err(of_cluster)?;
+    let done = writer.run_without_room(None, DagCommand::Cold(command).into()).await.map_err(of_cluster)?;
     reader.apply_through(done.settled.position.index, reader.deadline()).await.map_err(of_cluster)?;
-    Ok(if let Some(GraphOutcome::ColdDone { stamp }) = done.graph { Some(stamp) } else { None })
+    Ok(if let Some(DagOutcome::ColdDone { stamp }) = done.graph { Some(stamp) } else { None })
 }
 
 #[async_trait]
-impl Host for ColdHost {
-    fn rows(&self) -> &Rows {
+impl TieringHost for ColdHost {
+    fn rows(&self) -> &TieringCatalog {
         &self.reader.rows
     }
 
@@ -132,17 +132,17 @@ impl Host for ColdHost {
         let _ended = runtime::spawn_blocking(move || (work(), work_token).0).await;
     }
 
-    async fn commit(&self, command: ColdCommand) -> Result<Option<Stamp>, ColdError> {
+    async fn commit(&self, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError> {
         commit(&self.writer, &self.reader, command).await
     }
 
-    async fn folder(&self, tier: &Tier) -> Result<Folder, ColdError> {
+    async fn folder(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError> {
         self.reader.bucket.folder(tier).await
     }
 }
 
 #[async_trait]
-impl Member for ColdHost {
+impl TieringMember for ColdHost {
     fn cluster(&self) -> ClusterId {
         self.identity.cluster
     }
@@ -156,7 +156,7 @@ impl Member for ColdHost {
     }
 
     fn has_trusted_catalog(&self) -> Result<bool, RowError> {
-        Ok(Records::read(self.rows())?.value.trusts(self.node()))
+        Ok(AuditRecords::read(self.rows())?.value.trusts(self.node()))
     }
 
     async fn catch_up(&self) -> Result<(), ColdError> {
@@ -164,7 +164,7 @@ impl Member for ColdHost {
     }
 
     async fn change_reference(&self, change: ReferenceChange) -> Result<(), ColdError> {
-        let command = GraphCommand::MoveReference(change).into();
+        let command = DagCommand::MoveReference(change).into();
         let done = self.writer.run_without_room(None, command).await.map_err(of_cluster)?;
         self.reader
             .apply_through(done.settled.position.index, self.reader.deadline())

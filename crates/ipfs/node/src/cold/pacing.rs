@@ -8,9 +8,9 @@ use core::time::Duration;
 use blockraft_node_core::tiering::is_draining;
 use tokio::time::{Instant, sleep};
 
-use crate::read::reader::Reader;
+use crate::read::reader::BlockReader;
 
-impl Reader {
+impl BlockReader {
     /// Whether the local room is nearly used up, and uploads will make room.
     pub(crate) fn paces_puts(&self) -> bool {
         let (policy, leader) = (*self.bucket.policy.lock(), self.driver.roles().borrow().leader);

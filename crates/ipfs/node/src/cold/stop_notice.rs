@@ -3,17 +3,17 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::cold::{ColdChange, ColdCommand, HistoryChange, Stamp};
+use blockraft_catalog::cold::{ColdChange, ColdCommand, HistoryChange, CommandPosition};
 use tokio::time::{sleep, timeout};
 
 use crate::cold::host::commit;
-use crate::peers::proposer::Proposer;
+use crate::peers::proposer::BatchProposer;
 use crate::peers::stop_gate::{ends_quorum, history};
-use crate::read::reader::Reader;
-use crate::write::writer::Writer;
+use crate::read::reader::BlockReader;
+use crate::write::writer::CommandWriter;
 
 /// Ends once this node has applied its notice, or those of enough others to end the quorum, or after `time_max`.
-pub(crate) async fn record_stop(writer: &Writer, reader: &Reader, time_max: Duration) {
+pub(crate) async fn record_stop(writer: &CommandWriter, reader: &BlockReader, time_max: Duration) {
     let is_voter = reader.driver.memberships().borrow().membership.is_voter(reader.driver.node());
     let needless = async {
         while is_voter && history(&reader.rows).is_some_and(|it| !ends_quorum(&it, &reader.driver)) {
@@ -33,7 +33,7 @@ pub(crate) async fn record_stop(writer: &Writer, reader: &Reader, time_max: Dura
 }
 
 /// Withdraws the notice of an earlier run, which the catalog may show only later. Never ends.
-pub(crate) async fn record_return(writer: Writer, reader: Reader, proposer: Arc<Proposer>) {
+pub(crate) async fn record_return(writer: CommandWriter, reader: BlockReader, proposer: Arc<BatchProposer>) {
     loop {
         // A follower proposes nothing, and its gate would keep the time of an earlier stop.
         drop(proposer.refusal_before_stop());
@@ -45,7 +45,7 @@ pub(crate) async fn record_return(writer: Writer, reader: Reader, proposer: Arc<
     }
 }
 
-async fn set_stopping(writer: &Writer, reader: &Reader, is_stopping: bool) -> Option<Stamp> {
+async fn set_stopping(writer: &CommandWriter, reader: &BlockReader, is_stopping: bool) -> Option<CommandPosition> {
     let change = ColdChange::History(HistoryChange::SetStopping(reader.driver.node(), is_stopping));
     let tier = reader.rows.tier().ok()?.value?.id;
     commit(writer, reader, ColdCommand { tier, change }).await.ok()?

@@ -9,7 +9,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
 use blockraft_catalog::{CatalogReader, RowError, Table};
-use blockraft_node_core::payloads::Status;
+use blockraft_node_core::payloads::ExchangeStatus;
 use blockraft_node_core::payloads::status::StoreStatus;
 use blockraft_types::LogIndex;
 use bytes::Bytes;
@@ -27,21 +27,21 @@ use crate::work_tracker::WorkToken;
 pub(crate) struct OpenDumps {
     rows: CatalogReader<Arc<dyn Table>>,
     holds: LogHolds,
-    status: watch::Receiver<Status>,
+    status: watch::Receiver<ExchangeStatus>,
     /// `None` once the node stops.
-    running: Mutex<Option<Running>>,
+    running: Mutex<Option<RunningDumps>>,
 }
 
 #[derive(Debug)]
-struct Running {
+struct RunningDumps {
     /// The least recently used dump first.
-    dumps: VecDeque<(u64, SyncSender<Call>)>,
+    dumps: VecDeque<(u64, SyncSender<DumpCall>)>,
     work_token: WorkToken,
 }
 
 /// A client's use of a dump.
 #[derive(Debug)]
-pub(crate) enum Call {
+pub(crate) enum DumpCall {
     Page { number: u64, answer: oneshot::Sender<Result<Bytes, RowError>> },
     KeepOpen,
 }
@@ -51,20 +51,20 @@ impl OpenDumps {
         work_token: WorkToken,
         rows: CatalogReader<Arc<dyn Table>>,
         holds: LogHolds,
-        status: watch::Receiver<Status>,
+        status: watch::Receiver<ExchangeStatus>,
     ) -> Self {
-        Self { rows, holds, status, running: Mutex::new(Some(Running { dumps: VecDeque::new(), work_token })) }
+        Self { rows, holds, status, running: Mutex::new(Some(RunningDumps { dumps: VecDeque::new(), work_token })) }
     }
 
     /// Opens a dump of the present state. Beyond [`DUMPS_MAX`], the least recently used dump ends.
     pub(crate) fn open(&self, dump: u64) -> Result<(), ReadError> {
         let mut running = self.running.lock();
-        let Running { dumps, work_token } = running.as_mut().ok_or(ReadError::Stopping)?;
+        let RunningDumps { dumps, work_token } = running.as_mut().ok_or(ReadError::Stopping)?;
         let (sender, calls) = sync_channel(1);
         // The hold comes before the view, so that no delete after the view can be compacted.
         let hold = Some(self.holds.hold(self.rows.state().position.index));
         let (rows, status, work_token) = (self.rows.clone(), self.status.clone(), work_token.clone());
-        let server = Server { calls, hold, since: Instant::now(), rows, status, _work_token: work_token };
+        let server = DumpWorker { calls, hold, since: Instant::now(), rows, status, _work_token: work_token };
         let spawned = runtime::spawn_thread("dump", move || server.run());
         spawned.map_err(|error| ReadError::Storage { what: format!("starting a thread: {error}") })?;
         dumps.retain(|(id, _)| *id != dump);
@@ -74,8 +74,8 @@ impl OpenDumps {
     }
 
     /// Passes the call to the dump's thread, or drops the call.
-    pub(crate) fn call(&self, dump: u64, call: Call) {
-        if let Some(Running { dumps, .. }) = self.running.lock().as_mut()
+    pub(crate) fn call(&self, dump: u64, call: DumpCall) {
+        if let Some(RunningDumps { dumps, .. }) = self.running.lock().as_mut()
             && let Some(used) = dumps.iter().position(|(id, _)| *id == dump).and_then(|place| dumps.remove(place))
         {
             let _ended_or_busy = used.1.try_send(call);
@@ -94,17 +94,17 @@ impl OpenDumps {
 }
 
 /// The thread of one dump.
-struct Server {
-    calls: Receiver<Call>,
+struct DumpWorker {
+    calls: Receiver<DumpCall>,
     hold: Option<Arc<LogIndex>>,
     since: Instant,
     rows: CatalogReader<Arc<dyn Table>>,
-    status: watch::Receiver<Status>,
+    status: watch::Receiver<ExchangeStatus>,
     // Fields are dropped in order, so the token goes last.
     _work_token: WorkToken,
 }
 
-impl Server {
+impl DumpWorker {
     async fn run(mut self) {
         if self.send_pages().await.is_some() {
             while self.hold.is_some() && self.next_call().await.is_some() {}
@@ -118,7 +118,7 @@ impl Server {
         let pages = error.map(Err).into_iter().chain(export.iter().flat_map(|export| export.dump()));
         let pages = pages.map(|page| page.map(|page| page.encode())).chain([Ok(Bytes::new())]);
         for (next, page) in (0..).zip(pages) {
-            let Call::Page { number, answer } = self.next_call().await? else { return None };
+            let DumpCall::Page { number, answer } = self.next_call().await? else { return None };
             let is_sound = page.is_ok();
             if number != next || answer.send(page).is_err() || !is_sound {
                 return None;
@@ -128,7 +128,7 @@ impl Server {
     }
 
     /// `None` once the dump is closed, or the client has been silent for too long.
-    async fn next_call(&mut self) -> Option<Call> {
+    async fn next_call(&mut self) -> Option<DumpCall> {
         let silent_since = Instant::now();
         while silent_since.elapsed() < SILENCE_MAX {
             if self.is_hold_too_costly() {

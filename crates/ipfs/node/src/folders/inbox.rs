@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use blockraft_catalog::{PinId, Vertex};
+use blockraft_catalog::{PinId, DagNodeId};
 use blockraft_files::AccessError;
-use blockraft_files::mutable::{Change, FolderError, FolderPath, WriteOptions};
+use blockraft_files::mutable::{Change, MfsError, MfsPath, WriteOptions};
 use blockraft_node_core::member::write_error::WriteError;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -14,38 +14,38 @@ use crate::read::read_error::ReadError;
 
 /// The waiting changes. Each has a waiting caller, which bounds their number.
 #[derive(Default)]
-pub(crate) struct Inbox {
+pub(crate) struct MfsInbox {
     /// The oldest in front; `None` while no task serves them.
-    jobs: Mutex<Option<VecDeque<Job>>>,
+    jobs: Mutex<Option<VecDeque<MfsJob>>>,
     arrival: Notify,
 }
 
 /// A change and its caller.
-pub(crate) struct Job {
-    pub(crate) edit: Edit,
+pub(crate) struct MfsJob {
+    pub(crate) edit: MfsEdit,
     pub(crate) only_adds: bool,
     /// The links of copied content that no pin holds.
-    pub(crate) links: Vec<(Vertex, Vec<Vertex>)>,
-    pub(crate) caller: oneshot::Sender<Fate>,
+    pub(crate) links: Vec<(DagNodeId, Vec<DagNodeId>)>,
+    pub(crate) caller: oneshot::Sender<JobOutcome>,
 }
 
 /// What a job does to the folders.
-pub(crate) enum Edit {
+pub(crate) enum MfsEdit {
     Change(Box<Change>),
-    Write(FolderPath, WriteOptions, Bytes),
+    Write(MfsPath, WriteOptions, Bytes),
 }
 
 /// The end of a job.
-pub(crate) enum Fate {
+pub(crate) enum JobOutcome {
     /// With the pin of the former root, if its release goes on.
     Done(Option<PinId>),
-    Refused(FolderError),
-    Halted(Halt),
+    Refused(MfsError),
+    Halted(CommitFailure),
 }
 
 /// Why a commit isn't known to have happened.
 #[derive(Clone, Debug)]
-pub(crate) enum Halt {
+pub(crate) enum CommitFailure {
     /// No effect: the change needs an import.
     Deferred,
     Read(ReadError),
@@ -53,9 +53,9 @@ pub(crate) enum Halt {
     Write(WriteError),
 }
 
-impl Inbox {
+impl MfsInbox {
     /// Returns true if the caller has to start a task that takes jobs until [`first`](Self::first) has none.
-    pub(crate) fn push(&self, job: Job) -> bool {
+    pub(crate) fn push(&self, job: MfsJob) -> bool {
         let mut jobs = self.jobs.lock();
         let is_unserved = jobs.is_none();
         let jobs = jobs.get_or_insert_default();
@@ -66,7 +66,7 @@ impl Inbox {
     }
 
     /// The first job of the next commit. `None` ends the task.
-    pub(crate) fn first(&self) -> Option<Job> {
+    pub(crate) fn first(&self) -> Option<MfsJob> {
         let mut jobs = self.jobs.lock();
         let first = jobs.as_mut()?.pop_front();
         if first.is_none() {
@@ -76,7 +76,7 @@ impl Inbox {
     }
 
     /// The oldest job, for a commit under construction.
-    pub(crate) fn further(&self) -> Option<Job> {
+    pub(crate) fn further(&self) -> Option<MfsJob> {
         self.jobs.lock().as_mut()?.pop_front()
     }
 
@@ -91,13 +91,13 @@ impl Inbox {
         }
     }
 
-    pub(crate) fn take_all(&self) -> VecDeque<Job> {
+    pub(crate) fn take_all(&self) -> VecDeque<MfsJob> {
         self.jobs.lock().as_mut().map(core::mem::take).unwrap_or_default()
     }
 }
 
-impl Job {
-    pub(crate) fn end(self, fate: Fate) {
+impl MfsJob {
+    pub(crate) fn end(self, fate: JobOutcome) {
         let _caller_has_left = self.caller.send(fate);
     }
 }

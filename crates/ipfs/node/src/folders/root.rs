@@ -3,11 +3,11 @@
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{FOLDERS_PIN, FoldersCommit, PinId, Target, Vertex};
-use blockraft_files::mutable::{Change, Draft, FolderError, FolderPath, StoredDraft, WriteOptions, checked_root};
-use blockraft_files::{BlockAccess, EntryKind, Keeping};
+use blockraft_catalog::{FOLDERS_PIN, MfsCommit, PinId, ReferenceTarget, DagNodeId};
+use blockraft_files::mutable::{Change, MfsDraft, MfsError, MfsPath, StoredDraft, WriteOptions, checked_root};
+use blockraft_files::{BlockAccess, EntryKind, PinningImport};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::folders_course::{CommitAnswer, FoldersCourse, Step, Way};
+use blockraft_node_core::member::folders_course::{CommitOutcome, MfsCommitMachine, MfsCommitStep, RootPinMode};
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::PinOptions;
 use bytes::Bytes;
@@ -15,8 +15,8 @@ use futures::future::{BoxFuture, try_join_all};
 use thiserror::Error;
 
 use crate::folders::group::submit;
-use crate::folders::inbox::{Edit, Fate, Halt};
-use crate::folders::turn::{ATTEMPTS_MAX, Turn};
+use crate::folders::inbox::{MfsEdit, JobOutcome, CommitFailure};
+use crate::folders::turn::{ATTEMPTS_MAX, CommitPermit};
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::pins::graph::PinError;
@@ -42,9 +42,9 @@ use crate::read::read_error::ReadError;
 /// }
 /// ```
 #[derive(Debug)]
-pub struct Folders {
+pub struct Mfs {
     pub(crate) node: Node,
-    pub(crate) keeping: Option<Keeping<PinSet>>,
+    pub(crate) keeping: Option<PinningImport<PinSet>>,
     pub(crate) only_adds: bool,
     pub(crate) shares_commits: bool,
 }
@@ -52,10 +52,10 @@ pub struct Folders {
 /// Why the mutable folders weren't changed, or aren't known to be.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum FoldersError {
+pub enum NodeMfsError {
     /// The change doesn't fit the folders, or blocks can't be read or put.
     #[error(transparent)]
-    Change(#[from] FolderError),
+    Change(#[from] MfsError),
     /// The new root can't be kept: blocks of copied content are absent, for example.
     #[error(transparent)]
     Pin(#[from] PinError),
@@ -70,7 +70,7 @@ pub enum FoldersError {
     Contended,
 }
 
-impl Folders {
+impl Mfs {
     /// Refuses changes that replace, alter or remove an entry.
     #[must_use]
     pub const fn adding_only(mut self, only_adds: bool) -> Self {
@@ -86,37 +86,37 @@ impl Folders {
         self
     }
 
-    /// The folders as of now, to read from or to [write](Draft::write) a file for.
+    /// The folders as of now, to read from or to [write](MfsDraft::write) a file for.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn draft<'a>(&self, blocks: &'a dyn BlockAccess) -> Result<Draft<'a>, ReadError> {
-        Ok(Draft::new(blocks, self.node.folders_root().await?).adding_only(self.only_adds))
+    pub async fn draft<'a>(&self, blocks: &'a dyn BlockAccess) -> Result<MfsDraft<'a>, ReadError> {
+        Ok(MfsDraft::new(blocks, self.node.folders_root().await?).adding_only(self.only_adds))
     }
 
     /// Applies a change to the latest root. `blocks` has to be an access to this cluster.
     ///
     /// # Errors
-    /// See [`FoldersError`]. Only after [`WriteError::Unknown`], or if the future is dropped, may the change have happened.
-    pub async fn change(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), FoldersError> {
-        if self.try_small(blocks, Edit::Change(Box::new(change.clone()))).await? {
+    /// See [`NodeMfsError`]. Only after [`WriteError::Unknown`], or if the future is dropped, may the change have happened.
+    pub async fn change(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), NodeMfsError> {
+        if self.try_small(blocks, MfsEdit::Change(Box::new(change.clone()))).await? {
             return Ok(());
         }
         self.in_import(Box::pin(self.change_large(blocks, change))).await
     }
 
-    /// Writes bytes into the latest version of a file. For a stream, see [`Draft::write`].
+    /// Writes bytes into the latest version of a file. For a stream, see [`MfsDraft::write`].
     ///
     /// # Errors
     /// As [`change`](Self::change).
     pub async fn write(
         &self,
         blocks: &dyn BlockAccess,
-        path: FolderPath,
+        path: MfsPath,
         options: WriteOptions,
         bytes: Bytes,
-    ) -> Result<(), FoldersError> {
-        if self.try_small(blocks, Edit::Write(path.clone(), options, bytes.clone())).await? {
+    ) -> Result<(), NodeMfsError> {
+        if self.try_small(blocks, MfsEdit::Write(path.clone(), options, bytes.clone())).await? {
             return Ok(());
         }
         let large = async {
@@ -131,13 +131,13 @@ impl Folders {
     ///
     /// # Errors
     /// As [`change`](Self::change).
-    pub async fn replace_root(&self, blocks: &dyn BlockAccess, root: Option<Cid>) -> Result<Cid, FoldersError> {
+    pub async fn replace_root(&self, blocks: &dyn BlockAccess, root: Option<Cid>) -> Result<Cid, NodeMfsError> {
         if self.only_adds {
-            return Err(FolderError::Protected(FolderPath::ROOT).into());
+            return Err(MfsError::Protected(MfsPath::ROOT).into());
         }
         let replace = async {
             let root = checked_root(blocks, root).await?;
-            self.move_root(blocks, Goal::Root(&root), Some(&root)).await?;
+            self.move_root(blocks, RootSource::Root(&root), Some(&root)).await?;
             Ok(root)
         };
         self.in_import(Box::pin(replace)).await
@@ -151,28 +151,28 @@ impl Folders {
     }
 
     /// Returns false, without an effect, if the change needs an import.
-    async fn try_small(&self, blocks: &dyn BlockAccess, edit: Edit) -> Result<bool, FoldersError> {
+    async fn try_small(&self, blocks: &dyn BlockAccess, edit: MfsEdit) -> Result<bool, NodeMfsError> {
         let may_free = match &edit {
-            Edit::Change(change) => !matches!(**change, Change::MakeFolder { .. } | Change::Copy { force: false, .. }),
-            Edit::Write(_, options, _) => options.truncate,
+            MfsEdit::Change(change) => !matches!(**change, Change::MakeFolder { .. } | Change::Copy { force: false, .. }),
+            MfsEdit::Write(_, options, _) => options.truncate,
         };
         match submit(&self.node, edit, self.only_adds, (!self.shares_commits).then_some(blocks)).await {
-            Fate::Done(releasing) => {
+            JobOutcome::Done(releasing) => {
                 // A collection after a removal or a replacement should find the garbage.
                 if let Some(pin) = releasing.filter(|_| may_free) {
                     let _left_to_the_leader = self.node.release_pin(pin, RELEASE_TIME_MAX).await;
                 }
                 Ok(true)
             }
-            Fate::Refused(error) => Err(error.into()),
-            Fate::Halted(Halt::Deferred) => Ok(false),
-            Fate::Halted(Halt::Read(error)) => Err(error.into()),
-            Fate::Halted(Halt::Put(error)) => Err(FolderError::Access(error).into()),
-            Fate::Halted(Halt::Write(error)) => Err(error.into()),
+            JobOutcome::Refused(error) => Err(error.into()),
+            JobOutcome::Halted(CommitFailure::Deferred) => Ok(false),
+            JobOutcome::Halted(CommitFailure::Read(error)) => Err(error.into()),
+            JobOutcome::Halted(CommitFailure::Put(error)) => Err(MfsError::Access(error).into()),
+            JobOutcome::Halted(CommitFailure::Write(error)) => Err(error.into()),
         }
     }
 
-    async fn in_import<T>(&self, work: BoxFuture<'_, Result<T, FoldersError>>) -> Result<T, FoldersError> {
+    async fn in_import<T>(&self, work: BoxFuture<'_, Result<T, NodeMfsError>>) -> Result<T, NodeMfsError> {
         if self.keeping.is_some() {
             return work.await;
         }
@@ -186,12 +186,12 @@ impl Folders {
         &'a self,
         blocks: &'a dyn BlockAccess,
         change: &'a Change,
-    ) -> BoxFuture<'a, Result<(), FoldersError>> {
+    ) -> BoxFuture<'a, Result<(), NodeMfsError>> {
         Box::pin(async move {
             let mut changed = self.publish(blocks, change).await;
             let Change::Write(written) = change else { return changed };
             for _ in 0..REWRITES_MAX {
-                if !matches!(changed, Err(FoldersError::Change(FolderError::Overtaken))) {
+                if !matches!(changed, Err(NodeMfsError::Change(MfsError::Overtaken))) {
                     break;
                 }
                 // Other changes go on meanwhile.
@@ -202,22 +202,22 @@ impl Folders {
         })
     }
 
-    async fn publish(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), FoldersError> {
+    async fn publish(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), NodeMfsError> {
         if !matches!(change, Change::Write(_)) {
             // A trial meets lost and cold blocks while other changes go on. A write has read its path already.
             self.draft(blocks).await?.apply(change).await?;
         }
         let large = change.content().filter(|it| it.kind == EntryKind::Folder || EARLY_PIN_BYTES < it.total_size);
-        self.move_root(blocks, Goal::Change(change), large.map(|content| &content.cid)).await
+        self.move_root(blocks, RootSource::Change(change), large.map(|content| &content.cid)).await
     }
 
     /// The first pin of `large` content takes long, so it comes before the turn.
     async fn move_root(
         &self,
         blocks: &dyn BlockAccess,
-        goal: Goal<'_>,
+        goal: RootSource<'_>,
         large: Option<&Cid>,
-    ) -> Result<(), FoldersError> {
+    ) -> Result<(), NodeMfsError> {
         let mut spent = Vec::new();
         if let Some(content) = large.filter(|content| content.multihash().is_some()) {
             spent.extend(self.hold(content).await?);
@@ -234,52 +234,52 @@ impl Folders {
     async fn change_in_turn(
         &self,
         blocks: &dyn BlockAccess,
-        goal: Goal<'_>,
+        goal: RootSource<'_>,
         spent: &mut Vec<PinId>,
-    ) -> Result<(), FoldersError> {
-        let mut turn = Turn::take(&self.node).await?;
+    ) -> Result<(), NodeMfsError> {
+        let mut turn = CommitPermit::take(&self.node).await?;
         for _ in 0..ATTEMPTS_MAX {
             let before = self.node.folders_root().await?;
             let old = self.node.folders_pin(before.as_ref())?;
             let root = match goal {
-                Goal::Change(change) => self.store(blocks, before.clone(), change).await?,
-                Goal::Root(root) => root.clone(),
+                RootSource::Change(change) => self.store(blocks, before.clone(), change).await?,
+                RootSource::Root(root) => root.clone(),
             };
-            let commit = FoldersCommit::new(before.map(Target), Target(root), Vec::new());
-            let ((mut course, mut step), mut new) = (FoldersCourse::begin(commit, Way::PinFirst), None);
+            let commit = MfsCommit::new(before.map(ReferenceTarget), ReferenceTarget(root), Vec::new());
+            let ((mut course, mut step), mut new) = (MfsCommitMachine::begin(commit, RootPinMode::PinFirst), None);
             loop {
                 step = match step {
-                    Step::Confirm => course.confirmed(self.node.folders_root().await?.map(Target).as_ref()),
-                    Step::Pin(Target(root)) => {
+                    MfsCommitStep::Confirm => course.confirmed(self.node.folders_root().await?.map(ReferenceTarget).as_ref()),
+                    MfsCommitStep::Pin(ReferenceTarget(root)) => {
                         new = self.hold(&root).await?;
                         course.pinned()
                     }
-                    Step::Commit(command) => course.committed(self.node.request(None, command).await?.0),
-                    Step::Answer(CommitAnswer::Done { is_releasing }) => {
+                    MfsCommitStep::Commit(command) => course.committed(self.node.request(None, command).await?.0),
+                    MfsCommitStep::Answer(CommitOutcome::Done { is_releasing }) => {
                         spent.extend(old.filter(|_| is_releasing));
                         return Ok(());
                     }
-                    Step::Answer(CommitAnswer::Raced | CommitAnswer::Unpinned) => break,
-                    Step::Answer(CommitAnswer::Foreign) => return Err(foreign_outcome().into()),
+                    MfsCommitStep::Answer(CommitOutcome::Raced | CommitOutcome::Unpinned) => break,
+                    MfsCommitStep::Answer(CommitOutcome::Foreign) => return Err(foreign_outcome().into()),
                 };
             }
             spent.extend(new);
             turn.queue().await?;
         }
-        Err(FoldersError::Contended)
+        Err(NodeMfsError::Contended)
     }
 
     /// Puts the folders that a change makes of `before`, and returns their root.
-    async fn store(&self, blocks: &dyn BlockAccess, before: Option<Cid>, change: &Change) -> Result<Cid, FoldersError> {
-        let mut draft = Draft::new(blocks, before).adding_only(self.only_adds);
+    async fn store(&self, blocks: &dyn BlockAccess, before: Option<Cid>, change: &Change) -> Result<Cid, NodeMfsError> {
+        let mut draft = MfsDraft::new(blocks, before).adding_only(self.only_adds);
         draft.apply(change).await?;
         let StoredDraft { root, blocks, .. } = draft.store().await?;
         // The pin would find the missing links too, but only after a step in vain.
-        try_join_all(blocks.iter().filter_map(Vertex::of).map(|vertex| self.node.record_links(vertex))).await?;
+        try_join_all(blocks.iter().filter_map(DagNodeId::of).map(|vertex| self.node.record_links(vertex))).await?;
         Ok(root)
     }
 
-    async fn hold(&self, root: &Cid) -> Result<Option<PinId>, FoldersError> {
+    async fn hold(&self, root: &Cid) -> Result<Option<PinId>, NodeMfsError> {
         let pinned = self.node.pin_set().add(root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await?;
         let reader = &self.node.shared.reader;
         reader.come_up_to(Consistency::Confirmed { at_least: pinned.position }, reader.deadline()).await?;
@@ -289,7 +289,7 @@ impl Folders {
 
 /// Where the next root comes from.
 #[derive(Clone, Copy)]
-enum Goal<'a> {
+enum RootSource<'a> {
     Change(&'a Change),
     Root(&'a Cid),
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, Multihash, PutOutcome};
-use blockraft_catalog::Vertex;
+use blockraft_catalog::DagNodeId;
 use blockraft_files::{AccessError, BlockAccess};
 use parking_lot::Mutex;
 use thiserror::Error;
@@ -15,7 +15,7 @@ use crate::node::Node;
 use crate::pins::linking::links_of;
 
 /// An access whose puts store nothing.
-pub(crate) struct Stage<'a> {
+pub(crate) struct StagingAccess<'a> {
     node: &'a Node,
     new: Mutex<BTreeMap<Multihash, Block>>,
     /// The blocks and bytes that were read or put on the present budget.
@@ -24,16 +24,16 @@ pub(crate) struct Stage<'a> {
 
 /// The new part of a graph.
 #[derive(Default)]
-pub(crate) struct Staged {
+pub(crate) struct StagedDag {
     pub(crate) blocks: Vec<Block>,
-    pub(crate) links: Vec<(Vertex, Vec<Vertex>)>,
+    pub(crate) links: Vec<(DagNodeId, Vec<DagNodeId>)>,
 }
 
 #[derive(Debug, Error)]
 #[error("the change is too large for one command")]
 struct OverBudget;
 
-impl<'a> Stage<'a> {
+impl<'a> StagingAccess<'a> {
     pub(crate) fn new(node: &'a Node) -> Self {
         Self { node, new: Mutex::default(), spent: Mutex::default() }
     }
@@ -49,9 +49,9 @@ impl<'a> Stage<'a> {
     }
 
     /// The new blocks that `root` leads to; `None` if links can't be read.
-    pub(crate) fn below(&self, root: &Cid) -> Option<Staged> {
-        let (new, mut staged) = (self.new.lock(), Staged::default());
-        let (mut ahead, mut met) = (vec![Vertex::of(root)?], BTreeSet::new());
+    pub(crate) fn below(&self, root: &Cid) -> Option<StagedDag> {
+        let (new, mut staged) = (self.new.lock(), StagedDag::default());
+        let (mut ahead, mut met) = (vec![DagNodeId::of(root)?], BTreeSet::new());
         while let Some(vertex) = ahead.pop() {
             let Some(block) = new.get(&vertex.multihash).filter(|_| met.insert(vertex)) else { continue };
             staged.blocks.push(block.clone());
@@ -65,9 +65,9 @@ impl<'a> Stage<'a> {
     }
 
     /// The links of stored content, down to the subgraphs that pins hold; `None` if a block is absent, or beyond the budget.
-    pub(crate) async fn unheld_links(&self, content: &Cid) -> Option<Vec<(Vertex, Vec<Vertex>)>> {
+    pub(crate) async fn unheld_links(&self, content: &Cid) -> Option<Vec<(DagNodeId, Vec<DagNodeId>)>> {
         let shared = &self.node.shared;
-        let (mut ahead, mut found) = (vec![Vertex::of(content)?], Vec::new());
+        let (mut ahead, mut found) = (vec![DagNodeId::of(content)?], Vec::new());
         while let Some(vertex) = ahead.pop() {
             self.spend(0).ok().filter(|()| shared.reader.sees(&vertex.multihash))?;
             if !vertex.is_raw() && !shared.rows.is_held_whole(&vertex).ok()?.value {
@@ -105,7 +105,7 @@ impl<'a> Stage<'a> {
 }
 
 #[async_trait]
-impl BlockAccess for Stage<'_> {
+impl BlockAccess for StagingAccess<'_> {
     async fn put_blocks(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, AccessError> {
         let put = |block: Block| {
             self.spend(block.bytes().len())?;

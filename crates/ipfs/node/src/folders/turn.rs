@@ -6,7 +6,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_catalog::{Label, ReferenceChange, Reserved, Target};
+use blockraft_catalog::{Label, ReferenceChange, Reserved, ReferenceTarget};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{LogIndex, NodeId};
@@ -18,17 +18,17 @@ use crate::pins::references::ReferenceError;
 use crate::runtime;
 
 /// The right to try a change. Dropping the value leaves the queue in the background.
-pub(crate) struct Turn {
+pub(crate) struct CommitPermit {
     node: Node,
     lock: Option<OwnedMutexGuard<()>>,
     is_queued: bool,
 }
 
-impl Turn {
+impl CommitPermit {
     pub(crate) async fn take(node: &Node) -> Result<Self, WriteError> {
         let lock = Some(Arc::clone(&node.shared.folders_turn).lock_owned().await);
         let mut turn = Self { node: node.clone(), lock, is_queued: false };
-        if !Queue::read(node, Consistency::Local).await?.nodes.is_empty() {
+        if !CommitQueue::read(node, Consistency::Local).await?.nodes.is_empty() {
             turn.queue().await?;
         }
         Ok(turn)
@@ -39,7 +39,7 @@ impl Turn {
         let (node, own) = (&self.node, self.node.shared.identity.node);
         self.is_queued = true;
         let (mut first, mut since) = (None, Instant::now());
-        let mut queue = Queue::read(node, Consistency::Linearizable).await?;
+        let mut queue = CommitQueue::read(node, Consistency::Linearizable).await?;
         while queue.nodes.first() != Some(&own) {
             if first != queue.nodes.first().copied() {
                 (first, since) = (queue.nodes.first().copied(), Instant::now());
@@ -54,17 +54,17 @@ impl Turn {
                 if let Ok(Err(_)) = timeout_at(since + PATIENCE, applied).await {
                     return Err(WriteError::Stopping);
                 }
-                queue = Queue::read(node, Consistency::Local).await?;
+                queue = CommitQueue::read(node, Consistency::Local).await?;
                 continue;
             };
             queue.replace(node, nodes).await?;
-            queue = Queue::read(node, Consistency::Linearizable).await?;
+            queue = CommitQueue::read(node, Consistency::Linearizable).await?;
         }
         Ok(())
     }
 }
 
-impl Drop for Turn {
+impl Drop for CommitPermit {
     fn drop(&mut self) {
         if !self.is_queued || !runtime::can_spawn() {
             return;
@@ -81,7 +81,7 @@ impl Drop for Turn {
 async fn leave(node: &Node) -> Result<(), WriteError> {
     let own = node.shared.identity.node;
     loop {
-        let queue = Queue::read(node, Consistency::Linearizable).await?;
+        let queue = CommitQueue::read(node, Consistency::Linearizable).await?;
         let others: Vec<NodeId> = queue.nodes.iter().copied().filter(|other| *other != own).collect();
         if others == queue.nodes || queue.replace(node, others).await? {
             return Ok(());
@@ -90,13 +90,13 @@ async fn leave(node: &Node) -> Result<(), WriteError> {
 }
 
 /// The waiting nodes, the first in front.
-struct Queue {
+struct CommitQueue {
     nodes: Vec<NodeId>,
-    record: Option<Target>,
+    record: Option<ReferenceTarget>,
     read_at: LogIndex,
 }
 
-impl Queue {
+impl CommitQueue {
     async fn read(node: &Node, consistency: Consistency) -> Result<Self, WriteError> {
         let found = node.target_of(&name(), consistency).await.map_err(|error| node.unread(&error))?;
         let nodes = found.value.as_ref().and_then(|record| record.record().ok()).unwrap_or_default();
@@ -105,7 +105,7 @@ impl Queue {
 
     /// Returns false if another node was faster. A queue that outgrows a record begins anew.
     async fn replace(self, node: &Node, nodes: Vec<NodeId>) -> Result<bool, WriteError> {
-        let target = Target::of_record(&nodes).ok().filter(|_| !nodes.is_empty());
+        let target = ReferenceTarget::of_record(&nodes).ok().filter(|_| !nodes.is_empty());
         match node.change_reference(ReferenceChange { name: name(), expected: self.record, target }).await {
             Ok(_) => Ok(true),
             Err(ReferenceError::Differs { .. } | ReferenceError::NotPinned) => Ok(false),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore};
-use blockraft_driver::forced_recovery::{Plan, RecoveryRefusal, Succession, TERMS_AHEAD};
+use blockraft_driver::forced_recovery::{RecoveryPlan, RecoveryRefusal, RecoveryBatch, TERMS_AHEAD};
 use blockraft_log::LogStore;
 use blockraft_node_core::member::config::{Identity, NodeConfig};
 use blockraft_node_core::member::consistency::Consistency;
@@ -12,7 +12,7 @@ use blockraft_node_core::member::lost_tail::LostTailError;
 use blockraft_node_core::member::start_error::StartError;
 use blockraft_types::{BootNonce, ClusterId, GroupId, Incarnation, Membership, NodeId, Term};
 
-use super::{RecoverError, Stopped, SurveyError};
+use super::{RecoverError, StoppedMember, SurveyError};
 use crate::node::Node;
 use crate::start::tests::Kept;
 use crate::testing::virtual_time;
@@ -34,15 +34,15 @@ impl Disks {
         self.kept.start(NodeConfig::new(identity, self.genesis.clone())).await
     }
 
-    async fn recover(&self, lost: &[u64]) -> Result<Plan, RecoverError> {
+    async fn recover(&self, lost: &[u64]) -> Result<RecoveryPlan, RecoverError> {
         self.kept.blocks.reopen();
         let lost: BTreeSet<NodeId> = lost.iter().copied().map(NodeId).collect();
         self.stopped().recover(&mut self.kept.disk.open(), self.kept.blocks.as_ref(), &lost).await
     }
 
-    fn stopped(&self) -> Stopped<'_> {
+    fn stopped(&self) -> StoppedMember<'_> {
         let (genesis, table) = (&self.genesis, Arc::clone(&self.kept.table) as _);
-        Stopped { cluster: CLUSTER, node: NODE, incarnation: INCARNATION, group: GROUP, genesis, table }
+        StoppedMember { cluster: CLUSTER, node: NODE, incarnation: INCARNATION, group: GROUP, genesis, table }
     }
 }
 
@@ -50,10 +50,10 @@ fn block(seed: u8) -> Block {
     Block::hash(HashCode::Blake3, vec![seed; 300])
 }
 
-fn appended(plan: Plan) -> Succession {
+fn appended(plan: RecoveryPlan) -> RecoveryBatch {
     match plan {
-        Plan::Append(succession) => *succession,
-        Plan::AlreadySo => panic!("it wasn't so"),
+        RecoveryPlan::Append(succession) => *succession,
+        RecoveryPlan::AlreadySo => panic!("it wasn't so"),
     }
 }
 
@@ -111,12 +111,12 @@ async fn one_of_two_goes_on_alone_in_a_term_of_its_own_and_takes_writes() {
     disks.start().await.expect("it starts from nothing").shutdown().await;
     let succession = appended(disks.recover(&[2]).await.expect("half of two can't go on"));
     assert!(Term(TERMS_AHEAD) <= succession.hard_state.term);
-    assert_eq!(disks.recover(&[2]).await.expect("again"), Plan::AlreadySo);
+    assert_eq!(disks.recover(&[2]).await.expect("again"), RecoveryPlan::AlreadySo);
     let node = disks.start().await.expect("it goes on");
     node.put(block(1)).await.expect("put");
     assert!(node.memberships().borrow().membership.is_removed(NodeId(2)));
     node.shutdown().await;
-    assert_eq!(disks.recover(&[2]).await.expect("again, after it has served"), Plan::AlreadySo);
+    assert_eq!(disks.recover(&[2]).await.expect("again, after it has served"), RecoveryPlan::AlreadySo);
 }
 
 #[tokio::test(crate = "virtual_time")]
@@ -140,7 +140,7 @@ async fn a_log_of_another_cluster_is_refused() {
     let disks = Disks::of_voters(2);
     disks.start().await.expect("it starts from nothing").shutdown().await;
     let log = disks.kept.disk.open().load(GROUP).expect("it is there").expect("it ran");
-    let strange = Stopped { cluster: ClusterId::from_bytes([9; 16]), ..disks.stopped() };
+    let strange = StoppedMember { cluster: ClusterId::from_bytes([9; 16]), ..disks.stopped() };
     assert!(matches!(strange.survey(&log), Err(SurveyError::ForeignLog)));
 }
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::moment::RowError;
-use blockraft_catalog::{GraphCommand, GraphOutcome, Names, Row};
+use blockraft_catalog::{DagCommand, DagOutcome, Names, BlockRecord};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{LogIndex, Role};
@@ -15,19 +15,19 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use tracing::{debug, info, warn};
 
 use crate::driver::NodeDriver;
-use crate::gc::collection_policy::{Collection, CollectionMode, CollectionPolicy};
-use crate::gc::sweep::Collected;
-use crate::node::{Node, Shared};
+use crate::gc::collection_policy::{GcState, GcMode, GcPolicy};
+use crate::gc::sweep::GcPage;
+use crate::node::{Node, NodeState};
 use crate::read::read_error::ReadError;
-use crate::read::reader::Reader;
+use crate::read::reader::BlockReader;
 use crate::runtime;
-use crate::write::writer::Writer;
+use crate::write::writer::CommandWriter;
 
 /// The unpinned blocks on a page of the listing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Survey {
+pub struct GarbageSurvey {
     /// All unpinned blocks.
-    pub unpinned: Collected,
+    pub unpinned: GcPage,
     /// The number of blocks that are old enough for a continuous collection.
     pub old_blocks: u64,
     /// The length of these blocks in bytes.
@@ -36,19 +36,19 @@ pub struct Survey {
 
 /// Collects blocks while this node leads and its policy says so.
 #[derive(Debug)]
-pub(crate) struct Collector {
-    pub(crate) collection: Arc<Collection>,
+pub(crate) struct GarbageCollector {
+    pub(crate) collection: Arc<GcState>,
     pub(crate) driver: NodeDriver,
-    pub(crate) reader: Reader,
-    pub(crate) writer: Writer,
+    pub(crate) reader: BlockReader,
+    pub(crate) writer: CommandWriter,
     /// Weak, since a node stops with its last handle.
-    pub(crate) shared: Weak<Shared>,
+    pub(crate) shared: Weak<NodeState>,
 }
 
 /// A walk through all rows.
 #[derive(Debug, Default)]
-struct Walk {
-    stage: Stage,
+struct GcWalk {
+    stage: GcStage,
     is_paused: bool,
     after: Option<Multihash>,
     blocks: u64,
@@ -56,7 +56,7 @@ struct Walk {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-enum Stage {
+enum GcStage {
     /// The node doesn't collect, or has just begun to.
     #[default]
     New,
@@ -66,13 +66,13 @@ enum Stage {
 
 /// An unbroken time in which pins keep the collection waiting.
 #[derive(Debug, Default)]
-struct Pause {
+struct GcPause {
     since: Option<Instant>,
     /// The length at the last warning.
     warned: Duration,
 }
 
-impl Pause {
+impl GcPause {
     /// The length of the pause, once in each [`LONG_PAUSE`].
     fn overdue(&mut self, now: Instant) -> Option<Duration> {
         let length = now.saturating_duration_since(*self.since.get_or_insert(now));
@@ -93,8 +93,8 @@ enum WalkError {
     Write(#[from] WriteError),
 }
 
-impl Collector {
-    pub(crate) fn of(shared: &Arc<Shared>) -> Self {
+impl GarbageCollector {
+    pub(crate) fn of(shared: &Arc<NodeState>) -> Self {
         Self {
             collection: Arc::clone(&shared.collection),
             driver: shared.driver.clone(),
@@ -108,8 +108,8 @@ impl Collector {
     pub(crate) async fn run(self) {
         let mut looks = interval(LOOK_PERIOD);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut walk = Walk::default();
-        let mut pause = Pause::default();
+        let mut walk = GcWalk::default();
+        let mut pause = GcPause::default();
         loop {
             tokio::select! {
                 biased;
@@ -127,14 +127,14 @@ impl Collector {
             if let Err(error @ ReadError::Storage { .. }) = self.reader.follow_pins().await {
                 warn!(error = &error as &dyn core::error::Error, "pins_unreadable");
             }
-            if policy.mode == CollectionMode::Off
+            if policy.mode == GcMode::Off
                 || runtime::task_roles(self.driver.roles()).borrow().role != Role::Leader
             {
-                (walk, pause) = (Walk::default(), Pause::default());
+                (walk, pause) = (GcWalk::default(), GcPause::default());
                 continue;
             }
             if !walk.is_paused {
-                pause = Pause::default();
+                pause = GcPause::default();
             } else if let Some(length) = pause.overdue(Instant::now()) {
                 let advice = self.reader.pause_advice().await.unwrap_or_default();
                 warn!(seconds = length.as_secs(), advice, "collection_paused_by_pins");
@@ -150,17 +150,17 @@ impl Collector {
         }
     }
 
-    async fn go_on(&self, walk: &mut Walk, policy: CollectionPolicy) -> Result<(), WalkError> {
+    async fn go_on(&self, walk: &mut GcWalk, policy: GcPolicy) -> Result<(), WalkError> {
         match walk.stage {
-            Stage::RestsUntil(end) if Instant::now() < end => return Ok(()),
-            Stage::RestsUntil(_) => *walk = Walk { stage: Stage::Walks, ..Walk::default() },
-            Stage::Walks => {}
-            Stage::New => {
+            GcStage::RestsUntil(end) if Instant::now() < end => return Ok(()),
+            GcStage::RestsUntil(_) => *walk = GcWalk { stage: GcStage::Walks, ..GcWalk::default() },
+            GcStage::Walks => {}
+            GcStage::New => {
                 // From the first command on, imports are protected by the age of rows.
                 self.collect(&[], LogIndex::ZERO).await?;
-                let CollectionPolicy { grace, blocks_per_second, .. } = policy;
+                let GcPolicy { grace, blocks_per_second, .. } = policy;
                 info!(grace_seconds = grace.as_secs(), blocks_per_second, "began_to_collect");
-                walk.stage = Stage::Walks;
+                walk.stage = GcStage::Walks;
             }
         }
         let before = self.collection.old_before();
@@ -171,7 +171,7 @@ impl Collector {
         let mut room = policy.blocks_per_second.max(1) as usize;
         for _ in 0..PAGES_PER_LOOK {
             let page = self.reader.collectable(walk.after, LIST_LIMIT_MAX, Consistency::Local).await?.value;
-            let is_old = |(_, row): &&(Multihash, Row)| row.created.index < before;
+            let is_old = |(_, row): &&(Multihash, BlockRecord)| row.created.index < before;
             let names: Vec<Multihash> = page.rows.iter().filter(is_old).map(|(name, _)| *name).take(room).collect();
             if !names.is_empty() {
                 let node = Node { shared: self.shared.upgrade().ok_or(WriteError::Stopping)? };
@@ -195,7 +195,7 @@ impl Collector {
             if page.next.is_none() {
                 info!(blocks = walk.blocks, bytes = walk.bytes, "collected");
                 let rest = (policy.grace / WALKS_PER_GRACE).min(REST_MAX);
-                walk.stage = Stage::RestsUntil(Instant::now() + rest);
+                walk.stage = GcStage::RestsUntil(Instant::now() + rest);
                 return Ok(());
             }
         }
@@ -208,8 +208,8 @@ impl Collector {
         // An empty list is a command as well.
         let lists = if names.is_empty() { vec![Names::default()] } else { Names::lists(names).collect() };
         for names in lists {
-            match self.writer.run(GraphCommand::CollectOlder { names, before }).await?.graph {
-                Some(GraphOutcome::Collected { blocks, bytes }) => all = (all.0 + u64::from(blocks), all.1 + bytes),
+            match self.writer.run(DagCommand::CollectOlder { names, before }).await?.graph {
+                Some(DagOutcome::Collected { blocks, bytes }) => all = (all.0 + u64::from(blocks), all.1 + bytes),
                 _ => return Ok(None),
             }
         }

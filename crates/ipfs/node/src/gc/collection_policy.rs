@@ -4,18 +4,18 @@ use core::time::Duration;
 use std::collections::VecDeque;
 
 use blockraft_catalog::PinId;
-use blockraft_node_core::keeper::Guard;
-use blockraft_node_core::member::ages::Ages;
-use blockraft_node_core::member::freshness::Moment;
+use blockraft_node_core::keeper::GcGuard;
+use blockraft_node_core::member::ages::EntryAges;
+use blockraft_node_core::member::freshness::MonotonicTime;
 use blockraft_types::LogIndex;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// Whether and how fast a node collects blocks while it leads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CollectionPolicy {
+pub struct GcPolicy {
     /// The mode. Default: off.
-    pub mode: CollectionMode,
+    pub mode: GcMode,
     /// How long a block stays after it was put, or lost its last pin. Default: 24 hours.
     ///
     /// A block may stay a quarter longer: not each put of a present block is worth an entry in the log.
@@ -28,7 +28,7 @@ pub struct CollectionPolicy {
 
 /// When a node collects blocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum CollectionMode {
+pub enum GcMode {
     /// Blocks go on demand only.
     #[default]
     Off,
@@ -36,20 +36,20 @@ pub enum CollectionMode {
     Continuous,
 }
 
-impl Default for CollectionPolicy {
+impl Default for GcPolicy {
     fn default() -> Self {
-        Self { mode: CollectionMode::Off, grace: Duration::from_secs(24 * 3_600), blocks_per_second: 100 }
+        Self { mode: GcMode::Off, grace: Duration::from_secs(24 * 3_600), blocks_per_second: 100 }
     }
 }
 
 /// The policy of a node, and the ages of entries.
 #[derive(Debug)]
-pub(crate) struct Collection {
-    pub(crate) policy: Mutex<CollectionPolicy>,
-    ages: Mutex<Ages>,
+pub(crate) struct GcState {
+    pub(crate) policy: Mutex<GcPolicy>,
+    ages: Mutex<EntryAges>,
     /// Read indexes, each with a moment before the request: later entries are younger.
     read_indexes: Mutex<VecDeque<(Instant, LogIndex)>>,
-    pub(crate) guard: Guard,
+    pub(crate) guard: GcGuard,
     /// The pin that paused the last attempt to collect.
     pub(crate) paused_by: Mutex<Option<PinId>>,
     /// Until when the last search for references without a pin is trusted.
@@ -57,7 +57,7 @@ pub(crate) struct Collection {
     pub(crate) begun: Instant,
 }
 
-impl Collection {
+impl GcState {
     pub(crate) fn begin() -> Self {
         let (policy, ages, guard, paused_by, next_reference_search) = Default::default();
         Self {
@@ -79,7 +79,7 @@ impl Collection {
 
     /// Notes that the ages of all entries up to `applied` are counted from now, or from an earlier moment. Returns the
     /// policy.
-    pub(crate) fn note(&self, applied: LogIndex) -> CollectionPolicy {
+    pub(crate) fn note(&self, applied: LogIndex) -> GcPolicy {
         let policy = *self.policy.lock();
         self.ages.lock().note(self.now(), applied, collected_after(policy.grace));
         policy
@@ -106,8 +106,8 @@ impl Collection {
         notes.iter().find(|(noted, _)| noted.elapsed() < age).map_or(LogIndex(u64::MAX), |(_, index)| *index)
     }
 
-    fn now(&self) -> Moment {
-        Moment(self.begun.elapsed())
+    fn now(&self) -> MonotonicTime {
+        MonotonicTime(self.begun.elapsed())
     }
 }
 

@@ -6,7 +6,7 @@ use thiserror::Error;
 
 use crate::answer::Written;
 use crate::node::Node;
-use crate::task_handle::Task;
+use crate::task_handle::TaskHandle;
 
 /// An open import.
 ///
@@ -19,7 +19,7 @@ use crate::task_handle::Task;
 pub struct Import {
     pub(crate) node: Node,
     pub(crate) id: ImportId,
-    pub(crate) keeper: Task<()>,
+    pub(crate) keeper: TaskHandle<()>,
 }
 
 /// Why an import isn't open.

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::error::Error;
 use std::sync::Arc;
 
-use blockraft_catalog::{AsOf, CatalogReader, Command, ImportHolder, Imports, RequestCommand, RowError, Table};
+use blockraft_catalog::{AsOf, CatalogReader, Command, ImportHolder, OpenImports, RequestCommand, RowError, Table};
 use blockraft_node_core::member::import_watch::ImportWatch;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::OpenImport;
@@ -15,18 +15,18 @@ use tracing::{debug, info, warn};
 
 use crate::driver::NodeDriver;
 use crate::runtime;
-use crate::write::writer::Writer;
+use crate::write::writer::CommandWriter;
 
 /// The time that each open import has gone without a renewal.
 #[derive(Debug)]
-pub(crate) struct Leases {
+pub(crate) struct ImportLeases {
     begun: Instant,
     client_lease: Duration,
     clients: Mutex<ImportWatch>,
     nodes: Mutex<ImportWatch>,
 }
 
-impl Leases {
+impl ImportLeases {
     pub(crate) fn new(client_lease: Duration) -> Self {
         Self { begun: Instant::now(), client_lease, clients: Mutex::default(), nodes: Mutex::default() }
     }
@@ -45,7 +45,7 @@ impl Leases {
     }
 
     /// The imports whose lease is over, with the last entry that kept each.
-    fn look(&self, open: &Imports) -> Vec<(ImportId, LogIndex)> {
+    fn look(&self, open: &OpenImports) -> Vec<(ImportId, LogIndex)> {
         let due = |holder| {
             let held = open.iter().filter(|(id, _)| ImportHolder::of(*id) == holder);
             self.watch(holder).lock().look(self.begun.elapsed(), self.of(holder), held)
@@ -62,9 +62,9 @@ impl Leases {
 /// imports.
 pub(crate) async fn watch_imports(
     driver: NodeDriver,
-    writer: Writer,
+    writer: CommandWriter,
     rows: CatalogReader<Arc<dyn Table>>,
-    leases: Arc<Leases>,
+    leases: Arc<ImportLeases>,
 ) {
     let lease = leases.of(ImportHolder::Node);
     let mut looks = interval((lease / LOOKS_PER_LEASE).max(Duration::from_millis(1)));
@@ -112,7 +112,7 @@ pub(crate) async fn watch_imports(
 
 /// The keeper's periodic sweep refunds the uploads whose import has ended in another way.
 async fn refund_abandoned_uploads(
-    writer: &Writer,
+    writer: &CommandWriter,
     rows: &CatalogReader<Arc<dyn Table>>,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
     let AsOf { position, value: owners } = rows.owners(None, 1)?;

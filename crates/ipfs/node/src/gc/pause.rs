@@ -8,19 +8,19 @@ use blockraft_input::shell::ShellCommand;
 use blockraft_node_core::keeper::KeeperError;
 use blockraft_node_core::member::consistency::Consistency;
 
-use crate::answer::Answer;
+use crate::answer::ReadResponse;
 use crate::read::read_error::ReadError;
-use crate::read::reader::Reader;
+use crate::read::reader::BlockReader;
 use crate::runtime;
-use crate::simulation::Event;
+use crate::simulation::TaskEvent;
 
-impl Reader {
+impl BlockReader {
     /// Those of the unpinned blocks that no incomplete pin needs; `None` during a pause.
     pub(crate) async fn unneeded(
         &self,
         mut names: BTreeSet<Multihash>,
     ) -> Result<Option<BTreeSet<Multihash>>, ReadError> {
-        runtime::report(|| Event::SelectsGarbage(self.rows.state().position.index));
+        runtime::report(|| TaskEvent::SelectsGarbage(self.rows.state().position.index));
         let pause = self.collection.guard.spare(self, &mut names).await.map_err(|error| self.unfollowed(&error))?;
         *self.collection.paused_by.lock() = pause.as_ref().map(|pause| pause.pin);
         Ok(pause.is_none().then_some(names))
@@ -34,10 +34,10 @@ impl Reader {
     }
 
     /// The pins that were removed before this call and still hold blocks.
-    pub(crate) async fn releasing_pins(&self) -> Result<Answer<Vec<PinId>>, ReadError> {
+    pub(crate) async fn releasing_pins(&self) -> Result<ReadResponse<Vec<PinId>>, ReadError> {
         let position = self.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?.position;
         let value = self.collection.guard.releasing(self).await.map_err(|error| self.unfollowed(&error))?;
-        Ok(Answer { value, position })
+        Ok(ReadResponse { value, position })
     }
 
     pub(crate) async fn follow_pins(&self) -> Result<(), ReadError> {

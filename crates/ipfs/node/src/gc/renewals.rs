@@ -3,21 +3,21 @@
 use std::collections::BTreeSet;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{GraphCommand, Names};
+use blockraft_catalog::{DagCommand, Names};
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::LogIndex;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::mpsc;
 use tracing::debug;
 
-use crate::read::reader::Renewal;
-use crate::write::writer::Writer;
+use crate::read::reader::RenewalRequest;
+use crate::write::writer::CommandWriter;
 
 /// Serves requests for renewals: all waiting requests share a command.
-pub(crate) async fn renew_blocks(mut queue: mpsc::Receiver<Renewal>, writer: Writer) {
+pub(crate) async fn renew_blocks(mut queue: mpsc::Receiver<RenewalRequest>, writer: CommandWriter) {
     let mut round = Vec::new();
     while queue.recv_many(&mut round, ROUND_ASKERS_MAX).await != 0 {
-        round.retain(|renewal: &Renewal| !renewal.asker.is_closed());
+        round.retain(|renewal: &RenewalRequest| !renewal.asker.is_closed());
         let names: BTreeSet<Multihash> = round.iter().flat_map(|renewal| renewal.names.iter().copied()).collect();
         let names: Vec<Multihash> = names.into_iter().collect();
         let renewed = match renew(&names, &writer).await {
@@ -27,16 +27,16 @@ pub(crate) async fn renew_blocks(mut queue: mpsc::Receiver<Renewal>, writer: Wri
                 None
             }
         };
-        for Renewal { asker, .. } in round.drain(..) {
+        for RenewalRequest { asker, .. } in round.drain(..) {
             // The client may have gone away.
             let _ = asker.send(renewed);
         }
     }
 }
 
-async fn renew(names: &[Multihash], writer: &Writer) -> Result<LogIndex, WriteError> {
+async fn renew(names: &[Multihash], writer: &CommandWriter) -> Result<LogIndex, WriteError> {
     let renewed = stream::iter(Names::lists(names)).map(async |names| {
-        let done = writer.run(GraphCommand::Renew { names }).await?;
+        let done = writer.run(DagCommand::Renew { names }).await?;
         Ok(done.settled.position.index)
     });
     // The lists share few entries.

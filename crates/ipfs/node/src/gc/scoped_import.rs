@@ -14,7 +14,7 @@ use tracing::info;
 use crate::gc::import::ImportError;
 use crate::node::Node;
 use crate::runtime;
-use crate::task_handle::Task;
+use crate::task_handle::TaskHandle;
 
 /// An import that this node ends when the value is dropped. If the node dies, the import expires after 30 seconds.
 #[derive(Debug)]
@@ -22,7 +22,7 @@ pub struct ScopedImport {
     pub(crate) id: ImportId,
     in_use: oneshot::Sender<()>,
     expires: Arc<AtomicBool>,
-    task: Task<()>,
+    task: TaskHandle<()>,
 }
 
 impl ScopedImport {

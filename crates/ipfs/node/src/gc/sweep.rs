@@ -8,7 +8,7 @@ use crate::read::read_error::ReadError;
 
 /// The result of collecting one page of unpinned blocks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Collected {
+pub struct GcPage {
     /// Blocks made invisible.
     pub blocks: u64,
     /// Their total length in bytes.

@@ -2,13 +2,13 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_node_core::tiering::ColdError;
-use blockraft_protocol::client::{DumpAnswer, DumpOperation};
+use blockraft_protocol::client::{DumpResult, DumpOperation};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::oneshot;
 
-use crate::audit::records::Records;
-use crate::dump::open::Call;
+use crate::audit::records::AuditRecords;
+use crate::dump::open::DumpCall;
 use crate::node::Node;
 use crate::read::read_error::ReadError;
 
@@ -20,14 +20,14 @@ impl Node {
     /// # Errors
     /// See [`ReadError`]. During a [catalog alarm](Self::catalog_audit), a member serves pages only if the alarm names
     /// other members and its own catalog has passed the recount.
-    pub async fn dump(&self, operation: DumpOperation) -> Result<DumpAnswer, ReadError> {
+    pub async fn dump(&self, operation: DumpOperation) -> Result<DumpResult, ReadError> {
         let (dumps, reader) = (&self.shared.dumps, &self.shared.reader);
         match operation {
             DumpOperation::Page { dump, number } => {
                 if number == 0 {
                     reader.apply_read_index(reader.deadline()).await?;
                 }
-                if !reader.read_aside(Records::read).await?.value.trusts(self.shared.identity.node) {
+                if !reader.read_aside(AuditRecords::read).await?.value.trusts(self.shared.identity.node) {
                     dumps.close(dump);
                     return Err(ReadError::Storage { what: "its catalog may be wrong; see `blockraft status`".into() });
                 }
@@ -35,24 +35,24 @@ impl Node {
                     dumps.open(dump)?;
                 }
                 let (answer, page) = oneshot::channel();
-                dumps.call(dump, Call::Page { number, answer });
-                let Ok(page) = page.await else { return Ok(DumpAnswer::Closed) };
-                page.map(DumpAnswer::Page).map_err(|error| ReadError::Storage { what: error.to_string() })
+                dumps.call(dump, DumpCall::Page { number, answer });
+                let Ok(page) = page.await else { return Ok(DumpResult::Closed) };
+                page.map(DumpResult::Page).map_err(|error| ReadError::Storage { what: error.to_string() })
             }
             DumpOperation::Blocks { dump, blocks } => {
-                dumps.call(dump, Call::KeepOpen);
+                dumps.call(dump, DumpCall::KeepOpen);
                 let copy = |(name, length): (Multihash, u32)| async move {
                     Ok(self.stored_copy(name).await?.filter(|bytes| bytes.len() == length as usize))
                 };
                 let has_bucket = reader.rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use()));
                 let reads = if has_bucket { COLD_READS_MAX } else { 1 };
-                stream::iter(blocks).map(copy).buffered(reads).try_collect().await.map(DumpAnswer::Blocks)
+                stream::iter(blocks).map(copy).buffered(reads).try_collect().await.map(DumpResult::Blocks)
             }
             DumpOperation::Close { dump } => {
                 dumps.close(dump);
-                Ok(DumpAnswer::Closed)
+                Ok(DumpResult::Closed)
             }
-            _ => Ok(DumpAnswer::Closed),
+            _ => Ok(DumpResult::Closed),
         }
     }
 

@@ -4,23 +4,23 @@ use core::sync::atomic::Ordering;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, BlockLimits, Multihash};
-use blockraft_catalog::{AnyCommand, Command, GraphOutcome, RequestCommand};
+use blockraft_catalog::{AnyCommand, Command, DagOutcome, RequestCommand};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::write_course::Done;
-use blockraft_node_core::member::write_error::{Obstacle, WriteError};
+use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 use blockraft_protocol::client::PutTimes;
-use blockraft_types::{Position, SessionId, Turn};
+use blockraft_types::{Position, SessionId, RequestId};
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
 use tokio::time::timeout;
 
-use crate::answer::{Answer, Count, ListPage, Written};
+use crate::answer::{ReadResponse, BlockCount, ListPage, Written};
 use crate::node::Node;
 use crate::read::batch::ReadBatch;
 use crate::read::read_error::ReadError;
 use crate::runtime;
-use crate::write::register::{OwnSession, Register};
-use crate::write::verifier::Verifier;
+use crate::write::register::{OwnSession, SessionRegister};
+use crate::write::verifier::HashVerifier;
 use crate::write::writer::put_group::SIDE_BY_SIDE_MAX;
 
 impl Node {
@@ -44,7 +44,7 @@ impl Node {
 
     /// The verifier for bytes from clients: it hashes the blocks of concurrent requests together.
     #[must_use]
-    pub fn verifier(&self) -> &Verifier {
+    pub fn verifier(&self) -> &HashVerifier {
         &self.shared.verifier
     }
 
@@ -53,7 +53,7 @@ impl Node {
         self.put_all(None, blocks).await
     }
 
-    async fn put_all(&self, turn: Option<Turn>, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
+    async fn put_all(&self, turn: Option<RequestId>, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
         self.shared.writer.recent_leaves.note(&blocks);
         let results = self.shared.writer.put_many(&self.shared.reader, turn, blocks).await;
         results.iter().flatten().for_each(|written| self.shared.reader.freshness.returned(written.position));
@@ -63,7 +63,7 @@ impl Node {
     /// Opens a session through the log: its commands are carried out once, however often and through whichever nodes
     /// they are sent.
     ///
-    /// [`Turns`](blockraft_types::Turns) numbers the commands. A [`Session`](crate::Session) does so by itself, and
+    /// [`RequestSequencer`](blockraft_types::RequestSequencer) numbers the commands. A [`Session`](crate::Session) does so by itself, and
     /// repeats commands whose outcome is unknown.
     ///
     /// A cluster keeps 4,096 sessions. Opening another one expires the least recently used session. Dropping the future
@@ -86,7 +86,7 @@ impl Node {
 
     /// Writes any command that has no payload, for the simulator.
     #[doc(hidden)]
-    pub async fn submit(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
+    pub async fn submit(&self, turn: Option<RequestId>, command: AnyCommand) -> Result<CompletedWrite, WriteError> {
         let done = self.shared.writer.run_in(turn, command).await?;
         self.shared.reader.freshness.returned(done.settled.position);
         Ok(done)
@@ -103,14 +103,14 @@ impl Node {
     ///
     /// # Errors
     /// See [`WriteError`]. After [`Unknown`](WriteError::Unknown) the call may be repeated with the same turn.
-    pub async fn put_in(&self, turn: Turn, block: Block) -> Result<Written, WriteError> {
+    pub async fn put_in(&self, turn: RequestId, block: Block) -> Result<Written, WriteError> {
         let written = self.shared.writer.put(&self.shared.reader, Some(turn), block).await?;
         self.shared.reader.freshness.returned(written.position);
         Ok(written)
     }
 
     /// Puts blocks concurrently as commands of a session: the first in `turn`, the others in the turns behind.
-    pub async fn put_many_in(&self, turn: Turn, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
+    pub async fn put_many_in(&self, turn: RequestId, blocks: Vec<Block>) -> Vec<Result<Written, WriteError>> {
         self.put_all(Some(turn), blocks).await
     }
 
@@ -124,7 +124,7 @@ impl Node {
         &self,
         multihash: Multihash,
         consistency: Consistency,
-    ) -> Result<Answer<Option<Block>>, ReadError> {
+    ) -> Result<ReadResponse<Option<Block>>, ReadError> {
         self.shared.gets.fetch_add(1, Ordering::Relaxed);
         self.shared.reader.get(multihash, consistency).await
     }
@@ -140,16 +140,16 @@ impl Node {
         &self,
         multihashes: Vec<Multihash>,
         consistency: Consistency,
-    ) -> Result<Answer<Vec<Result<Option<Block>, ReadError>>>, ReadError> {
+    ) -> Result<ReadResponse<Vec<Result<Option<Block>, ReadError>>>, ReadError> {
         let batch = self.batch(multihashes.clone(), consistency).await?;
         let read = batch.read_all().await;
-        let Answer { value: present, position } = batch.finish().await?;
+        let ReadResponse { value: present, position } = batch.finish().await?;
         let value = multihashes.into_iter().zip(read).zip(present).map(|((multihash, read), is_present)| match read {
             _ if !is_present => Ok(None),
             Ok(None) => Err(ReadError::NoCopy { multihash }),
             read => read,
         });
-        Ok(Answer { value: value.collect(), position })
+        Ok(ReadResponse { value: value.collect(), position })
     }
 
     /// Looks up several blocks at once; the caller reads their bytes as memory allows.
@@ -199,13 +199,13 @@ impl Node {
     ///
     /// # Errors
     /// As [`put_in`](Self::put_in).
-    pub async fn delete_in(&self, turn: Turn, multihash: Multihash) -> Result<Written, WriteError> {
+    pub async fn delete_in(&self, turn: RequestId, multihash: Multihash) -> Result<Written, WriteError> {
         self.prepare_deletion(&[multihash]).await?;
         self.delete_prepared(Some(turn), multihash).await
     }
 
     /// Deletes blocks concurrently as commands of a session, numbered like [`put_many_in`](Self::put_many_in).
-    pub async fn delete_many_in(&self, turn: Turn, multihashes: Vec<Multihash>) -> Vec<Result<Written, WriteError>> {
+    pub async fn delete_many_in(&self, turn: RequestId, multihashes: Vec<Multihash>) -> Vec<Result<Written, WriteError>> {
         if let Err(error) = self.prepare_deletion(&multihashes).await {
             return vec![Err(error); multihashes.len()];
         }
@@ -214,7 +214,7 @@ impl Node {
     }
 
     /// Deletes a block after [`prepare_deletion`](Self::prepare_deletion), which a batch needs only once.
-    async fn delete_prepared(&self, turn: Option<Turn>, multihash: Multihash) -> Result<Written, WriteError> {
+    async fn delete_prepared(&self, turn: Option<RequestId>, multihash: Multihash) -> Result<Written, WriteError> {
         let written = self.shared.writer.delete(turn, multihash).await?;
         self.shared.reader.freshness.returned(written.position);
         Ok(written)
@@ -232,7 +232,7 @@ impl Node {
         after: Option<Multihash>,
         limit: usize,
         consistency: Consistency,
-    ) -> Result<Answer<ListPage>, ReadError> {
+    ) -> Result<ReadResponse<ListPage>, ReadError> {
         self.shared.reader.list(after, limit, consistency).await
     }
 
@@ -240,7 +240,7 @@ impl Node {
     ///
     /// # Errors
     /// As [`get`](Self::get).
-    pub async fn count(&self, consistency: Consistency) -> Result<Answer<Count>, ReadError> {
+    pub async fn count(&self, consistency: Consistency) -> Result<ReadResponse<BlockCount>, ReadError> {
         self.shared.reader.count(consistency).await
     }
 
@@ -338,25 +338,25 @@ impl Node {
     }
 
     /// Carries out a command in the caller's turn, or in a turn of the node.
-    pub(crate) async fn command_once(&self, turn: Option<Turn>, command: Command) -> Result<Written, WriteError> {
+    pub(crate) async fn command_once(&self, turn: Option<RequestId>, command: Command) -> Result<Written, WriteError> {
         Ok(self.once(turn, command.into()).await?.settled.into())
     }
 
     /// Like [`command_once`](Self::command_once), for a request command.
     pub(crate) async fn request(
         &self,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
         command: RequestCommand,
-    ) -> Result<(GraphOutcome, Position), WriteError> {
+    ) -> Result<(DagOutcome, Position), WriteError> {
         let done = self.once(turn, command.clone().into()).await?;
-        if matches!(done.graph, Some(GraphOutcome::ReferenceMoved | GraphOutcome::Published)) {
+        if matches!(done.graph, Some(DagOutcome::ReferenceMoved | DagOutcome::Published)) {
             self.record_reference_time(command.clone(), done.settled.position).await;
             self.hold_changed_reference(command).await;
         }
         done.graph.map(|outcome| (outcome, done.settled.position)).ok_or_else(foreign_outcome)
     }
 
-    pub(crate) fn once(&self, turn: Option<Turn>, command: AnyCommand) -> BoxFuture<'_, Result<Done, WriteError>> {
+    pub(crate) fn once(&self, turn: Option<RequestId>, command: AnyCommand) -> BoxFuture<'_, Result<CompletedWrite, WriteError>> {
         Box::pin(async move {
             let node = self.clone();
             let done = match turn {
@@ -368,7 +368,7 @@ impl Node {
         })
     }
 
-    async fn run_in_own_session(&self, command: AnyCommand) -> Result<Done, WriteError> {
+    async fn run_in_own_session(&self, command: AnyCommand) -> Result<CompletedWrite, WriteError> {
         loop {
             let register = self.own_session(&self.shared.command_session).await?;
             let begun = register.begin(1).await;
@@ -381,13 +381,13 @@ impl Node {
     }
 
     /// The current session, or a new one.
-    pub(crate) async fn own_session(&self, own: &OwnSession) -> Result<Arc<Register>, WriteError> {
+    pub(crate) async fn own_session(&self, own: &OwnSession) -> Result<Arc<SessionRegister>, WriteError> {
         let mut own = timeout(self.shared.request_timeout, own.lock()).await.map_err(|_| self.unwritten())?;
         if let Some(register) = own.as_ref().filter(|register| register.is_usable()) {
             return Ok(Arc::clone(register));
         }
         match Box::pin(self.open_session()).await {
-            Ok(session) => Ok(Arc::clone(own.insert(Arc::new(Register::new(session))))),
+            Ok(session) => Ok(Arc::clone(own.insert(Arc::new(SessionRegister::new(session))))),
             // The caller's write hasn't begun.
             Err(WriteError::Unknown { .. }) => Err(self.unwritten()),
             Err(error) => Err(error),
@@ -401,7 +401,7 @@ impl Node {
 
     pub(crate) fn unwritten(&self) -> WriteError {
         let leader = self.current_leader();
-        let reason = if leader.is_none() { Obstacle::NoLeader } else { Obstacle::LeaderChanging };
+        let reason = if leader.is_none() { NotProposedReason::NoLeader } else { NotProposedReason::LeaderChanging };
         WriteError::NotProposed { within: self.shared.request_timeout, reason, leader }
     }
 }

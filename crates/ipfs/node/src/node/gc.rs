@@ -5,39 +5,39 @@ use std::collections::BTreeMap;
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{
-    AsOf, CatalogReader, ClusterVersion, Command, EndImportOutcome, GraphCommand, GraphOutcome, ImportHolder,
-    KeepImportOutcome, Names, Owner, RequestCommand, RowPage, Waste,
+    AsOf, CatalogReader, ClusterVersion, Command, EndImportOutcome, DagCommand, DagOutcome, ImportHolder,
+    KeepImportOutcome, Names, Owner, RequestCommand, RowPage, UnchargedBytes,
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::OpenImport;
-use blockraft_protocol::client::graph::Sweep;
-use blockraft_types::{ImportId, LogIndex, Turn};
+use blockraft_protocol::client::graph::GcSweep;
+use blockraft_types::{ImportId, LogIndex, RequestId};
 use futures::future::BoxFuture;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::answer::{Answer, Written};
-use crate::gc::collection::Survey;
-use crate::gc::collection_policy::CollectionPolicy;
+use crate::answer::{ReadResponse, Written};
+use crate::gc::collection::GarbageSurvey;
+use crate::gc::collection_policy::GcPolicy;
 use crate::gc::import::{Import, ImportError};
-use crate::gc::sweep::{CollectError, Collected};
+use crate::gc::sweep::{CollectError, GcPage};
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::read::read_error::ReadError;
-use crate::request_record::{Log, RequestRecord};
+use crate::request_record::{RequestLog, RequestRecord};
 use crate::runtime;
-use crate::write::writer::Writer;
+use crate::write::writer::CommandWriter;
 
 impl Node {
     /// Counts the blocks that [`collect`](Self::collect) would take on the same page.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn collectable(&self, after: Option<Multihash>, limit: usize) -> Result<Collected, ReadError> {
+    pub async fn collectable(&self, after: Option<Multihash>, limit: usize) -> Result<GcPage, ReadError> {
         let page = self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?.value;
         let bytes = page.rows.iter().map(|(_, row)| u64::from(row.length)).sum();
-        Ok(Collected { blocks: page.rows.len() as u64, bytes, next: page.next })
+        Ok(GcPage { blocks: page.rows.len() as u64, bytes, next: page.next })
     }
 
     /// Makes unpinned blocks invisible, on a page of at most `limit` rows of the listing behind `after`.
@@ -49,7 +49,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`CollectError`].
-    pub async fn collect(&self, after: Option<Multihash>, limit: usize) -> Result<Collected, CollectError> {
+    pub async fn collect(&self, after: Option<Multihash>, limit: usize) -> Result<GcPage, CollectError> {
         self.collect_page(after, self.page_to_collect(after, limit).await?).await
     }
 
@@ -61,7 +61,7 @@ impl Node {
         &self,
         after: Option<Multihash>,
         limit: usize,
-    ) -> Result<Answer<(Sweep, Vec<Multihash>)>, CollectError> {
+    ) -> Result<ReadResponse<(GcSweep, Vec<Multihash>)>, CollectError> {
         self.sweep_page(after, self.page_to_collect(after, limit).await?).await
     }
 
@@ -69,8 +69,8 @@ impl Node {
         &self,
         after: Option<Multihash>,
         page: AsOf<RowPage>,
-    ) -> Result<Answer<(Sweep, Vec<Multihash>)>, CollectError> {
-        let (unpinned, mut sweep, mut removed) = (page.value.rows.clone(), Sweep::default(), Vec::new());
+    ) -> Result<ReadResponse<(GcSweep, Vec<Multihash>)>, CollectError> {
+        let (unpinned, mut sweep, mut removed) = (page.value.rows.clone(), GcSweep::default(), Vec::new());
         let collected = self.collect_page(after, page).await?;
         sweep.next = collected.next;
         // A lower count needs a look at the rows: blocks were spared, or a leader change repeated the command.
@@ -78,7 +78,7 @@ impl Node {
         let names = if is_complete { Vec::new() } else { unpinned.iter().map(|(name, _)| *name).collect() };
         let look = move |rows: &CatalogReader<_>| rows.visible_many(&names);
         let left = self.shared.reader.look_up(Consistency::Linearizable, look).await;
-        let Answer { value: left, position } =
+        let ReadResponse { value: left, position } =
             left.map_err(|_| WriteError::Unknown { reason: "counting the collected blocks failed" })?;
         let mut left = left.into_iter();
         for (name, row) in unpinned {
@@ -91,7 +91,7 @@ impl Node {
                 removed.push(name);
             }
         }
-        Ok(Answer { value: (sweep, removed), position })
+        Ok(ReadResponse { value: (sweep, removed), position })
     }
 
     /// An unpin that a failover interrupts returns while its pin still holds blocks. The first page finishes such pins.
@@ -107,11 +107,11 @@ impl Node {
         &self,
         after: Option<Multihash>,
         AsOf { position, value: page }: AsOf<RowPage>,
-    ) -> BoxFuture<'_, Result<Collected, CollectError>> {
+    ) -> BoxFuture<'_, Result<GcPage, CollectError>> {
         Box::pin(async move {
             let names: Vec<Multihash> = page.rows.iter().map(|(multihash, _)| *multihash).collect();
             if names.is_empty() && after.is_some() {
-                return Ok(Collected { next: page.next, ..Collected::default() });
+                return Ok(GcPage { next: page.next, ..GcPage::default() });
             }
             if !names.is_empty() {
                 self.hold_all_references().await?;
@@ -122,12 +122,12 @@ impl Node {
             // are opened later then protect only what they find.
             let names = Names::new(Vec::from_iter(unneeded)).unwrap_or_default();
             // A block that is put again after this look stays.
-            let command = GraphCommand::CollectOlder { names, before: position.index.next() };
+            let command = DagCommand::CollectOlder { names, before: position.index.next() };
             match self.graph_command(command).await?.0 {
-                GraphOutcome::Collected { blocks, bytes } => {
-                    Ok(Collected { blocks: blocks.into(), bytes, next: page.next })
+                DagOutcome::Collected { blocks, bytes } => {
+                    Ok(GcPage { blocks: blocks.into(), bytes, next: page.next })
                 }
-                GraphOutcome::CollectionHeld => {
+                DagOutcome::CollectionHeld => {
                     let is_suspect = self.shared.reader.read_aside(CatalogReader::is_suspect).await?;
                     Err(if is_suspect { CollectError::Suspect } else { CollectError::Held })
                 }
@@ -139,13 +139,13 @@ impl Node {
 
 impl Node {
     /// Sets whether and how fast this node collects blocks while it leads. Use the same policy on all nodes.
-    pub fn set_collection_policy(&self, policy: CollectionPolicy) {
+    pub fn set_collection_policy(&self, policy: GcPolicy) {
         *self.shared.collection.policy.lock() = policy;
     }
 
     /// The policy of this node.
     #[must_use]
-    pub fn collection_policy(&self) -> CollectionPolicy {
+    pub fn collection_policy(&self) -> GcPolicy {
         *self.shared.collection.policy.lock()
     }
 
@@ -159,10 +159,10 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn survey(&self, after: Option<Multihash>, limit: usize) -> Result<Survey, ReadError> {
+    pub async fn survey(&self, after: Option<Multihash>, limit: usize) -> Result<GarbageSurvey, ReadError> {
         let page = self.shared.reader.collectable(after, limit, Consistency::Linearizable).await?.value;
         let before = self.shared.collection.old_before();
-        let mut survey = Survey::default();
+        let mut survey = GarbageSurvey::default();
         survey.unpinned.next = page.next;
         for (_, row) in page.rows {
             survey.unpinned.blocks += 1;
@@ -199,18 +199,18 @@ impl Node {
     ///
     /// # Errors
     /// See [`ImportError`].
-    pub async fn open_import_in(&self, turn: Turn) -> Result<ImportId, ImportError> {
+    pub async fn open_import_in(&self, turn: RequestId) -> Result<ImportId, ImportError> {
         self.open_import_for(ImportHolder::Client, Some(turn)).await
     }
 
     pub(crate) async fn open_import_for(
         &self,
         holder: ImportHolder,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
     ) -> Result<ImportId, ImportError> {
         match self.request(turn, RequestCommand::OpenImport(holder)).await?.0 {
-            GraphOutcome::ImportOpened { import } => Ok(import),
-            GraphOutcome::ImportsFull => Err(ImportError::TooMany),
+            DagOutcome::ImportOpened { import } => Ok(import),
+            DagOutcome::ImportsFull => Err(ImportError::TooMany),
             _ => Err(foreign_outcome().into()),
         }
     }
@@ -219,10 +219,10 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn imports(&self) -> Result<Answer<Vec<OpenImport>>, ReadError> {
-        let Answer { value, position } =
+    pub async fn imports(&self) -> Result<ReadResponse<Vec<OpenImport>>, ReadError> {
+        let ReadResponse { value, position } =
             self.shared.reader.look_up(Consistency::Linearizable, CatalogReader::imports).await?;
-        Ok(Answer { value: value.iter().map(|(id, _)| self.shared.leases.describe(id)).collect(), position })
+        Ok(ReadResponse { value: value.iter().map(|(id, _)| self.shared.leases.describe(id)).collect(), position })
     }
 
     /// Keeps an import open for another lease, whichever node opened the import.
@@ -251,11 +251,11 @@ impl Node {
     ///
     /// # Errors
     /// See [`ImportError`].
-    pub async fn end_import_in(&self, turn: Turn, import: ImportId) -> Result<Written, ImportError> {
+    pub async fn end_import_in(&self, turn: RequestId, import: ImportId) -> Result<Written, ImportError> {
         self.end_import_once(Some(turn), import).await
     }
 
-    async fn end_import_once(&self, turn: Option<Turn>, import: ImportId) -> Result<Written, ImportError> {
+    async fn end_import_once(&self, turn: Option<RequestId>, import: ImportId) -> Result<Written, ImportError> {
         let written = self.command_once(turn, Command::EndImport { import }).await?;
         match EndImportOutcome::try_from(written.outcome).map_err(WriteError::from)? {
             EndImportOutcome::Ended => Ok(written),
@@ -328,13 +328,13 @@ impl Node {
         &self,
         owner: &Owner,
         after: Option<Multihash>,
-    ) -> Result<(Sweep, Vec<Multihash>), CollectError> {
+    ) -> Result<(GcSweep, Vec<Multihash>), CollectError> {
         if after.is_none() {
             // The usage that an earlier release has recorded is converted with the cluster version.
             self.require_version(ClusterVersion::NEWEST).await?;
             let record = self.owner(owner, Consistency::Linearizable).await?.value;
             if record.is_none_or(|record| record.usage.uploaded_blocks == 0) {
-                return Ok((Sweep::default(), Vec::new()));
+                return Ok((GcSweep::default(), Vec::new()));
             }
             self.collect_nothing().await?;
         }
@@ -358,12 +358,12 @@ impl Node {
         after: Option<Multihash>,
         page: AsOf<RowPage>,
     ) -> Result<(), CollectError> {
-        let record = RequestRecord::begin(Log::Audit, None, || "owner/gc".to_owned());
+        let record = RequestRecord::begin(RequestLog::Audit, None, || "owner/gc".to_owned());
         record.by(|| "cluster".to_owned());
         record.affects([owner]);
         let collected = self.collect_page(after, page).await;
         match &collected {
-            Ok(Collected { blocks, bytes, .. }) => {
+            Ok(GcPage { blocks, bytes, .. }) => {
                 record.about(|| [format!("{blocks} blocks"), format!("{bytes} bytes")]);
                 record.end(|| "done".to_owned());
             }
@@ -405,7 +405,7 @@ impl Node {
 
     /// An owner without a quota gets the largest possible one. So does an owner with a quota of 0 or below its usage: it
     /// can add nothing, and must not lose its garbage by trying.
-    async fn quota_and_waste(&self, owner: &Owner) -> Result<(u64, Waste), ReadError> {
+    async fn quota_and_waste(&self, owner: &Owner) -> Result<(u64, UnchargedBytes), ReadError> {
         let owner = owner.clone();
         let read =
             self.shared.reader.read_aside(move |rows| Ok((rows.owner(&owner)?.value, rows.waste(&owner)?.value)));
@@ -416,7 +416,7 @@ impl Node {
 }
 
 /// Keeps an import open until it has ended or expired, or the node has stopped.
-async fn keep(writer: Writer, lease: Duration, import: ImportId) {
+async fn keep(writer: CommandWriter, lease: Duration, import: ImportId) {
     let period = lease / KEPT_PER_LEASE;
     let mut pause = period;
     loop {
@@ -435,7 +435,7 @@ async fn keep(writer: Writer, lease: Duration, import: ImportId) {
     }
 }
 
-/// How an owner's [waste](blockraft_catalog::Waste) compares with its quota.
+/// How an owner's [waste](blockraft_catalog::UnchargedBytes) compares with its quota.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WasteLevel {
     Tolerated,
@@ -447,7 +447,7 @@ pub(crate) enum WasteLevel {
     RequestsOverLimit,
 }
 
-const fn level(quota: u64, waste: Waste) -> WasteLevel {
+const fn level(quota: u64, waste: UnchargedBytes) -> WasteLevel {
     let waste_max = quota.saturating_mul(WASTE_QUOTAS_MAX);
     if waste_max < waste.requested_bytes {
         WasteLevel::RequestsOverLimit

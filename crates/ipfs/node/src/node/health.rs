@@ -11,19 +11,19 @@ use blockraft_node_core::payloads::reserve;
 use blockraft_node_core::payloads::status::{SnapshotImportStatus, StoreStatus};
 use blockraft_protocol::client::{
     BucketPhase, Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeHealth, NodeStatus, PeerReport,
-    Reserve, STATUS_ROWS_MAX, StoreHealth,
+    QuorumReserve, STATUS_ROWS_MAX, StoreHealth,
 };
-use blockraft_protocol::health::{ClockOffset, NoReport, Observation, Observations, ReadyFacts, Verdict};
+use blockraft_protocol::health::{ClockOffset, NoReport, NodeObservation, ClusterObservations, ReadinessInputs, HealthVerdict};
 use blockraft_transport::{ConnectFailure, PeerStatus};
 use blockraft_types::{Membership, NodeId};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::node::{Node, Shared};
+use crate::node::{Node, NodeState};
 use crate::peers::cluster_health::ClusterHealth;
 use crate::peers::reports;
 use crate::peers::reports::{REQUESTS_MAX, ReportRequest};
-use crate::plane::group_gate::Inputs;
+use crate::plane::group_gate::InputBatch;
 use crate::runtime;
 
 // The health of this node's disk and copies, and the members without room.
@@ -52,7 +52,7 @@ impl Node {
         if self.free_bytes().await.is_none_or(|free| needed <= free) {
             return;
         }
-        let call = Inputs::Call(Box::new(|exchange| exchange.assume_full(LARGE_BLOCK_BYTES)));
+        let call = InputBatch::Call(Box::new(|exchange| exchange.assume_full(LARGE_BLOCK_BYTES)));
         let _stopped = self.shared.reader.driver.gate(call);
         // The status is a few ticks old, and the first client must not be told that the disk works.
         let mut status = self.shared.exchange.clone();
@@ -88,7 +88,7 @@ impl Node {
         }
         let (answer, answered) = oneshot::channel();
         // A stopped driver drops the call, which ends the wait.
-        let _ = reader.driver.gate(Inputs::Call(Box::new(move |exchange| drop(answer.send(exchange.under_repair())))));
+        let _ = reader.driver.gate(InputBatch::Call(Box::new(move |exchange| drop(answer.send(exchange.under_repair())))));
         let Ok(names) = answered.await else { return true };
         let count = names.len();
         reader.are_cold(names).await.into_iter().filter(|is_cold| *is_cold).count() < count
@@ -105,7 +105,7 @@ impl Node {
 
     /// As [`Status::reserve`](crate::Status::reserve), but a [full](Self::full_members) voter counts as far behind.
     #[must_use]
-    pub fn reserve(&self) -> Option<blockraft_node_core::payloads::Reserve> {
+    pub fn reserve(&self) -> Option<blockraft_node_core::payloads::QuorumReserve> {
         let (status, full) = (self.status(), self.full_members());
         let with_room: Vec<_> = status.debts().iter().filter(|debt| !full.contains(&debt.node)).copied().collect();
         (!status.debts().is_empty()).then(|| reserve(&status.driver.core.membership, &with_room))
@@ -223,7 +223,7 @@ impl Node {
     #[doc(hidden)]
     pub async fn check_readiness(&self) -> Result<(), String> {
         let deadline = Instant::now() + READY_TIMEOUT;
-        let mut facts = ReadyFacts {
+        let mut facts = ReadinessInputs {
             group: self.group_status(),
             superseded_by: self.superseded_by(),
             store: self.store_health(),
@@ -276,11 +276,11 @@ impl Node {
         }
         let begun = Instant::now();
         let observations = Box::pin(self.observe()).await;
-        let health = ClusterHealth { verdict: Verdict::of(&observations), observations, begun, ended: Instant::now() };
+        let health = ClusterHealth { verdict: HealthVerdict::of(&observations), observations, begun, ended: Instant::now() };
         Arc::clone(latest.insert(Arc::new(health)))
     }
 
-    async fn observe(&self) -> Observations {
+    async fn observe(&self) -> ClusterObservations {
         let (own, membership) = (self.shared.identity.node, self.memberships().borrow().membership.clone());
         let others: Vec<NodeId> = membership.members().map(|(node, _)| node).filter(|node| *node != own).collect();
         let mut peers = self.shared.transport.peers();
@@ -289,11 +289,11 @@ impl Node {
         let time_max = REPORT_TIMEOUT.saturating_add(round_trip.saturating_mul(3)).min(REPORT_TIMEOUT_MAX);
 
         let (report, mut members) = futures::join!(self.report(), self.ask_peers(&peers, time_max));
-        members.insert(own, Observation { clock: Some(ClockOffset::ZERO), ..Observation::new(own, Ok(report)) });
+        members.insert(own, NodeObservation { clock: Some(ClockOffset::ZERO), ..NodeObservation::new(own, Ok(report)) });
         for node in others {
-            members.entry(node).or_insert_with(|| Observation::new(node, Err(self.why_silent(node))));
+            members.entry(node).or_insert_with(|| NodeObservation::new(node, Err(self.why_silent(node))));
         }
-        let mut seen = Observations { members: members.into_values().collect(), has_read_failed: false };
+        let mut seen = ClusterObservations { members: members.into_values().collect(), has_read_failed: false };
         if seen.needs_read() {
             seen.has_read_failed = !matches!(timeout(time_max, self.count(Consistency::Linearizable)).await, Ok(Ok(_)));
         }
@@ -301,7 +301,7 @@ impl Node {
     }
 
     /// The reports that arrive within `time_max`.
-    async fn ask_peers(&self, peers: &[PeerStatus], time_max: Duration) -> BTreeMap<NodeId, Observation> {
+    async fn ask_peers(&self, peers: &[PeerStatus], time_max: Duration) -> BTreeMap<NodeId, NodeObservation> {
         let transport = &self.shared.transport;
         let (round, mut responses) = self.shared.report_mail.begin_round(peers.len());
         let (sent, deadline, mut received) = (since_1970(), Instant::now() + time_max, BTreeMap::new());
@@ -314,7 +314,7 @@ impl Node {
             if awaited.contains(&node) && report.status.node == node {
                 awaited.retain(|other| *other != node);
                 let clock = ClockOffset::of(&report, sent, since_1970());
-                received.insert(node, Observation { clock, ..Observation::new(node, Ok(report)) });
+                received.insert(node, NodeObservation { clock, ..NodeObservation::new(node, Ok(report)) });
             }
         }
         received
@@ -329,7 +329,7 @@ impl Node {
 }
 
 /// Responds to the other members' requests. Requests that arrive together share a report.
-pub(crate) async fn serve_reports(shared: Weak<Shared>, mut requests: mpsc::Receiver<ReportRequest>) {
+pub(crate) async fn serve_reports(shared: Weak<NodeState>, mut requests: mpsc::Receiver<ReportRequest>) {
     let mut waiting = Vec::new();
     while 0 < requests.recv_many(&mut waiting, REQUESTS_MAX).await {
         let Some(node) = shared.upgrade().map(|shared| Node { shared }) else { return };
@@ -346,11 +346,11 @@ pub(crate) fn since_1970() -> Duration {
     runtime::wall_clock().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-fn reserve_of(reserve: blockraft_node_core::payloads::Reserve) -> Reserve {
+fn reserve_of(reserve: blockraft_node_core::payloads::QuorumReserve) -> QuorumReserve {
     match reserve {
-        blockraft_node_core::payloads::Reserve::Impossible => Reserve::Impossible,
-        blockraft_node_core::payloads::Reserve::Enough => Reserve::Enough,
-        blockraft_node_core::payloads::Reserve::Short { far } => Reserve::Short { far: far.into_iter().collect() },
+        blockraft_node_core::payloads::QuorumReserve::Impossible => QuorumReserve::Impossible,
+        blockraft_node_core::payloads::QuorumReserve::Enough => QuorumReserve::Enough,
+        blockraft_node_core::payloads::QuorumReserve::Short { far } => QuorumReserve::Short { far: far.into_iter().collect() },
     }
 }
 

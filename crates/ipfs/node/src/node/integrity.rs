@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Codec, Multihash};
-use blockraft_catalog::audit::GraphCheck;
+use blockraft_catalog::audit::DagCheck;
 use blockraft_catalog::{
-    CatalogReader, GraphCommand, GraphOutcome, Lack, Missing, PinId, PinMode, PinRoot, ReferenceChange, Row, Vertex,
+    CatalogReader, DagCommand, DagOutcome, MissingPart, MissingDagNode, PinId, PinMode, PinRoot, ReferenceChange, BlockRecord, DagNodeId,
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
@@ -17,15 +17,15 @@ use blockraft_types::{LogIndex, NodeId, Position};
 use futures::future::{BoxFuture, join_all};
 use tokio::time::Instant;
 
-use crate::answer::{Answer, ListPage};
-use crate::audit::records::Records;
+use crate::answer::{ReadResponse, ListPage};
+use crate::audit::records::AuditRecords;
 use crate::node::Node;
 use crate::pins::graph::{MISSING_MAX, PinError};
 use crate::read::read_error::ReadError;
 use crate::scrub::checkpoint::ScrubCheckpoint;
 use crate::scrub::control::ScrubRun;
 use crate::scrub::file_check::FileCheck;
-use crate::scrub::state::{ScrubPolicy, ScrubStatus, Verdict, now};
+use crate::scrub::state::{ScrubPolicy, ScrubStatus, CopyVerdict, now};
 
 // The presence check: a block that the catalog lists is present unless it is known to be lost.
 //
@@ -36,9 +36,9 @@ impl Node {
     ///
     /// # Errors
     /// As [`get`](Self::get), without reading the bytes.
-    pub async fn has(&self, multihash: Multihash, consistency: Consistency) -> Result<Answer<bool>, ReadError> {
-        let Answer { value, position } = self.stat(multihash, consistency).await?;
-        Ok(Answer { value: value.is_some(), position })
+    pub async fn has(&self, multihash: Multihash, consistency: Consistency) -> Result<ReadResponse<bool>, ReadError> {
+        let ReadResponse { value, position } = self.stat(multihash, consistency).await?;
+        Ok(ReadResponse { value: value.is_some(), position })
     }
 
     /// Whether blocks are present, all as of one moment.
@@ -49,9 +49,9 @@ impl Node {
         &self,
         multihashes: &[Multihash],
         consistency: Consistency,
-    ) -> Result<Answer<Vec<bool>>, ReadError> {
-        let Answer { value, position } = self.stat_many(multihashes, consistency).await?;
-        Ok(Answer { value: value.iter().map(Option::is_some).collect(), position })
+    ) -> Result<ReadResponse<Vec<bool>>, ReadError> {
+        let ReadResponse { value, position } = self.stat_many(multihashes, consistency).await?;
+        Ok(ReadResponse { value: value.iter().map(Option::is_some).collect(), position })
     }
 
     /// Length and origin of a block, or `None` when it is absent or lost.
@@ -61,7 +61,7 @@ impl Node {
     ///
     /// # Errors
     /// As [`get`](Self::get), without reading the bytes.
-    pub async fn stat(&self, multihash: Multihash, consistency: Consistency) -> Result<Answer<Option<Row>>, ReadError> {
+    pub async fn stat(&self, multihash: Multihash, consistency: Consistency) -> Result<ReadResponse<Option<BlockRecord>>, ReadError> {
         let mut answer = self.shared.reader.stat(multihash, consistency).await?;
         if self.has_lost_blocks() {
             self.hide_lost(&[multihash], core::slice::from_mut(&mut answer.value), consistency).await?;
@@ -77,7 +77,7 @@ impl Node {
         &self,
         multihashes: &[Multihash],
         consistency: Consistency,
-    ) -> Result<Answer<Vec<Option<Row>>>, ReadError> {
+    ) -> Result<ReadResponse<Vec<Option<BlockRecord>>>, ReadError> {
         let mut answer = self.shared.reader.stat_many(multihashes, consistency).await?;
         if self.has_lost_blocks() {
             self.hide_lost(multihashes, &mut answer.value, consistency).await?;
@@ -91,7 +91,7 @@ impl Node {
     /// # Errors
     /// As [`stat`](Self::stat).
     #[doc(hidden)]
-    pub async fn catalog_row(&self, multihash: Multihash, consistency: Consistency) -> Result<Option<Row>, ReadError> {
+    pub async fn catalog_row(&self, multihash: Multihash, consistency: Consistency) -> Result<Option<BlockRecord>, ReadError> {
         Ok(self.shared.reader.stat(multihash, consistency).await?.value)
     }
 
@@ -105,7 +105,7 @@ impl Node {
         after: Option<Multihash>,
         limit: usize,
         consistency: Consistency,
-    ) -> Result<Answer<ListPage>, ReadError> {
+    ) -> Result<ReadResponse<ListPage>, ReadError> {
         let mut page = self.list(after, limit, consistency).await?;
         if self.has_lost_blocks() {
             let names: Vec<Multihash> = page.value.entries.iter().map(|(name, _)| *name).collect();
@@ -129,7 +129,7 @@ impl Node {
     /// # Errors
     /// See [`ReadError`].
     #[doc(hidden)]
-    pub async fn lost_blocks_of_pin(&self, pin: PinId, limit: usize) -> Result<Vec<Vertex>, ReadError> {
+    pub async fn lost_blocks_of_pin(&self, pin: PinId, limit: usize) -> Result<Vec<DagNodeId>, ReadError> {
         if !self.has_lost_blocks() {
             return Ok(Vec::new());
         }
@@ -188,13 +188,13 @@ impl Node {
             let lost = self.lost_among(held.iter().map(|vertex| vertex.multihash).collect(), PIN_WAIT).await?;
             held.retain(|vertex| lost.contains(&vertex.multihash));
             held.truncate(MISSING_MAX);
-            let missing = Vec::from_iter(held.into_iter().map(|vertex| Missing { vertex, lack: Lack::Block }));
+            let missing = Vec::from_iter(held.into_iter().map(|vertex| MissingDagNode { vertex, lack: MissingPart::Block }));
             if missing.is_empty() { Ok(()) } else { Err(PinError::Incomplete { missing, position }) }
         })
     }
 
     /// The blocks of the scrub's list that a pin holds.
-    async fn unrepairable_of_pin(&self, pin: PinId) -> Result<Vec<Vertex>, ReadError> {
+    async fn unrepairable_of_pin(&self, pin: PinId) -> Result<Vec<DagNodeId>, ReadError> {
         let names: Vec<Multihash> = self.shared.reader.scrub.borrow().unrepairable().copied().collect();
         let after = preceding(pin).map(|id| (id, Codec(u64::MAX)));
         let held = self.shared.reader.read_aside(move |rows| {
@@ -202,7 +202,7 @@ impl Node {
             for multihash in names {
                 let holds = rows.holders(&multihash, after, 1)?.value.items;
                 held.extend(
-                    holds.into_iter().filter(|(id, _)| *id == pin).map(|(_, codec)| Vertex { multihash, codec }),
+                    holds.into_iter().filter(|(id, _)| *id == pin).map(|(_, codec)| DagNodeId { multihash, codec }),
                 );
             }
             Ok(held)
@@ -216,7 +216,7 @@ impl Node {
             // Each further round follows the repair of a block, which has left the list.
             while self.has_lost_blocks() {
                 let mut missing = match mode {
-                    PinMode::Direct => vec![Missing { vertex: root.vertex(), lack: Lack::Block }],
+                    PinMode::Direct => vec![MissingDagNode { vertex: root.vertex(), lack: MissingPart::Block }],
                     PinMode::Recursive => self.missing_below(root.vertex()).await?,
                 };
                 // The bytes of a stand-in are in the CID.
@@ -238,7 +238,7 @@ impl Node {
     fn hide_lost<'a>(
         &'a self,
         names: &'a [Multihash],
-        rows: &'a mut [Option<Row>],
+        rows: &'a mut [Option<BlockRecord>],
         consistency: Consistency,
     ) -> BoxFuture<'a, Result<(), ReadError>> {
         Box::pin(async move {
@@ -277,7 +277,7 @@ impl Node {
             let reader = &self.shared.reader;
             let copies = &self.shared.copies;
             let mut verdict = copies.judge(name).await?;
-            if verdict == Verdict::Bad
+            if verdict == CopyVerdict::Bad
                 && !wait.is_zero()
                 && copies.has_peers()
                 && let Some(row) = reader.look(name)?.value
@@ -285,10 +285,10 @@ impl Node {
             {
                 verdict = copies.judge(name).await?;
             }
-            if verdict != Verdict::Bad {
+            if verdict != CopyVerdict::Bad {
                 reader.scrub.send_modify(|state| state.settle(name, verdict));
             }
-            Ok(verdict == Verdict::Bad)
+            Ok(verdict == CopyVerdict::Bad)
         })
     }
 
@@ -363,7 +363,7 @@ impl Node {
     /// # Errors
     /// See [`WriteError`]. The call may be repeated after any error.
     pub async fn begin_catalog_audit(&self, scope: AuditScope) -> Result<(), WriteError> {
-        let read = || self.shared.reader.look_up(Consistency::Linearizable, Records::read);
+        let read = || self.shared.reader.look_up(Consistency::Linearizable, AuditRecords::read);
         for _ in 0..ATTEMPTS_MAX {
             let records = read().await.map_err(|error| self.unread(&error))?.value;
             if self.change_audit(records.begin(scope, now())).await? && read().await.is_ok() {
@@ -378,7 +378,7 @@ impl Node {
     /// # Errors
     /// See [`ReadError`].
     pub async fn catalog_audit(&self) -> Result<CatalogAudit, ReadError> {
-        let mut audit = self.shared.reader.read_aside(Records::read).await?.value.audit(&self.audited_members());
+        let mut audit = self.shared.reader.read_aside(AuditRecords::read).await?.value.audit(&self.audited_members());
         (audit.is_reading, audit.underflows) = (self.shared.readings.is_reading(), self.shared.rows.underflows());
         Ok(audit)
     }
@@ -388,9 +388,9 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn missing_below(&self, root: Vertex) -> Result<Vec<Missing>, ReadError> {
+    pub async fn missing_below(&self, root: DagNodeId) -> Result<Vec<MissingDagNode>, ReadError> {
         let lost = self.shared.reader.scrub.borrow().unrepairable().copied().collect();
-        let mut check = GraphCheck::new(root).with_lost(lost);
+        let mut check = DagCheck::new(root).with_lost(lost);
         loop {
             check = self.shared.reader.read_aside(move |rows| check.step(rows)).await?;
             if let Some(missing) = check.missing() {
@@ -401,7 +401,7 @@ impl Node {
 
     /// Whether the reference was as expected. Uses no session, since the members' sessions may differ.
     pub(crate) async fn change_audit(&self, change: ReferenceChange) -> Result<bool, WriteError> {
-        Ok(self.graph_command(GraphCommand::MoveReference(change)).await?.0 == GraphOutcome::ReferenceMoved)
+        Ok(self.graph_command(DagCommand::MoveReference(change)).await?.0 == DagOutcome::ReferenceMoved)
     }
 
     pub(crate) fn audited_members(&self) -> Vec<NodeId> {

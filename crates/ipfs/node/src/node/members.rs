@@ -4,9 +4,9 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use blockraft_catalog::cold::Phase;
-use blockraft_core::Unfit;
-use blockraft_driver::InForce;
+use blockraft_catalog::cold::TierPhase;
+use blockraft_core::IneligibleReason;
+use blockraft_driver::ActiveMembership;
 use blockraft_peers::{MembersError as RequestError, MembersObstacle, MembersOutcome, RemovalFence, TransferPlan};
 use blockraft_protocol::client::{LeaderTransfer, TransferRefusal};
 use blockraft_protocol::health::{RemovalVerdict, can_remove, furthest_applied};
@@ -23,7 +23,7 @@ impl Node {
     ///
     /// It may be behind the leader's.
     #[must_use]
-    pub fn memberships(&self) -> watch::Receiver<InForce> {
+    pub fn memberships(&self) -> watch::Receiver<ActiveMembership> {
         self.shared.driver.memberships()
     }
 
@@ -99,7 +99,7 @@ impl Node {
     /// A learner that `change` promotes, although it hasn't used the bucket.
     fn promotes_without_bucket(&self, change: &MembershipChange) -> Option<NodeId> {
         let MembershipChange::Reconfigure { promote, .. } = change else { return None };
-        let tier = self.shared.rows.tier().ok()?.value.filter(|tier| tier.phase == Phase::Attached)?;
+        let tier = self.shared.rows.tier().ok()?.value.filter(|tier| tier.phase == TierPhase::Attached)?;
         let memberships = self.memberships();
         let membership = &memberships.borrow().membership;
         let is_learner = |node: NodeId| membership.incarnation(node).is_some() && !membership.is_voter(node);
@@ -202,7 +202,7 @@ impl Node {
             return Ok(LeaderTransfer::AlreadySo(own));
         }
         // A fixed goal, because under load a follower is always a few entries behind.
-        let plan = Transfer { node: self, wanted: to, goal: self.status().commit_index() };
+        let plan = TransferAttempt { node: self, wanted: to, goal: self.status().commit_index() };
         self.shared.requests.transfer_leadership(&plan, Instant::now() + time_max).await.map(LeaderTransfer::Changed)
     }
 
@@ -215,16 +215,16 @@ impl Node {
         let (core, silence_max) = (&status.driver.core, self.shared.election_ticks_min);
         let is_connected = |node| status.peers.iter().any(|peer| peer.node == node && peer.connected.is_some());
         let check = |node: NodeId| match core.check_successor(node, goal, silence_max) {
-            Err(Unfit::NotAVoter) if core.membership.incarnation(node).is_some() => {
+            Err(IneligibleReason::NotAVoter) if core.membership.incarnation(node).is_some() => {
                 Err(TransferRefusal::NotAVoter(node))
             }
-            Err(Unfit::NotAVoter) => Err(TransferRefusal::NotAMember(node)),
+            Err(IneligibleReason::NotAVoter) => Err(TransferRefusal::NotAMember(node)),
             // The status of a new leader has no progress for a few ticks.
             _ if !core.progress.contains_key(&node) => Err(TransferRefusal::Behind(node)),
-            fit if fit == Err(Unfit::Silent) || !is_connected(node) => Err(TransferRefusal::Down(node)),
+            fit if fit == Err(IneligibleReason::Silent) || !is_connected(node) => Err(TransferRefusal::Down(node)),
             _ if full.contains(&node) => Err(TransferRefusal::DiskFull(node)),
             // Under load, a follower nearly always waits for the payload of a recent entry.
-            Ok(()) | Err(Unfit::WaitingForPayload) => Ok(node),
+            Ok(()) | Err(IneligibleReason::WaitingForPayload) => Ok(node),
             Err(_) => Err(TransferRefusal::Behind(node)),
         };
         if let Some(node) = wanted {
@@ -241,13 +241,13 @@ impl Node {
 }
 
 /// A single attempt at the leader.
-struct Transfer<'a> {
+struct TransferAttempt<'a> {
     node: &'a Node,
     wanted: Option<NodeId>,
     goal: LogIndex,
 }
 
-impl TransferPlan for Transfer<'_> {
+impl TransferPlan for TransferAttempt<'_> {
     type Error = TransferRefusal;
 
     const REPEATS: bool = false;

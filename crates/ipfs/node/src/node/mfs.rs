@@ -1,12 +1,12 @@
 //! Access to the MFS.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, PinId, PinMode, PinRoot, Target};
-use blockraft_files::Keeping;
+use blockraft_catalog::{Label, PinId, PinMode, PinRoot, ReferenceTarget};
+use blockraft_files::PinningImport;
 use blockraft_node_core::member::consistency::Consistency;
 
-use crate::answer::Answer;
-use crate::folders::root::{Folders, FoldersError};
+use crate::answer::ReadResponse;
+use crate::folders::root::{Mfs, NodeMfsError};
 use crate::node::Node;
 use crate::read::read_error::ReadError;
 
@@ -27,7 +27,7 @@ impl Node {
         &self,
         name: &Label,
         consistency: Consistency,
-    ) -> Result<Answer<Option<Target>>, ReadError> {
+    ) -> Result<ReadResponse<Option<ReferenceTarget>>, ReadError> {
         let reader = &self.shared.reader;
         reader.come_up_to(consistency, reader.deadline()).await?;
         let found = self.shared.rows.reference(name).map_err(|error| ReadError::Storage { what: error.to_string() })?;
@@ -42,18 +42,18 @@ impl Node {
         Ok(found.value.into_iter().find(|(_, pin)| pin.spelled_root() == root).map(|(id, _)| id))
     }
 
-    /// The mutable folders without an import. A change that needs one opens its own; a [draft](Folders::draft) has no
+    /// The mutable folders without an import. A change that needs one opens its own; a [draft](Mfs::draft) has no
     /// protection from collection.
     #[must_use]
-    pub fn folders(&self) -> Folders {
-        Folders { node: self.clone(), keeping: None, only_adds: false, shares_commits: false }
+    pub fn folders(&self) -> Mfs {
+        Mfs { node: self.clone(), keeping: None, only_adds: false, shares_commits: false }
     }
 
     /// Opens an import for changes of the mutable folders.
     ///
     /// # Errors
-    /// See [`FoldersError`].
-    pub async fn open_folders(&self) -> Result<Folders, FoldersError> {
-        Ok(Folders { keeping: Some(Keeping::begin(self.pin_set()).await?), ..self.folders() })
+    /// See [`NodeMfsError`].
+    pub async fn open_folders(&self) -> Result<Mfs, NodeMfsError> {
+        Ok(Mfs { keeping: Some(PinningImport::begin(self.pin_set()).await?), ..self.folders() })
     }
 }

@@ -1,12 +1,12 @@
 //! The owners of pins: their rights and their usage.
 
-use blockraft_catalog::{GraphOutcome, Owner, OwnerChange, OwnerRecord, OwnerUpdate, PinPage, RequestCommand};
+use blockraft_catalog::{DagOutcome, Owner, OwnerChange, OwnerRecord, OwnerUpdate, PinPage, RequestCommand};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::owner::GRANTS_MAX;
-use blockraft_types::{Position, Turn};
+use blockraft_types::{Position, RequestId};
 
-use crate::answer::Answer;
+use crate::answer::ReadResponse;
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::owners::OwnerError;
@@ -22,7 +22,7 @@ impl Node {
         &self,
         owner: &Owner,
         consistency: Consistency,
-    ) -> Result<Answer<Option<OwnerRecord>>, ReadError> {
+    ) -> Result<ReadResponse<Option<OwnerRecord>>, ReadError> {
         let owner = owner.clone();
         self.shared.reader.look_up(consistency, move |rows| rows.owner(&owner)).await
     }
@@ -46,7 +46,7 @@ impl Node {
         after: Option<Owner>,
         limit: usize,
         consistency: Consistency,
-    ) -> Result<Answer<PinPage<(Owner, OwnerRecord), Owner>>, ReadError> {
+    ) -> Result<ReadResponse<PinPage<(Owner, OwnerRecord), Owner>>, ReadError> {
         self.shared.reader.look_up(consistency, move |rows| rows.owners(after.as_ref(), limit)).await
     }
 
@@ -56,7 +56,7 @@ impl Node {
     /// See [`OwnerError`].
     pub async fn set_owner(
         &self,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
         owner: Owner,
         update: OwnerUpdate,
     ) -> Result<Position, OwnerError> {
@@ -71,8 +71,8 @@ impl Node {
             return Err(OwnerError::HasToken(name));
         }
         match self.request(turn, RequestCommand::Owner(owner, OwnerChange::Set(update))).await? {
-            (GraphOutcome::Done, position) => Ok(position),
-            (GraphOutcome::NotAllowed, _) => Err(OwnerError::Rights),
+            (DagOutcome::Done, position) => Ok(position),
+            (DagOutcome::NotAllowed, _) => Err(OwnerError::Rights),
             _ => Err(foreign_outcome().into()),
         }
     }
@@ -81,14 +81,14 @@ impl Node {
     ///
     /// # Errors
     /// See [`OwnerError`].
-    pub async fn remove_owner(&self, turn: Option<Turn>, owner: Owner) -> Result<Answer<bool>, OwnerError> {
+    pub async fn remove_owner(&self, turn: Option<RequestId>, owner: Owner) -> Result<ReadResponse<bool>, OwnerError> {
         if let Some(name) = self.token_of(&owner).await? {
             return Err(OwnerError::HasToken(name));
         }
         match self.request(turn, RequestCommand::Owner(owner, OwnerChange::Remove)).await? {
-            (GraphOutcome::Done, position) => Ok(Answer { value: true, position }),
-            (GraphOutcome::OwnerAbsent, position) => Ok(Answer { value: false, position }),
-            (GraphOutcome::NotAllowed, _) => Err(OwnerError::InUse),
+            (DagOutcome::Done, position) => Ok(ReadResponse { value: true, position }),
+            (DagOutcome::OwnerAbsent, position) => Ok(ReadResponse { value: false, position }),
+            (DagOutcome::NotAllowed, _) => Err(OwnerError::InUse),
             _ => Err(foreign_outcome().into()),
         }
     }

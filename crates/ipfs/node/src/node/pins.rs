@@ -4,17 +4,17 @@ use core::time::Duration;
 use std::collections::{BTreeSet, HashSet};
 use std::mem;
 
-use blockraft_blocks::stand_in::StandIn;
+use blockraft_blocks::stand_in::IdentityPlaceholder;
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::notes::parse_id;
 use blockraft_catalog::{
-    AsOf, CatalogReader, Command, Completeness, GradualPin, GraphCommand, GraphOutcome, Hold, Lack, Links, ListedPin,
-    Missing, NewPin, Owner, PinCursor, PinId, PinPage, PinPhase, PinRoot, PinUpdate, RequestCommand, Vertex,
+    AsOf, CatalogReader, Command, DagCompleteness, GradualPin, DagCommand, DagOutcome, PinHold, MissingPart, DagLinks, ListedPin,
+    MissingDagNode, NewPin, Owner, PinCursor, PinId, PinPage, PinPhase, PinRoot, PinUpdate, RequestCommand, DagNodeId,
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::{PinEdit, PinOptions};
-use blockraft_types::{Position, Turn};
+use blockraft_types::{Position, RequestId};
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -23,7 +23,7 @@ use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::{debug, warn};
 
-use crate::answer::{Answer, Written};
+use crate::answer::{ReadResponse, Written};
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::pins::attempt::refusal;
@@ -52,7 +52,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`LinkError`].
-    pub async fn link(&self, parent: Vertex, links: Links) -> Result<Written, LinkError> {
+    pub async fn link(&self, parent: DagNodeId, links: DagLinks) -> Result<Written, LinkError> {
         let (written, _) = self.command(Command::Link { parent, links }).await?;
         linked(written)
     }
@@ -61,14 +61,14 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn reach(&self, root: Vertex, consistency: Consistency) -> Result<Answer<Completeness>, ReadError> {
+    pub async fn reach(&self, root: DagNodeId, consistency: Consistency) -> Result<ReadResponse<DagCompleteness>, ReadError> {
         self.shared.reader.reach(root, MISSING_MAX, consistency).await
     }
 }
 
 impl Node {
     /// Carries out a command for gradual pins or references.
-    pub(crate) async fn graph_command(&self, command: GraphCommand) -> Result<(GraphOutcome, Position), WriteError> {
+    pub(crate) async fn graph_command(&self, command: DagCommand) -> Result<(DagOutcome, Position), WriteError> {
         let done = self.shared.writer.run(command).await?;
         let position = done.settled.position;
         self.shared.reader.freshness.returned(position);
@@ -97,24 +97,24 @@ impl Node {
         Box::pin(async move {
             let deadline = Instant::now() + time_max;
             loop {
-                let (outcome, position) = self.graph_command(GraphCommand::AdvancePin { pin }).await?;
+                let (outcome, position) = self.graph_command(DagCommand::AdvancePin { pin }).await?;
                 let wanted = match outcome {
-                    GraphOutcome::PinComplete => {
+                    DagOutcome::PinComplete => {
                         let position = Box::pin(self.measure_pin(pin, position, MEASURE_TIME_MAX)).await;
                         return Ok(PinProgress::Complete { position });
                     }
-                    GraphOutcome::PinGoesOn { wanted } => {
+                    DagOutcome::PinGoesOn { wanted } => {
                         // Otherwise a step per thousand vertices would be in vain until the pin is stuck again.
                         let next = self.shared.reader.lacking_next(pin, position.index).await?;
                         self.record_below(unread(&next), Instant::now() + READ_TIME_MAX).await?;
                         wanted
                     }
-                    GraphOutcome::PinStuck { lacking } => {
+                    DagOutcome::PinStuck { lacking } => {
                         self.record_lacking(pin, position, read_time_max).await?;
                         lacking
                     }
-                    GraphOutcome::PinAbsent | GraphOutcome::PinReleased => return Err(PinError::Gone { pin }),
-                    GraphOutcome::OverQuota => return Err(PinError::OverQuota),
+                    DagOutcome::PinAbsent | DagOutcome::PinReleased => return Err(PinError::Gone { pin }),
+                    DagOutcome::OverQuota => return Err(PinError::OverQuota),
                     _ => return Err(foreign_outcome().into()),
                 };
                 if deadline <= Instant::now() {
@@ -133,7 +133,7 @@ impl Node {
         let deadline = Instant::now() + time_max;
         loop {
             let page = self.shared.reader.lacking(pin, after, position.index).await?;
-            let absent = page.items.iter().filter(|missing| missing.lack == Lack::Block);
+            let absent = page.items.iter().filter(|missing| missing.lack == MissingPart::Block);
             missing.extend(absent.take(MISSING_MAX - missing.len()));
             let unread = unread(&page.items);
             has_read |= !unread.is_empty();
@@ -158,20 +158,20 @@ impl Node {
     /// See [`WriteError`]. The call may be repeated after any error.
     pub async fn release_pin(&self, pin: PinId, time_max: Duration) -> Result<ReleaseProgress, WriteError> {
         let deadline = Instant::now() + time_max;
-        let mut command = GraphCommand::ReleasePin { pin };
+        let mut command = DagCommand::ReleasePin { pin };
         loop {
             let (outcome, position) = self.graph_command(command).await?;
             match outcome {
-                GraphOutcome::PinAbsent | GraphOutcome::PinReleased => {
+                DagOutcome::PinAbsent | DagOutcome::PinReleased => {
                     return Ok(ReleaseProgress::Released { position });
                 }
-                GraphOutcome::PinReleasing | GraphOutcome::PinGoesOn { .. } => {}
+                DagOutcome::PinReleasing | DagOutcome::PinGoesOn { .. } => {}
                 _ => return Err(foreign_outcome()),
             }
             if deadline <= Instant::now() {
                 return Ok(ReleaseProgress::GoesOn { position });
             }
-            command = GraphCommand::AdvancePin { pin };
+            command = DagCommand::AdvancePin { pin };
         }
     }
 
@@ -183,7 +183,7 @@ impl Node {
         &self,
         pin: PinId,
         consistency: Consistency,
-    ) -> Result<Answer<Option<GradualPin>>, ReadError> {
+    ) -> Result<ReadResponse<Option<GradualPin>>, ReadError> {
         self.shared.reader.look_up(consistency, move |rows| rows.gradual_pin(&pin)).await
     }
 
@@ -196,10 +196,10 @@ impl Node {
     pub async fn missing_for_pin(
         &self,
         pin: PinId,
-        after: Option<Vertex>,
+        after: Option<DagNodeId>,
         limit: usize,
         consistency: Consistency,
-    ) -> Result<Answer<PinPage<Missing, Vertex>>, ReadError> {
+    ) -> Result<ReadResponse<PinPage<MissingDagNode, DagNodeId>>, ReadError> {
         self.shared.reader.look_up(consistency, move |rows| rows.lacking(&pin, after, limit)).await
     }
 
@@ -214,7 +214,7 @@ impl Node {
         after: Option<PinCursor>,
         limit: usize,
         consistency: Consistency,
-    ) -> Result<Answer<PinPage<ListedPin, PinCursor>>, ReadError> {
+    ) -> Result<ReadResponse<PinPage<ListedPin, PinCursor>>, ReadError> {
         self.shared.reader.look_up(consistency, move |rows| rows.pins(after, limit)).await
     }
 
@@ -225,10 +225,10 @@ impl Node {
     pub async fn holders(
         &self,
         multihash: Multihash,
-        after: Option<Hold>,
+        after: Option<PinHold>,
         limit: usize,
         consistency: Consistency,
-    ) -> Result<Answer<PinPage<Hold, Hold>>, ReadError> {
+    ) -> Result<ReadResponse<PinPage<PinHold, PinHold>>, ReadError> {
         self.shared.reader.look_up(consistency, move |rows| rows.holders(&multihash, after, limit)).await
     }
 }
@@ -241,12 +241,12 @@ impl Node {
     /// See [`PinError`].
     pub async fn edit_pin_in(
         &self,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
         owner: Option<&Owner>,
         root: &Cid,
         options: &PinOptions,
         edit: &PinEdit,
-    ) -> Result<Answer<bool>, PinError> {
+    ) -> Result<ReadResponse<bool>, PinError> {
         let id = edit
             .id
             .as_deref()
@@ -262,12 +262,12 @@ impl Node {
             update.new_owner = Some(owner.as_deref().map(Owner::new).transpose().map_err(invalid)?);
         }
         match self.pin_set().request(turn, RequestCommand::UpdatePin(Box::new(update))).await? {
-            (GraphOutcome::Done, position) => Ok(Answer { value: true, position }),
-            (GraphOutcome::PinAbsent, position) => Ok(Answer { value: false, position }),
-            (GraphOutcome::OtherNotes, _) => {
+            (DagOutcome::Done, position) => Ok(ReadResponse { value: true, position }),
+            (DagOutcome::PinAbsent, position) => Ok(ReadResponse { value: false, position }),
+            (DagOutcome::OtherNotes, _) => {
                 Err(invalid("the new owner already has a pin with this CID and name; remove one of the two"))
             }
-            (GraphOutcome::PinIncomplete, _) => {
+            (DagOutcome::PinIncomplete, _) => {
                 Err(invalid("this pin of an early release can't be changed; add a new pin with these values"))
             }
             (outcome, _) => Err(refusal(outcome)),
@@ -284,8 +284,8 @@ impl Node {
                 let found = self.gradual_pin(pin, Consistency::Confirmed { at_least: position }).await?.value;
                 let mut goes_on = found.is_some_and(|found| found.phase == PinPhase::Releasing);
                 while goes_on {
-                    let (outcome, step) = self.graph_command(GraphCommand::AdvancePin { pin }).await?;
-                    (goes_on, position) = (matches!(outcome, GraphOutcome::PinGoesOn { .. }), step);
+                    let (outcome, step) = self.graph_command(DagCommand::AdvancePin { pin }).await?;
+                    (goes_on, position) = (matches!(outcome, DagOutcome::PinGoesOn { .. }), step);
                 }
             }
             Ok::<(), PinError>(())
@@ -311,7 +311,7 @@ impl Node {
         let measured = async {
             let size = self.shared.reader.look_up(Consistency::Confirmed { at_least: position }, measure).await?.value;
             let Some(size) = size else { return Ok::<_, PinError>(position) };
-            Ok(self.graph_command(GraphCommand::Request(RequestCommand::SetPinSize { pin, size })).await?.1)
+            Ok(self.graph_command(DagCommand::Request(RequestCommand::SetPinSize { pin, size })).await?.1)
         };
         // The pin holds its blocks in any case, and the leader measures what is left.
         measured.await.unwrap_or_else(|error| {
@@ -330,11 +330,11 @@ impl Node {
     /// such a block when it gets there, so its status names the block that failed.
     pub(crate) fn record_below(
         &self,
-        wanted: Vec<Vertex>,
+        wanted: Vec<DagNodeId>,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Position, PinError>> {
         Box::pin(async move {
-            let mut walk = Walk {
+            let mut walk = LinkWalk {
                 node: self,
                 deadline,
                 wanted: wanted.iter().copied().collect(),
@@ -355,8 +355,8 @@ impl Node {
     }
 
     /// The links of a block, and the position of their record if they are too wide to wait for a batch.
-    async fn links_for_batch(&self, vertex: Vertex) -> Result<Option<(Links, Option<Position>)>, PinError> {
-        // A confirmed read would renew each old block with its own log entry. `Walk::record` renews a batch at once.
+    async fn links_for_batch(&self, vertex: DagNodeId) -> Result<Option<(DagLinks, Option<Position>)>, PinError> {
+        // A confirmed read would renew each old block with its own log entry. `LinkWalk::record` renews a batch at once.
         let Some((links, wide)) = self.read_links(vertex, Consistency::Local).await? else { return Ok(None) };
         if wide.is_none() {
             return Ok(Some((links, None)));
@@ -366,7 +366,7 @@ impl Node {
     }
 
     /// Reads one block and records its links; `None` if the block is gone.
-    pub(crate) async fn record_links(&self, vertex: Vertex) -> Result<Option<Position>, PinError> {
+    pub(crate) async fn record_links(&self, vertex: DagNodeId) -> Result<Option<Position>, PinError> {
         let Some((links, _wide)) = self.read_links(vertex, Consistency::default()).await? else { return Ok(None) };
         recorded_at(vertex, self.link(vertex, links).await)
     }
@@ -374,9 +374,9 @@ impl Node {
     /// The links of a block; `None` if the block is gone. Wide links come with a permit to hold until they are recorded.
     async fn read_links(
         &self,
-        vertex: Vertex,
+        vertex: DagNodeId,
         consistency: Consistency,
-    ) -> Result<Option<(Links, Option<SemaphorePermit<'_>>)>, PinError> {
+    ) -> Result<Option<(DagLinks, Option<SemaphorePermit<'_>>)>, PinError> {
         // The blocks and wide links of all requests together take a bounded part of the memory.
         let place = self.shared.link_reads.acquire().await.map_err(|_| WriteError::Stopping)?;
         let Some(block) = self.get(vertex.multihash, consistency).await?.value else { return Ok(None) };
@@ -392,26 +392,26 @@ impl Node {
     }
 }
 
-struct Walk<'a> {
+struct LinkWalk<'a> {
     node: &'a Node,
     deadline: Instant,
-    wanted: BTreeSet<Vertex>,
+    wanted: BTreeSet<DagNodeId>,
     /// A stack, since a depth-first walk keeps fewer vertices waiting.
-    ahead: Vec<Vertex>,
+    ahead: Vec<DagNodeId>,
     /// Recent vertices, whose records this replica may not have yet.
-    met: HashSet<Vertex>,
+    met: HashSet<DagNodeId>,
     has_read: bool,
     has_failed: bool,
     position: Position,
 }
 
-impl Walk<'_> {
+impl LinkWalk<'_> {
     fn is_over(&self) -> bool {
         self.has_failed || (self.has_read && self.deadline <= Instant::now())
     }
 
     /// Fills `batch`. No read outlasts the call, since it would keep other pins from reading during the commit.
-    async fn read(&mut self, batch: &mut Vec<(Vertex, Links)>) -> Result<(), PinError> {
+    async fn read(&mut self, batch: &mut Vec<(DagNodeId, DagLinks)>) -> Result<(), PinError> {
         let (node, mut reading, mut batch_links) = (self.node, FuturesUnordered::new(), 0);
         let mut leaves = Vec::new();
         while !self.is_over() {
@@ -459,12 +459,12 @@ impl Walk<'_> {
         self.add_leaves(leaves, batch)
     }
 
-    fn add_leaves(&self, leaves: Vec<Vertex>, batch: &mut Vec<(Vertex, Links)>) -> Result<(), PinError> {
-        batch.extend(self.unlinked(leaves)?.into_iter().map(|leaf| (leaf, Links::default())));
+    fn add_leaves(&self, leaves: Vec<DagNodeId>, batch: &mut Vec<(DagNodeId, DagLinks)>) -> Result<(), PinError> {
+        batch.extend(self.unlinked(leaves)?.into_iter().map(|leaf| (leaf, DagLinks::default())));
         Ok(())
     }
 
-    async fn record(&mut self, batch: Vec<(Vertex, Links)>) -> Result<(), PinError> {
+    async fn record(&mut self, batch: Vec<(DagNodeId, DagLinks)>) -> Result<(), PinError> {
         let command = |(parent, links)| (parent, Command::Link { parent, links });
         let (vertices, commands): (Vec<_>, Vec<_>) = batch.into_iter().map(command).unzip();
         if !vertices.is_empty() {
@@ -488,7 +488,7 @@ impl Walk<'_> {
     }
 
     /// Remembers `vertex`, and returns whether it is new to the walk.
-    fn meet(&mut self, vertex: Vertex) -> bool {
+    fn meet(&mut self, vertex: DagNodeId) -> bool {
         if VERTICES_MAX <= self.met.len() {
             // At worst, a few blocks are read twice.
             self.met.clear();
@@ -496,24 +496,24 @@ impl Walk<'_> {
         self.met.insert(vertex)
     }
 
-    fn unlinked(&self, vertices: Vec<Vertex>) -> Result<Vec<Vertex>, ReadError> {
+    fn unlinked(&self, vertices: Vec<DagNodeId>) -> Result<Vec<DagNodeId>, ReadError> {
         self.node.shared.rows.unlinked(vertices).map_err(storage)
     }
 
     /// Ends the walk at an error, and returns only the errors of wanted vertices.
-    fn check<T>(&mut self, vertex: Vertex, result: Result<Option<T>, PinError>) -> Result<Option<T>, PinError> {
+    fn check<T>(&mut self, vertex: DagNodeId, result: Result<Option<T>, PinError>) -> Result<Option<T>, PinError> {
         self.has_failed |= result.is_err();
         result.or_else(|error| if self.wanted.contains(&vertex) { Err(error) } else { Ok(None) })
     }
 }
 
 /// The position of a block's link record; `None` if the block is gone.
-fn recorded_at(vertex: Vertex, linked: Result<Written, LinkError>) -> Result<Option<Position>, PinError> {
+fn recorded_at(vertex: DagNodeId, linked: Result<Written, LinkError>) -> Result<Option<Position>, PinError> {
     match linked {
         Ok(written) => Ok(Some(written.position)),
         Err(LinkError::Absent) => Ok(None),
         Err(LinkError::TooManyCodecs) => {
-            warn!(block = %Cid::v1(StandIn::unmarked(vertex.codec), vertex.multihash), "codecs_full");
+            warn!(block = %Cid::v1(IdentityPlaceholder::unmarked(vertex.codec), vertex.multihash), "codecs_full");
             Err(PinError::TooManyCodecs)
         }
         Err(LinkError::Write(error)) => Err(error.into()),

@@ -8,24 +8,24 @@ use std::sync::Arc;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Codec, Multihash};
 use blockraft_catalog::{
-    AsOf, Author, CatalogReader, GradualPin, GraphCommand, GraphOutcome, Label, LifetimeCommand, NewPin, Notes, Owner,
+    AsOf, CommandAuthor, CatalogReader, GradualPin, DagCommand, DagOutcome, Label, LifetimeCommand, NewPin, Notes, Owner,
     PinId, PinMode, PinModes, PinNames, PinPhase, PinRoot, PinSelection, Reference, ReferenceChange, ReferencePage,
-    RequestCommand, Reserved, Retention, RowError, Table, Target, VERSIONS_MAX,
+    RequestCommand, Reserved, ReferenceRetention, RowError, Table, ReferenceTarget, VERSIONS_MAX,
 };
-use blockraft_node_core::keeper::Rows;
+use blockraft_node_core::keeper::KeeperCatalog;
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::write_error::{Obstacle, WriteError};
+use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 use blockraft_protocol::client::PinOptions;
-use blockraft_types::{NodeId, Position, Turn};
+use blockraft_types::{NodeId, Position, RequestId};
 use futures::future::{BoxFuture, join_all};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::answer::Answer;
+use crate::answer::ReadResponse;
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::pins::attempt::refusal;
 use crate::pins::graph::PinError;
-use crate::pins::references::{Publication, PublishError, ReferenceError, published};
+use crate::pins::references::{PublishRequest, PublishError, ReferenceError, published};
 use crate::read::read_error::ReadError;
 
 impl Node {
@@ -37,7 +37,7 @@ impl Node {
         &self,
         name: Label,
         consistency: Consistency,
-    ) -> Result<Answer<Option<Reference>>, ReadError> {
+    ) -> Result<ReadResponse<Option<Reference>>, ReadError> {
         self.shared.reader.look_up(consistency, move |rows| rows.reference(&name)).await
     }
 
@@ -51,7 +51,7 @@ impl Node {
         after: Option<Label>,
         limit: usize,
         consistency: Consistency,
-    ) -> Result<Answer<ReferencePage>, ReadError> {
+    ) -> Result<ReadResponse<ReferencePage>, ReadError> {
         self.shared
             .reader
             .look_up(consistency, move |rows| list_without_times(rows, &prefix, after.as_ref(), limit))
@@ -73,27 +73,27 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReferenceError`].
-    pub async fn change_reference_in(&self, turn: Turn, change: ReferenceChange) -> Result<Position, ReferenceError> {
+    pub async fn change_reference_in(&self, turn: RequestId, change: ReferenceChange) -> Result<Position, ReferenceError> {
         self.change_reference_once(Some(turn), change).await
     }
 
     async fn change_reference_once(
         &self,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
         change: ReferenceChange,
     ) -> Result<Position, ReferenceError> {
         let may_keep_versions = change.name.version_pin().is_some();
         let command = RequestCommand::ChangeReference(change);
         let (outcome, position) = if may_keep_versions {
             // A version takes its time from the author.
-            Box::pin(self.request_by(Author::new(None, self.cluster_time().now()), turn, command)).await?
+            Box::pin(self.request_by(CommandAuthor::new(None, self.cluster_time().now()), turn, command)).await?
         } else {
             self.request(turn, command).await?
         };
         match outcome {
-            GraphOutcome::ReferenceMoved => Ok(position),
-            GraphOutcome::ReferenceDiffers => Err(ReferenceError::Differs { position }),
-            GraphOutcome::PinIncomplete => Err(ReferenceError::NotPinned),
+            DagOutcome::ReferenceMoved => Ok(position),
+            DagOutcome::ReferenceDiffers => Err(ReferenceError::Differs { position }),
+            DagOutcome::PinIncomplete => Err(ReferenceError::NotPinned),
             _ => Err(foreign_outcome().into()),
         }
     }
@@ -102,9 +102,9 @@ impl Node {
     ///
     /// # Errors
     /// See [`PublishError`].
-    pub async fn publish(&self, publication: Publication) -> Result<Position, PublishError> {
-        let Publication { import, pin, reference } = publication;
-        let command = GraphCommand::Publish { import, pin, reference: reference.clone() };
+    pub async fn publish(&self, publication: PublishRequest) -> Result<Position, PublishError> {
+        let PublishRequest { import, pin, reference } = publication;
+        let command = DagCommand::Publish { import, pin, reference: reference.clone() };
         let position = published(self.graph_command(command).await?)?;
         if let Some(change) = reference {
             let command = RequestCommand::ChangeReference(change);
@@ -120,7 +120,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn retention(&self, name: Label) -> Result<Answer<Option<Retention>>, ReadError> {
+    pub async fn retention(&self, name: Label) -> Result<ReadResponse<Option<ReferenceRetention>>, ReadError> {
         self.shared.reader.look_up(Consistency::Linearizable, move |rows| rows.retention(&name)).await
     }
 
@@ -129,7 +129,7 @@ impl Node {
     ///
     /// # Errors
     /// See [`PinError`].
-    pub async fn keep_versions_in(&self, turn: Option<Turn>, name: Label, versions: u8) -> Result<Position, PinError> {
+    pub async fn keep_versions_in(&self, turn: Option<RequestId>, name: Label, versions: u8) -> Result<Position, PinError> {
         if name.version_pin().is_none() || VERSIONS_MAX < versions {
             let reason = format!(
                 "a reference keeps at most {VERSIONS_MAX} versions, and none if its name has more than 241 bytes or \
@@ -174,9 +174,9 @@ impl Node {
         Ok(())
     }
 
-    async fn change_retention(&self, turn: Option<Turn>, command: LifetimeCommand) -> Result<Position, PinError> {
+    async fn change_retention(&self, turn: Option<RequestId>, command: LifetimeCommand) -> Result<Position, PinError> {
         match self.pin_set().request(turn, RequestCommand::Lifetime(command)).await? {
-            (GraphOutcome::Done, position) => Ok(position),
+            (DagOutcome::Done, position) => Ok(position),
             (outcome, _) => Err(refusal(outcome)),
         }
     }
@@ -219,7 +219,7 @@ impl Node {
             while reader.may_need_any(names).await.map_err(|error| self.unread(&error))? {
                 if Instant::now() >= deadline {
                     // Clients of every release retry later after this obstacle.
-                    let reason = Obstacle::Overloaded;
+                    let reason = NotProposedReason::Overloaded;
                     return Err(WriteError::NotProposed { within, reason, leader: self.current_leader() });
                 }
                 sleep(GUARD_PAUSE).await;
@@ -343,7 +343,7 @@ impl Node {
             let times = self.reference(times_name.clone(), Consistency::Linearizable).await.ok()?.value;
             let reference = self.reference(made.name.clone(), Consistency::Local).await.ok()?.value;
             let is_made =
-                |(target, set): &(&Target, u64)| Some(*target) == made.target.as_ref() && *set <= position.index.0;
+                |(target, set): &(&ReferenceTarget, u64)| Some(*target) == made.target.as_ref() && *set <= position.index.0;
             let target = match (&reference, &times) {
                 (Some(_), _) => {
                     let index = entries(reference.as_ref()).filter(is_made).map(|(_, set)| set).max()?;
@@ -353,7 +353,7 @@ impl Node {
                     {
                         return Some(());
                     }
-                    Some(Target::of_record(&(index, now)).ok()?)
+                    Some(ReferenceTarget::of_record(&(index, now)).ok()?)
                 }
                 (None, Some(_)) => None,
                 (None, None) => return Some(()),
@@ -361,7 +361,7 @@ impl Node {
             let change =
                 ReferenceChange { name: times_name.clone(), expected: times.map(|times| times.target), target };
             let done = self.once(None, RequestCommand::ChangeReference(change).into()).await.ok()?;
-            if done.graph != Some(GraphOutcome::ReferenceDiffers) {
+            if done.graph != Some(DagOutcome::ReferenceDiffers) {
                 return Some(());
             }
         }
@@ -377,18 +377,18 @@ impl Node {
     /// Carries out a command of `author`. Without an owner, a move to a tenant's version leaves that version with the tenant.
     pub(crate) async fn request_by(
         &self,
-        author: Author,
-        turn: Option<Turn>,
+        author: CommandAuthor,
+        turn: Option<RequestId>,
         command: RequestCommand,
-    ) -> Result<(GraphOutcome, Position), WriteError> {
-        let Some(step) = Move::of(&command).filter(|_| author.owner.is_none()) else {
+    ) -> Result<(DagOutcome, Position), WriteError> {
+        let Some(step) = ReferenceMove::of(&command).filter(|_| author.owner.is_none()) else {
             return self.request(turn, command.by(author)).await;
         };
         let found = self.tenant_version(&step.name, &step.target).await.map_err(|error| self.unread(&error))?;
         let Some(TenantVersion { tenant, is_kept }) = found else {
             return self.request(turn, command.by(author)).await;
         };
-        let mut mover = Author::new(Some(tenant), author.time);
+        let mut mover = CommandAuthor::new(Some(tenant), author.time);
         // The version never expires, so the move may rely on a pin with any expiry.
         mover.expires = Some(0);
         let (outcome, position) = if is_kept {
@@ -396,7 +396,7 @@ impl Node {
         } else {
             self.move_with_new_version(&step, mover, turn, command).await?
         };
-        if matches!(outcome, GraphOutcome::ReferenceMoved | GraphOutcome::Published) {
+        if matches!(outcome, DagOutcome::ReferenceMoved | DagOutcome::Published) {
             // The pin that the caller has set for the move didn't become the version.
             let _expires_otherwise = self.request(None, step.unstage().by(author)).await;
         }
@@ -413,14 +413,14 @@ impl Node {
     /// Gives the mover a pin that the move makes the version, and moves the reference.
     fn move_with_new_version<'a>(
         &'a self,
-        step: &'a Move,
-        mover: Author,
-        turn: Option<Turn>,
+        step: &'a ReferenceMove,
+        mover: CommandAuthor,
+        turn: Option<RequestId>,
         command: RequestCommand,
-    ) -> BoxFuture<'a, Result<(GraphOutcome, Position), WriteError>> {
+    ) -> BoxFuture<'a, Result<(DagOutcome, Position), WriteError>> {
         Box::pin(async move {
             let retention = self.retention(step.name.clone()).await.map_err(|error| self.unread(&error))?.value;
-            let mut staging = self.pin_set().expiring(Some(self.cluster_time().expiry_after(Retention::STAGING_TIME)));
+            let mut staging = self.pin_set().expiring(Some(self.cluster_time().expiry_after(ReferenceRetention::STAGING_TIME)));
             staging.owner.clone_from(&mover.owner);
             let options = PinOptions::default().named(step.version.as_str());
             // A refusal, such as that of a full quota, stops no rollback: the catalog then adds a version without an owner.
@@ -438,7 +438,7 @@ impl Node {
 }
 
 /// Two seeks at most, so that a cluster without references deletes blocks at full speed.
-fn has_user_references(rows: &Rows) -> Result<bool, RowError> {
+fn has_user_references(rows: &KeeperCatalog) -> Result<bool, RowError> {
     match rows.references("", None, 1)?.value.references.first() {
         Some((name, _)) if Reserved::covers(name.as_str()) => {
             Ok(!rows.references("", after_reserved().as_ref(), 1)?.value.references.is_empty())
@@ -448,7 +448,7 @@ fn has_user_references(rows: &Rows) -> Result<bool, RowError> {
 }
 
 /// The references on one page that need a version and have none, and the start of the next page.
-fn unheld(rows: &Rows, after: Option<&Label>) -> Result<(Vec<Label>, Option<Label>), RowError> {
+fn unheld(rows: &KeeperCatalog, after: Option<&Label>) -> Result<(Vec<Label>, Option<Label>), RowError> {
     let page = rows.references("", after, PAGE)?.value;
     let mut names = Vec::new();
     for (name, reference) in page.references {
@@ -493,7 +493,7 @@ fn list_without_times(
 }
 
 /// All targets, each with the log index that set it.
-fn entries(reference: Option<&Reference>) -> impl Iterator<Item = (&Target, u64)> {
+fn entries(reference: Option<&Reference>) -> impl Iterator<Item = (&ReferenceTarget, u64)> {
     reference.into_iter().flat_map(|Reference { target, set, history, .. }| {
         history.iter().map(|(target, set)| (target, set.index.0)).chain([(target, set.index.0)])
     })
@@ -507,14 +507,14 @@ pub(crate) struct TenantVersion {
 }
 
 /// The move of a reference that can keep versions.
-struct Move {
+struct ReferenceMove {
     name: Label,
     /// The name of the version pins.
     version: Label,
     target: Cid,
 }
 
-impl Move {
+impl ReferenceMove {
     fn of(command: &RequestCommand) -> Option<Self> {
         let (RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }) = command else {
             return None;
@@ -532,7 +532,7 @@ impl Move {
 }
 
 /// Looks among the kept versions first. For a root in the reference's history, any complete recursive pin counts.
-fn find_tenant_version(rows: &Rows, name: &Label, root: PinRoot) -> Result<Option<TenantVersion>, RowError> {
+fn find_tenant_version(rows: &KeeperCatalog, name: &Label, root: PinRoot) -> Result<Option<TenantVersion>, RowError> {
     for id in rows.retention(name)?.value.unwrap_or_default().pins {
         if let Some(pin) = rows.gradual_pin(&id)?.value
             && pin.spelled_root().matches(&root)
@@ -564,7 +564,7 @@ fn find_tenant_version(rows: &Rows, name: &Label, root: PinRoot) -> Result<Optio
 }
 
 /// The owner of a complete recursive pin, if it may move the reference.
-fn granted_tenant(rows: &Rows, name: &Label, pin: GradualPin) -> Result<Option<Owner>, RowError> {
+fn granted_tenant(rows: &KeeperCatalog, name: &Label, pin: GradualPin) -> Result<Option<Owner>, RowError> {
     let keeps_graph = pin.phase == PinPhase::Complete && pin.mode == PinMode::Recursive;
     let Some(tenant) = pin.owner.filter(|_| keeps_graph) else { return Ok(None) };
     let is_granted = rows.owner(&tenant)?.value.is_some_and(|record| record.references.contains(name));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{Label, Reserved};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_protocol::client::{KeyReport, LackingKey};
+use blockraft_protocol::client::{KeyReport, MissingKey};
 use blockraft_types::NodeId;
 use multibase::Base;
 use tokio::sync::mpsc;
@@ -14,9 +14,9 @@ use tokio::time::timeout;
 use crate::node::Node;
 use crate::read::read_error::ReadError;
 use crate::runtime;
-use crate::swarm::config::{Sharing, SwarmConfig};
+use crate::swarm::config::{SharingPolicy, SwarmConfig};
 use crate::swarm::fetches::{beat, run_own, take_over};
-use crate::swarm::key_mail::{KeyCaller, KeyProblems, KeyRequest, KeyResponse, Message, RESPONSE_TIMEOUT, send};
+use crate::swarm::key_mail::{KeyCaller, KeyProblems, KeyRequest, KeyResponse, KeyMessage, RESPONSE_TIMEOUT, send};
 use crate::swarm::seam::Swarm;
 use crate::swarm::status::FetchCounts;
 
@@ -55,10 +55,10 @@ impl Node {
 
     /// The blocks served to peers; none without a swarm.
     #[must_use]
-    pub fn sharing(&self) -> Sharing {
+    pub fn sharing(&self) -> SharingPolicy {
         let attached = self.shared.swarm.swarm.lock();
         let attached = attached.as_ref().filter(|(swarm, _)| 0 < swarm.strong_count());
-        attached.map_or(Sharing::Off, |(_, config)| self.cluster_sharing().unwrap_or(config.share))
+        attached.map_or(SharingPolicy::Off, |(_, config)| self.cluster_sharing().unwrap_or(config.share))
     }
 
     /// The fetches of this node.
@@ -80,7 +80,7 @@ impl Node {
         searches.find(&self.shared.reader, &searches.marked, multihash).await
     }
 
-    /// Whether [`Sharing::Pinned`] includes the block, in this node's replica.
+    /// Whether [`SharingPolicy::Pinned`] includes the block, in this node's replica.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -103,7 +103,7 @@ impl Node {
     #[doc(hidden)]
     pub fn respond_with_keys(&self, KeyCaller(peer, number): KeyCaller, response: KeyResponse) {
         if self.memberships().borrow().membership.incarnation(peer).is_some() {
-            let _lost_as_by_a_network = send(&*self.shared.transport, peer, number, &Message::Response(response));
+            let _lost_as_by_a_network = send(&*self.shared.transport, peer, number, &KeyMessage::Response(response));
         }
     }
 
@@ -114,7 +114,7 @@ impl Node {
         // Random, so that a response to an earlier process of this node matches nothing.
         let number = runtime::random();
         let response = self.shared.swarm.key_mail.expect(peer, number);
-        send(transport, peer, number, &Message::Request(request))?;
+        send(transport, peer, number, &KeyMessage::Request(request))?;
         timeout(RESPONSE_TIMEOUT, response).await.ok()?.ok()
     }
 
@@ -145,7 +145,7 @@ impl Node {
                 let peer_id = label.as_str().strip_prefix(Reserved::IpnsKey.prefix())?;
                 let binding = Label::new(format!("{}{peer_id}", Reserved::IpnsName.prefix())).ok()?;
                 let is_published = self.reference(binding, Consistency::Local).await.ok()?.value.is_some();
-                lacking.extend(ipns_name(peer_id).map(|id| LackingKey::new(id, is_published)));
+                lacking.extend(ipns_name(peer_id).map(|id| MissingKey::new(id, is_published)));
             }
             after = page.next;
             if after.is_none() {

@@ -4,10 +4,10 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::cold::{ColdChange, ColdCommand, HistoryChange, Pack, Phase, Stamp, Tier};
+use blockraft_catalog::cold::{ColdChange, ColdCommand, HistoryChange, PackRecord, TierPhase, CommandPosition, BucketTier};
 use blockraft_catalog::{Label, RowError};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::tiering::{ColdError, ColdPolicy, Folder, Rows};
+use blockraft_node_core::tiering::{ColdError, ColdPolicy, BucketPrefix, TieringCatalog};
 use blockraft_protocol::client::{BucketMember, BucketOperation, BucketPhase, BucketStatus};
 use blockraft_types::NodeId;
 use futures::future::{BoxFuture, join};
@@ -44,12 +44,12 @@ impl Node {
     /// See [`BucketError`].
     pub async fn bucket(&self, operation: BucketOperation) -> Result<BucketStatus, BucketError> {
         let found = self.shared.reader.look_up(Consistency::Linearizable, |rows| rows.tier()).await;
-        let tier = found.map_err(unavailable)?.value.filter(|tier| tier.phase != Phase::Detached);
-        let attached = tier.as_ref().filter(|tier| tier.phase == Phase::Attached).ok_or(BucketError::NotAttached);
+        let tier = found.map_err(unavailable)?.value.filter(|tier| tier.phase != TierPhase::Detached);
+        let attached = tier.as_ref().filter(|tier| tier.phase == TierPhase::Attached).ok_or(BucketError::NotAttached);
         let (id, change) = match (operation, &tier) {
             (BucketOperation::Status, _) | (BucketOperation::Detach, None) => return Ok(self.bucket_status()),
             (BucketOperation::Attach(address), _) => {
-                return self.attach(address, tier.filter(Tier::is_in_use)).await.map(|()| self.bucket_status());
+                return self.attach(address, tier.filter(BucketTier::is_in_use)).await.map(|()| self.bucket_status());
             }
             (BucketOperation::Detach, Some(tier)) if tier.is_in_use() => {
                 let state = self.shared.rows.state();
@@ -60,16 +60,16 @@ impl Node {
             }
             (BucketOperation::Detach, Some(tier)) => (tier.id, ColdChange::Detach(tier.since)),
             (BucketOperation::Move(address), _) => {
-                return self.move_to(address, attached?, Loss::Refused).await.map(|()| self.bucket_status());
+                return self.move_to(address, attached?, ObjectLossPolicy::Refused).await.map(|()| self.bucket_status());
             }
             (BucketOperation::MoveIfFound(address), _) => {
                 let tier = attached?;
                 self.find_copy(&address, tier).await?;
-                return self.move_to(address, tier, Loss::Refused).await.map(|()| self.bucket_status());
+                return self.move_to(address, tier, ObjectLossPolicy::Refused).await.map(|()| self.bucket_status());
             }
             (BucketOperation::MoveAcceptingLoss(address), _) => {
                 let tier = tier.as_ref().filter(|tier| tier.is_in_use()).ok_or(BucketError::NotAttached)?;
-                return self.move_to(address, tier, Loss::Accepted).await.map(|()| self.bucket_status());
+                return self.move_to(address, tier, ObjectLossPolicy::Accepted).await.map(|()| self.bucket_status());
             }
             (_, Some(tier)) if tier.is_moving() => {
                 return Err(BucketError::Moving { address: tier.address.to_string() });
@@ -93,13 +93,13 @@ impl Node {
             (operation, _) => return Err(unavailable(format!("this node doesn't know the request {operation:?}"))),
         };
         self.change_bucket(id, change).await?;
-        if tier.as_ref().is_some_and(Tier::is_moving) {
+        if tier.as_ref().is_some_and(BucketTier::is_moving) {
             self.update_move_notice().await;
         }
         Ok(self.bucket_status())
     }
 
-    fn refuse_later_state<'a>(&'a self, tier: &'a Tier) -> BoxFuture<'a, Result<(), BucketError>> {
+    fn refuse_later_state<'a>(&'a self, tier: &'a BucketTier) -> BoxFuture<'a, Result<(), BucketError>> {
         Box::pin(async move {
             if tier.former.is_empty() {
                 return Ok(());
@@ -116,7 +116,7 @@ impl Node {
     }
 
     /// A request that repeats a cancelled one continues its wait, so a client with a short timeout gets through too.
-    fn refuse_running_members<'a>(&'a self, tier: &'a Tier) -> BoxFuture<'a, Result<(), BucketError>> {
+    fn refuse_running_members<'a>(&'a self, tier: &'a BucketTier) -> BoxFuture<'a, Result<(), BucketError>> {
         Box::pin(async move {
             if tier.former.is_empty() {
                 return Ok(());
@@ -154,7 +154,7 @@ impl Node {
         })
     }
 
-    fn attach(&self, address: String, in_use: Option<Tier>) -> BoxFuture<'_, Result<(), BucketError>> {
+    fn attach(&self, address: String, in_use: Option<BucketTier>) -> BoxFuture<'_, Result<(), BucketError>> {
         Box::pin(async move {
             let label = Label::new(address.as_str()).map_err(|_| BucketError::LongAddress)?;
             if let Some(tier) = in_use.as_ref().filter(|tier| tier.address != label) {
@@ -198,7 +198,7 @@ impl Node {
     }
 
     /// Fails unless the cluster's marker is at `address`. Changes nothing.
-    fn find_copy<'a>(&'a self, address: &'a str, tier: &'a Tier) -> BoxFuture<'a, Result<(), BucketError>> {
+    fn find_copy<'a>(&'a self, address: &'a str, tier: &'a BucketTier) -> BoxFuture<'a, Result<(), BucketError>> {
         Box::pin(async move {
             let mut moved = tier.clone();
             moved.address = Label::new(address).map_err(|_| BucketError::LongAddress)?;
@@ -218,16 +218,16 @@ impl Node {
         })
     }
 
-    fn move_to<'a>(&'a self, address: String, tier: &'a Tier, loss: Loss) -> BoxFuture<'a, Result<(), BucketError>> {
+    fn move_to<'a>(&'a self, address: String, tier: &'a BucketTier, loss: ObjectLossPolicy) -> BoxFuture<'a, Result<(), BucketError>> {
         Box::pin(async move {
             let label = |text: String| Label::new(text).map_err(|_| BucketError::LongAddress);
             let (address, moving) = (label(address)?, BucketError::Moving { address: tier.address.to_string() });
-            let (accepts_loss, deadline) = (loss == Loss::Accepted, Instant::now() + 2 * self.shared.request_timeout);
+            let (accepts_loss, deadline) = (loss == ObjectLossPolicy::Accepted, Instant::now() + 2 * self.shared.request_timeout);
             if address == tier.address && !accepts_loss {
                 return if tier.is_moving() { Err(moving) } else { Ok(()) };
             }
             // The check of a large copy outlasts a request, so a repetition waits for the same answers.
-            let is_same = |it: Tier| it.address == address && accepts_loss == (Folder::lossy_move_id(it.id) == it.id);
+            let is_same = |it: BucketTier| it.address == address && accepts_loss == (BucketPrefix::lossy_move_id(it.id) == it.id);
             let since = if tier.moved().is_some_and(is_same) && tier.reports.iter().all(|report| report.is_ready) {
                 tier.since
             } else {
@@ -251,15 +251,15 @@ impl Node {
     }
 
     /// Marks the destination, which may be empty, and cancels a detachment. Returns the id for the move.
-    async fn prepare_lossy_move(&self, tier: &Tier, address: &Label) -> Result<u64, BucketError> {
+    async fn prepare_lossy_move(&self, tier: &BucketTier, address: &Label) -> Result<u64, BucketError> {
         let (mut moved, node) = (tier.clone(), self.shared.identity.node);
         moved.address.clone_from(address);
         let marked = self.shared.reader.bucket.mark_folder(&moved, &[]).await;
         marked.map_err(|error| BucketError::Unusable { node, trouble: error.to_string() })?;
-        if tier.phase == Phase::Detaching {
+        if tier.phase == TierPhase::Detaching {
             self.change_bucket(tier.id, ColdChange::Attach(tier.since)).await?;
         }
-        Ok(Folder::lossy_move_id(random()))
+        Ok(BucketPrefix::lossy_move_id(random()))
     }
 
     /// Notes in the current prefix whether the cluster is leaving it. That bucket may be lost, so a failure stops nothing.
@@ -277,7 +277,7 @@ impl Node {
     }
 
     /// Waits until every member has used the bucket that the command `since` proposed.
-    async fn await_reports(&self, since: Stamp) -> Result<(), BucketError> {
+    async fn await_reports(&self, since: CommandPosition) -> Result<(), BucketError> {
         let deadline = Instant::now() + 2 * self.shared.request_timeout;
         loop {
             let tier = self.shared.rows.tier().map_err(unavailable)?.value;
@@ -296,7 +296,7 @@ impl Node {
         }
     }
 
-    async fn change_bucket(&self, tier: u64, change: ColdChange) -> Result<Stamp, BucketError> {
+    async fn change_bucket(&self, tier: u64, change: ColdChange) -> Result<CommandPosition, BucketError> {
         let committed = commit(&self.shared.writer, &self.shared.reader, ColdCommand { tier, change }).await;
         committed.map_err(unavailable)?.ok_or(BucketError::Outdated)
     }
@@ -314,15 +314,15 @@ impl Node {
         let Some(tier) = self.shared.rows.tier().ok().and_then(|tier| tier.value) else { return status };
         status.folder = format!("{}/{}", tier.address.as_str().trim_end_matches('/'), bucket.folder_name(&tier));
         status.phase = match tier.phase {
-            Phase::Probing => BucketPhase::Probing,
-            Phase::Attached => BucketPhase::Attached,
-            Phase::Detaching => BucketPhase::Detaching,
-            Phase::Detached => return status,
+            TierPhase::Probing => BucketPhase::Probing,
+            TierPhase::Attached => BucketPhase::Attached,
+            TierPhase::Detaching => BucketPhase::Detaching,
+            TierPhase::Detached => return status,
         };
         status.local_bytes = status.local_bytes_max.map(|_| bucket.gauge.local_bytes());
         status.paces_puts = self.shared.reader.paces_puts();
         status.scrub_period = bucket.policy.lock().scrub_interval.map(|period| period.as_secs());
-        if tier.phase == Phase::Attached {
+        if tier.phase == TierPhase::Attached {
             let lacking_bytes = bucket.gauge.current_lacking_bytes(&self.shared.rows);
             status.lacking_bytes = lacking_bytes.map(|bytes| bytes.min(tier.packed.bytes));
             let scrubs = status.scrub_period.is_some() && self.current_leader() == Some(self.shared.identity.node);
@@ -449,7 +449,7 @@ impl Node {
         let (reader, writer) = (&self.shared.reader, &self.shared.writer);
         // The last members of a cluster have no quorum, and go by their own catalogs.
         drop(timeout(quorum_timeout, reader.look_up(Consistency::Linearizable, |rows| rows.tier())).await);
-        let Some(Tier { id, changed, .. }) = self.attached_tier() else { return };
+        let Some(BucketTier { id, changed, .. }) = self.attached_tier() else { return };
         let saved = async {
             while self.attached_tier().is_some_and(|tier| tier.saved() <= changed) {
                 sleep(PAUSE).await;
@@ -471,24 +471,24 @@ impl Node {
         }
     }
 
-    fn attached_tier(&self) -> Option<Tier> {
-        self.shared.rows.tier().ok()?.value.filter(|tier| tier.phase == Phase::Attached)
+    fn attached_tier(&self) -> Option<BucketTier> {
+        self.shared.rows.tier().ok()?.value.filter(|tier| tier.phase == TierPhase::Attached)
     }
 }
 
 /// Whether a move may leave objects behind in a bucket that can't be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Loss {
+enum ObjectLossPolicy {
     Refused,
     Accepted,
 }
 
 /// A few packs with live blocks; none only if there are none.
-fn some_live_packs(rows: &Rows) -> Result<Vec<Pack>, RowError> {
-    let mut after = Stamp::ZERO;
+fn some_live_packs(rows: &TieringCatalog) -> Result<Vec<PackRecord>, RowError> {
+    let mut after = CommandPosition::ZERO;
     loop {
         let page = rows.packs(after, usize::MAX)?;
-        let live: Vec<Pack> = page.iter().rev().filter(|pack| 0 < pack.live.blocks).take(8).copied().collect();
+        let live: Vec<PackRecord> = page.iter().rev().filter(|pack| 0 < pack.live.blocks).take(8).copied().collect();
         match page.last() {
             Some(last) if live.is_empty() => after = last.id,
             _ => return Ok(live),
@@ -500,7 +500,7 @@ fn unavailable(error: impl ToString) -> BucketError {
     BucketError::Unavailable { what: error.to_string() }
 }
 
-fn describe_packs(status: &mut BucketStatus, tier: &Tier) {
+fn describe_packs(status: &mut BucketStatus, tier: &BucketTier) {
     (status.cold_blocks, status.cold_bytes) = (tier.packed.blocks, tier.packed.bytes);
     (status.packs, status.pack_bytes, status.damaged_packs) = (tier.packs, tier.pack_bytes, tier.damaged_packs);
     let newest = tier.published().next_back();

@@ -12,7 +12,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use blockraft_driver::InForce;
+use blockraft_driver::ActiveMembership;
 use blockraft_protocol::client::ClusterTime;
 use blockraft_transport::Transport;
 use blockraft_types::NodeId;
@@ -28,7 +28,7 @@ use crate::runtime;
 #[derive(Debug)]
 pub(crate) struct ClusterClock {
     node: NodeId,
-    memberships: watch::Receiver<InForce>,
+    memberships: watch::Receiver<ActiveMembership>,
     transport: Arc<dyn Transport>,
     started: Instant,
     /// What each peer's clock showed at `started`. A member that is down keeps its entry, and can still break a tie.
@@ -36,7 +36,7 @@ pub(crate) struct ClusterClock {
 }
 
 impl ClusterClock {
-    pub(crate) fn new(node: NodeId, memberships: watch::Receiver<InForce>, transport: Arc<dyn Transport>) -> Self {
+    pub(crate) fn new(node: NodeId, memberships: watch::Receiver<ActiveMembership>, transport: Arc<dyn Transport>) -> Self {
         Self { node, memberships, transport, started: Instant::now(), peers: Mutex::default() }
     }
 

@@ -1,15 +1,15 @@
 //! The result of asking all members for their reports.
 
-use blockraft_protocol::health::{Observations, Verdict};
+use blockraft_protocol::health::{ClusterObservations, HealthVerdict};
 use tokio::time::Instant;
 
 /// The cluster's health, as seen from one node.
 #[derive(Clone, Debug)]
 pub struct ClusterHealth {
     /// The verdict.
-    pub verdict: Verdict,
+    pub verdict: HealthVerdict,
     /// The members' reports, from which the verdict was computed.
-    pub observations: Observations,
+    pub observations: ClusterObservations,
     pub(crate) begun: Instant,
     pub(crate) ended: Instant,
 }

@@ -1,10 +1,10 @@
-//! An outbox that lets the next entry [announce a commit](Notices).
+//! An outbox that lets the next entry [announce a commit](NoticePacer).
 
 use std::sync::Arc;
 
-use blockraft_driver::outbox::{Dispatch, Outbox};
-use blockraft_node_core::member::freshness::Moment;
-use blockraft_node_core::member::pacing::notices::{HOLD, Notice, Notices, Passage};
+use blockraft_driver::outbox::{SendOutcome, Outbox};
+use blockraft_node_core::member::freshness::MonotonicTime;
+use blockraft_node_core::member::pacing::notices::{HOLD, CommitNotice, NoticePacer, NoticeAction};
 use blockraft_types::{GroupId, Message, NodeId};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -19,7 +19,7 @@ use crate::runtime;
 pub(crate) struct CommitNotices<O> {
     outbox: O,
     /// Locked while a message is sent, so that a peer's messages keep their order.
-    notices: Mutex<Notices>,
+    notices: Mutex<NoticePacer>,
     started: Instant,
     /// Tells the task of a held notice.
     held: mpsc::Sender<()>,
@@ -47,22 +47,22 @@ impl<O: Outbox> CommitNotices<O> {
     }
 
     /// If the notice is lost, the next heartbeat announces the commit.
-    fn release(&self, Notice { to, group, heartbeat }: Notice) {
+    fn release(&self, CommitNotice { to, group, heartbeat }: CommitNotice) {
         self.outbox.send(to, group, Message::Heartbeat(heartbeat), Vec::new());
     }
 }
 
 impl<O: Outbox> Outbox for CommitNotices<O> {
-    fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> Dispatch {
+    fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> SendOutcome {
         let mut notices = self.notices.lock();
-        match notices.pass(Moment(self.started.elapsed()), to, group, &message) {
-            Passage::Held => {
+        match notices.pass(MonotonicTime(self.started.elapsed()), to, group, &message) {
+            NoticeAction::Held => {
                 trace!("held_commit_notice");
                 let _or_told_already = self.held.try_send(());
-                return Dispatch::Queued;
+                return SendOutcome::Queued;
             }
-            Passage::After(Some(notice)) => self.release(notice),
-            Passage::After(None) => {}
+            NoticeAction::After(Some(notice)) => self.release(notice),
+            NoticeAction::After(None) => {}
         }
         self.outbox.send(to, group, message, bodies)
     }

@@ -10,9 +10,9 @@ use std::sync::Arc;
 use blockraft_blocks::VouchedBlock;
 use blockraft_node_core::member::decoded::DecodedBodies;
 use blockraft_node_core::member::snapshot::received_chunk;
-use blockraft_node_core::payloads::Input;
+use blockraft_node_core::payloads::ExchangeInput;
 use blockraft_node_core::payloads::message::BulkHeader;
-use blockraft_peers::Work;
+use blockraft_peers::IncomingWork;
 use blockraft_transport::{Bulk, Incoming, Peer, Transport};
 use blockraft_types::frames::frame;
 use blockraft_types::{BodyDigest, EntryKind, Message, NodeId};
@@ -21,25 +21,25 @@ use tracing::{trace, warn};
 
 use crate::driver::NodeDriver;
 use crate::peers::cluster_clock::ClusterClock;
-use crate::peers::proposer::Proposer;
-use crate::peers::reports::ReportMail;
-use crate::plane::exchange_frame::{self, Delivery, KEY_MARK, Packed, Transfer};
-use crate::plane::group_gate::Inputs;
+use crate::peers::proposer::BatchProposer;
+use crate::peers::reports::ReportRouter;
+use crate::plane::exchange_frame::{self, DeliveryReason, KEY_MARK, BatchedBlock, BulkContent};
+use crate::plane::group_gate::InputBatch;
 use crate::runtime;
-use crate::swarm::key_mail::KeyMail;
-use crate::write::verifier::Verifier;
+use crate::swarm::key_mail::KeyRequestRouter;
+use crate::write::verifier::HashVerifier;
 
 /// Dispatches messages and bulk transfers from peers.
 #[derive(Clone, Debug)]
-pub(crate) struct Inbox {
+pub(crate) struct PeerInbox {
     pub(crate) driver: NodeDriver,
     pub(crate) transport: Arc<dyn Transport>,
-    pub(crate) proposer: Arc<Proposer>,
+    pub(crate) proposer: Arc<BatchProposer>,
     pub(crate) clock: Arc<ClusterClock>,
     pub(crate) decoded: Arc<DecodedBodies>,
-    pub(crate) verifier: Verifier,
-    pub(crate) report_mail: Arc<ReportMail>,
-    pub(crate) key_mail: Arc<KeyMail>,
+    pub(crate) verifier: HashVerifier,
+    pub(crate) report_mail: Arc<ReportRouter>,
+    pub(crate) key_mail: Arc<KeyRequestRouter>,
     /// Whether the block store keeps checksums, and so takes blocks hashed by a peer.
     pub(crate) keeps_checksums: bool,
     /// The bytes that each input of a group counts at least. The loop's queue takes a group for one message, so its limit
@@ -47,7 +47,7 @@ pub(crate) struct Inbox {
     pub(crate) input_bytes_min: usize,
 }
 
-impl Inbox {
+impl PeerInbox {
     /// Reads the control lane until the transport is closed.
     pub(crate) async fn run(self) {
         while let Some(incoming) = self.transport.receive().await {
@@ -55,9 +55,9 @@ impl Inbox {
                 self.clock.ask(peer.node);
             }
             match self.proposer.requests.take(incoming, |_, message, bodies| self.decode_bodies(message, bodies)) {
-                Some(Work::Serve(answer)) => drop(runtime::spawn(answer)),
-                Some(Work::Forward(forwarded)) => drop(runtime::spawn(Arc::clone(&self.proposer).serve(forwarded))),
-                Some(Work::Other { from, frame }) => {
+                Some(IncomingWork::Serve(answer)) => drop(runtime::spawn(answer)),
+                Some(IncomingWork::Forward(forwarded)) => drop(runtime::spawn(Arc::clone(&self.proposer).serve(forwarded))),
+                Some(IncomingWork::Other { from, frame }) => {
                     if let Err(error) = self.exchange(from.node, frame) {
                         warn!(peer = from.node.0, error = &error as &dyn std::error::Error, "refused_frame");
                     }
@@ -80,7 +80,7 @@ impl Inbox {
             self.clock.receive(from, message);
             return Ok(());
         }
-        if ReportMail::is_report_frame(&bytes) {
+        if ReportRouter::is_report_frame(&bytes) {
             return self.report_mail.receive(from, bytes);
         }
         if exchange_frame::has_mark(&bytes, KEY_MARK) {
@@ -89,7 +89,7 @@ impl Inbox {
         let frame_bytes = bytes.len();
         let messages = exchange_frame::decode_messages(bytes)?;
         let bytes = frame_bytes.max(self.input_bytes_min.saturating_mul(messages.len()));
-        let inputs = Inputs::each(messages, move |message| Input::Message { from, message });
+        let inputs = InputBatch::each(messages, move |message| ExchangeInput::Message { from, message });
         let _lost_as_by_a_network = self.driver.gate_message(inputs, bytes);
         Ok(())
     }
@@ -97,7 +97,7 @@ impl Inbox {
     /// Hands a payload to the data plane. Waits for room, so that no further transfer is read meanwhile.
     async fn arrived(&self, from: NodeId, header: BulkHeader, payload: VouchedBlock) {
         let bytes = payload.bytes().len();
-        let _ = self.driver.gate_payload(Input::Arrived { from, header, payload }.into(), bytes).await;
+        let _ = self.driver.gate_payload(ExchangeInput::Arrived { from, header, payload }.into(), bytes).await;
     }
 
     /// Decodes commands before the consensus loop gets them: the loop has heartbeats to send.
@@ -124,25 +124,25 @@ impl Inbox {
         }
         match received_chunk(after, rest, body) {
             Ok(chunk) => {
-                let _ = self.driver.gate_payload(Input::ChunkArrived { from, export, chunk }.into(), body.len()).await;
+                let _ = self.driver.gate_payload(ExchangeInput::ChunkArrived { from, export, chunk }.into(), body.len()).await;
             }
             Err(error) => warn!(peer = from.0, error = &error as &dyn std::error::Error, "refused_rows"),
         }
     }
 
     /// Receives small blocks of one transfer.
-    async fn blocks(&self, from: Peer, delivery: Delivery, blocks: Vec<Packed>, mut body: Bytes) {
+    async fn blocks(&self, from: Peer, delivery: DeliveryReason, blocks: Vec<BatchedBlock>, mut body: Bytes) {
         let length: u64 = blocks.iter().map(|packed| u64::from(packed.length)).sum();
         if length != body.len() as u64 {
             return warn!(peer = from.node.0, said = length, bytes = body.len(), "refused_transfer");
         }
         let bytes = body.len().max(self.input_bytes_min.saturating_mul(blocks.len()));
         let mut arrived = Vec::with_capacity(blocks.len());
-        let refuse = |packed: &Packed, error: &dyn core::error::Error| {
+        let refuse = |packed: &BatchedBlock, error: &dyn core::error::Error| {
             warn!(peer = from.node.0, header = ?delivery.header(packed.ticket, packed.name), %error, "refused_payload");
         };
         // The lengths add up to that of the body, so no block exceeds the body.
-        let mut bytes_of = |packed: &Packed| body.split_to(packed.length as usize);
+        let mut bytes_of = |packed: &BatchedBlock| body.split_to(packed.length as usize);
         if self.keeps_checksums {
             for packed in &blocks {
                 match VouchedBlock::receive(packed.name, bytes_of(packed), packed.checksum) {
@@ -161,20 +161,20 @@ impl Inbox {
                 }
             }
         }
-        if matches!(delivery, Delivery::Fetched) && !arrived.is_empty() {
+        if matches!(delivery, DeliveryReason::Fetched) && !arrived.is_empty() {
             trace!("fetched_group");
         }
-        let inputs = Inputs::each(arrived, move |(ticket, payload)| {
+        let inputs = InputBatch::each(arrived, move |(ticket, payload)| {
             let header = delivery.header(ticket, *payload.multihash());
-            Input::Arrived { from: from.node, header, payload }
+            ExchangeInput::Arrived { from: from.node, header, payload }
         });
         let _ = self.driver.gate_payload(inputs, bytes).await;
     }
 
     async fn payload(&self, from: Peer, bulk: Bulk) {
         let (header, checksum) = match exchange_frame::decode_transfer(bulk.header) {
-            Ok(Transfer::One(header, checksum)) => (header, checksum),
-            Ok(Transfer::Blocks(delivery, blocks)) => return self.blocks(from, delivery, blocks, bulk.body).await,
+            Ok(BulkContent::One(header, checksum)) => (header, checksum),
+            Ok(BulkContent::Blocks(delivery, blocks)) => return self.blocks(from, delivery, blocks, bulk.body).await,
             Err(error) => {
                 warn!(peer = from.node.0, error = &error as &dyn std::error::Error, "refused_transfer");
                 return;

@@ -4,11 +4,11 @@ use std::sync::{Arc, Weak};
 
 use blockraft_blocks::Block;
 use blockraft_catalog::ClusterVersion;
-use blockraft_driver::forwarding::Route;
-use blockraft_node_core::member::decoded::{Decoded, DecodedBodies};
-use blockraft_node_core::member::forwarding::BatchFate;
-use blockraft_node_core::tiering::Rows;
-use blockraft_peers::{Forwarded, Repeat};
+use blockraft_driver::forwarding::ForwardRoute;
+use blockraft_node_core::member::decoded::{DecodedBody, DecodedBodies};
+use blockraft_node_core::member::forwarding::BatchOutcome;
+use blockraft_node_core::tiering::TieringCatalog;
+use blockraft_peers::{Forwarded, RetrySafety};
 use blockraft_types::Term;
 use blockraft_types::frames::node::NotProposed;
 use bytes::Bytes;
@@ -19,16 +19,16 @@ use crate::peers::stop_gate::{self, StopGate};
 
 /// Proposes batches, unless the cluster is stopping.
 #[derive(Debug)]
-pub(crate) struct Proposer {
+pub(crate) struct BatchProposer {
     pub(crate) requests: NodeRequests,
     pub(crate) decoded: Arc<DecodedBodies>,
     /// Gone with the node: tasks that end a moment later must not hold the catalog.
-    rows: Weak<Rows>,
+    rows: Weak<TieringCatalog>,
     stop_gate: StopGate,
 }
 
-impl Proposer {
-    pub(crate) fn new(requests: NodeRequests, decoded: Arc<DecodedBodies>, rows: Weak<Rows>) -> Self {
+impl BatchProposer {
+    pub(crate) fn new(requests: NodeRequests, decoded: Arc<DecodedBodies>, rows: Weak<TieringCatalog>) -> Self {
         Self { requests, decoded, rows, stop_gate: StopGate::default() }
     }
 
@@ -39,9 +39,9 @@ impl Proposer {
     }
 
     /// The fate of writes while the [gate](StopGate) is closed.
-    pub(crate) fn refusal_before_stop(&self) -> Option<BatchFate> {
+    pub(crate) fn refusal_before_stop(&self) -> Option<BatchOutcome> {
         let is_closed = self.stop_gate.is_closed(&*self.rows.upgrade()?, self.requests.driver());
-        is_closed.then_some(BatchFate::NotProposed { reason: NotProposed::Stopping, leader: None })
+        is_closed.then_some(BatchOutcome::NotProposed { reason: NotProposed::Stopping, leader: None })
     }
 
     /// Proposes a batch here if this node leads, or else at the leader. Tries once. `place` is released when the batch
@@ -50,18 +50,18 @@ impl Proposer {
         &self,
         body: Bytes,
         inlined: &[Block],
-        repeat: Repeat,
+        repeat: RetrySafety,
         place: OwnedSemaphorePermit,
-    ) -> BatchFate {
+    ) -> BatchOutcome {
         let driver = self.requests.driver();
         let role = *driver.roles().borrow();
-        match Route::of(driver.node(), role) {
-            Route::Here { term } => self.propose(term, &self.decoded.decode_own(&body, inlined), body).await,
-            Route::To { leader, term } => match self.requests.forward(leader, term, body, repeat, place).await {
-                Ok(answer) => BatchFate::of_reply(answer),
-                Err(reason) => BatchFate::Unknown { reason },
+        match ForwardRoute::of(driver.node(), role) {
+            ForwardRoute::Here { term } => self.propose(term, &self.decoded.decode_own(&body, inlined), body).await,
+            ForwardRoute::To { leader, term } => match self.requests.forward(leader, term, body, repeat, place).await {
+                Ok(answer) => BatchOutcome::of_reply(answer),
+                Err(reason) => BatchOutcome::Unknown { reason },
             },
-            Route::Nowhere => BatchFate::unsent(None),
+            ForwardRoute::Nowhere => BatchOutcome::unsent(None),
         }
     }
 
@@ -69,7 +69,7 @@ impl Proposer {
     pub(crate) async fn serve(self: Arc<Self>, mut forwarded: Forwarded) {
         let role = *self.requests.driver().roles().borrow();
         let commands = core::mem::take(&mut forwarded.commands);
-        let fate = match BatchFate::refused_by(role) {
+        let fate = match BatchOutcome::refused_by(role) {
             Ok(()) => self.propose(forwarded.term, &self.decoded.decode(&commands), commands).await,
             Err(refused) => refused,
         };
@@ -78,15 +78,15 @@ impl Proposer {
 
     /// Proposes in `term` or not at all: the sender may have been told that the term is over. The caller decodes the
     /// body, so that the consensus loop finds the commands in the cache.
-    async fn propose(&self, term: Term, decoded: &Decoded, body: Bytes) -> BatchFate {
+    async fn propose(&self, term: Term, decoded: &DecodedBody, body: Bytes) -> BatchOutcome {
         let has_writes = !decoded.requests().unwrap_or_default().iter().all(stop_gate::passes);
         if let Some(refusal) = self.refusal_before_stop().filter(|_| has_writes) {
             return refusal;
         }
-        match BatchFate::of_proposal(self.requests.driver().propose_in(term, body).await) {
+        match BatchOutcome::of_proposal(self.requests.driver().propose_in(term, body).await) {
             // The entry may follow the one that closed the gate.
-            BatchFate::Committed { .. } if has_writes && self.refusal_before_stop().is_some() => {
-                BatchFate::Unknown { reason: "the cluster began to stop while it was under way" }
+            BatchOutcome::Committed { .. } if has_writes && self.refusal_before_stop().is_some() => {
+                BatchOutcome::Unknown { reason: "the cluster began to stop while it was under way" }
             }
             fate => fate,
         }

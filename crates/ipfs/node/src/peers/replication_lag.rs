@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use blockraft_catalog::{CatalogReader, Table};
 use blockraft_core::Status as CoreStatus;
-use blockraft_node_core::payloads::{Input, Measure, Reserve, reserve};
+use blockraft_node_core::payloads::{ExchangeInput, LagInputs, QuorumReserve, reserve};
 use blockraft_types::Role;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
@@ -20,7 +20,7 @@ use crate::driver::NodeDriver;
 pub(crate) async fn watch_lag(
     driver: NodeDriver,
     rows: CatalogReader<Arc<dyn Table>>,
-    exchange: watch::Receiver<blockraft_node_core::payloads::Status>,
+    exchange: watch::Receiver<blockraft_node_core::payloads::ExchangeStatus>,
 ) {
     let mut looks = interval(LOOK_PERIOD);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -31,24 +31,24 @@ pub(crate) async fn watch_lag(
         let debts = exchange.borrow().debts.clone();
         let seen = (core.role == Role::Leader && !debts.is_empty()).then(|| reserve(&core.membership, &debts));
         match report.observe(seen.as_ref()) {
-            Some(News::Short) => warn!(node = core.id.0, reserve = ?seen, ?debts, "too_few_voters_close"),
-            Some(News::Enough) => info!(node = core.id.0, "enough_voters_close"),
+            Some(ReserveChange::Short) => warn!(node = core.id.0, reserve = ?seen, ?debts, "too_few_voters_close"),
+            Some(ReserveChange::Enough) => info!(node = core.id.0, "enough_voters_close"),
             None => {}
         }
-        if driver.gate(Input::Measured { measure: measure(&core, rows.state().bytes) }.into()).is_err() {
+        if driver.gate(ExchangeInput::Measured { measure: measure(&core, rows.state().bytes) }.into()).is_err() {
             return;
         }
     }
 }
 
 /// The leader's positions, to measure the members against; `None` unless this node leads.
-fn measure(core: &CoreStatus, state_bytes: u64) -> Option<Measure> {
+fn measure(core: &CoreStatus, state_bytes: u64) -> Option<LagInputs> {
     if core.role != Role::Leader {
         return None;
     }
     let (last, compacted) = (core.last.index, core.anchor.index);
     let others = core.progress.iter().map(|(node, progress)| (*node, progress.match_index));
-    Some(Measure { matched: others.chain([(core.id, last)]).collect(), compacted, last, state_bytes })
+    Some(LagInputs { matched: others.chain([(core.id, last)]).collect(), compacted, last, state_bytes })
 }
 
 /// Reports a change after it has lasted: a newly elected leader has yet to hear how far the others are.
@@ -61,25 +61,25 @@ struct LagReport {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum News {
+enum ReserveChange {
     Short,
     Enough,
 }
 
 impl LagReport {
-    fn observe(&mut self, seen: Option<&Reserve>) -> Option<News> {
+    fn observe(&mut self, seen: Option<&QuorumReserve>) -> Option<ReserveChange> {
         let Some(seen) = seen else {
             // Another member leads, or the debts are not measured yet.
             *self = Self::default();
             return None;
         };
-        let is_short = matches!(seen, Reserve::Short { .. });
+        let is_short = matches!(seen, QuorumReserve::Short { .. });
         self.looks = if is_short == self.is_reported_short { 0 } else { self.looks + 1 };
         if self.looks < LOOKS_MIN {
             return None;
         }
         *self = Self { is_reported_short: is_short, looks: 0 };
-        Some(if is_short { News::Short } else { News::Enough })
+        Some(if is_short { ReserveChange::Short } else { ReserveChange::Enough })
     }
 }
 

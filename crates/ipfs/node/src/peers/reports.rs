@@ -2,7 +2,7 @@
 
 use blockraft_protocol::client::MemberReport;
 use blockraft_types::NodeId;
-use blockraft_types::frames::Kind;
+use blockraft_types::frames::FrameKind;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -13,7 +13,7 @@ use crate::plane::exchange_frame::{REPORT_MARK, has_mark, without_bodies};
 
 /// Passes requests to the task that responds, and responses to the round that waits for them.
 #[derive(Debug)]
-pub(crate) struct ReportMail {
+pub(crate) struct ReportRouter {
     requests: mpsc::Sender<ReportRequest>,
     /// The number of the latest round, and the receiver of its responses.
     round: Mutex<(u64, Option<ResponseSender>)>,
@@ -32,7 +32,7 @@ struct ReportFrame<R> {
     report: Option<R>,
 }
 
-impl ReportMail {
+impl ReportRouter {
     pub(crate) fn new() -> (Self, mpsc::Receiver<ReportRequest>) {
         let (requests, received) = mpsc::channel(REQUESTS_MAX);
         (Self { requests, round: Mutex::default() }, received)
@@ -52,7 +52,7 @@ impl ReportMail {
 
     /// Takes a frame without waiting. If a queue is full, the frame is dropped, and the round times out.
     pub(crate) fn receive(&self, from: NodeId, bytes: Bytes) -> Result<(), DecodeError> {
-        let ReportFrame::<MemberReport> { round, report, .. } = without_bodies(frame::decode(Kind::Exchange, bytes)?)?;
+        let ReportFrame::<MemberReport> { round, report, .. } = without_bodies(frame::decode(FrameKind::Exchange, bytes)?)?;
         match (report, &*self.round.lock()) {
             (None, _) => drop(self.requests.try_send((from, round))),
             (Some(report), (latest, Some(responses))) if *latest == round => drop(responses.try_send((from, report))),
@@ -65,7 +65,7 @@ impl ReportMail {
 /// Writes a request, or with a report its response.
 pub(crate) fn encode(round: u64, report: Option<&MemberReport>) -> Result<Bytes, EncodeError> {
     let header = ReportFrame { mark: REPORT_MARK, round, report };
-    frame::encode(Kind::Exchange, &header, Vec::new()).map(frame::Frame::into_contiguous)
+    frame::encode(FrameKind::Exchange, &header, Vec::new()).map(frame::Frame::into_contiguous)
 }
 
 /// Each member has one round at a time.
@@ -76,13 +76,13 @@ mod tests {
     use blockraft_protocol::client::{MemberReport, NodeStatus};
     use blockraft_types::{ClusterId, Incarnation, NodeId};
 
-    use super::{ReportMail, encode};
+    use super::{ReportRouter, encode};
 
     #[test]
     fn a_request_has_golden_bytes_and_only_responses_to_the_latest_round_arrive() {
-        let (mail, mut requests) = ReportMail::new();
+        let (mail, mut requests) = ReportRouter::new();
         let request = encode(7, None).unwrap();
-        assert!(request.ends_with(&[0xfc, 7, 0]) && ReportMail::is_report_frame(&request), "{request:?}");
+        assert!(request.ends_with(&[0xfc, 7, 0]) && ReportRouter::is_report_frame(&request), "{request:?}");
         mail.receive(NodeId(2), request).unwrap();
         assert_eq!(requests.try_recv(), Ok((NodeId(2), 7)));
 

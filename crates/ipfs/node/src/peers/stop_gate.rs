@@ -3,9 +3,9 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use blockraft_catalog::cold::{History, Phase};
-use blockraft_catalog::{AnyCommand, GraphCommand, Request, RequestCommand};
-use blockraft_node_core::tiering::Rows;
+use blockraft_catalog::cold::{RestorePointHistory, TierPhase};
+use blockraft_catalog::{AnyCommand, DagCommand, Request, RequestCommand};
+use blockraft_node_core::tiering::TieringCatalog;
 use blockraft_types::{Incarnation, NodeId};
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -17,7 +17,7 @@ use crate::driver::NodeDriver;
 pub(crate) struct StopGate(Mutex<Option<Instant>>);
 
 impl StopGate {
-    pub(crate) fn is_closed(&self, rows: &Rows, driver: &NodeDriver) -> bool {
+    pub(crate) fn is_closed(&self, rows: &TieringCatalog, driver: &NodeDriver) -> bool {
         let (ends, mut since) = (history(rows).is_some_and(|it| ends_quorum(&it, driver)), self.0.lock());
         *since = ends.then(|| since.unwrap_or_else(Instant::now));
         since.is_some_and(|since| since.elapsed() < CLOSED_MAX)
@@ -28,17 +28,17 @@ impl StopGate {
 pub(crate) const fn passes(request: &Request) -> bool {
     matches!(
         request.command,
-        AnyCommand::Graph(GraphCommand::Cold(_) | GraphCommand::Request(RequestCommand::RaiseVersion(_)))
+        AnyCommand::Graph(DagCommand::Cold(_) | DagCommand::Request(RequestCommand::RaiseVersion(_)))
     )
 }
 
 /// `None` unless the cluster stores restore points now.
-pub(crate) fn history(rows: &Rows) -> Option<History> {
-    rows.tier().ok()?.value.filter(|tier| tier.phase == Phase::Attached && !tier.is_moving())?.history
+pub(crate) fn history(rows: &TieringCatalog) -> Option<RestorePointHistory> {
+    rows.tier().ok()?.value.filter(|tier| tier.phase == TierPhase::Attached && !tier.is_moving())?.history
 }
 
 /// Whether the voters that haven't announced their stop are too few.
-pub(crate) fn ends_quorum(history: &History, driver: &NodeDriver) -> bool {
+pub(crate) fn ends_quorum(history: &RestorePointHistory, driver: &NodeDriver) -> bool {
     let ends = |half: &BTreeMap<NodeId, Incarnation>| {
         !half.is_empty() && half.len() <= 2 * half.keys().filter(|node| history.is_stopping(**node)).count()
     };

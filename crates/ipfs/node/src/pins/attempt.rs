@@ -2,13 +2,13 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{GraphCommand, GraphOutcome, NewPin, Outcome, PinId, PinMode, PinNames, RequestCommand};
-use blockraft_node_core::member::pin_course::{Filled, PinAnswer, PinCourse, Step};
-use blockraft_types::{Position, Turn};
+use blockraft_catalog::{DagCommand, DagOutcome, NewPin, Outcome, PinId, PinMode, PinNames, RequestCommand};
+use blockraft_node_core::member::pin_course::{PinFillOutcome, PinAttemptOutcome, PinMachine, PinStep};
+use blockraft_types::{Position, RequestId};
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout};
 
-use crate::answer::{Answer, Written};
+use crate::answer::{ReadResponse, Written};
 use crate::node::blocks::foreign_outcome;
 use crate::pins::gradual_pins::PinProgress;
 use crate::pins::graph::PinError;
@@ -16,10 +16,10 @@ use crate::pins::options::extent_of;
 use crate::pins::pin_set::{PinSet, Pinning};
 
 impl PinSet {
-    /// Follows a [`PinCourse`] until its answer.
+    /// Follows a [`PinMachine`] until its answer.
     pub(crate) fn attempt_pin(
         &self,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
         request: NewPin,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<Pinning, PinError>> {
@@ -34,33 +34,33 @@ impl PinSet {
             {
                 checked?;
             }
-            let (mut course, mut step) = PinCourse::begin(request);
+            let (mut course, mut step) = PinMachine::begin(request);
             let (mut position, mut failure) = (Position::ZERO, foreign_outcome().into());
             let mut filled = None;
             loop {
                 (step, position) = match step {
-                    Step::Add(command) => {
+                    PinStep::Add(command) => {
                         let (outcome, position) = self.request(turn, command).await?;
                         (course.added(outcome), position)
                     }
-                    Step::Fill(pin) => {
+                    PinStep::Fill(pin) => {
                         filled = Some(pin);
                         match self.node.advance_pin(pin, deadline.saturating_duration_since(Instant::now())).await {
-                            Ok(PinProgress::Complete { position }) => (course.filled(pin, Filled::Complete), position),
-                            Ok(PinProgress::GoesOn { position, .. }) => (course.filled(pin, Filled::InPart), position),
-                            Err(PinError::Gone { .. }) => (course.filled(pin, Filled::Gone), position),
+                            Ok(PinProgress::Complete { position }) => (course.filled(pin, PinFillOutcome::Complete), position),
+                            Ok(PinProgress::GoesOn { position, .. }) => (course.filled(pin, PinFillOutcome::InPart), position),
+                            Err(PinError::Gone { .. }) => (course.filled(pin, PinFillOutcome::Gone), position),
                             Err(error @ (PinError::Write(_) | PinError::Read(_))) => {
                                 return Err(error.after_first_step());
                             }
                             Err(error) => {
                                 failure = error;
-                                (course.filled(pin, Filled::Failed), position)
+                                (course.filled(pin, PinFillOutcome::Failed), position)
                             }
                         }
                     }
-                    Step::Abandon(pin, command) => {
+                    PinStep::Abandon(pin, command) => {
                         let command = match command {
-                            GraphCommand::Request(request) => GraphCommand::Request(self.authored(request)),
+                            DagCommand::Request(request) => DagCommand::Request(self.authored(request)),
                             command => command,
                         };
                         let abandoned = self.node.graph_command(command).await.map_err(PinError::from);
@@ -68,16 +68,16 @@ impl PinSet {
                         self.node.give_back(vec![pin], position).await;
                         (course.abandoned(outcome), position)
                     }
-                    Step::Answer(PinAnswer::Pinned { already }) => {
+                    PinStep::Answer(PinAttemptOutcome::Pinned { already }) => {
                         if let Some(pin) = filled {
                             self.node.check_pin_intact(pin, position).await.map_err(PinError::after_first_step)?;
                         }
                         let outcome = if already { Outcome::AlreadyPinned } else { Outcome::Pinned };
                         return Ok(Pinning::Done(Written { outcome, position }));
                     }
-                    Step::Answer(PinAnswer::Again) => return Ok(Pinning::GoesOn { position }),
-                    Step::Answer(PinAnswer::Failed) => return Err(failure),
-                    Step::Answer(PinAnswer::Refused(outcome)) => return Err(refusal(outcome)),
+                    PinStep::Answer(PinAttemptOutcome::Again) => return Ok(Pinning::GoesOn { position }),
+                    PinStep::Answer(PinAttemptOutcome::Failed) => return Err(failure),
+                    PinStep::Answer(PinAttemptOutcome::Refused(outcome)) => return Err(refusal(outcome)),
                 };
             }
         })
@@ -92,28 +92,28 @@ impl PinSet {
     /// Removes pins by one command. `known` are the selected pins before, whose blocks are given back at once.
     pub(crate) async fn remove_pins(
         &self,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
         removal: RequestCommand,
         known: Vec<PinId>,
-    ) -> Result<Answer<Option<PinMode>>, PinError> {
+    ) -> Result<ReadResponse<Option<PinMode>>, PinError> {
         match self.request(turn, removal).await? {
-            (GraphOutcome::PinsRemoved { widest }, position) => {
-                Ok(Answer { value: widest, position: self.node.give_back(known, position).await })
+            (DagOutcome::PinsRemoved { widest }, position) => {
+                Ok(ReadResponse { value: widest, position: self.node.give_back(known, position).await })
             }
             (outcome, _) => Err(refusal(outcome)),
         }
     }
 }
 
-pub(crate) fn refusal(outcome: GraphOutcome) -> PinError {
+pub(crate) fn refusal(outcome: DagOutcome) -> PinError {
     match outcome {
-        GraphOutcome::PinKept => PinError::Kept,
-        GraphOutcome::OtherNotes => PinError::OtherNotes,
-        GraphOutcome::PinnedRecursively => PinError::PinnedRecursively,
-        GraphOutcome::PinIncomplete => PinError::NoSuccessor,
-        GraphOutcome::OverQuota => PinError::OverQuota,
-        GraphOutcome::OwnerAbsent => PinError::OwnerAbsent,
-        GraphOutcome::NotAllowed => PinError::NotAllowed,
+        DagOutcome::PinKept => PinError::Kept,
+        DagOutcome::OtherNotes => PinError::OtherNotes,
+        DagOutcome::PinnedRecursively => PinError::PinnedRecursively,
+        DagOutcome::PinIncomplete => PinError::NoSuccessor,
+        DagOutcome::OverQuota => PinError::OverQuota,
+        DagOutcome::OwnerAbsent => PinError::OwnerAbsent,
+        DagOutcome::NotAllowed => PinError::NotAllowed,
         _ => foreign_outcome().into(),
     }
 }

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Lack, LinkOutcome, Missing, PinId, Vertex};
+use blockraft_catalog::{MissingPart, LinkOutcome, MissingDagNode, PinId, DagNodeId};
 use blockraft_files::dag::links::LinksError;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::Position;
@@ -38,11 +38,11 @@ pub enum PinError {
     Incomplete {
         /// The missing blocks and links, nearest to the root first, 1,000 at most. Empty if they came in the
         /// meantime.
-        missing: Vec<Missing>,
+        missing: Vec<MissingDagNode>,
         /// The position as of which the parts are missing.
         position: Position,
     },
-    /// A block has more links than the catalog [records](blockraft_catalog::Links::wide): pin parts of the DAG.
+    /// A block has more links than the catalog [records](blockraft_catalog::DagLinks::wide): pin parts of the DAG.
     #[error("the DAG is too large for one pin; pin its parts")]
     TooLarge,
     /// A block has links and pins under [as many](blockraft_catalog::bond::CODECS_MAX) other codecs as allowed.
@@ -54,7 +54,7 @@ pub enum PinError {
     #[error("reading the links of block {}", Cid::v1(vertex.codec, vertex.multihash))]
     Links {
         /// The block, and the codec of the link that leads there.
-        vertex: Vertex,
+        vertex: DagNodeId,
         /// The reason.
         #[source]
         source: Box<LinksError>,
@@ -140,8 +140,8 @@ pub(crate) fn linked(written: Written) -> Result<Written, LinkError> {
 }
 
 /// The present blocks among `missing`, whose links aren't recorded.
-pub(crate) fn unread(missing: &[Missing]) -> Vec<Vertex> {
-    missing.iter().filter(|missing| missing.lack == Lack::Links).map(|missing| missing.vertex).collect()
+pub(crate) fn unread(missing: &[MissingDagNode]) -> Vec<DagNodeId> {
+    missing.iter().filter(|missing| missing.lack == MissingPart::Links).map(|missing| missing.vertex).collect()
 }
 
 /// Limit for the list of missing blocks and links.

@@ -1,7 +1,7 @@
-//! Identity CIDs as the roots of pins. The pin holds a [`StandIn`], from whose bytes listings restore the CID.
+//! Identity CIDs as the roots of pins. The pin holds a [`IdentityPlaceholder`], from whose bytes listings restore the CID.
 
 use blockraft_blocks::Cid;
-use blockraft_blocks::stand_in::StandIn;
+use blockraft_blocks::stand_in::IdentityPlaceholder;
 use blockraft_catalog::PinRoot;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
@@ -11,13 +11,13 @@ use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
 
 impl PinSet {
-    /// The root for [`add_in`](Self::add_in) and [`order`](Self::order). Stores the [`StandIn`] of an identity CID, which
+    /// The root for [`add_in`](Self::add_in) and [`order`](Self::order). Stores the [`IdentityPlaceholder`] of an identity CID, which
     /// can be collected until a pin holds it: call this method before each attempt.
     ///
     /// # Errors
     /// See [`WriteError`].
     pub async fn prepare_root(&self, root: &Cid) -> Result<PinRoot, WriteError> {
-        if let Some(stand_in) = StandIn::of(root) {
+        if let Some(stand_in) = IdentityPlaceholder::of(root) {
             for written in Box::pin(self.node.put_many_once(vec![stand_in.block])).await {
                 written?;
             }
@@ -30,7 +30,7 @@ impl PinSet {
         for pin in pins.iter_mut().filter(|pin| pin.root.is_stand_in()) {
             let root = pin.root.vertex();
             let block = Box::pin(self.node.get(root.multihash, Consistency::Local)).await?.value;
-            if let Some(cid) = block.and_then(|block| StandIn::identity_cid(&block, root.codec)) {
+            if let Some(cid) = block.and_then(|block| IdentityPlaceholder::identity_cid(&block, root.codec)) {
                 pin.cid = cid;
             }
         }

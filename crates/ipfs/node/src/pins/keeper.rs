@@ -5,9 +5,9 @@ use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
 use blockraft_catalog::ClusterVersion;
-use blockraft_catalog::{GraphCommand, GraphOutcome, Links, PinId, Vertex};
+use blockraft_catalog::{DagCommand, DagOutcome, DagLinks, PinId, DagNodeId};
 use blockraft_node_core::keeper::{
-    ClockHost, Filled, Host, KeeperError, Replica, Rows, expire_pins, lead, report_clock,
+    ClockHost, FillOutcome, PinKeeperHost, KeeperError, KeeperReplica, KeeperCatalog, expire_pins, lead, report_clock,
 };
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
@@ -15,18 +15,18 @@ use blockraft_types::{Membership, NodeId, Role};
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 
-use crate::node::{Node, Shared};
+use crate::node::{Node, NodeState};
 use crate::pins::gradual_pins::PinProgress;
 use crate::pins::graph::PinError;
 use crate::pins::linking::links_of;
 use crate::pins::wall_clock::milliseconds;
-use crate::read::reader::Reader;
-use crate::request_record::{Log, RequestRecord};
+use crate::read::reader::BlockReader;
+use crate::request_record::{RequestLog, RequestRecord};
 use crate::runtime;
-use crate::swarm::janitor::Janitor;
+use crate::swarm::janitor::FetchCleaner;
 
 /// Reports the clock, and runs the chores whenever the node leads, until the node has stopped.
-pub(crate) async fn keep_pins(shared: Weak<Shared>) {
+pub(crate) async fn keep_pins(shared: Weak<NodeState>) {
     let parts = shared.upgrade().map(|shared| (shared.driver.roles(), shared.reader.clone(), shared.writer.clone()));
     let Some((roles, reader, writer)) = parts else { return };
     // The tasks choose their commands by reading the catalog, which an earlier release may have left without a pin index,
@@ -57,16 +57,16 @@ pub(crate) async fn keep_pins(shared: Weak<Shared>) {
 
 pub(crate) struct KeeperHost {
     /// Weak, since a node stops with its last handle.
-    shared: Weak<Shared>,
+    shared: Weak<NodeState>,
     id: NodeId,
-    reader: Reader,
-    janitor: Mutex<Janitor>,
+    reader: BlockReader,
+    janitor: Mutex<FetchCleaner>,
 }
 
 impl KeeperHost {
-    pub(crate) fn of(shared: &Arc<Shared>) -> Self {
+    pub(crate) fn of(shared: &Arc<NodeState>) -> Self {
         let (id, reader) = (shared.identity.node, shared.reader.clone());
-        Self { shared: Arc::downgrade(shared), id, reader, janitor: Mutex::new(Janitor::new()) }
+        Self { shared: Arc::downgrade(shared), id, reader, janitor: Mutex::new(FetchCleaner::new()) }
     }
 
     fn node(&self) -> Result<Node, KeeperError> {
@@ -75,22 +75,22 @@ impl KeeperHost {
 }
 
 #[async_trait]
-impl Host for KeeperHost {
+impl PinKeeperHost for KeeperHost {
     async fn sleep(&self, time: Duration) {
         sleep(runtime::keeper_wait(time)).await;
     }
 
-    async fn commit(&self, command: GraphCommand) -> Result<GraphOutcome, KeeperError> {
+    async fn commit(&self, command: DagCommand) -> Result<DagOutcome, KeeperError> {
         Ok(self.node()?.graph_command(command).await.map_err(KeeperError::new)?.0)
     }
 
-    async fn fill(&self, pin: PinId) -> Result<Filled, KeeperError> {
+    async fn fill(&self, pin: PinId) -> Result<FillOutcome, KeeperError> {
         match self.node()?.advance_pin(pin, STRETCH).await {
-            Ok(PinProgress::Complete { .. }) => Ok(Filled::Complete),
-            Ok(PinProgress::GoesOn { .. }) => Ok(Filled::InPart),
-            Err(PinError::Incomplete { .. } | PinError::OverQuota) => Ok(Filled::Lacks),
-            Err(PinError::Gone { .. }) => Ok(Filled::Gone),
-            Err(error) if error.is_unfit() => Ok(Filled::Unfit),
+            Ok(PinProgress::Complete { .. }) => Ok(FillOutcome::Complete),
+            Ok(PinProgress::GoesOn { .. }) => Ok(FillOutcome::InPart),
+            Err(PinError::Incomplete { .. } | PinError::OverQuota) => Ok(FillOutcome::Lacks),
+            Err(PinError::Gone { .. }) => Ok(FillOutcome::Gone),
+            Err(error) if error.is_unfit() => Ok(FillOutcome::Unfit),
             Err(error) => Err(KeeperError::new(error)),
         }
     }
@@ -119,16 +119,16 @@ impl ClockHost for KeeperHost {
         runtime::keeper_wait(DOUBT_TIME)
     }
 
-    async fn expire(&self, id: PinId, command: GraphCommand) -> Result<GraphOutcome, KeeperError> {
+    async fn expire(&self, id: PinId, command: DagCommand) -> Result<DagOutcome, KeeperError> {
         let pin = self.node()?.gradual_pin(id, Consistency::Local).await.map_err(KeeperError::new)?.value;
-        let Some(pin) = pin else { return Ok(GraphOutcome::PinAbsent) };
-        let record = RequestRecord::begin(Log::Audit, None, || "pin/expire".to_owned());
+        let Some(pin) = pin else { return Ok(DagOutcome::PinAbsent) };
+        let record = RequestRecord::begin(RequestLog::Audit, None, || "pin/expire".to_owned());
         let owner = pin.owner.as_ref().map(|owner| format!("owner:{owner}"));
         record.by(|| "cluster".to_owned());
         record.about(|| [pin.spelled_root().cid().to_string(), pin.name.to_string()].into_iter().chain(owner));
         let outcome = self.commit(command).await?;
         match outcome {
-            GraphOutcome::PinReleasing => record.end(|| "done".to_owned()),
+            DagOutcome::PinReleasing => record.end(|| "done".to_owned()),
             _ => record.discard(),
         }
         Ok(outcome)
@@ -136,27 +136,27 @@ impl ClockHost for KeeperHost {
 }
 
 #[async_trait]
-impl Replica for KeeperHost {
-    fn rows(&self) -> &Rows {
+impl KeeperReplica for KeeperHost {
+    fn rows(&self) -> &KeeperCatalog {
         &self.reader.rows
     }
 
     fn now(&self) -> Duration {
-        Replica::now(&self.reader)
+        KeeperReplica::now(&self.reader)
     }
 
     async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
         self.reader.run_aside(work).await;
     }
 
-    async fn read_links(&self, vertex: Vertex) -> Result<Links, KeeperError> {
+    async fn read_links(&self, vertex: DagNodeId) -> Result<DagLinks, KeeperError> {
         self.reader.read_links(vertex).await
     }
 }
 
 #[async_trait]
-impl Replica for Reader {
-    fn rows(&self) -> &Rows {
+impl KeeperReplica for BlockReader {
+    fn rows(&self) -> &KeeperCatalog {
         &self.rows
     }
 
@@ -172,19 +172,19 @@ impl Replica for Reader {
         let _caller_notices = done.await;
     }
 
-    async fn read_links(&self, vertex: Vertex) -> Result<Links, KeeperError> {
+    async fn read_links(&self, vertex: DagNodeId) -> Result<DagLinks, KeeperError> {
         match self.links_in_block(vertex).await {
-            Err(error) if error.is_unfit() => Ok(Links::default()),
+            Err(error) if error.is_unfit() => Ok(DagLinks::default()),
             links => links.map_err(KeeperError::new),
         }
     }
 }
 
-impl Reader {
+impl BlockReader {
     /// The links in a block of this replica; none if the block is absent.
-    pub(crate) async fn links_in_block(&self, vertex: Vertex) -> Result<Links, PinError> {
+    pub(crate) async fn links_in_block(&self, vertex: DagNodeId) -> Result<DagLinks, PinError> {
         let Some(block) = self.get(vertex.multihash, Consistency::Local).await?.value else {
-            return Ok(Links::default());
+            return Ok(DagLinks::default());
         };
         runtime::spawn_blocking(move || links_of(vertex, block.bytes())).await.map_err(|_| WriteError::Stopping)?
     }

@@ -1,7 +1,7 @@
 //! Puts and pins a block without links in one log entry. No import is needed, since the pin holds the block at once.
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_catalog::{GraphOutcome, PinRoot, RequestCommand};
+use blockraft_catalog::{DagOutcome, PinRoot, RequestCommand};
 use blockraft_files::dag::links::{LinksLimits, links};
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::PinOptions;
@@ -48,7 +48,7 @@ async fn put_and_pin(node: Node, block: Block, request: RequestCommand) -> Resul
     match put.inspect_err(note)?.inspect_err(note) {
         Ok(pin) => {
             shared.reader.freshness.returned(pin.settled.position);
-            Ok(pin.graph == Some(GraphOutcome::PinComplete))
+            Ok(pin.graph == Some(DagOutcome::PinComplete))
         }
         Err(error @ WriteError::Unknown { .. }) => Err(error),
         Err(_) => Ok(false),

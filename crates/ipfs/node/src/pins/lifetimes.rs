@@ -1,12 +1,12 @@
 //! Changes of a pin's expiry, and references that keep their versions pinned.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{GraphOutcome, Label, ReferenceChange, RequestCommand, Retention, Target};
+use blockraft_catalog::{DagOutcome, Label, ReferenceChange, RequestCommand, ReferenceRetention, ReferenceTarget};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::{PinOptions, UnpinOptions};
-use blockraft_types::Turn;
+use blockraft_types::RequestId;
 
-use crate::answer::Answer;
+use crate::answer::ReadResponse;
 use crate::node::references::NO_MEMBER;
 use crate::pins::attempt::refusal;
 use crate::pins::graph::PinError;
@@ -20,15 +20,15 @@ impl PinSet {
     /// See [`PinError`].
     pub async fn set_expiry_in(
         &self,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
         root: &Cid,
         options: &PinOptions,
-    ) -> Result<Answer<bool>, PinError> {
+    ) -> Result<ReadResponse<bool>, PinError> {
         let command = RequestCommand::SetExpiry(self.existing(root, options, None).await?);
         match self.request(turn, command).await? {
-            (GraphOutcome::Done, position) => Ok(Answer { value: true, position }),
-            (GraphOutcome::PinAbsent, position) => Ok(Answer { value: false, position }),
-            (GraphOutcome::PinIncomplete, _) => Err(PinError::Options {
+            (DagOutcome::Done, position) => Ok(ReadResponse { value: true, position }),
+            (DagOutcome::PinAbsent, position) => Ok(ReadResponse { value: false, position }),
+            (DagOutcome::PinIncomplete, _) => Err(PinError::Options {
                 reason: "this pin of an early release can't expire: pin the CID again with an expiry first".to_owned(),
             }),
             (outcome, _) => Err(refusal(outcome)),
@@ -65,7 +65,7 @@ impl PinSet {
         let Some(version) = name.version_pin().filter(|_| !adds_unnamed || self.owner().is_some()) else {
             return self.pin_and_move(name, root, &pins, &expects).await;
         };
-        let staging = self.clone().expiring(Some(self.node.cluster_time().expiry_after(Retention::STAGING_TIME)));
+        let staging = self.clone().expiring(Some(self.node.cluster_time().expiry_after(ReferenceRetention::STAGING_TIME)));
         pins.push((staging, PinOptions::default().named(version.as_str())));
         let moving = Box::pin(self.pin_and_move(name, root, &pins, &expects));
         let moved = if retention.is_some() { moving.await } else { self.node.with_site_mark(name, moving).await? };
@@ -94,12 +94,12 @@ impl PinSet {
             if before.as_ref() == Some(root) {
                 return Ok(before);
             }
-            let (expected, target) = (before.clone().map(Target), Some(Target(root.clone())));
+            let (expected, target) = (before.clone().map(ReferenceTarget), Some(ReferenceTarget(root.clone())));
             let change = ReferenceChange { name: name.clone(), expected, target };
             let mover = pins.last().map_or(self, |(set, _)| set);
             match mover.request(None, RequestCommand::ChangeReference(change)).await?.0 {
-                GraphOutcome::ReferenceMoved => return Ok(before),
-                GraphOutcome::ReferenceDiffers | GraphOutcome::PinIncomplete => {}
+                DagOutcome::ReferenceMoved => return Ok(before),
+                DagOutcome::ReferenceDiffers | DagOutcome::PinIncomplete => {}
                 outcome => return Err(refusal(outcome)),
             }
         }

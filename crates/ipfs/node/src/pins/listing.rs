@@ -7,11 +7,11 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::{
     AsOf, CatalogReader, GradualPin, Owner, PinCursor, PinId, PinMode, PinNames, PinPage, PinRoot, RowError, Table,
-    Vertex,
+    DagNodeId,
 };
 use blockraft_node_core::member::consistency::Consistency;
 
-use crate::answer::Answer;
+use crate::answer::ReadResponse;
 use crate::pins::options::mode_of;
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
@@ -20,7 +20,7 @@ use crate::read::read_error::ReadError;
 /// A page of the pins that cover a block.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Covering {
+pub struct CoveringPinsPage {
     /// The pins of the block itself, and of roots above the block.
     pub pins: Vec<PinInfo>,
     /// The number of further pins from earlier releases, whose roots only a walk can name. Counted only if one page has
@@ -43,7 +43,7 @@ impl PinSet {
 
     /// The pins of these roots in this node's replica, for each root the oldest first. Only for the node's front ends.
     #[doc(hidden)]
-    pub async fn of_roots(&self, roots: BTreeSet<Vertex>) -> Result<Vec<PinInfo>, ReadError> {
+    pub async fn of_roots(&self, roots: BTreeSet<DagNodeId>) -> Result<Vec<PinInfo>, ReadError> {
         let owner = self.owner.clone();
         let look = move |rows: &CatalogReader<_>| {
             let mut pins = Vec::new();
@@ -65,7 +65,7 @@ impl PinSet {
         &self,
         after: Option<Multihash>,
         consistency: Consistency,
-    ) -> Result<Answer<PinPage<PinInfo, Multihash>>, ReadError> {
+    ) -> Result<ReadResponse<PinPage<PinInfo, Multihash>>, ReadError> {
         let look = move |rows: &CatalogReader<_>| {
             let AsOf { position, value: PinPage { items, next } } = rows.pins_by_root(after, LIST_LIMIT_MAX)?;
             let mut items: Vec<PinInfo> = items.into_iter().filter_map(PinInfo::listed).collect();
@@ -87,14 +87,14 @@ impl PinSet {
         after: Option<PinId>,
         limit: usize,
         consistency: Consistency,
-    ) -> Result<Answer<PinPage<PinInfo, PinId>>, ReadError> {
-        let Answer { value: page, position } =
+    ) -> Result<ReadResponse<PinPage<PinInfo, PinId>>, ReadError> {
+        let ReadResponse { value: page, position } =
             self.node.all_pins(after.map(PinCursor::Gradual), limit, consistency).await?;
         let next = if let Some(PinCursor::Gradual(id)) = page.next { Some(id) } else { None };
         let mut items: Vec<PinInfo> = page.items.into_iter().filter_map(PinInfo::listed).collect();
         items.retain(|pin| self.sees(pin));
         self.restore_cids(&mut items).await?;
-        Ok(Answer { value: PinPage { items, next }, position })
+        Ok(ReadResponse { value: PinPage { items, next }, position })
     }
 
     /// A page of about `limit` (1 to 1,000) pins that cover a block, as of now.
@@ -106,17 +106,17 @@ impl PinSet {
         multihash: Multihash,
         after: Option<PinId>,
         limit: usize,
-    ) -> Result<Answer<Covering>, ReadError> {
+    ) -> Result<ReadResponse<CoveringPinsPage>, ReadError> {
         let look = move |rows: &CatalogReader<_>| {
             let AsOf { position, value: cover } = rows.cover(&multihash, after, limit)?;
-            let immediate = |(codec, mode)| PinInfo::immediate(Vertex { multihash, codec }, mode);
+            let immediate = |(codec, mode)| PinInfo::immediate(DagNodeId { multihash, codec }, mode);
             let mut pins: Vec<PinInfo> = cover.immediate.into_iter().map(immediate).collect();
             for pin in cover.gradual {
                 let alike = rows.find_pins_of(pin.owner.as_ref(), &pin.root, pin.mode, &pin.name)?.value;
                 let found = alike.into_iter().find(|(_, found)| found.spelled_root() == pin.spelled_root());
                 pins.extend(found.and_then(PinInfo::gradual));
             }
-            Ok(AsOf { position, value: Covering { pins, untraced: cover.untraced, next: cover.next } })
+            Ok(AsOf { position, value: CoveringPinsPage { pins, untraced: cover.untraced, next: cover.next } })
         };
         let mut page = self.node.shared.reader.look_up(Consistency::Linearizable, look).await?;
         if self.owner.is_some() {
@@ -152,7 +152,7 @@ impl PinSet {
 
 impl PinSet {
     /// The pins with a matching root and name, the oldest first, as of now. One name selects no pin of another owner.
-    pub(crate) async fn pins_named(&self, root: PinRoot, names: PinNames) -> Result<Answer<Vec<PinInfo>>, ReadError> {
+    pub(crate) async fn pins_named(&self, root: PinRoot, names: PinNames) -> Result<ReadResponse<Vec<PinInfo>>, ReadError> {
         let owner = self.owner.clone();
         self.node
             .shared
@@ -170,7 +170,7 @@ fn pins_of<T: Table>(
 ) -> Result<AsOf<Vec<PinInfo>>, RowError> {
     let multihash = root.vertex().multihash;
     let AsOf { position, value: bond } = rows.bond(&multihash)?;
-    let immediate = |(codec, mode)| PinInfo::immediate(Vertex { multihash, codec }, mode);
+    let immediate = |(codec, mode)| PinInfo::immediate(DagNodeId { multihash, codec }, mode);
     let mut pins: Vec<PinInfo> =
         bond.filter(|_| owner.is_none()).unwrap_or_default().pins.into_iter().map(immediate).collect();
     let mut after = None::<GradualPin>;

@@ -4,7 +4,7 @@ use core::fmt::Display;
 use std::collections::BTreeMap;
 
 use blockraft_catalog::{Label, NewPin, Notes, PinMode, PinModes, PinNames, PinRoot, PinSelection};
-use blockraft_protocol::client::graph::{Note, PinExtent};
+use blockraft_protocol::client::graph::{PinNote, PinExtent};
 use blockraft_protocol::client::{PinOptions, UnpinExtents, UnpinNames, UnpinOptions};
 
 use crate::pins::graph::PinError;
@@ -16,9 +16,9 @@ pub(crate) fn new_pin(root: PinRoot, options: &PinOptions) -> Result<NewPin, Pin
     Ok(request)
 }
 
-pub(crate) fn notes_of(meta: &[Note]) -> Result<Notes, PinError> {
+pub(crate) fn notes_of(meta: &[PinNote]) -> Result<Notes, PinError> {
     let mut notes = BTreeMap::new();
-    for Note { key, value } in meta {
+    for PinNote { key, value } in meta {
         if key == ORDER_NOTE {
             return Err(invalid(format_args!("the key {ORDER_NOTE} is taken; use another")));
         }

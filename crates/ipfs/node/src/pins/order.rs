@@ -18,7 +18,7 @@ use crate::swarm::fetch_orders::{FetchError, FetchRequest};
 
 /// A request for a recursive pin that waits for its blocks. See [`PinSet::place`](crate::PinSet::place).
 #[derive(Clone, Debug)]
-pub struct Order {
+pub struct PinRequest {
     pub(crate) cid: Cid,
     pub(crate) name: Label,
     meta: BTreeMap<Label, Label>,
@@ -29,7 +29,7 @@ pub struct Order {
 /// Why an order wasn't placed.
 #[derive(Debug, Error)]
 #[non_exhaustive]
-pub enum OrderError {
+pub enum PinRequestError {
     /// The name is reserved.
     #[error("the name {0} is taken; use another")]
     NameTaken(Label),
@@ -56,7 +56,7 @@ pub enum OrderError {
     Write(#[from] WriteError),
 }
 
-impl Order {
+impl PinRequest {
     /// The metadata key in which clients of a pinning service state the expiry. Public only for the front ends.
     #[doc(hidden)]
     pub const EXPIRY_KEY: &str = "blockraft.expires";
@@ -65,12 +65,12 @@ impl Order {
     ///
     /// # Errors
     /// The name or a key is reserved, or the metadata is too large.
-    pub fn new(cid: Cid, name: Label, meta: BTreeMap<Label, Label>, milliseconds: u64) -> Result<Self, OrderError> {
+    pub fn new(cid: Cid, name: Label, meta: BTreeMap<Label, Label>, milliseconds: u64) -> Result<Self, PinRequestError> {
         if [NAMELESS, FOLDERS_PIN, DENYLIST_PIN].contains(&name.as_str()) || name.kept_reference().is_some() {
-            return Err(OrderError::NameTaken(name));
+            return Err(PinRequestError::NameTaken(name));
         }
         if meta.keys().any(|key| key.as_str() == ORDER_NOTE) {
-            return Err(OrderError::KeyTaken);
+            return Err(PinRequestError::KeyTaken);
         }
         let order = Self { cid, name, meta, milliseconds, fetch: None };
         // Any order has room for the id of a replaced pin.
@@ -94,13 +94,13 @@ impl Order {
         pin.meta().filter(counts).eq(self.meta.iter().map(|(key, value)| (key.as_str(), value.as_str())).filter(counts))
     }
 
-    pub(crate) fn notes(&self, replaces: Option<PinId>) -> Result<Notes, OrderError> {
+    pub(crate) fn notes(&self, replaces: Option<PinId>) -> Result<Notes, PinRequestError> {
         let replaces = replaces.map(|id| format!(" {id}")).unwrap_or_default();
         // An identity CID may be too long for a note, and has only one version.
         let cid = if PinRoot::for_cid(&self.cid).is_stand_in() { String::new() } else { self.cid.to_string() };
         let mut notes = self.meta.clone();
         notes.insert(label(ORDER_NOTE)?, label(&format!("{} {cid}{replaces}", self.milliseconds))?);
-        Notes::new(notes).map_err(|_| OrderError::TooMuchMeta)
+        Notes::new(notes).map_err(|_| PinRequestError::TooMuchMeta)
     }
 }
 
@@ -118,13 +118,13 @@ impl PinInfo {
         if self.name.as_str() == NAMELESS { "" } else { self.name.as_str() }
     }
 
-    /// The time of the [`Order`], in milliseconds since 1970.
+    /// The time of the [`PinRequest`], in milliseconds since 1970.
     #[must_use]
     pub fn ordered_at(&self) -> Option<u64> {
         self.notes.ordered_at()
     }
 
-    /// The CID of the [`Order`], unless it is an identity CID.
+    /// The CID of the [`PinRequest`], unless it is an identity CID.
     #[must_use]
     pub fn ordered_cid(&self) -> Option<&str> {
         self.order_word(1).filter(|word| !word.is_empty())
@@ -135,8 +135,8 @@ impl PinInfo {
     }
 }
 
-pub(crate) fn label(text: &str) -> Result<Label, OrderError> {
-    Label::new(text).map_err(|_| OrderError::TooMuchMeta)
+pub(crate) fn label(text: &str) -> Result<Label, PinRequestError> {
+    Label::new(text).map_err(|_| PinRequestError::TooMuchMeta)
 }
 
 /// The name in the catalog for orders without a name.

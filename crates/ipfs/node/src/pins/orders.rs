@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{
-    GraphOutcome, Label, Lack, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, Vertex,
+    DagOutcome, Label, MissingPart, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, DagNodeId,
 };
 use blockraft_input::size::human;
 use blockraft_node_core::member::consistency::Consistency;
@@ -28,7 +28,7 @@ pub enum PinState {
     /// Further steps can cover more blocks.
     Pinning,
     /// The pin waits for these blocks, and for further ones if the list has 100.
-    Lacks(Vec<Vertex>),
+    Lacks(Vec<DagNodeId>),
     /// The pin covers all its blocks.
     Complete,
     /// The pin was removed.
@@ -64,12 +64,12 @@ impl PinSet {
         loop {
             let (outcome, position) = self.request(None, RequestCommand::AddPin(request.clone())).await?;
             match outcome {
-                GraphOutcome::PinOpened { pin } => return Ok(OpenedPin { pin, existed: false, position }),
-                GraphOutcome::PinExists { pin } | GraphOutcome::AlreadyPinned { pin } => {
+                DagOutcome::PinOpened { pin } => return Ok(OpenedPin { pin, existed: false, position }),
+                DagOutcome::PinExists { pin } | DagOutcome::AlreadyPinned { pin } => {
                     return Ok(OpenedPin { pin, existed: true, position });
                 }
                 // The pin was removed before its id was known here.
-                GraphOutcome::PinAbsent => {}
+                DagOutcome::PinAbsent => {}
                 outcome => return Err(refusal(outcome)),
             }
         }
@@ -118,7 +118,7 @@ impl PinSet {
 
     /// The bytes of a pin's blocks, as far as a limited walk along the recorded links finds them.
     async fn known_bytes(&self, root: &Cid, extent: PinExtent) -> Option<u64> {
-        let root = Vertex::of(root)?;
+        let root = DagNodeId::of(root)?;
         let sum = self.node.shared.reader.read_aside(move |rows| {
             let mut names = BTreeSet::from([root.multihash]);
             if extent == PinExtent::Recursive {
@@ -169,7 +169,7 @@ impl PinSet {
         // Blocks that have come aren't listed, and the pin can take hold of them. Links are read from present blocks, and
         // may lead to more blocks.
         let has_news = (missing.len() as u64) < pin.frontier.lacking.min(LACKING_MAX as u64);
-        if missing.is_empty() || has_news || missing.iter().any(|missing| missing.lack == Lack::Links) {
+        if missing.is_empty() || has_news || missing.iter().any(|missing| missing.lack == MissingPart::Links) {
             return Ok(PinState::Pinning);
         }
         Ok(PinState::Lacks(missing.into_iter().map(|missing| missing.vertex).collect()))

@@ -1,7 +1,7 @@
 //! A pin as callers see it, whatever its kind.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{GradualPin, Label, ListedPin, Notes, Owner, PinId, PinMode, PinPhase, PinRoot, Vertex};
+use blockraft_catalog::{GradualPin, Label, ListedPin, Notes, Owner, PinId, PinMode, PinPhase, PinRoot, DagNodeId};
 use blockraft_protocol::client::graph::{PinExtent, PinProgress};
 
 use crate::pins::options::{ORDER_NOTE, extent_of};
@@ -80,7 +80,7 @@ impl PinInfo {
         })
     }
 
-    pub(crate) fn immediate(root: Vertex, mode: PinMode) -> Self {
+    pub(crate) fn immediate(root: DagNodeId, mode: PinMode) -> Self {
         let (root, extent, name, notes) = (PinRoot::any(root), extent_of(mode), Label::default(), Notes::default());
         Self {
             root,

@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 
 use async_trait::async_trait;
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Lack, Outcome, Owner, PinRoot, ReferenceChange, RequestCommand};
-use blockraft_files::{Keeper, inlines_links};
+use blockraft_catalog::{MissingPart, Outcome, Owner, PinRoot, ReferenceChange, RequestCommand};
+use blockraft_files::{PinTarget, inlines_links};
 use blockraft_protocol::client::graph::PinExtent;
 use blockraft_protocol::client::owner::OWNERS_MAX;
-use blockraft_protocol::client::{OwnRemoval, PinOptions, PinOutcome, UnpinOptions};
-use blockraft_types::{ImportId, Position, Turn};
+use blockraft_protocol::client::{OwnerRemovalOutcome, PinOptions, PinOutcome, UnpinOptions};
+use blockraft_types::{ImportId, Position, RequestId};
 use tokio::time::Instant;
 
-use crate::answer::{Answer, Written};
+use crate::answer::{ReadResponse, Written};
 use crate::gc::scoped_import::ScopedImport;
 use crate::node::Node;
 use crate::pins::graph::PinError;
@@ -23,7 +23,7 @@ use crate::pins::references::{PublishError, published};
 
 /// The pins of the cluster, through one node. Pinned blocks can be neither deleted nor collected.
 ///
-/// Each change takes effect once across a change of leader. The set is a [`Keeper`] for [`blockraft_files::keep`].
+/// Each change takes effect once across a change of leader. The set is a [`PinTarget`] for [`blockraft_files::keep`].
 ///
 /// # Examples
 /// ```
@@ -68,14 +68,14 @@ impl PinSet {
     ///
     /// # Errors
     /// See [`PinError`].
-    pub async fn add(&self, root: &Cid, options: &PinOptions) -> Result<Answer<PinOutcome>, PinError> {
+    pub async fn add(&self, root: &Cid, options: &PinOptions) -> Result<ReadResponse<PinOutcome>, PinError> {
         let prepared = self.prepare_root(root).await?;
         let mut pinning = self.add_in(None, prepared, options).await?;
         loop {
             if let Pinning::Done(written) = pinning {
                 let value =
                     if written.outcome == Outcome::Pinned { PinOutcome::Pinned } else { PinOutcome::AlreadyPinned };
-                return Ok(Answer { value, position: written.position });
+                return Ok(ReadResponse { value, position: written.position });
             }
             self.prepare_root(root).await.map_err(|error| PinError::from(error).after_first_step())?;
             pinning = self.add_in(None, prepared, options).await.map_err(PinError::after_first_step)?;
@@ -87,11 +87,11 @@ impl PinSet {
     ///
     /// # Errors
     /// See [`PinError`].
-    pub async fn add_in(&self, turn: Option<Turn>, root: PinRoot, options: &PinOptions) -> Result<Pinning, PinError> {
+    pub async fn add_in(&self, turn: Option<RequestId>, root: PinRoot, options: &PinOptions) -> Result<Pinning, PinError> {
         let attempted = self.attempt_pin(turn, new_pin(root, options)?, Instant::now() + STRETCH).await;
         let Err(PinError::Incomplete { mut missing, position }) = attempted else { return attempted };
         // The next attempt stores a collected stand-in again.
-        missing.retain(|missing| missing.lack == Lack::Block && !PinRoot::any(missing.vertex).is_stand_in());
+        missing.retain(|missing| missing.lack == MissingPart::Block && !PinRoot::any(missing.vertex).is_stand_in());
         // Without an absent block, the last blocks have come meanwhile.
         if missing.is_empty() {
             Ok(Pinning::GoesOn { position })
@@ -107,7 +107,7 @@ impl PinSet {
     ///
     /// # Errors
     /// See [`PinError`].
-    pub async fn remove(&self, root: &Cid, options: &UnpinOptions) -> Result<Answer<Option<PinExtent>>, PinError> {
+    pub async fn remove(&self, root: &Cid, options: &UnpinOptions) -> Result<ReadResponse<Option<PinExtent>>, PinError> {
         self.remove_in(None, PinRoot::for_cid(root), options).await
     }
 
@@ -117,12 +117,12 @@ impl PinSet {
     /// As [`add_in`](Self::add_in).
     pub async fn remove_in(
         &self,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
         root: PinRoot,
         options: &UnpinOptions,
-    ) -> Result<Answer<Option<PinExtent>>, PinError> {
-        let Answer { value, position } = self.remove_own_in(turn, root, options).await?;
-        Ok(Answer { value: value.widest, position })
+    ) -> Result<ReadResponse<Option<PinExtent>>, PinError> {
+        let ReadResponse { value, position } = self.remove_own_in(turn, root, options).await?;
+        Ok(ReadResponse { value: value.widest, position })
     }
 
     /// Removes pins like [`remove_in`](Self::remove_in), and also names the owners whose pins of `root` remain.
@@ -131,20 +131,20 @@ impl PinSet {
     /// See [`PinError`].
     pub async fn remove_own_in(
         &self,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
         root: PinRoot,
         options: &UnpinOptions,
-    ) -> Result<Answer<OwnRemoval>, PinError> {
+    ) -> Result<ReadResponse<OwnerRemovalOutcome>, PinError> {
         let selection = selection(root, options)?;
         let pins = self.pins_named(selection.root, selection.names.clone()).await?.value;
         let (own, others): (Vec<_>, Vec<_>) = pins.into_iter().partition(|pin| self.owns(pin));
         let known = own.iter().filter_map(|pin| pin.id).collect();
         let removed = self.remove_pins(turn, RequestCommand::RemoveOwnPins(selection), known).await?;
         let spared: BTreeSet<Owner> = others.into_iter().filter_map(|pin| pin.owner).collect();
-        let mut value = OwnRemoval::default();
+        let mut value = OwnerRemovalOutcome::default();
         value.widest = removed.value.map(extent_of);
         value.spared = spared.iter().take(OWNERS_MAX).map(Owner::to_string).collect();
-        Ok(Answer { value, position: removed.position })
+        Ok(ReadResponse { value, position: removed.position })
     }
 
     /// Ends an import and changes a reference if the new target has a complete recursive pin: both or neither.
@@ -155,7 +155,7 @@ impl PinSet {
     /// See [`PublishError`].
     pub async fn publish_in(
         &self,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
         import: ImportId,
         change: ReferenceChange,
     ) -> Result<Position, PublishError> {
@@ -172,7 +172,7 @@ impl PinSet {
 }
 
 #[async_trait]
-impl Keeper for PinSet {
+impl PinTarget for PinSet {
     type Import = ScopedImport;
     type Options = PinOptions;
     type Error = PinError;

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, Lack, PinId, PinRoot, RequestCommand};
+use blockraft_catalog::{Label, MissingPart, PinId, PinRoot, RequestCommand};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use futures::future::BoxFuture;
@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::pins::gradual_pins::PinProgress;
 use crate::pins::graph::PinError;
-use crate::pins::order::{NAMELESS, Order, OrderError, label};
+use crate::pins::order::{NAMELESS, PinRequest, PinRequestError, label};
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
@@ -23,8 +23,8 @@ impl PinSet {
     /// The leader completes the pin a few seconds after its blocks have come, and [`fill`](Self::fill) at once.
     ///
     /// # Errors
-    /// See [`OrderError`].
-    pub async fn place(&self, order: Order) -> Result<PinId, OrderError> {
+    /// See [`PinRequestError`].
+    pub async fn place(&self, order: PinRequest) -> Result<PinId, PinRequestError> {
         let pins = self.clone();
         // In a task, so that the pin gets its fetch also if the caller leaves.
         let opening = runtime::spawn(async move {
@@ -68,7 +68,7 @@ impl PinSet {
     pub async fn defect(&self, pin: PinId) -> Option<PinError> {
         let look = async {
             let missing = self.node.missing_for_pin(pin, None, LOOKS_MAX, Consistency::Local).await.ok()?.value.items;
-            for missing in missing.into_iter().filter(|missing| missing.lack == Lack::Links) {
+            for missing in missing.into_iter().filter(|missing| missing.lack == MissingPart::Links) {
                 let _place = self.node.shared.link_reads.acquire().await.ok()?;
                 if let Err(error) = self.node.shared.reader.links_in_block(missing.vertex).await {
                     return Some(error).filter(PinError::is_unfit);
@@ -81,9 +81,9 @@ impl PinSet {
 
     pub(crate) fn open_order<'a>(
         &'a self,
-        order: &'a Order,
+        order: &'a PinRequest,
         replaces: Option<PinId>,
-    ) -> BoxFuture<'a, Result<PinId, OrderError>> {
+    ) -> BoxFuture<'a, Result<PinId, PinRequestError>> {
         Box::pin(async move {
             let mut known = self.of(&order.cid).await?;
             known.retain(|pin| self.owns(pin));
@@ -94,12 +94,12 @@ impl PinSet {
             if !alike.clone().any(|pin| order.repeats(pin))
                 && let Some(pin) = alike.find_map(PinInfo::order_id)
             {
-                return Err(OrderError::OtherMeta(pin));
+                return Err(PinRequestError::OtherMeta(pin));
             }
             let root = self.prepare_root(&order.cid).await?;
             let timed = Self { time: Some(order.milliseconds), ..self.clone() };
             let opened = timed.open_exact(root, name, order.notes(replaces)?).await.map_err(|error| match error {
-                PinError::Write(error) => OrderError::Write(error),
+                PinError::Write(error) => PinRequestError::Write(error),
                 error => error.into(),
             })?;
             // A collection may have taken the stand-in of an identity CID before the pin was open.
@@ -107,14 +107,14 @@ impl PinSet {
             if opened.existed
                 && self.get(opened.pin, Consistency::Linearizable).await?.is_some_and(|pin| !order.repeats(&pin))
             {
-                return Err(OrderError::OtherMeta(opened.pin));
+                return Err(PinRequestError::OtherMeta(opened.pin));
             }
             Ok(opened.pin)
         })
     }
 
     /// Records the fetch of an order, unless the pin is complete in a moment. Returns whether there is a fetch.
-    pub(crate) async fn fetch_missing(&self, order: &Order, pin: PinId) -> Result<bool, OrderError> {
+    pub(crate) async fn fetch_missing(&self, order: &PinRequest, pin: PinId) -> Result<bool, PinRequestError> {
         let Some(request) = &order.fetch else { return Ok(false) };
         if self.get(pin, Consistency::Linearizable).await?.is_some_and(|pin| pin.is_complete) {
             return Ok(false);
@@ -137,7 +137,7 @@ impl PinSet {
 }
 
 /// The name in the catalog. The pin without a name there is the operator's, unless an order has opened that pin.
-fn stored_name(order: &Order, known: &[PinInfo]) -> Result<Label, OrderError> {
+fn stored_name(order: &PinRequest, known: &[PinInfo]) -> Result<Label, PinRequestError> {
     let is_ordered = known.iter().any(|pin| pin.name.as_str().is_empty() && pin.ordered_at().is_some());
     if is_ordered || !order.name.as_str().is_empty() { Ok(order.name.clone()) } else { label(NAMELESS) }
 }

@@ -1,6 +1,6 @@
 //! The arguments and errors of changing a reference, and of publishing a finished import.
 
-use blockraft_catalog::{GraphOutcome, PinId, ReferenceChange};
+use blockraft_catalog::{DagOutcome, PinId, ReferenceChange};
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{ImportId, Position};
 use thiserror::Error;
@@ -27,7 +27,7 @@ pub enum ReferenceError {
 
 /// What to publish: every part is optional.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Publication {
+pub struct PublishRequest {
     /// The import to end.
     pub import: Option<ImportId>,
     /// The gradual pin that must be complete.
@@ -60,14 +60,14 @@ pub enum PublishError {
     NotAllowed,
 }
 
-pub(crate) fn published((outcome, position): (GraphOutcome, Position)) -> Result<Position, PublishError> {
+pub(crate) fn published((outcome, position): (DagOutcome, Position)) -> Result<Position, PublishError> {
     match outcome {
-        GraphOutcome::NotAllowed | GraphOutcome::OwnerAbsent => Err(PublishError::NotAllowed),
-        GraphOutcome::Published => Ok(position),
-        GraphOutcome::ImportExpired => Err(PublishError::ImportExpired),
-        GraphOutcome::PinAbsent => Err(PublishError::PinAbsent),
-        GraphOutcome::PinIncomplete => Err(PublishError::PinIncomplete),
-        GraphOutcome::ReferenceDiffers => Err(PublishError::ReferenceDiffers),
+        DagOutcome::NotAllowed | DagOutcome::OwnerAbsent => Err(PublishError::NotAllowed),
+        DagOutcome::Published => Ok(position),
+        DagOutcome::ImportExpired => Err(PublishError::ImportExpired),
+        DagOutcome::PinAbsent => Err(PublishError::PinAbsent),
+        DagOutcome::PinIncomplete => Err(PublishError::PinIncomplete),
+        DagOutcome::ReferenceDiffers => Err(PublishError::ReferenceDiffers),
         _ => Err(foreign_outcome().into()),
     }
 }

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{GraphOutcome, PinId, PinMode, PinRoot, PinUpdate, RequestCommand};
+use blockraft_catalog::{DagOutcome, PinId, PinMode, PinRoot, PinUpdate, RequestCommand};
 use blockraft_node_core::keeper::finish_replacement;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
@@ -15,7 +15,7 @@ use crate::gc::scoped_import::ScopedImport;
 use crate::pins::attempt::refusal;
 use crate::pins::graph::PinError;
 use crate::pins::keeper::KeeperHost;
-use crate::pins::order::{Order, OrderError};
+use crate::pins::order::{PinRequest, PinRequestError};
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
@@ -30,8 +30,8 @@ impl PinSet {
     /// An order with the root and name of `old` changes its metadata and expiry in place, and returns `old`.
     ///
     /// # Errors
-    /// See [`OrderError`]. [`PinError::Incomplete`] means that the new DAG has lost blocks, and nothing was changed.
-    pub async fn place_instead(&self, old: PinId, order: Order) -> Result<PinId, OrderError> {
+    /// See [`PinRequestError`]. [`PinError::Incomplete`] means that the new DAG has lost blocks, and nothing was changed.
+    pub async fn place_instead(&self, old: PinId, order: PinRequest) -> Result<PinId, PinRequestError> {
         let pin = self.get(old, Consistency::Linearizable).await?.filter(|pin| pin.order_id().is_some());
         let pin = pin.ok_or(PinError::Gone { pin: old })?;
         if !is_same_pin(&order, &pin) {
@@ -65,12 +65,12 @@ impl PinSet {
         }
     }
 
-    async fn update(&self, id: PinId, pin: PinInfo, order: &Order) -> Result<PinId, OrderError> {
+    async fn update(&self, id: PinId, pin: PinInfo, order: &PinRequest) -> Result<PinId, PinRequestError> {
         let mut update = PinUpdate::new(pin.owner, pin.root, PinMode::Recursive, pin.name);
         (update.id, update.expires, update.meta) = (Some(id), Some(self.expires), Some(order.notes(None)?));
         match self.request(None, RequestCommand::UpdatePin(Box::new(update))).await?.0 {
-            GraphOutcome::Done => self.fetch_missing(order, id).await.map(|_| id),
-            GraphOutcome::PinAbsent => Err(PinError::Gone { pin: id }.into()),
+            DagOutcome::Done => self.fetch_missing(order, id).await.map(|_| id),
+            DagOutcome::PinAbsent => Err(PinError::Gone { pin: id }.into()),
             outcome => Err(refusal(outcome).into()),
         }
     }
@@ -79,8 +79,8 @@ impl PinSet {
         &'a self,
         id: PinId,
         old: PinInfo,
-        order: &'a Order,
-    ) -> BoxFuture<'a, Result<Begun, OrderError>> {
+        order: &'a PinRequest,
+    ) -> BoxFuture<'a, Result<PendingReplacement, PinRequestError>> {
         Box::pin(async move {
             let import = ScopedImport::open(self.node.clone()).await.map_err(PinError::from)?;
             let new = self.open_order(order, Some(id)).await?;
@@ -97,14 +97,14 @@ impl PinSet {
                     }
                 }
             }
-            Ok(Begun { new, is_fetched, import })
+            Ok(PendingReplacement { new, is_fetched, import })
         })
     }
 
     async fn end_replacement(
         &self,
         old: PinId,
-        begun: &Begun,
+        begun: &PendingReplacement,
     ) -> Result<(), Box<dyn core::error::Error + Send + Sync>> {
         if !begun.is_fetched {
             match self.hold_present(begun.new).await {
@@ -130,12 +130,12 @@ impl PinSet {
     }
 }
 
-fn is_same_pin(order: &Order, old: &PinInfo) -> bool {
+fn is_same_pin(order: &PinRequest, old: &PinInfo) -> bool {
     old.root.matches(&PinRoot::for_cid(&order.cid)) && old.ordered_name() == order.name.as_str()
 }
 
 /// A replacement whose new pin is open.
-struct Begun {
+struct PendingReplacement {
     new: PinId,
     is_fetched: bool,
     import: ScopedImport,

@@ -1,8 +1,8 @@
 //! The owner of a [`PinSet`]: the pins that the set sees, and the author of its commands.
 
-use blockraft_catalog::{Author, GraphOutcome, Owner, RequestCommand};
+use blockraft_catalog::{CommandAuthor, DagOutcome, Owner, RequestCommand};
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::{Position, Turn};
+use blockraft_types::{Position, RequestId};
 
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
@@ -46,9 +46,9 @@ impl PinSet {
     /// Carries out a command once, with its author.
     pub(crate) async fn request(
         &self,
-        turn: Option<Turn>,
+        turn: Option<RequestId>,
         command: RequestCommand,
-    ) -> Result<(GraphOutcome, Position), WriteError> {
+    ) -> Result<(DagOutcome, Position), WriteError> {
         Box::pin(self.node.request_by(self.author(), turn, command)).await
     }
 
@@ -56,8 +56,8 @@ impl PinSet {
         command.by(self.author())
     }
 
-    fn author(&self) -> Author {
-        let mut author = Author::new(self.owner.clone(), self.time.unwrap_or_else(|| self.node.cluster_time().now()));
+    fn author(&self) -> CommandAuthor {
+        let mut author = CommandAuthor::new(self.owner.clone(), self.time.unwrap_or_else(|| self.node.cluster_time().now()));
         author.expires = self.expires;
         author
     }

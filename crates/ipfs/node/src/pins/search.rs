@@ -3,12 +3,12 @@
 use core::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{CatalogReader, PinId, PinNames, PinPage, PinPlace, PinQuery, PinRoot};
+use blockraft_catalog::{CatalogReader, PinId, PinNames, PinPage, PinListPosition, PinQuery, PinRoot};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::{PinRow, PinRows, PinSearch};
 use tokio::time::{Instant, timeout_at};
 
-use crate::answer::Answer;
+use crate::answer::ReadResponse;
 use crate::pins::orders::PinState;
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
@@ -24,16 +24,16 @@ impl PinSet {
     pub async fn search(
         &self,
         query: &PinQuery,
-        after: Option<PinPlace>,
+        after: Option<PinListPosition>,
         limit: usize,
         consistency: Consistency,
-    ) -> Result<Answer<PinPage<PinInfo, PinPlace>>, ReadError> {
+    ) -> Result<ReadResponse<PinPage<PinInfo, PinListPosition>>, ReadError> {
         let (owner, query) = (self.owner().cloned(), query.clone());
         let look = move |rows: &CatalogReader<_>| rows.search_pins(owner.as_ref(), &query, after, limit);
-        let Answer { value: page, position } = self.node.shared.reader.look_up(consistency, look).await?;
+        let ReadResponse { value: page, position } = self.node.shared.reader.look_up(consistency, look).await?;
         let mut items: Vec<PinInfo> = page.items.into_iter().filter_map(PinInfo::listed).collect();
         self.restore_cids(&mut items).await?;
-        Ok(Answer { value: PinPage { items, next: page.next }, position })
+        Ok(ReadResponse { value: PinPage { items, next: page.next }, position })
     }
 
     /// The number of pins that a [search](Self::search) finds, without reading them. `None` for a query with a name, and
@@ -53,10 +53,10 @@ impl PinSet {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub async fn rows(&self, search: &PinSearch, limit: usize) -> Result<Option<Answer<PinRows>>, ReadError> {
+    pub async fn rows(&self, search: &PinSearch, limit: usize) -> Result<Option<ReadResponse<PinRows>>, ReadError> {
         let listed = search.after.as_deref().map_or(Some(0), |after| after.strip_prefix(BY_ROOT)?.parse().ok());
         let by_root: Option<(Cid, usize)> = search.text.trim().parse().ok().zip(listed);
-        let after = search.after.as_deref().filter(|_| by_root.is_none()).map(PinPlace::parse);
+        let after = search.after.as_deref().filter(|_| by_root.is_none()).map(PinListPosition::parse);
         if after == Some(None) {
             return Ok(None);
         }
@@ -96,7 +96,7 @@ impl PinSet {
                 rows.pins.push(row);
             }
         }
-        Ok(Some(Answer { value: rows, position: page.position }))
+        Ok(Some(ReadResponse { value: rows, position: page.position }))
     }
 
     /// Why a pin can't go on by itself, and what to do.

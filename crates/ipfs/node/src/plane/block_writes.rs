@@ -6,17 +6,17 @@ use core::error::Error;
 use core::time::Duration;
 
 use blockraft_blocks::{Block, BlockStore, VouchedBlock, WriteError};
-use blockraft_node_core::payloads::effect::Space;
+use blockraft_node_core::payloads::effect::WriteSpace;
 use tokio::time::timeout;
 use tracing::warn;
 
 /// Stores one block in `space`.
-pub(crate) async fn write_one(store: &dyn BlockStore, block: VouchedBlock, space: Space) -> Result<(), WriteError> {
+pub(crate) async fn write_one(store: &dyn BlockStore, block: VouchedBlock, space: WriteSpace) -> Result<(), WriteError> {
     match (store.vouched(), space) {
-        (Some(store), Space::Common) => store.put_vouched(&[block]).await.map(drop),
-        (Some(store), Space::Reserve) => store.put_vouched_reserved(block).await.map(drop),
-        (None, Space::Common) => store.put(block.verify()?).await.map(drop),
-        (None, Space::Reserve) => store.put_reserved(block.verify()?).await.map(drop),
+        (Some(store), WriteSpace::Common) => store.put_vouched(&[block]).await.map(drop),
+        (Some(store), WriteSpace::Reserve) => store.put_vouched_reserved(block).await.map(drop),
+        (None, WriteSpace::Common) => store.put(block.verify()?).await.map(drop),
+        (None, WriteSpace::Reserve) => store.put_reserved(block.verify()?).await.map(drop),
     }
 }
 
@@ -62,7 +62,7 @@ async fn write_committed(store: &dyn BlockStore, blocks: &[VouchedBlock]) -> Res
         match write_together(store, group).await {
             Err(WriteError::Full { .. } | WriteError::TooManyFiles) => {
                 for block in group {
-                    write_one(store, block.clone(), Space::Reserve).await?;
+                    write_one(store, block.clone(), WriteSpace::Reserve).await?;
                 }
             }
             written => written?,

@@ -15,13 +15,13 @@ use tokio::time::timeout;
 #[derive(Debug)]
 pub(crate) struct DeferredStores {
     delay: Duration,
-    waiting: Mutex<Waiting>,
+    waiting: Mutex<DeferredBlocks>,
     /// Notified when the blocks have become worth a sync.
     filled: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct DeferredBlocks {
     blocks: Vec<VouchedBlock>,
     bytes: usize,
 }
@@ -59,13 +59,13 @@ impl DeferredStores {
         core::mem::take(&mut *self.lock()).blocks
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
+    fn lock(&self) -> MutexGuard<'_, DeferredBlocks> {
         // No statement leaves the list half changed.
         self.waiting.lock()
     }
 }
 
-impl Waiting {
+impl DeferredBlocks {
     fn is_full(&self) -> bool {
         FULL_BLOCKS <= self.blocks.len() || FULL_BYTES <= self.bytes
     }

@@ -7,9 +7,9 @@ use std::sync::{Arc, Weak};
 
 use blockraft_blocks::{Multihash, VouchedBlock};
 use blockraft_node_core::member::pacing::rounds::SMALL_BYTES_MAX;
-use blockraft_node_core::payloads::Effect;
-use blockraft_node_core::payloads::effect::Space;
-use blockraft_node_core::payloads::message::Message;
+use blockraft_node_core::payloads::ExchangeEffect;
+use blockraft_node_core::payloads::effect::WriteSpace;
+use blockraft_node_core::payloads::message::ExchangeMessage;
 use blockraft_node_core::payloads::ticket::{PutId, ServeTicket};
 use blockraft_types::{NodeId, RemoteTicket};
 use parking_lot::Mutex;
@@ -17,8 +17,8 @@ use tokio::sync::mpsc;
 
 /// Waiting effects. Each list keeps the data plane's order.
 #[derive(Debug, Default)]
-pub(crate) struct Effects {
-    pub(crate) parcels: BTreeMap<NodeId, Parcel>,
+pub(crate) struct QueuedEffects {
+    pub(crate) parcels: BTreeMap<NodeId, PeerBatch>,
     /// Small blocks to store outside the reserve.
     pub(crate) stores: Vec<VouchedBlock>,
     /// Blocks to look up in the store.
@@ -27,21 +27,21 @@ pub(crate) struct Effects {
     pub(crate) deletes: Vec<Multihash>,
     /// Puts whose payload is durable on a quorum. Such a put gets no further report.
     pub(crate) ready: Vec<PutId>,
-    pub(crate) others: Vec<Effect<VouchedBlock>>,
+    pub(crate) others: Vec<ExchangeEffect<VouchedBlock>>,
 }
 
 /// What goes to one peer at the same time.
 #[derive(Debug, Default)]
-pub(crate) struct Parcel {
-    pub(crate) messages: Vec<Message>,
+pub(crate) struct PeerBatch {
+    pub(crate) messages: Vec<ExchangeMessage>,
     /// Small blocks.
     pub(crate) pushes: Vec<(RemoteTicket, VouchedBlock)>,
-    pub(crate) serves: Vec<Serve>,
+    pub(crate) serves: Vec<ServeJob>,
 }
 
 /// A block to read for a peer.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Serve {
+pub(crate) struct ServeJob {
     pub(crate) id: ServeTicket,
     /// The ticket of the peer's fetch.
     pub(crate) ticket: RemoteTicket,
@@ -50,7 +50,7 @@ pub(crate) struct Serve {
 
 #[derive(Debug)]
 pub(crate) struct EffectSender {
-    waiting: Weak<Mutex<Effects>>,
+    waiting: Weak<Mutex<QueuedEffects>>,
     added: mpsc::Sender<()>,
     is_holding: bool,
     /// Whether effects were added since the last wake-up.
@@ -59,7 +59,7 @@ pub(crate) struct EffectSender {
 
 #[derive(Debug)]
 pub(crate) struct EffectReceiver {
-    waiting: Arc<Mutex<Effects>>,
+    waiting: Arc<Mutex<QueuedEffects>>,
     added: mpsc::Receiver<()>,
 }
 
@@ -70,23 +70,23 @@ pub(crate) fn new() -> (EffectSender, EffectReceiver) {
     (sender, EffectReceiver { waiting, added: receiver })
 }
 
-impl Effects {
+impl QueuedEffects {
     #[inline]
-    fn push(&mut self, effect: Effect<VouchedBlock>) {
+    fn push(&mut self, effect: ExchangeEffect<VouchedBlock>) {
         match effect {
-            Effect::Send { to, message } => self.parcels.entry(to).or_default().messages.push(message),
-            Effect::Push { to, ticket, payload } if payload.bytes().len() <= SMALL_BYTES_MAX => {
+            ExchangeEffect::Send { to, message } => self.parcels.entry(to).or_default().messages.push(message),
+            ExchangeEffect::Push { to, ticket, payload } if payload.bytes().len() <= SMALL_BYTES_MAX => {
                 self.parcels.entry(to).or_default().pushes.push((ticket, payload));
             }
-            Effect::Store { payload, space: Space::Common, .. } if payload.bytes().len() <= SMALL_BYTES_MAX => {
+            ExchangeEffect::Store { payload, space: WriteSpace::Common, .. } if payload.bytes().len() <= SMALL_BYTES_MAX => {
                 self.stores.push(payload);
             }
-            Effect::Serve { to, serve, ticket, name } => {
-                self.parcels.entry(to).or_default().serves.push(Serve { id: serve, ticket, name });
+            ExchangeEffect::Serve { to, serve, ticket, name } => {
+                self.parcels.entry(to).or_default().serves.push(ServeJob { id: serve, ticket, name });
             }
-            Effect::Stat { name } => self.stats.push(name),
-            Effect::Delete { name } => self.deletes.push(name),
-            Effect::PutReady { op, .. } => self.ready.push(op),
+            ExchangeEffect::Stat { name } => self.stats.push(name),
+            ExchangeEffect::Delete { name } => self.deletes.push(name),
+            ExchangeEffect::PutReady { op, .. } => self.ready.push(op),
             other => self.others.push(other),
         }
     }
@@ -94,7 +94,7 @@ impl Effects {
 
 impl EffectSender {
     /// Lets `add` push effects, and then wakes the receiver once. Without a receiver, the effects are dropped.
-    pub(crate) fn send<T>(&mut self, add: impl FnOnce(&mut dyn FnMut(Effect<VouchedBlock>)) -> T) -> T {
+    pub(crate) fn send<T>(&mut self, add: impl FnOnce(&mut dyn FnMut(ExchangeEffect<VouchedBlock>)) -> T) -> T {
         let waiting = self.waiting.upgrade().unwrap_or_default();
         // Locked for each effect, so that the receiver's thread never waits for `add`.
         let result = add(&mut |effect| {
@@ -123,7 +123,7 @@ impl EffectSender {
 
 impl EffectReceiver {
     /// Waits for a wake-up, and takes all effects, if any. `None` once the sender is gone and no effect is left.
-    pub(crate) async fn take(&mut self) -> Option<Effects> {
+    pub(crate) async fn take(&mut self) -> Option<QueuedEffects> {
         self.added.recv().await?;
         Some(core::mem::take(&mut self.waiting.lock()))
     }

@@ -12,14 +12,14 @@ use blockraft_catalog::{CatalogReader, Table};
 use blockraft_node_core::member::applied_feed::AppliedFeed;
 use blockraft_node_core::member::inline_pending::InlinePending;
 use blockraft_node_core::member::pacing::rounds::SMALL_BYTES_MAX;
-use blockraft_node_core::member::snapshot::{Job, sent_row};
-use blockraft_node_core::payloads::effect::Space;
+use blockraft_node_core::member::snapshot::{SnapshotImportJob, sent_row};
+use blockraft_node_core::payloads::effect::WriteSpace;
 use blockraft_node_core::payloads::input::{PushOutcome, ServeOutcome, StoreFailure};
-use blockraft_node_core::payloads::message::{BulkHeader, Message};
-use blockraft_node_core::payloads::payload::Named;
+use blockraft_node_core::payloads::message::{BulkHeader, ExchangeMessage};
+use blockraft_node_core::payloads::payload::BlockDescriptor;
 use blockraft_node_core::payloads::ticket::{CheckTicket, ExportTicket};
-use blockraft_node_core::payloads::{Chunk, Effect, Input};
-use blockraft_node_core::tiering::Gauge;
+use blockraft_node_core::payloads::{SnapshotChunk, ExchangeEffect, ExchangeInput};
+use blockraft_node_core::tiering::TieringState;
 use blockraft_protocol::snapshot::{SnapshotRow, encode_rows};
 use blockraft_transport::{Bulk, Transport};
 use blockraft_types::frames::frame::EncodeError;
@@ -32,32 +32,32 @@ use tracing::{debug, error, trace, warn};
 use crate::driver::NodeDriver;
 use crate::plane::block_writes::{write_one, write_together};
 use crate::plane::deferred_stores::DeferredStores;
-use crate::plane::effect_queue::{EffectReceiver, Effects, Parcel, Serve};
-use crate::plane::exchange_frame::{self, Delivery, GROUP_MEMBERS_MAX};
-use crate::plane::group_gate::Inputs;
-use crate::plane::snapshot_tasks::Exports;
+use crate::plane::effect_queue::{EffectReceiver, QueuedEffects, PeerBatch, ServeJob};
+use crate::plane::exchange_frame::{self, DeliveryReason, GROUP_MEMBERS_MAX};
+use crate::plane::group_gate::InputBatch;
+use crate::plane::snapshot_tasks::OpenExports;
 use crate::runtime;
-use crate::scrub::state::State as ScrubState;
-use crate::waiting::{Repair, Waiting};
+use crate::scrub::state::ScrubState;
+use crate::waiting::{RepairOutcome, PayloadWaiters};
 use crate::work_tracker::WorkToken;
 use crate::write::put_timer::PutTimer;
 
 /// What performs the effects. Cheap to clone: every task gets a clone.
 #[derive(Clone, Debug)]
-pub(crate) struct Plane {
+pub(crate) struct EffectExecutor {
     pub(crate) driver: NodeDriver,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
     pub(crate) inline: Arc<InlinePending>,
     pub(crate) deferred: Arc<DeferredStores>,
-    pub(crate) waiting: Arc<Waiting>,
+    pub(crate) waiting: Arc<PayloadWaiters>,
     pub(crate) applied_feed: Arc<AppliedFeed<VouchedBlock>>,
-    pub(crate) exports: Arc<Exports>,
+    pub(crate) exports: Arc<OpenExports>,
     /// To whoever puts snapshots together. The data plane wants one thing at a time.
-    pub(crate) imports: mpsc::UnboundedSender<Job>,
+    pub(crate) imports: mpsc::UnboundedSender<SnapshotImportJob>,
     pub(crate) put_timer: Arc<PutTimer>,
-    pub(crate) gauge: Arc<Gauge>,
+    pub(crate) gauge: Arc<TieringState>,
     /// Told of damaged copies, and of a snapshot that was installed without some of its blocks.
     pub(crate) scrub: watch::Sender<ScrubState>,
     /// Fields are dropped in their order: nothing of the disks is held any more when this goes.
@@ -65,10 +65,10 @@ pub(crate) struct Plane {
     pub(crate) work_token: WorkToken,
 }
 
-impl Plane {
+impl EffectExecutor {
     /// Performs effects until the exchange is gone.
     pub(crate) async fn run(self, mut effects: EffectReceiver) {
-        while let Some(Effects { parcels, stores, stats, deletes, ready, others }) = effects.take().await {
+        while let Some(QueuedEffects { parcels, stores, stats, deletes, ready, others }) = effects.take().await {
             others.into_iter().for_each(|effect| self.perform(effect));
             for names in in_groups(stats, STATS_TOGETHER_MAX) {
                 self.spawn(|plane| async move { plane.stat_together(names).await });
@@ -101,45 +101,45 @@ impl Plane {
     }
 
     /// Performs any effect by itself.
-    fn perform(&self, effect: Effect<VouchedBlock>) {
+    fn perform(&self, effect: ExchangeEffect<VouchedBlock>) {
         match effect {
-            Effect::Store { payload, space, .. } => {
+            ExchangeEffect::Store { payload, space, .. } => {
                 self.spawn(|plane| async move { plane.store(payload, space).await });
             }
-            Effect::Stat { name } => self.spawn(|plane| async move { plane.stat(name).await }),
-            Effect::Delete { name } => self.spawn(|plane| async move { plane.delete(vec![name]).await }),
-            Effect::ListStore { after, limit } => self.spawn(|plane| async move { plane.list(after, limit).await }),
-            Effect::CheckRows { ticket, names } => {
+            ExchangeEffect::Stat { name } => self.spawn(|plane| async move { plane.stat(name).await }),
+            ExchangeEffect::Delete { name } => self.spawn(|plane| async move { plane.delete(vec![name]).await }),
+            ExchangeEffect::ListStore { after, limit } => self.spawn(|plane| async move { plane.list(after, limit).await }),
+            ExchangeEffect::CheckRows { ticket, names } => {
                 let plane = self.clone();
                 drop(runtime::spawn_blocking(move || plane.check_rows(ticket, names)));
             }
-            Effect::Send { to, message } => self.send(to, &message),
-            Effect::Push { to, ticket, payload } => {
+            ExchangeEffect::Send { to, message } => self.send(to, &message),
+            ExchangeEffect::Push { to, ticket, payload } => {
                 self.spawn(|plane| async move { plane.push(to, ticket, &payload).await });
             }
-            Effect::Serve { to, serve, ticket, name } => self.serve_alone(to, Serve { id: serve, ticket, name }),
-            Effect::InlineStored { index, name } => self.inline.stored(index, &name),
-            Effect::PutReady { op, .. } => self.waiting.puts.settle(&op, Ok(())),
-            Effect::PutFailed { op, reason } => self.waiting.puts.settle(&op, Err(reason)),
-            Effect::Repaired { name } => {
+            ExchangeEffect::Serve { to, serve, ticket, name } => self.serve_alone(to, ServeJob { id: serve, ticket, name }),
+            ExchangeEffect::InlineStored { index, name } => self.inline.stored(index, &name),
+            ExchangeEffect::PutReady { op, .. } => self.waiting.puts.settle(&op, Ok(())),
+            ExchangeEffect::PutFailed { op, reason } => self.waiting.puts.settle(&op, Err(reason)),
+            ExchangeEffect::Repaired { name } => {
                 trace!("repair_done");
-                self.waiting.repairs.settle(&name, Repair::Done);
+                self.waiting.repairs.settle(&name, RepairOutcome::Done);
             }
-            Effect::RepairFailed { name } => self.waiting.repairs.settle(&name, Repair::Failed),
-            Effect::OpenExport { export } => {
+            ExchangeEffect::RepairFailed { name } => self.waiting.repairs.settle(&name, RepairOutcome::Failed),
+            ExchangeEffect::OpenExport { export } => {
                 self.exports.begin(export, self.driver.clone());
             }
-            Effect::SendChunk { to, export, remote, after, rows_max, payload_bytes_max } => {
+            ExchangeEffect::SendChunk { to, export, remote, after, rows_max, payload_bytes_max } => {
                 self.spawn(|plane| async move {
                     let chunk = plane.exports.read(export, after, rows_max, payload_bytes_max).await;
                     plane.send_chunk(to, export, remote, chunk).await;
                 });
             }
-            Effect::CloseExport { export } => self.exports.close(export),
-            Effect::ImportChunk { chunk } => self.import(Job::Import(chunk)),
-            Effect::SealImport { manifest } => self.import(Job::Seal(manifest)),
-            Effect::ClearImport => self.import(Job::Clear),
-            Effect::SnapshotStuck { name, position } => {
+            ExchangeEffect::CloseExport { export } => self.exports.close(export),
+            ExchangeEffect::ImportChunk { chunk } => self.import(SnapshotImportJob::Import(chunk)),
+            ExchangeEffect::SealImport { manifest } => self.import(SnapshotImportJob::Seal(manifest)),
+            ExchangeEffect::ClearImport => self.import(SnapshotImportJob::Clear),
+            ExchangeEffect::SnapshotStuck { name, position } => {
                 if self.rows.state().position.index < position.index {
                     error!(%name, %position, "snapshot_lacks_block");
                 } else {
@@ -147,10 +147,10 @@ impl Plane {
                 }
             }
             // The gate keeps these for the driver.
-            Effect::GateMoved
-            | Effect::ProposalReady { .. }
-            | Effect::ProposalRefused { .. }
-            | Effect::SnapshotComplete { .. } => {}
+            ExchangeEffect::GateMoved
+            | ExchangeEffect::ProposalReady { .. }
+            | ExchangeEffect::ProposalRefused { .. }
+            | ExchangeEffect::SnapshotComplete { .. } => {}
         }
     }
 
@@ -163,31 +163,31 @@ impl Plane {
         self.applied_feed.check_rows(&self.rows, ticket, names);
     }
 
-    fn import(&self, job: Job) {
+    fn import(&self, job: SnapshotImportJob) {
         // Whoever puts snapshots together has ended only after it stopped the node.
         let _ = self.imports.send(job);
     }
 
-    fn tell(&self, inputs: impl Into<Inputs>) {
+    fn tell(&self, inputs: impl Into<InputBatch>) {
         // A driver that has stopped has no data plane to tell.
         let _ = self.driver.gate(inputs.into());
     }
 
     /// The end of a successful push can wait for the peer's receipt, which wakes the loop.
-    fn tell_pushed(&self, outcome: PushOutcome, inputs: Inputs) {
+    fn tell_pushed(&self, outcome: PushOutcome, inputs: InputBatch) {
         let _ = self.driver.gate_quietly(inputs);
         if outcome != PushOutcome::Sent {
             self.driver.wake();
         }
     }
 
-    async fn store(&self, block: VouchedBlock, space: Space) {
+    async fn store(&self, block: VouchedBlock, space: WriteSpace) {
         let (name, length) = (*block.multihash(), block.bytes().len());
         let begun = Instant::now();
         let result = write_one(self.blocks.as_ref(), block, space).await.inspect(|()| self.gauge.stored(length as u32));
         self.put_timer.block_write.end(begun);
         let result = result.map_err(|error| self.store_failure("put", name, error));
-        self.tell(Input::Stored { name, result });
+        self.tell(ExchangeInput::Stored { name, result });
     }
 
     /// Stores blocks with one write. If that fails, each is tried by itself: one that finds no room speaks for itself alone.
@@ -200,10 +200,10 @@ impl Plane {
         self.put_timer.block_write.end(begun);
         if together {
             blocks.iter().for_each(|block| self.gauge.stored(block.bytes().len() as u32));
-            return self.tell(Inputs::each(blocks, |block| Input::Stored { name: *block.multihash(), result: Ok(()) }));
+            return self.tell(InputBatch::each(blocks, |block| ExchangeInput::Stored { name: *block.multihash(), result: Ok(()) }));
         }
         for block in blocks {
-            self.store(block, Space::Common).await;
+            self.store(block, WriteSpace::Common).await;
         }
     }
 
@@ -226,14 +226,14 @@ impl Plane {
                 None
             }
         };
-        self.tell(Input::Statted { name, length });
+        self.tell(ExchangeInput::Statted { name, length });
     }
 
     /// Looks blocks up with one call. If that fails, each is tried by itself.
     async fn stat_together(&self, names: Vec<Multihash>) {
         if let Ok(lengths) = self.blocks.stat_many(&names).await {
             let found = names.into_iter().zip(lengths);
-            return self.tell(Inputs::each(found, |(name, length)| Input::Statted { name, length }));
+            return self.tell(InputBatch::each(found, |(name, length)| ExchangeInput::Statted { name, length }));
         }
         for name in names {
             self.stat(name).await;
@@ -245,7 +245,7 @@ impl Plane {
         let Some(&first) = names.first() else { return };
         let result = self.blocks.delete_many(&names).await.map(drop);
         let result = result.map_err(|error| self.store_failure("delete", first, error));
-        self.tell(Inputs::each(names, move |name| Input::Removed { name, result }));
+        self.tell(InputBatch::each(names, move |name| ExchangeInput::Removed { name, result }));
     }
 
     /// A full store is waited out. One that failed to write is given up and the node with it: a leader that can't keep
@@ -269,19 +269,19 @@ impl Plane {
         match self.blocks.list(after, limit).await {
             Ok(page) => {
                 let entries =
-                    page.entries.iter().map(|listed| Named { name: listed.multihash, length: listed.length }).collect();
-                self.tell(Input::StoreListed { entries, next: page.next });
+                    page.entries.iter().map(|listed| BlockDescriptor { name: listed.multihash, length: listed.length }).collect();
+                self.tell(ExchangeInput::StoreListed { entries, next: page.next });
             }
             Err(error) => {
                 // The sweep is a courtesy: orphans of an earlier life stay until the next start.
                 warn!(error = &error as &dyn std::error::Error, "store_listing_failed");
-                self.tell(Input::StoreListed { entries: Vec::new(), next: None });
+                self.tell(ExchangeInput::StoreListed { entries: Vec::new(), next: None });
             }
         }
     }
 
     /// Sends what goes to one peer at the same time: small blocks share transfers, and messages a frame.
-    fn send_parcel(&self, to: NodeId, Parcel { messages, pushes, serves }: Parcel) {
+    fn send_parcel(&self, to: NodeId, PeerBatch { messages, pushes, serves }: PeerBatch) {
         if messages.len() > 1 {
             for group in in_groups(messages, GROUP_MEMBERS_MAX) {
                 self.send_frame(to, exchange_frame::encode_messages(group));
@@ -306,14 +306,14 @@ impl Plane {
     }
 
     async fn push_together(&self, to: NodeId, pushes: Vec<(RemoteTicket, VouchedBlock)>) {
-        let outcome = match exchange_frame::encode_blocks(Delivery::Push, &pushes) {
+        let outcome = match exchange_frame::encode_blocks(DeliveryReason::Push, &pushes) {
             Ok((header, body)) => self.transfer(to, Bulk { header, body }).await,
             Err(_) => PushOutcome::Failed,
         };
-        self.tell_pushed(outcome, Inputs::each(pushes, move |(ticket, _)| Input::PushEnded { to, ticket, outcome }));
+        self.tell_pushed(outcome, InputBatch::each(pushes, move |(ticket, _)| ExchangeInput::PushEnded { to, ticket, outcome }));
     }
 
-    fn send(&self, to: NodeId, message: &Message) {
+    fn send(&self, to: NodeId, message: &ExchangeMessage) {
         self.send_frame(to, exchange_frame::encode_message(message));
     }
 
@@ -327,21 +327,21 @@ impl Plane {
     async fn push(&self, to: NodeId, ticket: RemoteTicket, block: &VouchedBlock) {
         let header = BulkHeader::Push { ticket, name: *block.multihash() };
         let outcome = self.bulk(to, &header, block.bytes().clone(), Some(block.checksum())).await;
-        self.tell_pushed(outcome, Input::PushEnded { to, ticket, outcome }.into());
+        self.tell_pushed(outcome, ExchangeInput::PushEnded { to, ticket, outcome }.into());
     }
 
-    async fn send_chunk(&self, to: NodeId, export: ExportTicket, remote: RemoteTicket, chunk: Option<Chunk>) {
-        if let Some(Chunk { after, rows, rest, clients }) = chunk {
+    async fn send_chunk(&self, to: NodeId, export: ExportTicket, remote: RemoteTicket, chunk: Option<SnapshotChunk>) {
+        if let Some(SnapshotChunk { after, rows, rest, clients }) = chunk {
             let rows: Vec<SnapshotRow> = rows.iter().map(sent_row).collect();
             let body = Bytes::from(encode_rows(&rows, &clients));
             let header = BulkHeader::Chunk { export: remote, after, rest, digest: BodyDigest::of(&body) };
             self.bulk(to, &header, body, None).await;
         }
-        self.tell(Input::ChunkSent { export });
+        self.tell(ExchangeInput::ChunkSent { export });
     }
 
     /// Divides the small blocks of the store into shared transfers, and serves each other block by itself.
-    async fn serve_by_length(&self, to: NodeId, serves: Vec<Serve>) {
+    async fn serve_by_length(&self, to: NodeId, serves: Vec<ServeJob>) {
         let names: Vec<Multihash> = serves.iter().map(|serve| serve.name).collect();
         let mut lengths = self.blocks.stat_many(&names).await.unwrap_or_default().into_iter();
         let (mut group, mut bytes) = (Vec::new(), 0);
@@ -365,7 +365,7 @@ impl Plane {
     }
 
     /// Serves small blocks with one read and one transfer. A block that the read doesn't yield is tried by itself.
-    async fn serve_together(&self, to: NodeId, serves: Vec<Serve>) {
+    async fn serve_together(&self, to: NodeId, serves: Vec<ServeJob>) {
         let names: Vec<Multihash> = serves.iter().map(|serve| serve.name).collect();
         let mut found = self.blocks.get_many(&names).await.unwrap_or_default().into_iter();
         let (mut blocks, mut sent) = (Vec::new(), Vec::new());
@@ -380,20 +380,20 @@ impl Plane {
         if blocks.is_empty() {
             return;
         }
-        let encoded = exchange_frame::encode_blocks(Delivery::Fetched, &blocks);
+        let encoded = exchange_frame::encode_blocks(DeliveryReason::Fetched, &blocks);
         // The body is a copy, and the data plane counts the bytes once.
         drop(blocks);
         if let Ok((header, body)) = encoded {
             self.transfer(to, Bulk { header, body }).await;
         }
-        self.tell(Inputs::each(sent, |ticket| Input::Served { ticket, outcome: ServeOutcome::Sent }));
+        self.tell(InputBatch::each(sent, |ticket| ExchangeInput::Served { ticket, outcome: ServeOutcome::Sent }));
     }
 
-    fn serve_alone(&self, to: NodeId, serve: Serve) {
+    fn serve_alone(&self, to: NodeId, serve: ServeJob) {
         self.spawn(|plane| async move { plane.serve(to, serve).await });
     }
 
-    async fn serve(&self, to: NodeId, Serve { id, ticket, name }: Serve) {
+    async fn serve(&self, to: NodeId, ServeJob { id, ticket, name }: ServeJob) {
         let found = match self.inline.get(&name) {
             Some(block) => Ok(Lookup::Present(block)),
             None => self.blocks.get(name).await,
@@ -414,7 +414,7 @@ impl Plane {
                 ServeOutcome::Damaged
             }
         };
-        self.tell(Input::Served { ticket: id, outcome });
+        self.tell(ExchangeInput::Served { ticket: id, outcome });
     }
 
     async fn bulk(&self, to: NodeId, header: &BulkHeader, body: Bytes, checksum: Option<u32>) -> PushOutcome {

@@ -3,9 +3,9 @@
 use core::ops::RangeInclusive;
 
 use blockraft_blocks::{Multihash, VouchedBlock};
-use blockraft_node_core::payloads::message::{BulkHeader, Message};
+use blockraft_node_core::payloads::message::{BulkHeader, ExchangeMessage};
 use blockraft_types::RemoteTicket;
-use blockraft_types::frames::Kind;
+use blockraft_types::frames::FrameKind;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, PRELUDE_BYTES};
 use bytes::{Bytes, BytesMut};
 use serde::de::DeserializeOwned;
@@ -13,16 +13,16 @@ use serde::{Deserialize, Serialize};
 
 /// The content of a bulk transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Transfer {
+pub(crate) enum BulkContent {
     /// The content named by the header; for a block with its checksum, if the sender gave it.
     One(BulkHeader, Option<u32>),
     /// Small blocks in sequence.
-    Blocks(Delivery, Vec<Packed>),
+    Blocks(DeliveryReason, Vec<BatchedBlock>),
 }
 
 /// A small block in a shared transfer, to be stored by the receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Packed {
+pub(crate) struct BatchedBlock {
     /// The ticket of the push or of the fetch.
     pub(crate) ticket: RemoteTicket,
     /// The block.
@@ -35,14 +35,14 @@ pub(crate) struct Packed {
 
 /// Why the blocks of a shared transfer are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Delivery {
+pub(crate) enum DeliveryReason {
     /// A put sends them ahead of its entry.
     Push,
     /// The receiver has asked for them.
     Fetched,
 }
 
-impl Delivery {
+impl DeliveryReason {
     /// The header for a transfer of one block alone.
     pub(crate) const fn header(self, ticket: RemoteTicket, name: Multihash) -> BulkHeader {
         match self {
@@ -61,7 +61,7 @@ impl Delivery {
 
 /// Several messages or headers in one frame.
 #[derive(Serialize, Deserialize)]
-struct Group<T> {
+struct FrameGroup<T> {
     /// [`GROUP_MARK`] or [`FETCHED_MARK`], the first byte of no message and no header.
     mark: u8,
     members: Vec<T>,
@@ -78,7 +78,7 @@ pub(crate) struct ClockMessage {
 
 /// Writes a frame for the control lane.
 pub(crate) fn encode_clock(message: ClockMessage) -> Result<Bytes, EncodeError> {
-    frame::encode(Kind::Exchange, &(CLOCK_MARK, message), Vec::new()).map(frame::Frame::into_contiguous)
+    frame::encode(FrameKind::Exchange, &(CLOCK_MARK, message), Vec::new()).map(frame::Frame::into_contiguous)
 }
 
 /// `None` if the frame has other messages.
@@ -86,51 +86,51 @@ pub(crate) fn decode_clock(frame: &Bytes) -> Result<Option<ClockMessage>, Decode
     if !has_mark(frame, CLOCK_MARK) {
         return Ok(None);
     }
-    let (_mark, message): (u8, _) = without_bodies(frame::decode(Kind::Exchange, frame.clone())?)?;
+    let (_mark, message): (u8, _) = without_bodies(frame::decode(FrameKind::Exchange, frame.clone())?)?;
     Ok(Some(message))
 }
 
 /// Writes a message for the control lane.
-pub(crate) fn encode_message(message: &Message) -> Result<Bytes, EncodeError> {
-    frame::encode(Kind::Exchange, message, Vec::new()).map(frame::Frame::into_contiguous)
+pub(crate) fn encode_message(message: &ExchangeMessage) -> Result<Bytes, EncodeError> {
+    frame::encode(FrameKind::Exchange, message, Vec::new()).map(frame::Frame::into_contiguous)
 }
 
 /// Writes at most [`GROUP_MEMBERS_MAX`] messages as one frame.
-pub(crate) fn encode_messages(messages: Vec<Message>) -> Result<Bytes, EncodeError> {
-    let group = Group { mark: GROUP_MARK, members: messages };
-    frame::encode(Kind::Exchange, &group, Vec::new()).map(frame::Frame::into_contiguous)
+pub(crate) fn encode_messages(messages: Vec<ExchangeMessage>) -> Result<Bytes, EncodeError> {
+    let group = FrameGroup { mark: GROUP_MARK, members: messages };
+    frame::encode(FrameKind::Exchange, &group, Vec::new()).map(frame::Frame::into_contiguous)
 }
 
 /// Reads the messages of a frame of the control lane.
-pub(crate) fn decode_messages(frame: Bytes) -> Result<Vec<Message>, DecodeError> {
+pub(crate) fn decode_messages(frame: Bytes) -> Result<Vec<ExchangeMessage>, DecodeError> {
     if has_mark(&frame, GROUP_MARK) {
         return decode_group(frame, "messages");
     }
-    Ok(vec![without_bodies(frame::decode(Kind::Exchange, frame)?)?])
+    Ok(vec![without_bodies(frame::decode(FrameKind::Exchange, frame)?)?])
 }
 
 /// Writes the header for a transfer of at most [`GROUP_MEMBERS_MAX`] small blocks, and joins their bytes.
 pub(crate) fn encode_blocks(
-    delivery: Delivery,
+    delivery: DeliveryReason,
     blocks: &[(RemoteTicket, VouchedBlock)],
 ) -> Result<(Bytes, Bytes), EncodeError> {
     let mut body = BytesMut::with_capacity(blocks.iter().map(|(_, block)| block.bytes().len()).sum());
     let packed = |(ticket, block): &(RemoteTicket, VouchedBlock)| {
         body.extend_from_slice(block.bytes());
         let length = block.bytes().len() as u32; // a block is at most 64 MiB
-        Packed { ticket: *ticket, name: *block.multihash(), length, checksum: block.checksum() }
+        BatchedBlock { ticket: *ticket, name: *block.multihash(), length, checksum: block.checksum() }
     };
-    let group = Group { mark: delivery.mark(), members: blocks.iter().map(packed).collect() };
-    let header = frame::encode(Kind::Exchange, &group, Vec::new())?.into_contiguous();
+    let group = FrameGroup { mark: delivery.mark(), members: blocks.iter().map(packed).collect() };
+    let header = frame::encode(FrameKind::Exchange, &group, Vec::new())?.into_contiguous();
     Ok((header, body.freeze()))
 }
 
 /// Reads the header of a bulk transfer.
-pub(crate) fn decode_transfer(frame: Bytes) -> Result<Transfer, DecodeError> {
-    if let Some(delivery) = [Delivery::Push, Delivery::Fetched].into_iter().find(|kind| has_mark(&frame, kind.mark())) {
-        return decode_group(frame, "blocks").map(|blocks| Transfer::Blocks(delivery, blocks));
+pub(crate) fn decode_transfer(frame: Bytes) -> Result<BulkContent, DecodeError> {
+    if let Some(delivery) = [DeliveryReason::Push, DeliveryReason::Fetched].into_iter().find(|kind| has_mark(&frame, kind.mark())) {
+        return decode_group(frame, "blocks").map(|blocks| BulkContent::Blocks(delivery, blocks));
     }
-    decode_bulk_header(frame).map(|(header, checksum)| Transfer::One(header, checksum))
+    decode_bulk_header(frame).map(|(header, checksum)| BulkContent::One(header, checksum))
 }
 
 pub(crate) fn has_mark(frame: &[u8], mark: u8) -> bool {
@@ -139,7 +139,7 @@ pub(crate) fn has_mark(frame: &[u8], mark: u8) -> bool {
 
 /// Reads a group; errors call its members `what`.
 fn decode_group<T: DeserializeOwned>(frame: Bytes, what: &'static str) -> Result<Vec<T>, DecodeError> {
-    let Group { members, .. } = without_bodies(frame::decode::<Group<T>>(Kind::Exchange, frame)?)?;
+    let FrameGroup { members, .. } = without_bodies(frame::decode::<FrameGroup<T>>(FrameKind::Exchange, frame)?)?;
     if GROUP_MEMBERS_MAX < members.len() {
         return Err(DecodeError::TooMany { what, found: members.len() as u64, max: GROUP_MEMBERS_MAX as u64 });
     }
@@ -149,15 +149,15 @@ fn decode_group<T: DeserializeOwned>(frame: Bytes, what: &'static str) -> Result
 /// Writes the header of a bulk transfer, with the checksum taken before the block was hashed.
 pub(crate) fn encode_bulk_header(header: &BulkHeader, checksum: Option<u32>) -> Result<Bytes, EncodeError> {
     let checksum = checksum.map(|checksum| Bytes::copy_from_slice(&checksum.to_le_bytes()));
-    frame::encode(Kind::Exchange, header, checksum.into_iter().collect()).map(frame::Frame::into_contiguous)
+    frame::encode(FrameKind::Exchange, header, checksum.into_iter().collect()).map(frame::Frame::into_contiguous)
 }
 
 fn decode_bulk_header(frame: Bytes) -> Result<(BulkHeader, Option<u32>), DecodeError> {
-    let (header, checksum) = frame::decode(Kind::Exchange, frame)?;
+    let (header, checksum) = frame::decode(FrameKind::Exchange, frame)?;
     let checksum = match checksum.as_ref() {
         [] => None,
         checksum => {
-            let bytes = checksum.try_into().map_err(|_| DecodeError::Bodies { kind: Kind::Exchange })?;
+            let bytes = checksum.try_into().map_err(|_| DecodeError::Bodies { kind: FrameKind::Exchange })?;
             Some(u32::from_le_bytes(bytes))
         }
     };
@@ -165,7 +165,7 @@ fn decode_bulk_header(frame: Bytes) -> Result<(BulkHeader, Option<u32>), DecodeE
 }
 
 pub(crate) fn without_bodies<T>((value, bodies): (T, Bytes)) -> Result<T, DecodeError> {
-    if bodies.is_empty() { Ok(value) } else { Err(DecodeError::Bodies { kind: Kind::Exchange }) }
+    if bodies.is_empty() { Ok(value) } else { Err(DecodeError::Bodies { kind: FrameKind::Exchange }) }
 }
 
 /// The versions of the protocol between nodes in this release, for a transport that asks. 0.7.0 speaks version 14.

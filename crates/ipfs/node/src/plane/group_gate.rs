@@ -9,7 +9,7 @@ use blockraft_blocks::VouchedBlock;
 use blockraft_core::ProposalTicket;
 use blockraft_driver::gate::{Admission, AppendGate, GateChanges, LogEvent, SnapshotSupport};
 use blockraft_node_core::member::gate::NodeGate;
-use blockraft_node_core::payloads::{Effect, Exchange, Input};
+use blockraft_node_core::payloads::{ExchangeEffect, Exchange, ExchangeInput};
 use blockraft_types::{Entry, LogIndex};
 use bytes::Bytes;
 use tokio::sync::mpsc;
@@ -17,45 +17,45 @@ use tokio::sync::mpsc;
 use crate::plane::effect_queue::{self, EffectReceiver, EffectSender};
 use crate::plane::log_holds::LogHolds;
 use crate::runtime;
-use crate::simulation::Event;
+use crate::simulation::TaskEvent;
 
 /// Inputs for the data plane that take one place in the loop's queue.
-pub(crate) enum Inputs {
-    Each(Box<dyn Iterator<Item = Input<VouchedBlock>> + Send>),
-    /// A call without an [`Input`], which must not block.
-    Call(Call),
+pub(crate) enum InputBatch {
+    Each(Box<dyn Iterator<Item = ExchangeInput<VouchedBlock>> + Send>),
+    /// A call without an [`ExchangeInput`], which must not block.
+    Call(ExchangeCall),
 }
 
-type Call = Box<dyn FnOnce(&mut Exchange<VouchedBlock>) + Send>;
+type ExchangeCall = Box<dyn FnOnce(&mut Exchange<VouchedBlock>) + Send>;
 
-impl Inputs {
+impl InputBatch {
     /// An input for each item, in order. The loop calls `input`, which must not block.
     pub(crate) fn each<T>(
         items: impl IntoIterator<Item = T, IntoIter: Send + 'static>,
-        input: impl FnMut(T) -> Input<VouchedBlock> + Send + 'static,
+        input: impl FnMut(T) -> ExchangeInput<VouchedBlock> + Send + 'static,
     ) -> Self {
         Self::Each(Box::new(items.into_iter().map(input)))
     }
 }
 
-impl From<Input<VouchedBlock>> for Inputs {
-    fn from(input: Input<VouchedBlock>) -> Self {
+impl From<ExchangeInput<VouchedBlock>> for InputBatch {
+    fn from(input: ExchangeInput<VouchedBlock>) -> Self {
         Self::Each(Box::new(core::iter::once(input)))
     }
 }
 
-impl fmt::Debug for Inputs {
+impl fmt::Debug for InputBatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Inputs").finish_non_exhaustive()
     }
 }
 
-/// A [`NodeGate`] whose events are [`Inputs`].
+/// A [`NodeGate`] whose events are [`InputBatch`].
 #[derive(Debug)]
 pub(crate) struct GroupGate {
     gate: NodeGate<VouchedBlock>,
     /// The effects that no input has caused. Empty between calls, so that all effects enter the queue in order.
-    channel: mpsc::UnboundedReceiver<Effect<VouchedBlock>>,
+    channel: mpsc::UnboundedReceiver<ExchangeEffect<VouchedBlock>>,
     effects: EffectSender,
     holds: LogHolds,
 }
@@ -64,7 +64,7 @@ impl GroupGate {
     /// Wraps `gate`, which sends its effects to `channel`.
     pub(crate) fn new(
         gate: NodeGate<VouchedBlock>,
-        channel: mpsc::UnboundedReceiver<Effect<VouchedBlock>>,
+        channel: mpsc::UnboundedReceiver<ExchangeEffect<VouchedBlock>>,
         holds: LogHolds,
     ) -> (Self, EffectReceiver) {
         let (effects, receiver) = effect_queue::new();
@@ -88,7 +88,7 @@ impl GroupGate {
 }
 
 impl AppendGate for GroupGate {
-    type Event = Inputs;
+    type Event = InputBatch;
 
     fn admit(&mut self, entries: &[Entry]) -> usize {
         self.call(|gate| gate.admit(entries))
@@ -98,10 +98,10 @@ impl AppendGate for GroupGate {
         self.call(|gate| gate.admit_proposal(ticket, body))
     }
 
-    fn handle(&mut self, inputs: Inputs) -> GateChanges {
+    fn handle(&mut self, inputs: InputBatch) -> GateChanges {
         let inputs = match inputs {
-            Inputs::Each(inputs) => inputs,
-            Inputs::Call(call) => {
+            InputBatch::Each(inputs) => inputs,
+            InputBatch::Call(call) => {
                 self.call(|gate| gate.call(call));
                 Box::new(core::iter::empty())
             }
@@ -115,7 +115,7 @@ impl AppendGate for GroupGate {
 
     fn observe(&mut self, event: LogEvent<'_>) {
         if let LogEvent::Appended { entries } = event {
-            runtime::report(|| Event::Appended(entries));
+            runtime::report(|| TaskEvent::Appended(entries));
         }
         self.call(|gate| gate.observe(event));
     }

@@ -11,8 +11,8 @@ use blockraft_blocks::store::ReadError;
 use blockraft_blocks::{BlockStore, Multihash};
 use blockraft_catalog::{CatalogReader, Table};
 use blockraft_node_core::member::inline_pending::InlinePending;
-use blockraft_node_core::member::replay::{self, Spoken};
-use blockraft_node_core::payloads::{Input, Named};
+use blockraft_node_core::member::replay::{self, ReferencedBlock};
+use blockraft_node_core::payloads::{ExchangeInput, BlockDescriptor};
 use thiserror::Error;
 use tokio::sync::watch;
 use tokio::task::yield_now;
@@ -20,7 +20,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use tracing::{info, warn};
 
 use crate::driver::NodeDriver;
-use crate::scrub::state::{COMPARED_MAX, State};
+use crate::scrub::state::{COMPARED_MAX, ScrubState};
 
 /// Repairs blocks after a start.
 #[derive(Debug)]
@@ -30,7 +30,7 @@ pub(crate) struct LogRepair {
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
     /// Blocks on their way into the store.
     pub(crate) inline: Arc<InlinePending>,
-    pub(crate) scrub: watch::Sender<State>,
+    pub(crate) scrub: watch::Sender<ScrubState>,
 }
 
 /// Why no further blocks are repaired until the next start.
@@ -45,14 +45,14 @@ enum RepairError {
 
 /// A block requested from peers.
 #[derive(Clone, Copy, Debug)]
-struct Asked {
-    spoken: Spoken,
+struct RequestedBlock {
+    spoken: ReferencedBlock,
     until: Instant,
 }
 
 impl LogRepair {
     /// Runs until every block in `named` has a copy or is deleted, or until the node stops.
-    pub(crate) async fn run(self, named: Vec<Spoken>) {
+    pub(crate) async fn run(self, named: Vec<ReferencedBlock>) {
         match self.mend(named).await {
             Ok(mended) => info!(mended, "checked_blocks"),
             Err(RepairError::Stopped) => {}
@@ -62,7 +62,7 @@ impl LogRepair {
     }
 
     /// Returns how many blocks had no copy.
-    async fn mend(&self, spoken: Vec<Spoken>) -> Result<usize, RepairError> {
+    async fn mend(&self, spoken: Vec<ReferencedBlock>) -> Result<usize, RepairError> {
         let mut lost = VecDeque::new();
         for piece in spoken.chunks(CHECKED_AT_ONCE) {
             lost.extend(self.lost(piece.to_vec()).await?);
@@ -74,15 +74,15 @@ impl LogRepair {
         if 0 < count {
             warn!(blocks = count, "blocks_without_copy");
         }
-        let mut asked: Vec<Asked> = Vec::new();
+        let mut asked: Vec<RequestedBlock> = Vec::new();
         let mut looks = interval(LOOK_EVERY);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while !lost.is_empty() || !asked.is_empty() {
             while asked.len() < ASKED_MAX {
                 let Some(spoken) = lost.pop_front() else { break };
-                let Named { name, length } = spoken.named;
-                self.driver.gate(Input::Repair { name, length }.into()).map_err(|_| RepairError::Stopped)?;
-                asked.push(Asked { spoken, until: Instant::now() + ASKED_FOR });
+                let BlockDescriptor { name, length } = spoken.named;
+                self.driver.gate(ExchangeInput::Repair { name, length }.into()).map_err(|_| RepairError::Stopped)?;
+                asked.push(RequestedBlock { spoken, until: Instant::now() + ASKED_FOR });
             }
             let lacking = lost.iter().chain(asked.iter().map(|asked| &asked.spoken)).map(|spoken| spoken.named.name);
             self.scrub.send_if_modified(|state| {
@@ -96,13 +96,13 @@ impl LogRepair {
             asked.retain(|asked| missing.contains(&asked.spoken.named.name));
             let (late, on_time) = asked.into_iter().partition(|asked| asked.until <= Instant::now());
             asked = on_time;
-            let late: Vec<Asked> = late;
+            let late: Vec<RequestedBlock> = late;
             lost.extend(late.iter().map(|asked| asked.spoken));
         }
         Ok(count)
     }
 
-    async fn lost(&self, spoken: Vec<Spoken>) -> Result<Vec<Spoken>, RepairError> {
+    async fn lost(&self, spoken: Vec<ReferencedBlock>) -> Result<Vec<ReferencedBlock>, RepairError> {
         // A row may have been renewed by an entry since the start, and deleted behind.
         let applied = self.rows.state().position.index;
         let mut lost = replay::lost(self.blocks.as_ref(), &self.rows, applied, spoken).await?;

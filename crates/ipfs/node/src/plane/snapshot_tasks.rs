@@ -9,9 +9,9 @@ use std::sync::Arc;
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{CatalogReader, RowError, SnapshotImporter, Table};
 use blockraft_node_core::member::export_reader::ExportReader;
-use blockraft_node_core::member::snapshot::{Job, manifest_of, perform};
+use blockraft_node_core::member::snapshot::{SnapshotImportJob, manifest_of, perform};
 use blockraft_node_core::payloads::ticket::ExportTicket;
-use blockraft_node_core::payloads::{Chunk, Input};
+use blockraft_node_core::payloads::{SnapshotChunk, ExchangeInput};
 use blockraft_types::Membership;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -20,29 +20,29 @@ use tracing::{error, info};
 
 use crate::driver::NodeDriver;
 use crate::runtime;
-use crate::simulation::Work;
+use crate::simulation::BlockingWork;
 use crate::work_tracker::WorkToken;
 
 /// Snapshots held open for other members.
 #[derive(Debug)]
-pub(crate) struct Exports {
+pub(crate) struct OpenExports {
     rows: CatalogReader<Arc<dyn Table>>,
     genesis: Membership,
-    open: Mutex<BTreeMap<ExportTicket, UnboundedSender<Question>>>,
+    open: Mutex<BTreeMap<ExportTicket, UnboundedSender<ChunkRequest>>>,
     // Fields are dropped in order, so the token goes last.
     work_token: WorkToken,
 }
 
 /// A request for rows.
 #[derive(Debug)]
-struct Question {
+struct ChunkRequest {
     after: Option<Multihash>,
     rows_max: usize,
     payload_bytes_max: u64,
-    answer: oneshot::Sender<Chunk>,
+    answer: oneshot::Sender<SnapshotChunk>,
 }
 
-impl Exports {
+impl OpenExports {
     pub(crate) const fn new(work_token: WorkToken, rows: CatalogReader<Arc<dyn Table>>, genesis: Membership) -> Self {
         Self { work_token, rows, genesis, open: Mutex::new(BTreeMap::new()) }
     }
@@ -52,13 +52,13 @@ impl Exports {
     pub(crate) fn begin(&self, export: ExportTicket, driver: NodeDriver) {
         let (questions, asked) = unbounded_channel();
         let work_token = self.work_token.clone();
-        let held = Held { export, rows: self.rows.clone(), genesis: self.genesis.clone(), asked };
+        let held = CatalogSnapshot { export, rows: self.rows.clone(), genesis: self.genesis.clone(), asked };
         let teller = driver.clone();
         match runtime::spawn_thread("snapshot", move || held.run(driver, work_token)) {
             Ok(()) => drop(self.open().insert(export, questions)),
             Err(error) => {
                 error!(error = &error as &dyn std::error::Error, "snapshot_not_begun");
-                let _ = teller.gate(Input::ExportReady { export, manifest: None }.into());
+                let _ = teller.gate(ExchangeInput::ExportReady { export, manifest: None }.into());
             }
         }
     }
@@ -70,9 +70,9 @@ impl Exports {
         after: Option<Multihash>,
         rows_max: usize,
         payload_bytes_max: u64,
-    ) -> Option<Chunk> {
+    ) -> Option<SnapshotChunk> {
         let (answer, chunk) = oneshot::channel();
-        self.open().get(&export)?.send(Question { after, rows_max, payload_bytes_max, answer }).ok()?;
+        self.open().get(&export)?.send(ChunkRequest { after, rows_max, payload_bytes_max, answer }).ok()?;
         chunk.await.ok()
     }
 
@@ -80,7 +80,7 @@ impl Exports {
         self.open().remove(&export);
     }
 
-    fn open(&self) -> MutexGuard<'_, BTreeMap<ExportTicket, UnboundedSender<Question>>> {
+    fn open(&self) -> MutexGuard<'_, BTreeMap<ExportTicket, UnboundedSender<ChunkRequest>>> {
         // No statement leaves the map half changed.
         self.open.lock()
     }
@@ -88,22 +88,22 @@ impl Exports {
 
 /// The catalog's state at one moment, read on a dedicated thread.
 #[derive(Debug)]
-struct Held {
+struct CatalogSnapshot {
     export: ExportTicket,
     rows: CatalogReader<Arc<dyn Table>>,
     genesis: Membership,
-    asked: UnboundedReceiver<Question>,
+    asked: UnboundedReceiver<ChunkRequest>,
 }
 
-impl Held {
+impl CatalogSnapshot {
     /// Holds the state and answers requests for rows until no sender is left. Blocks the thread.
     async fn run(self, driver: NodeDriver, _at_work: WorkToken) {
         let Self { export, rows, genesis, mut asked } = self;
-        runtime::delay(Work::Blocking).await;
+        runtime::delay(BlockingWork::Blocking).await;
         let held = rows.export();
         let manifest = held.as_ref().map(|held| manifest_of(held.manifest(), &genesis)).ok();
         // A stopped driver sends no requests: the loop below ends at once.
-        let _ = driver.gate(Input::ExportReady { export, manifest }.into());
+        let _ = driver.gate(ExchangeInput::ExportReady { export, manifest }.into());
         let answered = async {
             let held = held?;
             info!(position = %held.manifest().state.position, "gives_snapshot");
@@ -119,7 +119,7 @@ impl Held {
     }
 }
 
-impl Question {
+impl ChunkRequest {
     fn answer_from(self, chunks: &mut ExportReader<'_>) -> Result<(), RowError> {
         let Self { after, rows_max, payload_bytes_max, answer } = self;
         if let Some(chunk) = chunks.chunk(after, rows_max, payload_bytes_max)? {
@@ -135,7 +135,7 @@ pub(crate) async fn import_all(
     // The first argument is dropped last.
     work_token: WorkToken,
     mut importer: SnapshotImporter<Arc<dyn Table>>,
-    mut jobs: UnboundedReceiver<Job>,
+    mut jobs: UnboundedReceiver<SnapshotImportJob>,
     driver: NodeDriver,
 ) {
     while let Some(job) = jobs.recv().await {

@@ -7,37 +7,37 @@ use core::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_catalog::AsOf;
-use blockraft_node_core::member::batch_course::{BatchCourse, Step};
+use blockraft_node_core::member::batch_course::{BatchReadMachine, BatchReadStep};
 use blockraft_node_core::member::consistency::Consistency;
 use futures::future::{BoxFuture, join_all};
 use futures::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 use tracing::trace;
 
-use crate::answer::Answer;
+use crate::answer::ReadResponse;
 use crate::read::read_error::ReadError;
-use crate::read::reader::{Reader, pace_repairs};
+use crate::read::reader::{BlockReader, pace_repairs};
 
 /// Blocks with known rows, whose bytes are still to be read.
 ///
 /// [Finish](Self::finish) the batch before you report anything about its blocks.
 #[derive(Debug)]
 pub struct ReadBatch {
-    reader: Reader,
+    reader: BlockReader,
     names: Vec<Multihash>,
     consistency: Consistency,
-    course: BatchCourse,
+    course: BatchReadMachine,
     /// Whether a block was deleted, and its bytes reclaimed, before the batch could read them.
     any_gone: AtomicBool,
 }
 
 impl ReadBatch {
     pub(crate) async fn begin(
-        reader: Reader,
+        reader: BlockReader,
         names: Vec<Multihash>,
         consistency: Consistency,
     ) -> Result<Self, ReadError> {
-        let (mut course, step) = BatchCourse::begin(consistency, reader.sight());
+        let (mut course, step) = BatchReadMachine::begin(consistency, reader.sight());
         follow(&reader, &names, (&mut course, step)).await?;
         Ok(Self { reader, names, consistency, course, any_gone: AtomicBool::new(false) })
     }
@@ -143,8 +143,8 @@ impl ReadBatch {
     ///
     /// # Errors
     /// As [`read`](Self::read).
-    pub async fn finish(self) -> Result<Answer<Vec<bool>>, ReadError> {
-        self.end(Purpose::Read).await
+    pub async fn finish(self) -> Result<ReadResponse<Vec<bool>>, ReadError> {
+        self.end(PresencePurpose::Read).await
     }
 
     /// As [`finish`](Self::finish), for a client that puts the blocks by name: present blocks count as put now. A
@@ -152,25 +152,25 @@ impl ReadBatch {
     ///
     /// # Errors
     /// As [`read`](Self::read).
-    pub async fn finish_put(self) -> Result<Answer<Vec<bool>>, ReadError> {
-        self.end(Purpose::Put).await
+    pub async fn finish_put(self) -> Result<ReadResponse<Vec<bool>>, ReadError> {
+        self.end(PresencePurpose::Put).await
     }
 
-    async fn end(self, purpose: Purpose) -> Result<Answer<Vec<bool>>, ReadError> {
+    async fn end(self, purpose: PresencePurpose) -> Result<ReadResponse<Vec<bool>>, ReadError> {
         let Self { reader, names, consistency, mut course, any_gone } = self;
         if any_gone.into_inner() {
             course.lack();
         }
         let step = course.finish(reader.sight());
-        if step != Step::Stand {
+        if step != BatchReadStep::Stand {
             trace!("batch_looked_up_again");
         }
         follow(&reader, &names, (&mut course, step)).await?;
         let seen = AsOf { position: course.position(), value: course.rows().to_vec() };
         let deadline = reader.deadline();
         let seen = match purpose {
-            Purpose::Read => reader.protected(&names, consistency, seen, deadline).await?,
-            Purpose::Put => reader.put_again(&names, seen, deadline).await?,
+            PresencePurpose::Read => reader.protected(&names, consistency, seen, deadline).await?,
+            PresencePurpose::Put => reader.put_again(&names, seen, deadline).await?,
         };
         Ok(reader.answer(seen.position, seen.value.iter().map(Option::is_some).collect()))
     }
@@ -178,28 +178,28 @@ impl ReadBatch {
 
 /// Why a client asks for the presence of blocks.
 #[derive(Clone, Copy, Debug)]
-enum Purpose {
+enum PresencePurpose {
     Read,
     Put,
 }
 
 /// Follows the steps of the course until its rows are final.
 fn follow<'a>(
-    reader: &'a Reader,
+    reader: &'a BlockReader,
     names: &'a [Multihash],
-    (course, mut step): (&'a mut BatchCourse, Step),
+    (course, mut step): (&'a mut BatchReadMachine, BatchReadStep),
 ) -> BoxFuture<'a, Result<(), ReadError>> {
     Box::pin(async move {
         let deadline = reader.deadline();
         loop {
             step = match step {
-                Step::ComeUp { at_least } => {
+                BatchReadStep::ComeUp { at_least } => {
                     reader.apply_read_index(deadline).await?;
                     reader.apply_through(at_least, deadline).await?;
-                    Step::Look
+                    BatchReadStep::Look
                 }
-                Step::Look => course.looked(reader.rows_of(names, deadline).await?),
-                Step::Stand => return Ok(()),
+                BatchReadStep::Look => course.looked(reader.rows_of(names, deadline).await?),
+                BatchReadStep::Stand => return Ok(()),
             };
         }
     })

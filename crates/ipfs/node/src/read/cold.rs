@@ -7,18 +7,18 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Lookup, Multihash};
-use blockraft_catalog::cold::{Pack, Place};
-use blockraft_node_core::tiering::{Attempt, ColdError, PackSource};
+use blockraft_catalog::cold::{PackRecord, TierLocation};
+use blockraft_node_core::tiering::{ReadAttempt, ColdError, PackSource};
 use bytes::Bytes;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use crate::plane::group_gate::Inputs;
+use crate::plane::group_gate::InputBatch;
 use crate::read::read_error::ReadError;
-use crate::read::reader::Reader;
+use crate::read::reader::BlockReader;
 use crate::runtime;
 
-impl Reader {
+impl BlockReader {
     /// Notes the read of a client, so that the block stays on the disk or returns there.
     pub(super) fn note_read(&self, name: &Multihash) {
         if self.bucket.policy.lock().local_bytes.is_some() {
@@ -46,7 +46,7 @@ impl Reader {
     /// Stores the copy of a visible block.
     pub(crate) async fn keep(&self, block: Block, deadline: Instant) -> Result<(), ReadError> {
         let name = *block.multihash();
-        self.await_repair(name, Inputs::Call(Box::new(|exchange| exchange.repair_with(block.into()))), deadline).await
+        self.await_repair(name, InputBatch::Call(Box::new(|exchange| exchange.repair_with(block.into()))), deadline).await
     }
 
     /// Whether each block is in a pack without known damage. Empty if the catalog can't tell.
@@ -58,8 +58,8 @@ impl Reader {
             // Every start asks for all evicted blocks, so each intact pack is looked up only once.
             let mut intact = BTreeSet::new();
             let is_cold = |(name, place)| match place {
-                Some(Place::Packed { pack, .. }) if intact.contains(&pack) => Ok(true),
-                Some(Place::Packed { .. }) => {
+                Some(TierLocation::Packed { pack, .. }) if intact.contains(&pack) => Ok(true),
+                Some(TierLocation::Packed { .. }) => {
                     let pack = rows.located(name)?.filter(|at| !at.pack.is_damaged).map(|at| at.pack.id);
                     intact.extend(pack);
                     Ok(pack.is_some())
@@ -141,10 +141,10 @@ impl Reader {
 }
 
 #[async_trait]
-impl PackSource for Reader {
-    async fn bytes(&self, pack: &Pack, range: Range<u64>, attempt: Attempt) -> Result<Option<Bytes>, ColdError> {
+impl PackSource for BlockReader {
+    async fn bytes(&self, pack: &PackRecord, range: Range<u64>, attempt: ReadAttempt) -> Result<Option<Bytes>, ColdError> {
         let folder = &self.bucket.folder(&self.rows.tier()?.value.ok_or(ColdError::Outdated)?).await?;
-        if attempt == Attempt::Again {
+        if attempt == ReadAttempt::Again {
             return self.cache.read_anew(folder, pack, range).await;
         }
         let (bytes, is_hit) = self.cache.read(folder, pack, range).await?;

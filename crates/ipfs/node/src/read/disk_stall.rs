@@ -5,7 +5,7 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_node_core::payloads::status::{Status, StoreStatus};
+use blockraft_node_core::payloads::status::{ExchangeStatus, StoreStatus};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::{info, warn};
@@ -26,7 +26,7 @@ impl DiskStall {
     }
 
     /// Watches the block store, the log and the catalog. Never returns.
-    pub(crate) async fn watch(self, exchange: watch::Receiver<Status>) {
+    pub(crate) async fn watch(self, exchange: watch::Receiver<ExchangeStatus>) {
         let (mut applied, mut stalled_checks) = (self.driver.applied_index(), 0_u32);
         loop {
             sleep(CHECK_INTERVAL).await;

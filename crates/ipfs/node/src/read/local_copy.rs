@@ -2,16 +2,16 @@
 
 use blockraft_blocks::store::Lookup;
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
-use blockraft_node_core::payloads::Input;
+use blockraft_node_core::payloads::ExchangeInput;
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout_at};
 
-use crate::plane::group_gate::Inputs;
+use crate::plane::group_gate::InputBatch;
 use crate::read::read_error::ReadError;
-use crate::read::reader::Reader;
-use crate::waiting::Repair;
+use crate::read::reader::BlockReader;
+use crate::waiting::RepairOutcome;
 
-impl Reader {
+impl BlockReader {
     /// The good copy here, if any.
     pub(crate) fn copy(
         &self,
@@ -112,7 +112,7 @@ impl Reader {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<(), ReadError>> {
         Box::pin(async move {
-            self.await_repair(multihash, Input::Repair { name: multihash, length }.into(), deadline).await
+            self.await_repair(multihash, ExchangeInput::Repair { name: multihash, length }.into(), deadline).await
         })
     }
 
@@ -120,14 +120,14 @@ impl Reader {
     pub(super) async fn await_repair(
         &self,
         multihash: Multihash,
-        question: Inputs,
+        question: InputBatch,
         deadline: Instant,
     ) -> Result<(), ReadError> {
         let mut place = self.waiting.repairs.wait(multihash);
         self.driver.gate(question).map_err(|_| ReadError::Stopping)?;
         match timeout_at(deadline, place.answer()).await {
-            Ok(Some(Repair::Done)) => Ok(()),
-            Ok(Some(Repair::Failed)) | Err(_) => Err(ReadError::NoCopy { multihash }),
+            Ok(Some(RepairOutcome::Done)) => Ok(()),
+            Ok(Some(RepairOutcome::Failed)) | Err(_) => Err(ReadError::NoCopy { multihash }),
             Ok(None) => Err(ReadError::Stopping),
         }
     }

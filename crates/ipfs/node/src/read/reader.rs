@@ -8,64 +8,64 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::{LIST_LIMIT_MAX, Lookup};
 use blockraft_blocks::{Block, BlockStore, Multihash};
-use blockraft_catalog::cold::Place;
+use blockraft_catalog::cold::TierLocation;
 use blockraft_catalog::{
-    AsOf, CatalogReader, Completeness, Missing, PinId, PinPage, Row, RowError, RowPage, Table, Vertex,
+    AsOf, CatalogReader, DagCompleteness, MissingDagNode, PinId, PinPage, BlockRecord, RowError, RowPage, Table, DagNodeId,
 };
 use blockraft_node_core::member::config::NodeLimits;
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::freshness::{Freshness, Moment};
+use blockraft_node_core::member::freshness::{ReadFreshness, MonotonicTime};
 use blockraft_node_core::member::inline_pending::InlinePending;
-use blockraft_node_core::member::read_course::{Found, ReadCourse, Sight, Step, Want};
-use blockraft_node_core::member::write_course::Copy;
-use blockraft_node_core::payloads::Input;
-use blockraft_peers::{ReadIndexAsker, ReadIndexFailure, RemovalFence};
+use blockraft_node_core::member::read_course::{FoundBlock, ReadMachine, ReplicaView, ReadStep, ReadScope};
+use blockraft_node_core::member::write_course::LocalCopyState;
+use blockraft_node_core::payloads::ExchangeInput;
+use blockraft_peers::{ReadIndexRequester, ReadIndexFailure, RemovalFence};
 use blockraft_types::{LogIndex, Position};
 use futures::future::{BoxFuture, join_all};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::trace;
 
-use crate::answer::{Answer, Count, ListPage};
+use crate::answer::{ReadResponse, BlockCount, ListPage};
 use crate::cold::bucket::Bucket;
-use crate::cold::cache::Cache;
+use crate::cold::cache::BucketReadCache;
 use crate::driver::NodeDriver;
-use crate::gc::collection_policy::Collection;
+use crate::gc::collection_policy::GcState;
 use crate::peers::cluster_clock::ClusterClock;
 use crate::read::disk_stall::DiskStall;
 use crate::read::read_error::ReadError;
 use crate::read::uptime::Uptime;
 use crate::runtime;
-use crate::scrub::state::State as ScrubState;
-use crate::task_handle::Task;
-use crate::waiting::Waiting;
-use crate::write::verifier::Verifier;
+use crate::scrub::state::ScrubState;
+use crate::task_handle::TaskHandle;
+use crate::waiting::PayloadWaiters;
+use crate::write::verifier::HashVerifier;
 
 /// Blocks to be renewed, and the caller that waits. The answer is the entry of the renewal, or `None` after a failure.
 #[derive(Debug)]
-pub(crate) struct Renewal {
+pub(crate) struct RenewalRequest {
     pub(crate) names: Vec<Multihash>,
     pub(crate) asker: oneshot::Sender<Option<LogIndex>>,
 }
 
 /// Answers reads of the node's clients.
 #[derive(Clone, Debug)]
-pub(crate) struct Reader {
+pub(crate) struct BlockReader {
     pub(crate) limits: NodeLimits,
     pub(crate) driver: NodeDriver,
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) inline: Arc<InlinePending>,
     pub(crate) bucket: Arc<Bucket>,
-    pub(crate) cache: Arc<Cache>,
-    pub(crate) verifier: Verifier,
-    pub(crate) waiting: Arc<Waiting>,
-    pub(crate) rounds: mpsc::Sender<ReadIndexAsker>,
+    pub(crate) cache: Arc<BucketReadCache>,
+    pub(crate) verifier: HashVerifier,
+    pub(crate) waiting: Arc<PayloadWaiters>,
+    pub(crate) rounds: mpsc::Sender<ReadIndexRequester>,
     pub(crate) removal_fence: Arc<RemovalFence>,
-    pub(crate) renewals: mpsc::Sender<Renewal>,
-    pub(crate) collection: Arc<Collection>,
+    pub(crate) renewals: mpsc::Sender<RenewalRequest>,
+    pub(crate) collection: Arc<GcState>,
     pub(crate) scrub: watch::Sender<ScrubState>,
-    pub(crate) freshness: Arc<Freshness>,
+    pub(crate) freshness: Arc<ReadFreshness>,
     pub(crate) disk_stall: DiskStall,
     /// Where the moments of `freshness` are counted from.
     pub(crate) uptime: Uptime,
@@ -76,16 +76,16 @@ pub(crate) struct Reader {
     pub(crate) checks: Arc<Semaphore>,
 }
 
-type Scan = Box<dyn FnOnce(&CatalogReader<Arc<dyn Table>>) + Send>;
+type CatalogScan = Box<dyn FnOnce(&CatalogReader<Arc<dyn Table>>) + Send>;
 
-impl Reader {
+impl BlockReader {
     /// Reads a block. See [`Node::get`](crate::Node::get).
     pub(crate) async fn get(
         &self,
         multihash: Multihash,
         consistency: Consistency,
-    ) -> Result<Answer<Option<Block>>, ReadError> {
-        let course = ReadCourse::new(multihash, consistency, Want::Bytes);
+    ) -> Result<ReadResponse<Option<Block>>, ReadError> {
+        let course = ReadMachine::new(multihash, consistency, ReadScope::Bytes);
         let seen = self.follow(course).await?;
         let AsOf { position, value } = self.protected_one(multihash, consistency, seen).await?;
         Ok(self.answer(position, value.and_then(|found| found.block)))
@@ -96,8 +96,8 @@ impl Reader {
         &self,
         multihash: Multihash,
         consistency: Consistency,
-    ) -> Result<Answer<Option<Row>>, ReadError> {
-        let course = ReadCourse::new(multihash, consistency, Want::Row);
+    ) -> Result<ReadResponse<Option<BlockRecord>>, ReadError> {
+        let course = ReadMachine::new(multihash, consistency, ReadScope::Row);
         let seen = self.follow(course).await?;
         let AsOf { position, value } = self.protected_one(multihash, consistency, seen).await?;
         Ok(self.answer(position, value.map(|found| found.row)))
@@ -108,7 +108,7 @@ impl Reader {
         &self,
         multihashes: &[Multihash],
         consistency: Consistency,
-    ) -> Result<Answer<Vec<Option<Row>>>, ReadError> {
+    ) -> Result<ReadResponse<Vec<Option<BlockRecord>>>, ReadError> {
         let deadline = self.deadline();
         self.come_up_to(consistency, deadline).await?;
         let seen = self.rows_of(multihashes, deadline).await?;
@@ -121,7 +121,7 @@ impl Reader {
         &self,
         multihashes: &[Multihash],
         deadline: Instant,
-    ) -> Result<AsOf<Vec<Option<Row>>>, ReadError> {
+    ) -> Result<AsOf<Vec<Option<BlockRecord>>>, ReadError> {
         if multihashes.len() <= LOOKED_UP_HERE_MAX {
             return self.rows.visible_many(multihashes).map_err(storage);
         }
@@ -137,9 +137,9 @@ impl Reader {
         &self,
         multihashes: &[Multihash],
         consistency: Consistency,
-        seen: AsOf<Vec<Option<Row>>>,
+        seen: AsOf<Vec<Option<BlockRecord>>>,
         deadline: Instant,
-    ) -> Result<AsOf<Vec<Option<Row>>>, ReadError> {
+    ) -> Result<AsOf<Vec<Option<BlockRecord>>>, ReadError> {
         if consistency == Consistency::Local {
             return Ok(seen);
         }
@@ -151,12 +151,12 @@ impl Reader {
     pub(crate) async fn put_again(
         &self,
         multihashes: &[Multihash],
-        seen: AsOf<Vec<Option<Row>>>,
+        seen: AsOf<Vec<Option<BlockRecord>>>,
         deadline: Instant,
-    ) -> Result<AsOf<Vec<Option<Row>>>, ReadError> {
+    ) -> Result<AsOf<Vec<Option<BlockRecord>>>, ReadError> {
         // Before the first collection by age, no block has an age.
         let old_through = self.rows.collects_since().map(|_| self.collection.old_through());
-        let is_old = |row: &Row| old_through.is_some_and(|old| row.created.index <= old);
+        let is_old = |row: &BlockRecord| old_through.is_some_and(|old| row.created.index <= old);
         let mut seen =
             self.renewed(multihashes, seen, deadline, |row| is_old(row) || self.rows.predates_import(row)).await?;
         let need_put = if multihashes.len() <= LOOKED_UP_HERE_MAX {
@@ -173,10 +173,10 @@ impl Reader {
     async fn renewed(
         &self,
         multihashes: &[Multihash],
-        seen: AsOf<Vec<Option<Row>>>,
+        seen: AsOf<Vec<Option<BlockRecord>>>,
         deadline: Instant,
-        is_old: impl Fn(&Row) -> bool,
-    ) -> Result<AsOf<Vec<Option<Row>>>, ReadError> {
+        is_old: impl Fn(&BlockRecord) -> bool,
+    ) -> Result<AsOf<Vec<Option<BlockRecord>>>, ReadError> {
         let found = multihashes.iter().zip(&seen.value);
         let old = found.filter(|(_, row)| row.as_ref().is_some_and(&is_old));
         let old: Vec<Multihash> = old.map(|(multihash, _)| *multihash).collect();
@@ -189,7 +189,7 @@ impl Reader {
             return Ok(seen);
         }
         let (asker, renewed) = oneshot::channel();
-        self.renewals.send(Renewal { names, asker }).await.map_err(|_| ReadError::Stopping)?;
+        self.renewals.send(RenewalRequest { names, asker }).await.map_err(|_| ReadError::Stopping)?;
         match timeout_at(deadline, renewed).await {
             Ok(Ok(Some(index))) => self.apply_through(index, deadline).await?,
             Ok(Err(_)) => return Err(ReadError::Stopping),
@@ -203,8 +203,8 @@ impl Reader {
         &self,
         multihash: Multihash,
         consistency: Consistency,
-        seen: AsOf<Option<Found>>,
-    ) -> Result<AsOf<Option<Found>>, ReadError> {
+        seen: AsOf<Option<FoundBlock>>,
+    ) -> Result<AsOf<Option<FoundBlock>>, ReadError> {
         let AsOf { position, value: Some(found) } = seen else { return Ok(seen) };
         if !self.rows.predates_import(&found.row) {
             return Ok(AsOf { position, value: Some(found) });
@@ -212,7 +212,7 @@ impl Reader {
         let row = AsOf { position, value: vec![Some(found.row)] };
         let AsOf { position, value } = self.protected(&[multihash], consistency, row, self.deadline()).await?;
         let row = value.first().copied().flatten();
-        Ok(AsOf { position, value: row.map(|row| Found { row, ..found }) })
+        Ok(AsOf { position, value: row.map(|row| FoundBlock { row, ..found }) })
     }
 
     /// A page of the listing. See [`Node::list`](crate::Node::list).
@@ -221,7 +221,7 @@ impl Reader {
         after: Option<Multihash>,
         limit: usize,
         consistency: Consistency,
-    ) -> Result<Answer<ListPage>, ReadError> {
+    ) -> Result<ReadResponse<ListPage>, ReadError> {
         let deadline = self.deadline();
         self.come_up_to(consistency, deadline).await?;
         let page = self.scan(deadline, move |rows| rows.list(after, limit)).await?;
@@ -232,10 +232,10 @@ impl Reader {
     /// Whether all blocks and links below a root are present. See [`Node::reach`](crate::Node::reach).
     pub(crate) fn reach(
         &self,
-        root: Vertex,
+        root: DagNodeId,
         missing_max: usize,
         consistency: Consistency,
-    ) -> BoxFuture<'_, Result<Answer<Completeness>, ReadError>> {
+    ) -> BoxFuture<'_, Result<ReadResponse<DagCompleteness>, ReadError>> {
         Box::pin(async move {
             let deadline = self.deadline();
             self.come_up_to(consistency, deadline).await?;
@@ -272,7 +272,7 @@ impl Reader {
         &self,
         consistency: Consistency,
         read: impl FnOnce(&CatalogReader<Arc<dyn Table>>) -> Result<AsOf<V>, RowError> + Send + 'static,
-    ) -> Result<Answer<V>, ReadError> {
+    ) -> Result<ReadResponse<V>, ReadError> {
         let deadline = self.deadline();
         self.come_up_to(consistency, deadline).await?;
         let AsOf { position, value } = self.scan(deadline, read).await?;
@@ -291,9 +291,9 @@ impl Reader {
     pub(crate) async fn lacking(
         &self,
         pin: PinId,
-        after: Option<Vertex>,
+        after: Option<DagNodeId>,
         at_least: LogIndex,
-    ) -> Result<PinPage<Missing, Vertex>, ReadError> {
+    ) -> Result<PinPage<MissingDagNode, DagNodeId>, ReadError> {
         let deadline = self.deadline();
         self.apply_through(at_least, deadline).await?;
         let page = self.scan(deadline, move |rows| rows.lacking(&pin, after, LIST_LIMIT_MAX)).await?;
@@ -301,18 +301,18 @@ impl Reader {
     }
 
     /// What the next step of a gradual pin will lack, as of the entry `at_least` or later.
-    pub(crate) async fn lacking_next(&self, pin: PinId, at_least: LogIndex) -> Result<Vec<Missing>, ReadError> {
+    pub(crate) async fn lacking_next(&self, pin: PinId, at_least: LogIndex) -> Result<Vec<MissingDagNode>, ReadError> {
         let deadline = self.deadline();
         self.apply_through(at_least, deadline).await?;
         Ok(self.scan(deadline, move |rows| rows.lacking_next(&pin)).await?.value)
     }
 
     /// How many blocks are visible. See [`Node::count`](crate::Node::count).
-    pub(crate) async fn count(&self, consistency: Consistency) -> Result<Answer<Count>, ReadError> {
+    pub(crate) async fn count(&self, consistency: Consistency) -> Result<ReadResponse<BlockCount>, ReadError> {
         let deadline = self.deadline();
         self.come_up_to(consistency, deadline).await?;
         let state = self.rows.state();
-        Ok(self.answer(state.position, Count { blocks: state.blocks, bytes: state.bytes }))
+        Ok(self.answer(state.position, BlockCount { blocks: state.blocks, bytes: state.bytes }))
     }
 
     /// The position at which the block is visible, confirmed through the leader; `None` at once if this replica finds
@@ -348,17 +348,17 @@ impl Reader {
     }
 
     /// Checks this node's copies of visible blocks, all at once. The data plane is told to overwrite a damaged copy.
-    pub(crate) async fn check_copies(&self, names: &[Multihash]) -> Vec<Copy> {
+    pub(crate) async fn check_copies(&self, names: &[Multihash]) -> Vec<LocalCopyState> {
         let places = self.rows.places(names).unwrap_or_else(|_| vec![None; names.len()]);
         join_all(names.iter().zip(places).map(|(name, place)| self.check_copy(*name, place))).await
     }
 
-    async fn check_copy(&self, name: Multihash, place: Option<Place>) -> Copy {
+    async fn check_copy(&self, name: Multihash, place: Option<TierLocation>) -> LocalCopyState {
         let Self { inline, blocks, rows, driver, .. } = self;
         if inline.holds(&name) {
-            return Copy::Pending;
+            return LocalCopyState::Pending;
         }
-        let whole = Copy::whole_at(place);
+        let whole = LocalCopyState::whole_at(place);
         // The caller has the bytes and may want to heal the block, so the copy is read.
         if timeout(COPY_READ_TIMEOUT, self.reads_copy(name)).await == Ok(true) {
             return whole;
@@ -366,22 +366,22 @@ impl Reader {
         match timeout(COPY_READ_TIMEOUT, blocks.get(name)).await {
             Ok(Ok(Lookup::Present(_))) => whole,
             // Between the two looks the block may have gone from the log's memory into the store, or been deleted.
-            Ok(Ok(Lookup::Absent | Lookup::Damaged)) if inline.holds(&name) => Copy::Pending,
+            Ok(Ok(Lookup::Absent | Lookup::Damaged)) if inline.holds(&name) => LocalCopyState::Pending,
             // The copy was evicted.
-            Ok(Ok(Lookup::Absent)) if whole == Copy::Pending => Copy::Doubtful,
+            Ok(Ok(Lookup::Absent)) if whole == LocalCopyState::Pending => LocalCopyState::Doubtful,
             Ok(Ok(Lookup::Absent | Lookup::Damaged)) => {
-                if let Ok(AsOf { value: Some(Row { length, .. }), .. }) = rows.visible(&name) {
+                if let Ok(AsOf { value: Some(BlockRecord { length, .. }), .. }) = rows.visible(&name) {
                     // A stopped driver refuses the put as well.
-                    let _ = driver.gate(Input::Repair { name, length }.into());
+                    let _ = driver.gate(ExchangeInput::Repair { name, length }.into());
                 }
-                Copy::Doubtful
+                LocalCopyState::Doubtful
             }
-            Ok(Err(_)) | Err(_) => Copy::Doubtful,
+            Ok(Err(_)) | Err(_) => LocalCopyState::Doubtful,
         }
     }
 
     /// Follows the steps of the course until the answer.
-    fn follow(&self, mut course: ReadCourse) -> BoxFuture<'_, Result<AsOf<Option<Found>>, ReadError>> {
+    fn follow(&self, mut course: ReadMachine) -> BoxFuture<'_, Result<AsOf<Option<FoundBlock>>, ReadError>> {
         Box::pin(async move {
             let mut deadline = self.deadline();
             let multihash = course.multihash();
@@ -389,12 +389,12 @@ impl Reader {
             let mut was_repaired = false;
             loop {
                 step = match step {
-                    Step::ComeUp { at_least } => {
+                    ReadStep::ComeUp { at_least } => {
                         self.apply_read_index(deadline).await?;
                         self.apply_through(at_least, deadline).await?;
                         course.came_up(self.sight()).map_err(storage)?
                     }
-                    Step::Copy => {
+                    ReadStep::Copy => {
                         self.note_read(&multihash);
                         let copy = self.copy_or_cold(multihash, deadline).await?;
                         if copy.is_some() {
@@ -404,17 +404,17 @@ impl Reader {
                             return Err(ReadError::NoCopy { multihash });
                         }
                         let step = course.copied(copy, self.sight()).map_err(storage)?;
-                        if matches!(step, Step::ComeUp { .. }) {
+                        if matches!(step, ReadStep::ComeUp { .. }) {
                             trace!("read_became_stale");
                         }
                         step
                     }
-                    Step::Repair { length } => {
+                    ReadStep::Repair { length } => {
                         pace_repairs(&mut was_repaired, deadline).await;
                         self.repair_for_read(multihash, length, deadline).await?;
-                        Step::Copy
+                        ReadStep::Copy
                     }
-                    Step::Answer(answer) => return Ok(answer),
+                    ReadStep::Answer(answer) => return Ok(answer),
                 };
             }
         })
@@ -425,8 +425,8 @@ impl Reader {
         Instant::now() + self.limits.request_timeout
     }
 
-    pub(crate) fn sight(&self) -> Sight<'_> {
-        Sight { rows: &self.rows, freshness: &self.freshness, now: self.now() }
+    pub(crate) fn sight(&self) -> ReplicaView<'_> {
+        ReplicaView { rows: &self.rows, freshness: &self.freshness, now: self.now() }
     }
 
     /// Brings this replica up to `consistency`, for answers about many blocks at once, some of them absent.
@@ -500,7 +500,7 @@ impl Reader {
     }
 
     /// Not generic, so that tokio's task code is compiled once and not for each of the many callers.
-    fn spawn_scan(&self, place: OwnedSemaphorePermit, read: Scan) -> Task<()> {
+    fn spawn_scan(&self, place: OwnedSemaphorePermit, read: CatalogScan) -> TaskHandle<()> {
         let rows = self.rows.clone();
         runtime::spawn_blocking(move || {
             // Variables are dropped in reverse order: once the place is free, the rows are dropped, too.
@@ -518,17 +518,17 @@ impl Reader {
         }
     }
 
-    pub(crate) fn look(&self, multihash: Multihash) -> Result<AsOf<Option<Row>>, ReadError> {
+    pub(crate) fn look(&self, multihash: Multihash) -> Result<AsOf<Option<BlockRecord>>, ReadError> {
         self.rows.visible(&multihash).map_err(storage)
     }
 
-    pub(crate) fn now(&self) -> Moment {
+    pub(crate) fn now(&self) -> MonotonicTime {
         self.uptime.now()
     }
 
-    pub(crate) fn answer<T>(&self, position: Position, value: T) -> Answer<T> {
+    pub(crate) fn answer<T>(&self, position: Position, value: T) -> ReadResponse<T> {
         self.freshness.returned(position);
-        Answer { value, position }
+        ReadResponse { value, position }
     }
 
     pub(crate) fn not_confirmed(&self, reason: &'static str) -> ReadError {
@@ -545,7 +545,7 @@ pub(crate) fn storage(error: RowError) -> ReadError {
 /// Reads of many rows at once on the blocking pool.
 pub(crate) const SCANS_MAX: usize = 4;
 
-/// Calls of [`Reader::has_intact_copies`] at once.
+/// Calls of [`BlockReader::has_intact_copies`] at once.
 pub(crate) const CHECKS_MAX: usize = 4;
 
 /// Rows read on the caller's thread: fewer than a switch to another thread is worth.

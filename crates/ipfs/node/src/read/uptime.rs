@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 
-use blockraft_node_core::member::freshness::Moment;
+use blockraft_node_core::member::freshness::MonotonicTime;
 use tokio::time::Instant;
 
 use crate::runtime::since_boot;
@@ -24,13 +24,13 @@ impl Uptime {
     }
 
     /// The present moment, counted from the beginning.
-    pub(crate) fn now(&self) -> Moment {
+    pub(crate) fn now(&self) -> MonotonicTime {
         self.at(self.begun.elapsed(), since_boot())
     }
 
-    fn at(&self, awake: Duration, since_boot: Option<Duration>) -> Moment {
+    fn at(&self, awake: Duration, since_boot: Option<Duration>) -> MonotonicTime {
         let with_sleep = since_boot.zip(self.begun_since_boot).map(|(now, begun)| now.saturating_sub(begun));
-        Moment(awake.max(with_sleep.unwrap_or_default()))
+        MonotonicTime(awake.max(with_sleep.unwrap_or_default()))
     }
 }
 
@@ -38,7 +38,7 @@ impl Uptime {
 mod tests {
     use core::time::Duration;
 
-    use blockraft_node_core::member::freshness::Moment;
+    use blockraft_node_core::member::freshness::MonotonicTime;
 
     use super::{Uptime, since_boot};
 
@@ -47,10 +47,10 @@ mod tests {
         let begun = since_boot();
         let uptime = Uptime { begun_since_boot: begun, ..Uptime::begin() };
         let second = Duration::from_secs(1);
-        assert_eq!(uptime.at(second, None), Moment(second));
+        assert_eq!(uptime.at(second, None), MonotonicTime(second));
         if let Some(begun) = begun {
-            assert_eq!(uptime.at(second, Some(begun + 60 * second)), Moment(60 * second), "it slept for a minute");
-            assert_eq!(uptime.at(second, Some(begun)), Moment(second));
+            assert_eq!(uptime.at(second, Some(begun + 60 * second)), MonotonicTime(60 * second), "it slept for a minute");
+            assert_eq!(uptime.at(second, Some(begun)), MonotonicTime(second));
         }
         assert!(uptime.now() <= uptime.now());
     }

@@ -11,12 +11,12 @@ use tokio::time::{sleep, timeout};
 use tracing::warn;
 
 use crate::read::read_error::ReadError;
-use crate::scrub::checkpoint::Pass;
-use crate::scrub::copies::{Copies, Depth, first_batch, hash_cost};
-use crate::scrub::state::{State, Verdict, now};
+use crate::scrub::checkpoint::ScrubPass;
+use crate::scrub::copies::{CopyChecker, CheckDepth, first_batch, hash_cost};
+use crate::scrub::state::{ScrubState, CopyVerdict, now};
 
 /// Runs until the node stops.
-pub(crate) async fn scrub(copies: Arc<Copies>) {
+pub(crate) async fn scrub(copies: Arc<CopyChecker>) {
     tokio::select! {
         biased;
         () = repeat(|| forget_healed(&copies)) => {}
@@ -44,13 +44,13 @@ async fn repeat<F: Future<Output = Result<(), ReadError>>>(work: impl Fn() -> F)
 ///
 /// The search reads no intact block, so the policy's rate doesn't apply. Its lookups are in key order, and other tasks
 /// run while the next page of the catalog is read.
-async fn search(copies: &Copies) -> Result<(), ReadError> {
+async fn search(copies: &CopyChecker) -> Result<(), ReadError> {
     until(copies, |state| !state.has_searched()).await;
     let (mut after, mut missing) = (None, 0_usize);
     copies.reader.scrub.send_modify(|state| after = state.begin_search());
     loop {
         let page = copies.reader.read_aside(move |rows| rows.list(after, LIST_LIMIT_MAX)).await?.value;
-        let bad = copies.check(&page.rows, Depth::Presence).await?;
+        let bad = copies.check(&page.rows, CheckDepth::Presence).await?;
         let before = missing;
         missing += bad.len();
         // Warns whenever the number has doubled: a lost disk has thousands of pages.
@@ -67,8 +67,8 @@ async fn search(copies: &Copies) -> Result<(), ReadError> {
 }
 
 /// Takes a step of the pass, or waits a while for a pass.
-async fn walk(copies: &Copies) -> Result<(), ReadError> {
-    until(copies, State::has_searched).await;
+async fn walk(copies: &CopyChecker) -> Result<(), ReadError> {
+    until(copies, ScrubState::has_searched).await;
     let (mut changes, mut pass) = (copies.reader.scrub.subscribe(), None);
     copies.reader.scrub.send_if_modified(|state| {
         pass = state.pass(now());
@@ -81,10 +81,10 @@ async fn walk(copies: &Copies) -> Result<(), ReadError> {
     Ok(())
 }
 
-async fn step(copies: &Copies, pass: Pass) -> Result<(), ReadError> {
+async fn step(copies: &CopyChecker, pass: ScrubPass) -> Result<(), ReadError> {
     let page = copies.reader.read_aside(move |rows| rows.list(pass.after, STEP_BLOCKS_MAX)).await?.value;
     let (batch, rest) = first_batch(&page.rows);
-    let bad = copies.check(batch, Depth::Hash).await?;
+    let bad = copies.check(batch, CheckDepth::Hash).await?;
     if !bad.is_empty() {
         warn!(blocks = bad.len(), "blocks_without_copy");
     }
@@ -96,15 +96,15 @@ async fn step(copies: &Copies, pass: Pass) -> Result<(), ReadError> {
 }
 
 /// Queues bad copies for repair, and waits while the queue is full.
-async fn queue(copies: &Copies, bad: Vec<Multihash>) {
+async fn queue(copies: &CopyChecker, bad: Vec<Multihash>) {
     for name in bad {
-        until(copies, State::has_room).await;
+        until(copies, ScrubState::has_room).await;
         copies.reader.scrub.send_modify(|state| state.found(name));
     }
 }
 
 /// Gives each queued block its first repair.
-async fn repair_queued(copies: &Copies) {
+async fn repair_queued(copies: &CopyChecker) {
     let mut changes = copies.reader.scrub.subscribe();
     let (mut begun, mut repairs) = (BTreeSet::new(), FuturesUnordered::new());
     loop {
@@ -129,14 +129,14 @@ async fn repair_queued(copies: &Copies) {
 }
 
 /// Asks for the unrepairable blocks again: a peer may have come back.
-async fn retry(copies: &Copies) -> Result<(), ReadError> {
+async fn retry(copies: &CopyChecker) -> Result<(), ReadError> {
     let names = unrepairable(copies).await;
     if !copies.has_sources() {
         return Ok(());
     }
     let mut repairs = stream::iter(names).map(|name| copies.repair(name)).buffer_unordered(RETRIES_MAX);
     while let Some(verdict) = repairs.next().await {
-        if verdict? == Verdict::Bad {
+        if verdict? == CopyVerdict::Bad {
             sleep(RETRY_PAUSE).await;
         }
     }
@@ -144,15 +144,15 @@ async fn retry(copies: &Copies) -> Result<(), ReadError> {
 }
 
 /// Takes blocks off the list that were deleted or put again, without waiting for their retry.
-async fn forget_healed(copies: &Copies) -> Result<(), ReadError> {
+async fn forget_healed(copies: &CopyChecker) -> Result<(), ReadError> {
     let names = unrepairable(copies).await;
     let rows = copies.reader.rows_of(&names, copies.reader.deadline()).await?.value;
-    let stored = copies.probe(names.clone(), Depth::Presence).await?;
+    let stored = copies.probe(names.clone(), CheckDepth::Presence).await?;
     for ((name, row), is_stored) in names.into_iter().zip(rows).zip(stored) {
         if row.is_none() || is_stored {
             match copies.judge(name).await? {
-                Verdict::Bad => pace(copies, row.map_or(0, |row| hash_cost(&row))).await,
-                verdict @ (Verdict::Whole | Verdict::Deleted) => {
+                CopyVerdict::Bad => pace(copies, row.map_or(0, |row| hash_cost(&row))).await,
+                verdict @ (CopyVerdict::Whole | CopyVerdict::Deleted) => {
                     copies.reader.scrub.send_modify(|state| state.settle(name, verdict));
                 }
             }
@@ -162,20 +162,20 @@ async fn forget_healed(copies: &Copies) -> Result<(), ReadError> {
 }
 
 /// The unrepairable blocks, a while after there are any.
-async fn unrepairable(copies: &Copies) -> Vec<Multihash> {
+async fn unrepairable(copies: &CopyChecker) -> Vec<Multihash> {
     until(copies, |state| !state.kept.unrepairable.is_empty()).await;
     sleep(LOOK_INTERVAL).await;
     copies.reader.scrub.borrow().kept.unrepairable.iter().copied().collect()
 }
 
 /// Rests for the time that `bytes` take at the policy's rate, or until the rate changes.
-async fn pace(copies: &Copies, bytes: u64) {
+async fn pace(copies: &CopyChecker, bytes: u64) {
     let rate = copies.reader.scrub.borrow().policy.bytes_per_second;
     let rest = Duration::from_micros(bytes.saturating_mul(1_000_000) / rate);
     let _changed = timeout(rest, until(copies, |state| state.policy.bytes_per_second != rate)).await;
 }
 
-async fn until(copies: &Copies, holds: impl FnMut(&State) -> bool) {
+async fn until(copies: &CopyChecker, holds: impl FnMut(&ScrubState) -> bool) {
     // `copies` owns a sender, so the channel is open.
     drop(copies.reader.scrub.subscribe().wait_for(holds).await);
 }

@@ -9,7 +9,7 @@ use blockraft_blocks::Multihash;
 /// The position of the scrub, the time of the last full pass, and the blocks that wait for a repair.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScrubCheckpoint {
-    pub(crate) pass: Option<Pass>,
+    pub(crate) pass: Option<ScrubPass>,
     /// The begin and the end of the last full pass, in seconds since 1970.
     pub(crate) last: Option<(u64, u64)>,
     /// Bad copies whose first repair hasn't ended.
@@ -24,7 +24,7 @@ pub struct ScrubCheckpoint {
 
 /// A pass under way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Pass {
+pub(crate) struct ScrubPass {
     pub(crate) kind: PassKind,
     /// In seconds since 1970; 0 before the first step.
     pub(crate) begun: u64,
@@ -40,7 +40,7 @@ pub(crate) enum PassKind {
     Periodic,
 }
 
-impl Pass {
+impl ScrubPass {
     pub(crate) const fn new(kind: PassKind) -> Self {
         Self { kind, begun: 0, checked: 0, after: None }
     }
@@ -49,7 +49,7 @@ impl Pass {
 impl ScrubCheckpoint {
     /// Notes that the block store may have damaged blocks: a scrub that resumes from here begins a pass at once.
     pub const fn note_damage(&mut self) {
-        self.pass = Some(Pass::new(PassKind::Urgent));
+        self.pass = Some(ScrubPass::new(PassKind::Urgent));
     }
 
     /// Notes the damage that the block store reports at a start, in any wording that tells one damage from another.
@@ -68,7 +68,7 @@ impl ScrubCheckpoint {
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut lines = vec![VERSION.to_owned()];
-        if let Some(Pass { kind, begun, checked, after }) = self.pass {
+        if let Some(ScrubPass { kind, begun, checked, after }) = self.pass {
             let kind = match kind {
                 PassKind::Urgent => "urgent",
                 PassKind::Periodic => "periodic",
@@ -109,7 +109,7 @@ impl ScrubCheckpoint {
                         _ => return None,
                     };
                     let (begun, checked) = (begun.parse().ok()?, checked.parse().ok()?);
-                    read.pass = Some(Pass { kind, begun, checked, after: None });
+                    read.pass = Some(ScrubPass { kind, begun, checked, after: None });
                 }
                 ["after", name] => read.pass.as_mut()?.after = Some(name.parse().ok()?),
                 ["last", begun, ended] => read.last = Some((begun.parse().ok()?, ended.parse().ok()?)),

@@ -9,8 +9,8 @@ use futures::{FutureExt, stream};
 
 use crate::node::Node;
 use crate::read::read_error::ReadError;
-use crate::scrub::copies::{Depth, first_batch, hash_cost};
-use crate::scrub::state::{Verdict, now};
+use crate::scrub::copies::{CheckDepth, first_batch, hash_cost};
+use crate::scrub::state::{CopyVerdict, now};
 
 /// A pass on request.
 #[derive(Debug)]
@@ -68,7 +68,7 @@ impl ScrubRun {
         let (mut rest, mut checks, mut bytes) = (page.entries.as_slice(), Vec::new(), 0);
         while !rest.is_empty() && bytes < STEP_BYTES {
             let (batch, behind) = first_batch(rest);
-            checks.push(async move { copies.check(batch, Depth::Hash).await.map(|bad| (batch.len(), bad)) });
+            checks.push(async move { copies.check(batch, CheckDepth::Hash).await.map(|bad| (batch.len(), bad)) });
             bytes += batch.iter().map(|(_, row)| hash_cost(row)).sum::<u64>();
             rest = behind;
         }
@@ -88,9 +88,9 @@ impl ScrubRun {
         let mut step = ScrubStep { checked: checked as u64, ..ScrubStep::default() };
         while let Some((name, verdict)) = repairs.next().await {
             match verdict? {
-                Verdict::Whole => step.repaired += 1,
-                Verdict::Bad => step.unrepairable.push(name),
-                Verdict::Deleted => {}
+                CopyVerdict::Whole => step.repaired += 1,
+                CopyVerdict::Bad => step.unrepairable.push(name),
+                CopyVerdict::Deleted => {}
             }
         }
         step.unrepairable.sort_unstable();

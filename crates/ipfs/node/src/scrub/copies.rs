@@ -6,37 +6,37 @@ use core::time::Duration;
 
 use blockraft_blocks::store::ReadError as StoreError;
 use blockraft_blocks::{Lookup, Multihash};
-use blockraft_catalog::Row;
+use blockraft_catalog::BlockRecord;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::warn;
 
 use crate::read::read_error::ReadError;
-use crate::read::reader::Reader;
+use crate::read::reader::BlockReader;
 use crate::scrub::packs::PackCheck;
-use crate::scrub::state::Verdict;
+use crate::scrub::state::CopyVerdict;
 
 #[derive(Debug)]
-pub(crate) struct Copies {
-    pub(crate) reader: Reader,
+pub(crate) struct CopyChecker {
+    pub(crate) reader: BlockReader,
     pub(crate) packs: PackCheck,
     repairs: Semaphore,
 }
 
 /// How closely a copy is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Depth {
+pub(crate) enum CheckDepth {
     Presence,
     Hash,
 }
 
 /// The bytes that hashing a block counts as.
-pub(crate) fn hash_cost(row: &Row) -> u64 {
+pub(crate) fn hash_cost(row: &BlockRecord) -> u64 {
     u64::from(row.length).max(16 << 10)
 }
 
 /// Splits `rows` behind the first batch to hash, which is empty only if `rows` is.
-pub(crate) fn first_batch(rows: &Rows) -> (&Rows, &Rows) {
+pub(crate) fn first_batch(rows: &RecordBatch) -> (&RecordBatch, &RecordBatch) {
     let mut bytes = 0;
     let fitting = rows.iter().take_while(|(_, row)| {
         let fits = bytes < BATCH_BYTES;
@@ -46,53 +46,53 @@ pub(crate) fn first_batch(rows: &Rows) -> (&Rows, &Rows) {
     rows.split_at(fitting.count())
 }
 
-type Rows = [(Multihash, Row)];
+type RecordBatch = [(Multihash, BlockRecord)];
 
-impl Copies {
-    pub(crate) fn new(reader: Reader) -> Self {
+impl CopyChecker {
+    pub(crate) fn new(reader: BlockReader) -> Self {
         Self { reader, packs: PackCheck::default(), repairs: Semaphore::new(REPAIRS_MAX) }
     }
 
     /// Checks a batch, and returns the names of the bad copies.
-    pub(crate) async fn check(&self, batch: &Rows, depth: Depth) -> Result<Vec<Multihash>, ReadError> {
+    pub(crate) async fn check(&self, batch: &RecordBatch, depth: CheckDepth) -> Result<Vec<Multihash>, ReadError> {
         let state = &self.reader.scrub;
         let passed = match self.probe(batch.iter().map(|(name, _)| *name).collect(), depth).await {
             // One unreadable copy fails the whole batch.
-            Err(ReadError::Storage { .. }) if depth == Depth::Hash => vec![false; batch.len()],
+            Err(ReadError::Storage { .. }) if depth == CheckDepth::Hash => vec![false; batch.len()],
             passed => passed?,
         };
         let mut bad = Vec::new();
         for (&(name, _), has_passed) in batch.iter().zip(passed) {
-            if !has_passed && self.judge(name).await? == Verdict::Bad {
+            if !has_passed && self.judge(name).await? == CopyVerdict::Bad {
                 bad.push(name);
             }
         }
-        if depth == Depth::Hash {
+        if depth == CheckDepth::Hash {
             state.send_modify(|state| state.checked += batch.len() as u64);
         }
         Ok(bad)
     }
 
     /// Asks the bucket and the peers for a copy that was found bad, and notes the result.
-    pub(crate) async fn repair(&self, name: Multihash) -> Result<Verdict, ReadError> {
+    pub(crate) async fn repair(&self, name: Multihash) -> Result<CopyVerdict, ReadError> {
         let verdict = self.fetch(name).await;
         if !matches!(verdict, Err(ReadError::Stopping)) {
-            self.reader.scrub.send_modify(|state| state.settle(name, *verdict.as_ref().unwrap_or(&Verdict::Bad)));
+            self.reader.scrub.send_modify(|state| state.settle(name, *verdict.as_ref().unwrap_or(&CopyVerdict::Bad)));
         }
         verdict
     }
 
-    async fn fetch(&self, name: Multihash) -> Result<Verdict, ReadError> {
+    async fn fetch(&self, name: Multihash) -> Result<CopyVerdict, ReadError> {
         let _place = self.repairs.acquire().await.map_err(|_| ReadError::Stopping)?;
         let verdict = self.judge(name).await?;
-        if verdict == Verdict::Bad && self.reader.repair_from_bucket(name, Instant::now() + REPAIR_TIMEOUT).await {
+        if verdict == CopyVerdict::Bad && self.reader.repair_from_bucket(name, Instant::now() + REPAIR_TIMEOUT).await {
             return self.judge(name).await;
         }
-        if verdict != Verdict::Bad || !self.has_peers() {
+        if verdict != CopyVerdict::Bad || !self.has_peers() {
             return Ok(verdict);
         }
         // A repair writes only to the block store, so a block that is deleted from here on stays deleted.
-        let Some(row) = self.reader.look(name)?.value else { return Ok(Verdict::Deleted) };
+        let Some(row) = self.reader.look(name)?.value else { return Ok(CopyVerdict::Deleted) };
         match self.reader.repair(name, row.length, Instant::now() + REPAIR_TIMEOUT).await {
             Err(ReadError::Stopping) => Err(ReadError::Stopping),
             Ok(()) | Err(_) => self.judge(name).await,
@@ -109,13 +109,13 @@ impl Copies {
     }
 
     /// Checks one copy, which may be deleted meanwhile, or be on its way from the log into the store.
-    pub(crate) async fn judge(&self, name: Multihash) -> Result<Verdict, ReadError> {
+    pub(crate) async fn judge(&self, name: Multihash) -> Result<CopyVerdict, ReadError> {
         let inline = &self.reader.inline;
         let is_whole = inline.holds(&name) || self.is_whole(name).await? || inline.holds(&name);
         Ok(match self.reader.look(name)?.value {
-            None => Verdict::Deleted,
-            Some(_) if is_whole => Verdict::Whole,
-            Some(_) => Verdict::Bad,
+            None => CopyVerdict::Deleted,
+            Some(_) if is_whole => CopyVerdict::Whole,
+            Some(_) => CopyVerdict::Bad,
         })
     }
 
@@ -124,12 +124,12 @@ impl Copies {
     /// An error of the store makes a copy bad only if the error repeats after the store has read another copy, as with
     /// a bad sector. A timeout never does.
     async fn is_whole(&self, name: Multihash) -> Result<bool, ReadError> {
-        if let Ok(passed) = self.read(vec![name], Depth::Hash).await? {
+        if let Ok(passed) = self.read(vec![name], CheckDepth::Hash).await? {
             return Ok(passed == [true]);
         }
         sleep(REREAD_PAUSE).await;
         let store_works = self.reads_another(name).await?;
-        match self.read(vec![name], Depth::Hash).await? {
+        match self.read(vec![name], CheckDepth::Hash).await? {
             Ok(passed) => Ok(passed == [true]),
             Err(error) if store_works => {
                 warn!(block = %name, error = &error as &dyn Error, "scrub_read_failed");
@@ -142,7 +142,7 @@ impl Copies {
     async fn reads_another(&self, name: Multihash) -> Result<bool, ReadError> {
         let rows = self.reader.read_aside(|rows| rows.list(None, CONTROLS_MAX)).await?.value.rows;
         for (other, _) in rows {
-            if other != name && self.read(vec![other], Depth::Hash).await?.is_ok_and(|passed| passed == [true]) {
+            if other != name && self.read(vec![other], CheckDepth::Hash).await?.is_ok_and(|passed| passed == [true]) {
                 return Ok(true);
             }
         }
@@ -150,20 +150,20 @@ impl Copies {
     }
 
     /// Whether each copy passes.
-    pub(crate) async fn probe(&self, names: Vec<Multihash>, depth: Depth) -> Result<Vec<bool>, ReadError> {
+    pub(crate) async fn probe(&self, names: Vec<Multihash>, depth: CheckDepth) -> Result<Vec<bool>, ReadError> {
         self.read(names, depth).await?.map_err(|error| storage(&error))
     }
 
     /// The store's answer, if there is one in time. A store on a disk reads and hashes on its own threads. A block in a
     /// sound pack needs no copy.
-    async fn read(&self, names: Vec<Multihash>, depth: Depth) -> Result<Result<Vec<bool>, StoreError>, ReadError> {
+    async fn read(&self, names: Vec<Multihash>, depth: CheckDepth) -> Result<Result<Vec<bool>, StoreError>, ReadError> {
         let blocks = &self.reader.blocks;
         let read = async move {
             // `None` for an absent copy.
             let is_whole = |copy: &Lookup| (*copy != Lookup::Absent).then_some(*copy != Lookup::Damaged);
             let copies: Vec<_> = match depth {
-                Depth::Presence => blocks.has_many(&names).await?.into_iter().map(|has| has.then_some(true)).collect(),
-                Depth::Hash => blocks.get_many(&names).await?.iter().map(is_whole).collect(),
+                CheckDepth::Presence => blocks.has_many(&names).await?.into_iter().map(|has| has.then_some(true)).collect(),
+                CheckDepth::Hash => blocks.get_many(&names).await?.iter().map(is_whole).collect(),
             };
             let absent = names.into_iter().zip(&copies).filter(|(_, copy)| copy.is_none()).map(|(name, _)| name);
             let mut cold = self.reader.are_cold(absent.collect()).await.into_iter();

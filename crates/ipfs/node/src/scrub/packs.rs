@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::cold::{ColdChange, ColdCommand, Pack, Stamp};
+use blockraft_catalog::cold::{ColdChange, ColdCommand, PackRecord, CommandPosition};
 use blockraft_node_core::tiering::{ColdError, PackSource, pack_key};
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
@@ -12,13 +12,13 @@ use tracing::warn;
 
 use crate::cold::host::commit;
 use crate::read::read_error::ReadError;
-use crate::read::reader::Reader;
-use crate::write::writer::Writer;
+use crate::read::reader::BlockReader;
+use crate::write::writer::CommandWriter;
 
 #[derive(Debug, Default)]
 pub(crate) struct PackCheck {
     /// The packs that were asked for since the latest pass began.
-    asked: Mutex<BTreeSet<Stamp>>,
+    asked: Mutex<BTreeSet<CommandPosition>>,
     failure: Mutex<Option<ReadError>>,
 }
 
@@ -30,8 +30,8 @@ impl PackCheck {
     /// Checks the packs of the blocks. Returns false after a [failure](Self::failure) of the bucket.
     pub(crate) async fn check(
         &self,
-        reader: &Reader,
-        writer: &Writer,
+        reader: &BlockReader,
+        writer: &CommandWriter,
         names: Vec<Multihash>,
     ) -> Result<bool, ReadError> {
         let packs = reader.read_aside(move |rows| {
@@ -45,7 +45,7 @@ impl PackCheck {
         });
         let mut packs = packs.await?;
         packs.retain(|id, (_, pack)| !pack.is_damaged && !self.asked.lock().contains(id));
-        let ask = |(name, pack): (Multihash, Pack)| async move {
+        let ask = |(name, pack): (Multihash, PackRecord)| async move {
             (name, pack.id, timeout_at(reader.deadline(), mark_if_missing(reader, writer, pack)).await)
         };
         let mut answers = stream::iter(packs.into_values()).map(ask).buffer_unordered(REQUESTS_MAX);
@@ -74,7 +74,7 @@ impl PackCheck {
     }
 }
 
-async fn mark_if_missing(reader: &Reader, writer: &Writer, pack: Pack) -> Result<(), ColdError> {
+async fn mark_if_missing(reader: &BlockReader, writer: &CommandWriter, pack: PackRecord) -> Result<(), ColdError> {
     let tier = reader.rows.tier()?.value.ok_or(ColdError::Outdated)?;
     if reader.bucket.folder(&tier).await?.has(&pack).await? {
         return Ok(());

@@ -11,7 +11,7 @@ use blockraft_protocol::client::NodeHealth;
 use tracing::{info, warn};
 
 use crate::runtime;
-use crate::scrub::checkpoint::{Pass, PassKind, ScrubCheckpoint};
+use crate::scrub::checkpoint::{ScrubPass, PassKind, ScrubCheckpoint};
 use crate::scrub::file_check::FileCheck;
 
 /// How often and how fast a node hashes its blocks.
@@ -55,14 +55,14 @@ pub struct ScrubStatus {
 
 /// The state of a block's copy at this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum CopyVerdict {
     Whole,
     Bad,
     Deleted,
 }
 
 #[derive(Debug)]
-pub(crate) struct State {
+pub(crate) struct ScrubState {
     pub(crate) policy: ScrubPolicy,
     pub(crate) kept: ScrubCheckpoint,
     /// Whether the next search for missing blocks has yet to begin.
@@ -101,7 +101,7 @@ impl WarningLimit {
     }
 }
 
-impl State {
+impl ScrubState {
     /// The state at a start. The store may have lost any block while the node was down.
     pub(crate) fn new() -> Self {
         let policy = ScrubPolicy { period: None, ..ScrubPolicy::default() };
@@ -213,9 +213,9 @@ impl State {
     }
 
     /// The pass to work on, which begins here if one is due.
-    pub(crate) fn pass(&mut self, now: u64) -> Option<Pass> {
+    pub(crate) fn pass(&mut self, now: u64) -> Option<ScrubPass> {
         let (kept, period) = (&mut self.kept, self.policy.period);
-        let is_urgent = |pass: &Pass| pass.kind != PassKind::Periodic;
+        let is_urgent = |pass: &ScrubPass| pass.kind != PassKind::Periodic;
         // A last pass in the future means that the clock was wrong.
         let age = kept.last.and_then(|(begun, _)| now.checked_sub(begun)).unwrap_or(u64::MAX);
         // Space in a list that was full means that repairs may work again. An urgent pass may take days, so it
@@ -226,19 +226,19 @@ impl State {
             kept.note_damage();
             self.is_search_due = true;
         } else if kept.pass.is_none() && period.is_some_and(|period| period.as_secs().max(1) <= age) {
-            kept.pass = Some(Pass::new(PassKind::Periodic));
+            kept.pass = Some(ScrubPass::new(PassKind::Periodic));
         }
         kept.pass.filter(|pass| is_urgent(pass) || period.is_some())
     }
 
     /// Moves `pass` over `blocks` blocks to `next`, or ends the pass; unless another pass has taken its place.
-    pub(crate) fn advance(&mut self, pass: Pass, blocks: usize, next: Option<Multihash>, now: u64) {
+    pub(crate) fn advance(&mut self, pass: ScrubPass, blocks: usize, next: Option<Multihash>, now: u64) {
         if self.kept.pass != Some(pass) {
             return;
         }
         let begun = if pass.begun == 0 { now } else { pass.begun };
         let checked = pass.checked.saturating_add(blocks as u64);
-        self.kept.pass = next.map(|_| Pass { begun, checked, after: next, ..pass });
+        self.kept.pass = next.map(|_| ScrubPass { begun, checked, after: next, ..pass });
         if next.is_none() {
             self.note_full_pass((begun, now), checked);
         }
@@ -278,24 +278,24 @@ impl State {
     }
 
     /// Notes the state of a copy after a repair.
-    pub(crate) fn settle(&mut self, name: Multihash, verdict: Verdict) {
+    pub(crate) fn settle(&mut self, name: Multihash, verdict: CopyVerdict) {
         let kept = &mut self.kept;
-        if let Some(unlisted) = self.unlisted.as_mut().filter(|_| verdict != Verdict::Bad) {
+        if let Some(unlisted) = self.unlisted.as_mut().filter(|_| verdict != CopyVerdict::Bad) {
             unlisted.remove(&name);
         }
-        if !kept.queued.remove(&name) && (verdict == Verdict::Bad || !kept.unrepairable.remove(&name)) {
+        if !kept.queued.remove(&name) && (verdict == CopyVerdict::Bad || !kept.unrepairable.remove(&name)) {
             return;
         }
         match verdict {
-            Verdict::Whole => self.repaired += 1,
-            Verdict::Deleted => {}
-            Verdict::Bad if kept.unrepairable.len() < LISTED_MAX => {
+            CopyVerdict::Whole => self.repaired += 1,
+            CopyVerdict::Deleted => {}
+            CopyVerdict::Bad if kept.unrepairable.len() < LISTED_MAX => {
                 if self.repair_warnings.allows(now()) {
                     warn!(block = %name, "block_unrepairable");
                 }
                 kept.unrepairable.insert(name);
             }
-            Verdict::Bad => {
+            CopyVerdict::Bad => {
                 kept.has_overflowed = true;
                 if let Some(unlisted) = &mut self.unlisted {
                     unlisted.insert(name);

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_blocks::internal::{Hooked, Hooks};
+use blockraft_blocks::internal::{HookedStore, StoreHooks};
 use blockraft_blocks::store::ReadError;
 use blockraft_blocks::{Block, BlockStore, HashCode, Lookup, MemoryStore, Multihash};
 use blockraft_catalog::MemoryTable;
@@ -20,8 +20,8 @@ use tokio::time::Instant;
 
 use crate::node::Node;
 use crate::parts::Parts;
-use crate::scrub::checkpoint::{Pass, PassKind, ScrubCheckpoint};
-use crate::scrub::state::{COMPARED_MAX, LISTED_MAX, ScrubPolicy, State, Verdict, WarningLimit};
+use crate::scrub::checkpoint::{ScrubPass, PassKind, ScrubCheckpoint};
+use crate::scrub::state::{COMPARED_MAX, LISTED_MAX, ScrubPolicy, ScrubState, CopyVerdict, WarningLimit};
 use crate::start::start;
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
@@ -52,7 +52,7 @@ async fn cluster_over(
         let identity = Identity { cluster: ClusterId::from_bytes([1; 16]), node, incarnation, boot };
         let mut config = NodeConfig::new(identity, Membership::of_voters(ids().map(|id| (id, incarnation))));
         let tick = config.driver.tick.as_millis().try_into().expect("short");
-        config.exchange.insert(blockraft_node_core::payloads::Config::for_ticks_of(tick)).repair_ticks_max /= 10;
+        config.exchange.insert(blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(tick)).repair_ticks_max /= 10;
         let transport = Arc::new(network.endpoint(Peer { node, incarnation, boot }));
         ids().filter(|peer| *peer != node).for_each(|peer| transport.set_peer(peer, Some(network.address())));
         let blocks = Arc::new(MemoryStore::new());
@@ -155,7 +155,7 @@ async fn short_steps_over_many_bad_copies_skip_no_block() {
 #[derive(Debug)]
 struct Unreadable(Arc<dyn BlockStore>, Arc<Mutex<Vec<Multihash>>>);
 
-impl Hooks for Unreadable {
+impl StoreHooks for Unreadable {
     async fn inner(&self) -> &dyn BlockStore {
         &*self.0
     }
@@ -174,7 +174,7 @@ impl Hooks for Unreadable {
 #[tokio::test(crate = "virtual_time")]
 async fn only_a_lasting_error_of_one_copy_is_damage() {
     let failures = Arc::new(Mutex::new(Vec::new()));
-    let node = cluster_over(1, 2, |store| Arc::new(Hooked(Unreadable(store, Arc::clone(&failures))))).await.0.remove(0);
+    let node = cluster_over(1, 2, |store| Arc::new(HookedStore(Unreadable(store, Arc::clone(&failures))))).await.0.remove(0);
     let step = async |failing| {
         *failures.lock() = failing;
         node.scrub_now().step().await.map(|step| step.expect("a step").unrepairable)
@@ -193,7 +193,7 @@ fn only_new_damage_begins_a_pass_at_a_start() {
     for (damage, begins) in [(Some("a"), true), (Some("a"), false), (Some("b"), true), (None, false), (Some("b"), true)]
     {
         kept.note_report(damage);
-        let mut state = State::new();
+        let mut state = ScrubState::new();
         state.resume(kept);
         assert_eq!(state.kept.pass.take().is_some(), begins, "{damage:?}");
         kept = ScrubCheckpoint::decode(&state.kept.encode()).expect("whole");
@@ -205,7 +205,7 @@ fn a_pass_is_due_after_the_period_or_when_the_clock_went_back() {
     for (period, now, is_due) in
         [(Some(50), 149, false), (Some(50), 150, true), (Some(50), 99, true), (None, 150, false)]
     {
-        let mut state = State::new();
+        let mut state = ScrubState::new();
         (state.policy.period, state.kept.last) = (period.map(Duration::from_secs), Some((100, 120)));
         assert_eq!(state.pass(now).is_some(), is_due, "{period:?} {now}");
     }
@@ -215,15 +215,15 @@ fn a_pass_is_due_after_the_period_or_when_the_clock_went_back() {
 fn the_digest_covers_the_lost_blocks_beyond_the_list_in_any_order() {
     let name = |number: usize| Multihash::of(HashCode::Blake3, &number.to_le_bytes());
     let losing = |numbers: &mut dyn Iterator<Item = usize>| {
-        let mut state = State::new();
+        let mut state = ScrubState::new();
         (state.is_search_due, state.is_repairing_log) = (false, false);
         for name in numbers.map(name) {
             state.found(name);
-            state.settle(name, Verdict::Bad);
+            state.settle(name, CopyVerdict::Bad);
         }
         state
     };
-    let digest = |state: &State| {
+    let digest = |state: &ScrubState| {
         let mut health = NodeHealth::default();
         state.report(&mut health);
         assert!(health.lacks_copies);
@@ -235,15 +235,15 @@ fn the_digest_covers_the_lost_blocks_beyond_the_list_in_any_order() {
     assert_eq!(digest(&losing(&mut (0..count).rev().chain(0..count))), expected);
     let mut one_more = losing(&mut (0..=count));
     assert_ne!(digest(&one_more), expected);
-    one_more.settle(name(count), Verdict::Whole);
+    one_more.settle(name(count), CopyVerdict::Whole);
     assert_eq!(digest(&one_more), expected);
     assert_eq!(digest(&losing(&mut (0..=COMPARED_MAX))), None);
 }
 
 #[test]
 fn the_digest_of_the_list_is_reported_only_if_no_other_block_may_be_missing() {
-    let digest = |lost: &[usize], change: fn(&mut State)| {
-        let (mut state, mut health) = (State::new(), NodeHealth::default());
+    let digest = |lost: &[usize], change: fn(&mut ScrubState)| {
+        let (mut state, mut health) = (ScrubState::new(), NodeHealth::default());
         (state.is_search_due, state.is_repairing_log) = (false, false);
         state.kept.unrepairable = lost.iter().copied().map(name).collect();
         change(&mut state);
@@ -254,7 +254,7 @@ fn the_digest_of_the_list_is_reported_only_if_no_other_block_may_be_missing() {
     assert!(listed.is_some() && listed != digest(&[1, 3], |_| {}));
     assert_eq!(digest(&[1, 2], |it| (it.is_repairing_log, it.log_lacks) = (true, Some(vec![name(2)]))), listed);
     assert_eq!(digest(&[], |_| {}), None);
-    let doubts: [fn(&mut State); 5] = [
+    let doubts: [fn(&mut ScrubState); 5] = [
         |it| it.is_search_due = true,
         |it| it.kept.has_overflowed = true,
         |it| it.found(name(3)),
@@ -268,37 +268,37 @@ fn the_digest_of_the_list_is_reported_only_if_no_other_block_may_be_missing() {
 
 #[test]
 fn blocks_beyond_the_list_get_another_pass_once_a_repair_works() {
-    let mut state = State::new();
+    let mut state = ScrubState::new();
     state.is_search_due = false;
     for name in (0..=LISTED_MAX).map(name) {
         state.found(name);
-        state.settle(name, Verdict::Bad);
+        state.settle(name, CopyVerdict::Bad);
     }
     assert_eq!((state.status().unrepairable, state.pass(1)), (LISTED_MAX, None));
-    state.settle(name(0), Verdict::Whole);
-    assert_eq!((state.pass(1), state.is_search_due), (Some(Pass::new(PassKind::Urgent)), true));
+    state.settle(name(0), CopyVerdict::Whole);
+    assert_eq!((state.pass(1), state.is_search_due), (Some(ScrubPass::new(PassKind::Urgent)), true));
 }
 
 #[test]
 fn blocks_beyond_the_list_wait_for_an_urgent_pass_only_until_the_list_is_empty() {
-    let mut state = State::new();
+    let mut state = ScrubState::new();
     state.is_search_due = false;
     state.kept.note_damage();
     for name in (0..=LISTED_MAX).map(name) {
         state.found(name);
-        state.settle(name, Verdict::Bad);
+        state.settle(name, CopyVerdict::Bad);
     }
     for name in (0..LISTED_MAX).map(name) {
-        assert_eq!((state.pass(1), state.has_searched()), (Some(Pass::new(PassKind::Urgent)), true));
-        state.settle(name, Verdict::Whole);
+        assert_eq!((state.pass(1), state.has_searched()), (Some(ScrubPass::new(PassKind::Urgent)), true));
+        state.settle(name, CopyVerdict::Whole);
     }
-    assert_eq!((state.pass(1), state.has_searched()), (Some(Pass::new(PassKind::Urgent)), false));
+    assert_eq!((state.pass(1), state.has_searched()), (Some(ScrubPass::new(PassKind::Urgent)), false));
     assert!(!state.kept.has_overflowed);
 }
 
 #[test]
 fn an_interrupted_search_continues_unless_another_is_due() {
-    let mut state = State::new();
+    let mut state = ScrubState::new();
     assert_eq!(state.begin_search(), None);
     state.advance_search(Some(name(1)));
     assert_eq!((state.begin_search(), state.has_searched()), (Some(name(1)), false));
@@ -312,14 +312,14 @@ fn an_interrupted_search_continues_unless_another_is_due() {
 fn a_search_saved_by_an_earlier_release_becomes_a_full_pass() {
     let text = format!("blockraft scrub 1\npass presence 3 4\nafter {}", name(1));
     let file = format!("{text}\n{:08x}\n", crc32c::crc32c(text.as_bytes()));
-    assert_eq!(ScrubCheckpoint::decode(file.as_bytes()).expect("intact").pass, Some(Pass::new(PassKind::Urgent)));
+    assert_eq!(ScrubCheckpoint::decode(file.as_bytes()).expect("intact").pass, Some(ScrubPass::new(PassKind::Urgent)));
 }
 
 #[test]
 fn a_checkpoint_has_golden_bytes_and_any_damage_is_noticed() {
     let name = |byte| Multihash::wrap(HashCode::Sha2_256, &[byte; 32]).expect("a digest");
     let checkpoint = ScrubCheckpoint {
-        pass: Some(Pass { kind: PassKind::Urgent, begun: 3, checked: 4, after: Some(name(1)) }),
+        pass: Some(ScrubPass { kind: PassKind::Urgent, begun: 3, checked: 4, after: Some(name(1)) }),
         last: Some((1, 2)),
         queued: [name(2)].into(),
         unrepairable: [name(3)].into(),
@@ -360,7 +360,7 @@ fn mutated_scrub_checkpoints_survive_encoding_and_can_be_resumed() {
         let file = [bytes, format!("\n{:08x}\n", crc32c::crc32c(bytes)).as_bytes()].concat();
         let Some(checkpoint) = ScrubCheckpoint::decode(&file) else { return false };
         assert_eq!(ScrubCheckpoint::decode(&checkpoint.encode()).as_ref(), Some(&checkpoint));
-        let mut state = State::new();
+        let mut state = ScrubState::new();
         state.resume(checkpoint);
         if let Some(pass) = state.pass(1) {
             state.advance(pass, 1, Some(name), 1);

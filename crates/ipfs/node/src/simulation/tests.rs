@@ -10,7 +10,7 @@ use futures::stream::FuturesUnordered;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, timeout};
 
-use super::{Cancelled, EPOCH, Process, run, spawn};
+use super::{TaskCancelled, EPOCH, SimulatedProcess, run, spawn};
 use crate::runtime;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -18,7 +18,7 @@ const SECOND: Duration = Duration::from_secs(1);
 #[tokio::test(start_paused = true)]
 async fn a_crash_drops_the_tasks_of_one_process_at_once() {
     run(0, async {
-        let (process, held, other) = (Process::new(0), Rc::new(()), spawn(sleep(2 * SECOND)));
+        let (process, held, other) = (SimulatedProcess::new(0), Rc::new(()), spawn(sleep(2 * SECOND)));
         let observer = Rc::downgrade(&held);
         let parent = process.spawn(async { spawn(async move { (held, pending::<()>().await).1 }).await });
         sleep(SECOND).await;
@@ -27,7 +27,7 @@ async fn a_crash_drops_the_tasks_of_one_process_at_once() {
         assert_eq!(observer.strong_count(), 0);
         assert_eq!(
             (parent.await, process.spawn(async {}).await, other.await),
-            (Err(Cancelled), Err(Cancelled), Ok(()))
+            (Err(TaskCancelled), Err(TaskCancelled), Ok(()))
         );
     })
     .await;
@@ -37,7 +37,7 @@ async fn a_crash_drops_the_tasks_of_one_process_at_once() {
 #[tokio::test(start_paused = true)]
 async fn a_process_has_its_own_clock_pauses_and_delays() {
     run(0, async {
-        let process = Process::new(0);
+        let process = SimulatedProcess::new(0);
         process.set_wall_clock(100 * SECOND);
         process.set_delays(|_| SECOND);
         process.pause();

@@ -15,9 +15,9 @@ use blockraft_node_core::member::config::{Identity, NodeConfig};
 use blockraft_node_core::member::start_error::StartError;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_transport::{Incoming, Network, Peer, Transport};
-use blockraft_types::frames::Kind;
+use blockraft_types::frames::FrameKind;
 use blockraft_types::frames::frame;
-use blockraft_types::frames::node::{self, ChangeMembers, ChangeMembersResult, NodeMessage, RecallReply};
+use blockraft_types::frames::node::{self, ChangeMembers, ChangeMembersResult, NodeMessage, HighWaterReply};
 use blockraft_types::{
     BootNonce, ClusterId, GroupId, Incarnation, LogIndex, Membership, MembershipChange, NodeId, RemoteTicket, Term,
 };
@@ -170,7 +170,7 @@ async fn parts_that_belong_together_start_again() {
 #[tokio::test(crate = "virtual_time")]
 async fn bounds_that_contradict_each_other_are_refused() {
     let mut config = lone(1, 1);
-    let mut exchange = blockraft_node_core::payloads::Config::for_ticks_of(10);
+    let mut exchange = blockraft_node_core::payloads::ExchangeConfig::for_ticks_of(10);
     exchange.grace_ticks = 1;
     config.exchange = Some(exchange);
     let refused = Kept::nothing().start(config).await;
@@ -194,9 +194,9 @@ async fn a_node_that_hears_late_that_it_is_behind_its_past_stops_before_it_says_
             if matches!(crate::plane::exchange_frame::decode_clock(&frame), Ok(Some(_))) {
                 continue;
             }
-            assert_eq!(frame::kind(&frame).expect("a frame"), Kind::Node, "it campaigns before it has asked");
+            assert_eq!(frame::kind(&frame).expect("a frame"), FrameKind::Node, "it campaigns before it has asked");
             let Ok(NodeMessage::Recall(question)) = node::decode(frame) else { panic!("something else is said") };
-            let remembered = RecallReply {
+            let remembered = HighWaterReply {
                 group: question.group,
                 ticket: question.ticket,
                 term: Term(9),

@@ -8,13 +8,13 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::swarm::config::SwarmConfig;
-use crate::swarm::key_mail::KeyMail;
+use crate::swarm::key_mail::KeyRequestRouter;
 use crate::swarm::pin_searches::PinSearches;
 use crate::swarm::seam::Swarm;
 use crate::swarm::status::FetchCounts;
 
 #[derive(Debug, Default)]
-pub(crate) struct Attachment {
+pub(crate) struct SwarmAttachment {
     /// Weak, since the swarm holds the node.
     pub(crate) swarm: Mutex<Option<(Weak<dyn Swarm>, SwarmConfig)>>,
     /// Fetches that were ordered here a moment ago. A look at the records finds those that had no place.
@@ -24,5 +24,5 @@ pub(crate) struct Attachment {
     pub(crate) ended: Notify,
     pub(crate) counts: Mutex<FetchCounts>,
     pub(crate) searches: PinSearches,
-    pub(crate) key_mail: Arc<KeyMail>,
+    pub(crate) key_mail: Arc<KeyRequestRouter>,
 }

@@ -19,7 +19,7 @@ pub struct SwarmConfig {
     /// How long a fetch may stand still before it fails.
     pub fetch_timeout: Duration,
     /// The blocks that peers get.
-    pub share: Sharing,
+    pub share: SharingPolicy,
     /// Whether shared pins are announced in the DHT.
     pub announce: bool,
     /// How many blocks below roots are announced in a round of 22 hours.
@@ -55,7 +55,7 @@ pub struct SwarmConfig {
 /// The blocks that peers get.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Sharing {
+pub enum SharingPolicy {
     /// None.
     #[default]
     Off,
@@ -75,7 +75,7 @@ impl SwarmConfig {
             folder: folder.into(),
             fetch: false,
             fetch_timeout: Duration::from_secs(600),
-            share: Sharing::Off,
+            share: SharingPolicy::Off,
             announce: false,
             announce_blocks: 100_000,
             listen: Vec::new(),
@@ -104,5 +104,5 @@ impl fmt::Debug for SwarmConfig {
     }
 }
 
-/// The beginning of the names of [marked](Sharing::Marked) pins.
+/// The beginning of the names of [marked](SharingPolicy::Marked) pins.
 pub const SHARED_PREFIX: &str = "public/";

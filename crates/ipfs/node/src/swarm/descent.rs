@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::collections::HashSet;
 
 use blockraft_blocks::{Block, Cid};
-use blockraft_catalog::{Links, PinRoot, Vertex};
+use blockraft_catalog::{DagLinks, PinRoot, DagNodeId};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::graph::PinExtent;
@@ -17,12 +17,12 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::charge_error::ChargeError;
 use crate::pins::linking::links_of;
-use crate::swarm::fetch::{End, Fetch, failed, usual};
-use crate::swarm::seam::Fetched;
+use crate::swarm::fetch::{FetchOutcome, RunningFetch, failed, usual};
+use crate::swarm::seam::FetchedBlock;
 
-impl Fetch<'_> {
+impl RunningFetch<'_> {
     /// Alternates between the steps of the pin and descents.
-    pub(super) async fn work(&self) -> End {
+    pub(super) async fn work(&self) -> FetchOutcome {
         loop {
             let worked = match self.advance().await {
                 Ok(missing) if missing.is_empty() => continue,
@@ -37,7 +37,7 @@ impl Fetch<'_> {
     }
 
     /// Fetches blocks and the absent blocks below them, depth first. Blocks that arrive during a write share the next one.
-    async fn descend(&self, mut frontier: Vec<Vertex>) -> Result<(), End> {
+    async fn descend(&self, mut frontier: Vec<DagNodeId>) -> Result<(), FetchOutcome> {
         let (mut getting, mut arrived, mut storing) = (FuturesUnordered::new(), Vec::new(), FuturesUnordered::new());
         let (mut linking, mut under_way, mut length) = (FuturesUnordered::new(), HashSet::new(), FIRST_LENGTH);
         let (mut lacking, mut next_look, mut has_news) = (0, Instant::now() + LACK_LOOK_PERIOD, false);
@@ -76,7 +76,7 @@ impl Fetch<'_> {
                     let links = has_links.then(|| links_of(vertex, fetched.block.bytes()).ok()).flatten();
                     let room = FRONTIER_MAX.saturating_sub(frontier.len());
                     frontier.extend(links.iter().flat_map(|links| links.as_slice().iter().take(room).rev()));
-                    arrived.push(Arrival { vertex, fetched, links });
+                    arrived.push(ReceivedBlock { vertex, fetched, links });
                 }
                 () = sleep_until(next_look), if !getting.is_empty() => {
                     (lacking, next_look) = (self.source.lacking().min(LACKING_MAX), Instant::now() + LACK_LOOK_PERIOD);
@@ -93,14 +93,14 @@ impl Fetch<'_> {
     }
 
     /// Fetches a block; `None` if the block is in the cluster by other means.
-    async fn get(&self, vertex: Vertex) -> Result<Option<Fetched>, End> {
+    async fn get(&self, vertex: DagNodeId) -> Result<Option<FetchedBlock>, FetchOutcome> {
         let cid = Cid::v1(vertex.codec, vertex.multihash);
         let is_present = async || self.node.has(vertex.multihash, Consistency::Local).await.is_ok_and(|has| has.value);
         if is_present().await {
             return Ok(None);
         }
         if PinRoot::any(vertex).is_stand_in() {
-            return Err(End::Failed("the bytes inside the root's CID were collected: order the pin again".to_owned()));
+            return Err(FetchOutcome::Failed("the bytes inside the root's CID were collected: order the pin again".to_owned()));
         }
         self.check_allowed(&cid)?;
         let uploaded = async {
@@ -118,11 +118,11 @@ impl Fetch<'_> {
         };
         self.check_allowed(&cid)?;
         let limit = self.node.block_limits().check(fetched.block.bytes().len() as u64);
-        limit.map_err(|error| End::Failed(format!("block {}: {error}; raise block_bytes_max", usual(&cid))))?;
+        limit.map_err(|error| FetchOutcome::Failed(format!("block {}: {error}; raise block_bytes_max", usual(&cid))))?;
         Ok(Some(fetched))
     }
 
-    async fn store(&self, arrived: Vec<Arrival>) -> Result<Vec<(Vertex, Option<Links>)>, End> {
+    async fn store(&self, arrived: Vec<ReceivedBlock>) -> Result<Vec<(DagNodeId, Option<DagLinks>)>, FetchOutcome> {
         let blocks: Vec<Block> = arrived.iter().map(|arrival| arrival.fetched.block.clone()).collect();
         let bytes: u64 = blocks.iter().map(|block| block.bytes().len() as u64).sum();
         self.put(blocks).await?;
@@ -135,12 +135,12 @@ impl Fetch<'_> {
     }
 
     /// Saves the pin a second read and hash of each block.
-    async fn record_links(&self, stored: Vec<(Vertex, Option<Links>)>) {
+    async fn record_links(&self, stored: Vec<(DagNodeId, Option<DagLinks>)>) {
         let linking = stored.into_iter().filter_map(|(vertex, links)| Some(self.node.link(vertex, links?)));
         let _pin_records_the_rest = join_all(linking).await;
     }
 
-    async fn put(&self, mut unpaid: Vec<Block>) -> Result<(), End> {
+    async fn put(&self, mut unpaid: Vec<Block>) -> Result<(), FetchOutcome> {
         // A put with an unknown outcome stays charged.
         let mut paid = Vec::new();
         while !(unpaid.is_empty() && paid.is_empty()) {
@@ -152,7 +152,7 @@ impl Fetch<'_> {
             };
             let written = match written {
                 Ok(written) => written,
-                Err(ChargeError::Stopping) => return Err(End::Interrupted),
+                Err(ChargeError::Stopping) => return Err(FetchOutcome::Interrupted),
                 Err(error @ (ChargeError::Read(_) | ChargeError::Write(_) | ChargeError::Contended)) => {
                     self.hindered(&error).await;
                     unpaid = blocks;
@@ -168,7 +168,7 @@ impl Fetch<'_> {
                 failure = Some(error);
             }
             match failure {
-                Some(WriteError::Stopping) => return Err(End::Interrupted),
+                Some(WriteError::Stopping) => return Err(FetchOutcome::Interrupted),
                 Some(error) => self.hindered(&error).await,
                 None => {}
             }
@@ -178,10 +178,10 @@ impl Fetch<'_> {
 }
 
 /// A block before the put.
-struct Arrival {
-    vertex: Vertex,
-    fetched: Fetched,
-    links: Option<Links>,
+struct ReceivedBlock {
+    vertex: DagNodeId,
+    fetched: FetchedBlock,
+    links: Option<DagLinks>,
 }
 
 /// The blocks that a fetch asks for and stores at once, and about their bytes.

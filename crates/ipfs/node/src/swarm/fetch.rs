@@ -8,38 +8,38 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Lack, PinId, PinRoot, Vertex};
+use blockraft_catalog::{MissingPart, PinId, PinRoot, DagNodeId};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::graph::PinExtent;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use crate::account::Account;
+use crate::account::QuotaAccount;
 use crate::charge_error::ChargeError;
 use crate::node::Node;
 use crate::pins::gradual_pins::PinProgress;
 use crate::pins::graph::PinError;
 use crate::read::read_error::ReadError;
 use crate::swarm::config::SwarmConfig;
-use crate::swarm::fetch_records::{Job, Notes};
+use crate::swarm::fetch_records::{UnfinishedFetch, FetchNotes};
 use crate::swarm::seam::{BlockSource, SwarmErrorKind};
 use crate::token::{Token, TokenName};
 
-pub(super) struct Fetch<'a> {
+pub(super) struct RunningFetch<'a> {
     pub(super) node: &'a Node,
     pub(super) config: &'a SwarmConfig,
     pub(super) pin: PinId,
     pub(super) root: Cid,
     /// The record as last seen.
-    pub(super) job: Mutex<Job>,
+    pub(super) job: Mutex<UnfinishedFetch>,
     pub(super) extent: PinExtent,
     pub(super) source: Box<dyn BlockSource>,
-    pub(super) account: Option<Arc<Account>>,
-    pub(super) progress: Mutex<Progress>,
+    pub(super) account: Option<Arc<QuotaAccount>>,
+    pub(super) progress: Mutex<FetchProgress>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum FetchOutcome {
     Complete,
     /// The pin was removed.
     Gone,
@@ -48,7 +48,7 @@ pub(super) enum End {
     Interrupted,
 }
 
-pub(super) struct Progress {
+pub(super) struct FetchProgress {
     /// When a block was last stored, or the pin last moved.
     pub(super) at: Instant,
     /// When and why the cluster has last failed since.
@@ -57,27 +57,27 @@ pub(super) struct Progress {
     /// Whether blocks were stored since the watch last moved the pin.
     pub(super) has_stored: bool,
     /// The missing blocks at the last look.
-    pub(super) missing: Vec<Vertex>,
+    pub(super) missing: Vec<DagNodeId>,
 }
 
-impl<'a> Fetch<'a> {
-    pub(super) async fn begin(node: &'a Node, config: &'a SwarmConfig, pin: PinId, job: &Job) -> Result<Self, End> {
+impl<'a> RunningFetch<'a> {
+    pub(super) async fn begin(node: &'a Node, config: &'a SwarmConfig, pin: PinId, job: &UnfinishedFetch) -> Result<Self, FetchOutcome> {
         node.until_settings_hold().await?;
-        let found = node.pin_set().get(pin, Consistency::Local).await?.ok_or(End::Gone)?;
-        let source = node.swarm().ok_or(End::Interrupted)?.source(&found.cid);
-        source.add_origins(&Notes::read(node, pin, Consistency::Local).await?.origins());
+        let found = node.pin_set().get(pin, Consistency::Local).await?.ok_or(FetchOutcome::Gone)?;
+        let source = node.swarm().ok_or(FetchOutcome::Interrupted)?.source(&found.cid);
+        source.add_origins(&FetchNotes::read(node, pin, Consistency::Local).await?.origins());
         let account = match (found.owner, &job.payer) {
-            (Some(owner), _) => Some(Account::of_owner(node, owner)),
+            (Some(owner), _) => Some(QuotaAccount::of_owner(node, owner)),
             (None, Some((name, usage))) => {
                 let ended = || failed(&ChargeError::Ended);
                 let name: TokenName = name.parse().map_err(|_| ended())?;
                 let token = node.reference(name.token_label(), Consistency::Local).await?.value;
                 let token = token.and_then(|token| Token::from_target(&token.target).ok());
-                Account::of(node, &name, &token.filter(|token| token.usage(0) == *usage).ok_or_else(ended)?)
+                QuotaAccount::of(node, &name, &token.filter(|token| token.usage(0) == *usage).ok_or_else(ended)?)
             }
             (None, None) => None,
         };
-        let progress = Mutex::new(Progress {
+        let progress = Mutex::new(FetchProgress {
             at: Instant::now(),
             obstacle: None,
             is_stuck: false,
@@ -94,26 +94,26 @@ impl<'a> Fetch<'a> {
     }
 
     /// Takes steps of the pin for a moment. Returns the missing blocks that stop the pin.
-    pub(super) async fn advance(&self) -> Result<Vec<Vertex>, End> {
+    pub(super) async fn advance(&self) -> Result<Vec<DagNodeId>, FetchOutcome> {
         match self.node.advance_pin(self.pin, STRETCH).await {
-            Ok(PinProgress::Complete { .. }) => return Err(End::Complete),
+            Ok(PinProgress::Complete { .. }) => return Err(FetchOutcome::Complete),
             Ok(PinProgress::GoesOn { .. }) => {}
             Err(PinError::Incomplete { missing, .. }) => {
-                let absent = missing.iter().filter(|lack| lack.lack == Lack::Block).map(|lack| lack.vertex).collect();
+                let absent = missing.iter().filter(|lack| lack.lack == MissingPart::Block).map(|lack| lack.vertex).collect();
                 self.progress.lock().missing.clone_from(&absent);
                 return Ok(absent);
             }
-            Err(PinError::Gone { .. }) => return Err(End::Gone),
+            Err(PinError::Gone { .. }) => return Err(FetchOutcome::Gone),
             Err(error @ (PinError::Write(_) | PinError::Read(_))) => self.hindered(&error).await,
             Err(error) => return Err(failed(&error)),
         }
         Ok(Vec::new())
     }
 
-    pub(super) fn check_allowed(&self, cid: &Cid) -> Result<(), End> {
+    pub(super) fn check_allowed(&self, cid: &Cid) -> Result<(), FetchOutcome> {
         match cid.multihash() {
             Some(name) if (self.config.is_denied)(name) => {
-                Err(End::Failed(format!("block {} is on the denylist", usual(cid))))
+                Err(FetchOutcome::Failed(format!("block {} is on the denylist", usual(cid))))
             }
             _ => Ok(()),
         }
@@ -136,20 +136,20 @@ impl<'a> Fetch<'a> {
         sleep(STRETCH).await;
     }
 
-    pub(super) fn set_stuck(&self, progress: &mut Progress, is_stuck: bool) {
+    pub(super) fn set_stuck(&self, progress: &mut FetchProgress, is_stuck: bool) {
         let mut counts = self.node.shared.swarm.counts.lock();
         counts.stuck = counts.stuck + u64::from(is_stuck) - u64::from(progress.is_stuck);
         progress.is_stuck = is_stuck;
     }
 }
 
-impl Drop for Fetch<'_> {
+impl Drop for RunningFetch<'_> {
     fn drop(&mut self) {
         self.set_stuck(&mut self.progress.lock(), false);
     }
 }
 
-impl From<ReadError> for End {
+impl From<ReadError> for FetchOutcome {
     fn from(_: ReadError) -> Self {
         Self::Interrupted
     }
@@ -157,11 +157,11 @@ impl From<ReadError> for End {
 
 /// The spelling that the front ends give a missing block.
 pub(super) fn usual(cid: &Cid) -> Cid {
-    Vertex::of(cid).map_or_else(|| cid.clone(), |vertex| PinRoot::any(vertex).cid())
+    DagNodeId::of(cid).map_or_else(|| cid.clone(), |vertex| PinRoot::any(vertex).cid())
 }
 
-pub(super) fn failed(error: &(dyn Error + 'static)) -> End {
-    End::Failed(SwarmErrorKind::Failed.from_error(error).message)
+pub(super) fn failed(error: &(dyn Error + 'static)) -> FetchOutcome {
+    FetchOutcome::Failed(SwarmErrorKind::Failed.from_error(error).message)
 }
 
 const STRETCH: Duration = Duration::from_millis(500);

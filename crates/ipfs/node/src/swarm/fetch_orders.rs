@@ -19,15 +19,15 @@ use crate::pins::pin_set::PinSet;
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
 use crate::runtime;
-use crate::swarm::fetch_records::{Job, Notes, ORIGIN_BYTES_MAX, ORIGINS_MAX, Text};
-use crate::token::{Token, TokenName, Usage};
+use crate::swarm::fetch_records::{UnfinishedFetch, FetchNotes, ORIGIN_BYTES_MAX, ORIGINS_MAX, TextNoteKind};
+use crate::token::{Token, TokenName, TokenUsage};
 
 /// Where a fetch looks first, and who pays.
 #[derive(Clone, Debug, Default)]
 pub struct FetchRequest {
     origins: Vec<String>,
     surplus: Vec<String>,
-    payer: Option<(String, Usage)>,
+    payer: Option<(String, TokenUsage)>,
 }
 
 /// The state of a pin's fetch.
@@ -155,10 +155,10 @@ impl PinSet {
         if !node.fetches() {
             return Err(FetchError::Off);
         }
-        let notes = Notes::read(node, pin, Consistency::Linearizable).await.map_err(PinError::from)?;
+        let notes = FetchNotes::read(node, pin, Consistency::Linearizable).await.map_err(PinError::from)?;
         notes.add_origins(node, &request.origins).await.map_err(unwritten)?;
         // The earlier answers may concern other origins.
-        notes.set_lines(node, Text::Asked, &[]).await.map_err(unwritten)?;
+        notes.set_lines(node, TextNoteKind::Asked, &[]).await.map_err(unwritten)?;
         take_job(node, pin, request.payer).await?;
         let mut ordered = node.shared.swarm.ordered.lock();
         if ordered.len() < ORDERED_MAX {
@@ -175,11 +175,11 @@ impl PinSet {
     /// # Errors
     /// See [`ReadError`].
     pub async fn fetch_state(&self, pin: PinId, consistency: Consistency) -> Result<Option<FetchState>, ReadError> {
-        let job = Job::read(&self.node, pin, consistency).await?;
+        let job = UnfinishedFetch::read(&self.node, pin, consistency).await?;
         // The replica is at least as new as at the first read.
-        let notes = Notes::read(&self.node, pin, Consistency::Local).await?;
-        let failure = Some(notes.lines(Text::Failure).concat()).filter(|reason| job.is_none() && !reason.is_empty());
-        let state = FetchState { node: job.map(|job| job.node), failure, asked: notes.lines(Text::Asked) };
+        let notes = FetchNotes::read(&self.node, pin, Consistency::Local).await?;
+        let failure = Some(notes.lines(TextNoteKind::Failure).concat()).filter(|reason| job.is_none() && !reason.is_empty());
+        let state = FetchState { node: job.map(|job| job.node), failure, asked: notes.lines(TextNoteKind::Asked) };
         Ok((state.node.is_some() || state.failure.is_some()).then_some(state))
     }
 
@@ -220,15 +220,15 @@ impl PinSet {
     }
 }
 
-async fn take_job(node: &Node, pin: PinId, payer: Option<(String, Usage)>) -> Result<(), PinError> {
-    let (me, mut known) = (node.shared.identity.node, None::<Job>);
+async fn take_job(node: &Node, pin: PinId, payer: Option<(String, TokenUsage)>) -> Result<(), PinError> {
+    let (me, mut known) = (node.shared.identity.node, None::<UnfinishedFetch>);
     for _ in 0..ATTEMPTS_MAX {
         let job = match known.clone() {
-            Some(job) => Job { node: me, repeats: job.repeats.wrapping_add(1), ..job },
-            None => Job { node: me, payer: payer.clone(), repeats: 0 },
+            Some(job) => UnfinishedFetch { node: me, repeats: job.repeats.wrapping_add(1), ..job },
+            None => UnfinishedFetch { node: me, payer: payer.clone(), repeats: 0 },
         };
-        match Job::change(node, pin, known.as_ref(), Some(&job)).await {
-            Err(ReferenceError::Differs { .. }) => known = Job::read(node, pin, Consistency::Linearizable).await?,
+        match UnfinishedFetch::change(node, pin, known.as_ref(), Some(&job)).await {
+            Err(ReferenceError::Differs { .. }) => known = UnfinishedFetch::read(node, pin, Consistency::Linearizable).await?,
             changed => return changed.map_err(unwritten),
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! | reference | record |
 //! |---|---|
-//! | `blockraft/fetch/PIN` | the [`Job`], while the fetch lasts |
+//! | `blockraft/fetch/PIN` | the [`UnfinishedFetch`], while the fetch lasts |
 //! | `blockraft/fetch-note/PIN/origin/ADDRESS` | none |
 //! | `blockraft/fetch-note/PIN/asked/N` | a line about a source of a missing block |
 //! | `blockraft/fetch-note/PIN/failure/N` | a part of the reason why the fetch failed |
@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::inline_record::RECORD_BYTES_MAX;
-use blockraft_catalog::{Label, PinId, Reference, ReferenceChange, Reserved, Target};
+use blockraft_catalog::{Label, PinId, Reference, ReferenceChange, Reserved, ReferenceTarget};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{LogIndex, NodeId};
 use futures::future::join_all;
@@ -21,34 +21,34 @@ use tracing::warn;
 use crate::node::Node;
 use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
-use crate::token::Usage;
+use crate::token::TokenUsage;
 
 /// A fetch that hasn't ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Job {
+pub(super) struct UnfinishedFetch {
     /// The member that fetches.
     pub(super) node: NodeId,
     /// The name of the token that pays, and its usage of no bytes, which tells the token from a later one of that name.
-    pub(super) payer: Option<(String, Usage)>,
+    pub(super) payer: Option<(String, TokenUsage)>,
     /// The number of repeated orders. A repeated order changes the record, so a fetch that is about to fail can't end the job.
     pub(super) repeats: u32,
 }
 
 /// The notes of a fetch, by their names behind the pin.
 #[derive(Clone, Debug)]
-pub(super) struct Notes {
+pub(super) struct FetchNotes {
     pin: PinId,
-    records: BTreeMap<String, Target>,
+    records: BTreeMap<String, ReferenceTarget>,
 }
 
 /// The kinds of notes with text.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Text {
+pub(super) enum TextNoteKind {
     Asked,
     Failure,
 }
 
-impl Job {
+impl UnfinishedFetch {
     /// The job of a pin. The record of a newer release counts as none.
     pub(super) async fn read(node: &Node, pin: PinId, consistency: Consistency) -> Result<Option<Self>, ReadError> {
         Ok(node.reference(label(format!("{JOBS}{pin}")), consistency).await?.value.as_ref().and_then(Self::of))
@@ -72,9 +72,9 @@ impl Job {
 
     /// Ends the job with a reason, which is there before the job goes.
     pub(super) async fn fail(&self, node: &Node, pin: PinId, reason: &str, asked: &[String]) {
-        let Ok(notes) = Notes::read(node, pin, Consistency::Linearizable).await else { return };
-        if notes.set_lines(node, Text::Asked, asked).await.is_ok()
-            && notes.set_lines(node, Text::Failure, &parts(reason)).await.is_ok()
+        let Ok(notes) = FetchNotes::read(node, pin, Consistency::Linearizable).await else { return };
+        if notes.set_lines(node, TextNoteKind::Asked, asked).await.is_ok()
+            && notes.set_lines(node, TextNoteKind::Failure, &parts(reason)).await.is_ok()
             && Self::change(node, pin, Some(self), None).await.is_ok()
         {
             node.shared.swarm.counts.lock().failed += 1;
@@ -94,7 +94,7 @@ impl Job {
     }
 }
 
-impl Notes {
+impl FetchNotes {
     pub(super) async fn read(node: &Node, pin: PinId, consistency: Consistency) -> Result<Self, ReadError> {
         let prefix = format!("{NOTES}{pin}/");
         let page = node.references(prefix.clone(), None, NOTES_MAX, consistency).await?.value.references;
@@ -108,13 +108,13 @@ impl Notes {
         self.records.keys().filter_map(|name| name.strip_prefix(ORIGIN)).map(str::to_owned).collect()
     }
 
-    pub(super) fn lines(&self, text: Text) -> Vec<String> {
+    pub(super) fn lines(&self, text: TextNoteKind) -> Vec<String> {
         let own = self.records.iter().filter(|(name, _)| name.starts_with(text.prefix()));
         own.filter_map(|(_, target)| target.record().ok()).collect()
     }
 
     /// Whether [`set_lines`](Self::set_lines) would change nothing.
-    pub(super) fn has_lines(&self, text: Text, lines: &[String]) -> bool {
+    pub(super) fn has_lines(&self, text: TextNoteKind, lines: &[String]) -> bool {
         self.lines(text).iter().eq(lines.iter().take(LINES_MAX).map(|line| beginning(line)))
     }
 
@@ -126,7 +126,7 @@ impl Notes {
     }
 
     /// Replaces a text. Long lines and further lines are cut off.
-    pub(super) async fn set_lines(&self, node: &Node, text: Text, lines: &[String]) -> Result<(), ReferenceError> {
+    pub(super) async fn set_lines(&self, node: &Node, text: TextNoteKind, lines: &[String]) -> Result<(), ReferenceError> {
         let note = |(number, line): (usize, &String)| (format!("{}{number}", text.prefix()), record(&beginning(line)));
         self.replace(node, text.prefix(), lines.iter().take(LINES_MAX).enumerate().map(note).collect()).await
     }
@@ -136,7 +136,7 @@ impl Notes {
     }
 
     /// Replaces the notes whose names begin with `prefix`. A note that somebody else has changed meanwhile stays.
-    async fn replace(&self, node: &Node, prefix: &str, new: BTreeMap<String, Target>) -> Result<(), ReferenceError> {
+    async fn replace(&self, node: &Node, prefix: &str, new: BTreeMap<String, ReferenceTarget>) -> Result<(), ReferenceError> {
         let gone = self.records.keys().filter(|name| name.starts_with(prefix) && !new.contains_key(*name));
         let changes = gone.chain(new.keys()).filter_map(|name| {
             let (expected, target) = (self.records.get(name).cloned(), new.get(name).cloned());
@@ -151,7 +151,7 @@ impl Notes {
     }
 }
 
-impl Text {
+impl TextNoteKind {
     const fn prefix(self) -> &'static str {
         match self {
             Self::Asked => "asked/",
@@ -186,8 +186,8 @@ pub(super) fn beat_label(node: NodeId) -> Label {
     label(format!("{}{}", Reserved::Fetcher.prefix(), node.0))
 }
 
-pub(super) fn record(record: &impl Serialize) -> Target {
-    Target::of_record(record).expect("a job, a counter and a cut line each fit into a record")
+pub(super) fn record(record: &impl Serialize) -> ReferenceTarget {
+    ReferenceTarget::of_record(record).expect("a job, a counter and a cut line each fit into a record")
 }
 
 fn label(name: String) -> Label {

@@ -11,19 +11,19 @@ use futures::stream::FuturesUnordered;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::info;
 
-use crate::account::Account;
+use crate::account::QuotaAccount;
 use crate::node::Node;
 use crate::runtime;
 use crate::swarm::config::SwarmConfig;
-use crate::swarm::fetch::{End, Fetch};
-use crate::swarm::fetch_records::{Job, Notes, beat_label, record};
-use crate::swarm::silence::Silence;
-use crate::task_handle::Task;
+use crate::swarm::fetch::{FetchOutcome, RunningFetch};
+use crate::swarm::fetch_records::{UnfinishedFetch, FetchNotes, beat_label, record};
+use crate::swarm::silence::StalledFetchDetector;
+use crate::task_handle::TaskHandle;
 
 /// Keeps a task for each job of this node, as far as there are places.
 pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
     let (attachment, me) = (&node.shared.swarm, node.shared.identity.node);
-    let (mut tasks, mut running, mut after) = (FuturesUnordered::<Task<_>>::new(), BTreeSet::new(), None);
+    let (mut tasks, mut running, mut after) = (FuturesUnordered::<TaskHandle<_>>::new(), BTreeSet::new(), None);
     let mut looks = interval(LOOK_PERIOD);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -37,7 +37,7 @@ pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
             }
             () = attachment.has_orders.notified() => found = core::mem::take(&mut *attachment.ordered.lock()),
             _ = looks.tick() => {
-                let own = Job::page(node, &mut after).await.into_iter().filter(|(_, job, _)| job.node == me);
+                let own = UnfinishedFetch::page(node, &mut after).await.into_iter().filter(|(_, job, _)| job.node == me);
                 found.extend(own.map(|(pin, ..)| pin));
             }
         }
@@ -58,11 +58,11 @@ pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
 /// Works on a pin's job if the job is this node's, and records the end. After a failure of the cluster the job stays, and
 /// the next look finds it again.
 async fn fetch(node: &Node, config: &SwarmConfig, pin: PinId) {
-    let Ok(Some(job)) = Job::read(node, pin, Consistency::Linearizable).await else { return };
+    let Ok(Some(job)) = UnfinishedFetch::read(node, pin, Consistency::Linearizable).await else { return };
     if job.node != node.shared.identity.node {
         return;
     }
-    let (end, asked, job) = match Fetch::begin(node, config, pin, &job).await {
+    let (end, asked, job) = match RunningFetch::begin(node, config, pin, &job).await {
         Ok(fetch) => {
             let work = async {
                 let end = tokio::select! {
@@ -70,25 +70,25 @@ async fn fetch(node: &Node, config: &SwarmConfig, pin: PinId) {
                     end = fetch.watch() => end,
                     end = fetch.work() => end,
                 };
-                if end == End::Complete { Ok(end) } else { Err(end) }
+                if end == FetchOutcome::Complete { Ok(end) } else { Err(end) }
             };
-            let (Ok(end) | Err(end)) = Account::refund_on_failure(fetch.account.clone(), Box::pin(work)).await;
+            let (Ok(end) | Err(end)) = QuotaAccount::refund_on_failure(fetch.account.clone(), Box::pin(work)).await;
             (end, fetch.asked(), fetch.job.lock().clone())
         }
         Err(end) => (end, Vec::new(), job),
     };
     match end {
-        End::Interrupted => {}
-        End::Complete | End::Gone => {
-            if Job::change(node, pin, Some(&job), None).await.is_ok() && end == End::Complete {
+        FetchOutcome::Interrupted => {}
+        FetchOutcome::Complete | FetchOutcome::Gone => {
+            if UnfinishedFetch::change(node, pin, Some(&job), None).await.is_ok() && end == FetchOutcome::Complete {
                 node.shared.swarm.counts.lock().completed += 1;
                 info!(%pin, "fetched_pin");
             }
-            if let Ok(notes) = Notes::read(node, pin, Consistency::Local).await {
+            if let Ok(notes) = FetchNotes::read(node, pin, Consistency::Local).await {
                 let _sweep_follows = notes.clear(node).await;
             }
         }
-        End::Failed(reason) => job.fail(node, pin, &reason, &asked).await,
+        FetchOutcome::Failed(reason) => job.fail(node, pin, &reason, &asked).await,
     }
 }
 
@@ -111,12 +111,12 @@ pub(crate) async fn beat(node: &Node) {
 
 /// Takes the jobs of silent members. The earlier member ends its task when it sees the change.
 pub(crate) async fn take_over(node: &Node) {
-    let (me, mut silence) = (node.shared.identity.node, Silence::of(SILENCE));
+    let (me, mut silence) = (node.shared.identity.node, StalledFetchDetector::of(SILENCE));
     loop {
         sleep(LOOK_PERIOD).await;
-        let take = async |(pin, job): (PinId, Job)| {
-            let taken = Job { node: me, ..job.clone() };
-            if job != taken && Job::change(node, pin, Some(&job), Some(&taken)).await.is_ok() {
+        let take = async |(pin, job): (PinId, UnfinishedFetch)| {
+            let taken = UnfinishedFetch { node: me, ..job.clone() };
+            if job != taken && UnfinishedFetch::change(node, pin, Some(&job), Some(&taken)).await.is_ok() {
                 info!(%pin, from = job.node.0, "took_over_fetch");
             }
         };

@@ -8,18 +8,18 @@ use blockraft_catalog::Label;
 use blockraft_node_core::member::consistency::Consistency;
 
 use crate::node::Node;
-use crate::swarm::fetch_records::{JOBS, NOTES, Notes, PAGE, pin_of};
-use crate::swarm::silence::Silence;
+use crate::swarm::fetch_records::{JOBS, NOTES, FetchNotes, PAGE, pin_of};
+use crate::swarm::silence::StalledFetchDetector;
 
 /// The place of a leader in the records of fetches.
-pub(crate) struct Janitor {
-    silence: Silence,
+pub(crate) struct FetchCleaner {
+    silence: StalledFetchDetector,
     after: Option<Label>,
 }
 
-impl Janitor {
+impl FetchCleaner {
     pub(crate) const fn new() -> Self {
-        Self { silence: Silence::of(SILENCE), after: None }
+        Self { silence: StalledFetchDetector::of(SILENCE), after: None }
     }
 
     /// Looks at a page of jobs and a page of notes. Returns whether any records may be left.
@@ -46,7 +46,7 @@ async fn sweep_notes(node: &Node, after: &mut Option<Label>) {
         // A pin is older than its notes, and never becomes incomplete again.
         let found = node.pin_set().get(pin, Consistency::Local).await;
         if found.is_ok_and(|found| found.is_none_or(|found| found.is_complete))
-            && let Ok(notes) = Notes::read(node, pin, Consistency::Local).await
+            && let Ok(notes) = FetchNotes::read(node, pin, Consistency::Local).await
         {
             let _next_sweep_follows = notes.clear(node).await;
         }

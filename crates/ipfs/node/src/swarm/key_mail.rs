@@ -7,7 +7,7 @@ use blockraft_protocol::client::KeyReport;
 use blockraft_protocol::client::swarm::PrivateKey;
 use blockraft_transport::Transport;
 use blockraft_types::NodeId;
-use blockraft_types::frames::Kind;
+use blockraft_types::frames::FrameKind;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -18,7 +18,7 @@ use crate::plane::exchange_frame::{KEY_MARK, without_bodies};
 
 /// Passes requests to the swarm, and responses to the callers that wait for them.
 #[derive(Debug, Default)]
-pub(crate) struct KeyMail {
+pub(crate) struct KeyRequestRouter {
     /// The queue of the node's swarm.
     server: Mutex<Option<mpsc::Sender<(KeyCaller, KeyRequest)>>>,
     /// The open requests of this node, by peer and number.
@@ -65,12 +65,12 @@ pub struct KeyCaller(pub(crate) NodeId, pub(crate) u64);
 
 /// The frame's size limit also limits its lists.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Message {
+pub(crate) enum KeyMessage {
     Request(KeyRequest),
     Response(KeyResponse),
 }
 
-impl KeyMail {
+impl KeyRequestRouter {
     /// Directs all further requests to a new queue.
     pub(crate) fn serve(&self) -> mpsc::Receiver<(KeyCaller, KeyRequest)> {
         let (sender, requests) = mpsc::channel(REQUESTS_MAX);
@@ -89,11 +89,11 @@ impl KeyMail {
     /// Takes a frame without waiting. If the queue is full, the request is dropped, and its caller times out.
     pub(crate) fn receive(&self, transport: &dyn Transport, from: NodeId, bytes: Bytes) -> Result<(), DecodeError> {
         match decode(bytes)? {
-            (number, Message::Request(request)) => match self.running_server() {
+            (number, KeyMessage::Request(request)) => match self.running_server() {
                 Some(server) => drop(server.try_send((KeyCaller(from, number), request))),
-                None => drop(send(transport, from, number, &Message::Response(KeyResponse::Unsupported))),
+                None => drop(send(transport, from, number, &KeyMessage::Response(KeyResponse::Unsupported))),
             },
-            (number, Message::Response(response)) => {
+            (number, KeyMessage::Response(response)) => {
                 if let Some(caller) = self.waiting.lock().remove(&(from, number)) {
                     let _caller_gave_up = caller.send(response);
                 }
@@ -117,16 +117,16 @@ impl KeyMail {
 }
 
 /// `None` if the frame wasn't queued.
-pub(crate) fn send(transport: &dyn Transport, to: NodeId, number: u64, message: &Message) -> Option<()> {
+pub(crate) fn send(transport: &dyn Transport, to: NodeId, number: u64, message: &KeyMessage) -> Option<()> {
     transport.send(to, encode(number, message).ok()?).ok()
 }
 
-fn encode(number: u64, message: &Message) -> Result<Bytes, EncodeError> {
-    frame::encode(Kind::Exchange, &(KEY_MARK, number, message), Vec::new()).map(frame::Frame::into_contiguous)
+fn encode(number: u64, message: &KeyMessage) -> Result<Bytes, EncodeError> {
+    frame::encode(FrameKind::Exchange, &(KEY_MARK, number, message), Vec::new()).map(frame::Frame::into_contiguous)
 }
 
-fn decode(bytes: Bytes) -> Result<(u64, Message), DecodeError> {
-    let (_mark, number, message): (u8, _, _) = without_bodies(frame::decode(Kind::Exchange, bytes)?)?;
+fn decode(bytes: Bytes) -> Result<(u64, KeyMessage), DecodeError> {
+    let (_mark, number, message): (u8, _, _) = without_bodies(frame::decode(FrameKind::Exchange, bytes)?)?;
     Ok((number, message))
 }
 
@@ -140,16 +140,16 @@ mod tests {
     use blockraft_test_inputs::check_parser;
     use bytes::Bytes;
 
-    use super::{KeyRequest, KeyResponse, Message, PrivateKey, decode, encode};
+    use super::{KeyRequest, KeyResponse, KeyMessage, PrivateKey, decode, encode};
 
-    fn samples() -> [(Message, &'static [u8]); 5] {
+    fn samples() -> [(KeyMessage, &'static [u8]); 5] {
         let key = PrivateKey::new(vec![9]).unwrap();
         [
-            (Message::Request(KeyRequest::Fetch(vec![vec![8]])), &[0xfb, 7, 0, 0, 1, 1, 8]),
-            (Message::Request(KeyRequest::Sync(vec![8])), &[0xfb, 7, 0, 1, 1, 8]),
-            (Message::Response(KeyResponse::Unsupported), &[0xfb, 7, 1, 0]),
-            (Message::Response(KeyResponse::Keys(vec![key])), &[0xfb, 7, 1, 1, 1, 1, 9]),
-            (Message::Response(KeyResponse::Has(true)), &[0xfb, 7, 1, 2, 1]),
+            (KeyMessage::Request(KeyRequest::Fetch(vec![vec![8]])), &[0xfb, 7, 0, 0, 1, 1, 8]),
+            (KeyMessage::Request(KeyRequest::Sync(vec![8])), &[0xfb, 7, 0, 1, 1, 8]),
+            (KeyMessage::Response(KeyResponse::Unsupported), &[0xfb, 7, 1, 0]),
+            (KeyMessage::Response(KeyResponse::Keys(vec![key])), &[0xfb, 7, 1, 1, 1, 1, 9]),
+            (KeyMessage::Response(KeyResponse::Has(true)), &[0xfb, 7, 1, 2, 1]),
         ]
     }
 

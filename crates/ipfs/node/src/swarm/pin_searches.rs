@@ -8,7 +8,7 @@ use blockraft_node_core::member::consistency::Consistency;
 use tokio::sync::Semaphore;
 
 use crate::read::read_error::ReadError;
-use crate::read::reader::Reader;
+use crate::read::reader::BlockReader;
 
 #[derive(Debug)]
 pub(crate) struct PinSearches {
@@ -28,7 +28,7 @@ impl Default for PinSearches {
 impl PinSearches {
     pub(crate) async fn find(
         &self,
-        reader: &Reader,
+        reader: &BlockReader,
         blocks: &Arc<PublicBlocks>,
         multihash: Multihash,
     ) -> Result<bool, ReadError> {

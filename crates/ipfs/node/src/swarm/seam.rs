@@ -76,15 +76,15 @@ pub trait Swarm: Debug + Send + Sync + 'static {
 
     /// Follows an IPNS name or a DNSLink domain, without `/ipns/`, to a path under `/ipfs/`. The cluster's own names
     /// resolve without the network. Other answers may come from a cache, if `may_be_cached`.
-    async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<Resolved, SwarmError>;
+    async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<ResolvedIpnsName, SwarmError>;
 
     /// Resolves an IPNS name that this cluster publishes. All other names are [absent](SwarmErrorKind::Absent).
-    async fn resolve_offline(&self, _name: &str) -> Result<Resolved, SwarmError> {
+    async fn resolve_offline(&self, _name: &str) -> Result<ResolvedIpnsName, SwarmError> {
         Err(SwarmErrorKind::Off.because("this swarm can't resolve names offline"))
     }
 
     /// The value of an IPNS name, which may be another name, and the signed record.
-    async fn record(&self, _name: &str) -> Result<(Resolved, Vec<u8>), SwarmError> {
+    async fn record(&self, _name: &str) -> Result<(ResolvedIpnsName, Vec<u8>), SwarmError> {
         Err(SwarmErrorKind::Off.because("this swarm serves no IPNS records"))
     }
 }
@@ -96,7 +96,7 @@ pub trait BlockSource: Debug + Send + Sync {
     fn add_origins(&self, origins: &[String]);
 
     /// Asks until somebody sends the block. Many calls run at once.
-    async fn get(&self, cid: &Cid) -> Fetched;
+    async fn get(&self, cid: &Cid) -> FetchedBlock;
 
     /// Who was asked for a block that hasn't come, each with the answer.
     fn asked(&self) -> Vec<String>;
@@ -114,13 +114,13 @@ pub trait BlockSource: Debug + Send + Sync {
 
 /// A block from the network.
 #[derive(Debug)]
-pub struct Fetched {
+pub struct FetchedBlock {
     /// The block.
     pub block: Block,
     _room: Box<dyn Any + Send + Sync>,
 }
 
-impl Fetched {
+impl FetchedBlock {
     /// `room` is dropped once the block is stored, so that a source can bound the bytes in memory.
     pub fn new(block: Block, room: impl Any + Send + Sync) -> Self {
         Self { block, _room: Box::new(room) }
@@ -177,14 +177,14 @@ impl Default for Publishing {
 /// The value of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Resolved {
+pub struct ResolvedIpnsName {
     /// `/ipfs/CID`, perhaps with a path behind.
     pub path: String,
     /// How long the value may be cached.
     pub ttl: Duration,
 }
 
-impl Resolved {
+impl ResolvedIpnsName {
     /// A value that may be cached for `ttl`.
     #[must_use]
     pub const fn new(path: String, ttl: Duration) -> Self {

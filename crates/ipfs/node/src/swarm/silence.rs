@@ -9,23 +9,23 @@ use blockraft_types::{LogIndex, NodeId};
 use tokio::time::Instant;
 
 use crate::node::Node;
-use crate::swarm::fetch_records::{Job, beat_label};
+use crate::swarm::fetch_records::{UnfinishedFetch, beat_label};
 
 #[derive(Debug)]
-pub(super) struct Silence {
+pub(super) struct StalledFetchDetector {
     time: Duration,
     /// The applied index at each recent look.
     applied: VecDeque<(Instant, LogIndex)>,
     after: Option<Label>,
 }
 
-impl Silence {
+impl StalledFetchDetector {
     pub(super) const fn of(time: Duration) -> Self {
         Self { time, applied: VecDeque::new(), after: None }
     }
 
     /// The jobs on the next page that have stayed unchanged for the time, like the counter of their member.
-    pub(super) async fn look(&mut self, node: &Node) -> Vec<(PinId, Job)> {
+    pub(super) async fn look(&mut self, node: &Node) -> Vec<(PinId, UnfinishedFetch)> {
         if node.current_leader().is_none() {
             // No member can raise its counter meanwhile.
             self.applied.clear();
@@ -35,7 +35,7 @@ impl Silence {
         let Some((_, long_ago)) = self.applied.pop_front_if(|(then, _)| self.time <= then.elapsed()) else {
             return Vec::new();
         };
-        let mut old = Job::page(node, &mut self.after).await;
+        let mut old = UnfinishedFetch::page(node, &mut self.after).await;
         old.retain(|(.., set)| *set <= long_ago);
         let mut silent = BTreeSet::new();
         for member in old.iter().map(|(_, job, _)| job.node).collect::<BTreeSet<NodeId>>() {

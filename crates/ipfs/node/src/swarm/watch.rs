@@ -8,19 +8,19 @@ use futures::TryFutureExt;
 use tokio::time::{Instant, sleep};
 
 use crate::pins::orders::PinState;
-use crate::swarm::fetch::{End, Fetch, usual};
-use crate::swarm::fetch_records::{Job, Notes, Text};
+use crate::swarm::fetch::{FetchOutcome, RunningFetch, usual};
+use crate::swarm::fetch_records::{UnfinishedFetch, FetchNotes, TextNoteKind};
 
-impl Fetch<'_> {
+impl RunningFetch<'_> {
     /// Lets the pin follow a long descent, reports a standstill, and ends the fetch at the timeout or a denied root.
-    pub(super) async fn watch(&self) -> End {
+    pub(super) async fn watch(&self) -> FetchOutcome {
         let (mut held, mut reported) = (None, None);
         loop {
             sleep(WATCH_PERIOD).await;
             match self.follow_job().and_then(|()| self.move_pin(&mut held)).await {
                 Ok(()) => {}
                 // The descent counts its last blocks, and then finds the pin complete.
-                Err(End::Complete) => continue,
+                Err(FetchOutcome::Complete) => continue,
                 Err(end) => return end,
             }
             if let Err(end) = self.check_allowed(&self.root) {
@@ -32,7 +32,7 @@ impl Fetch<'_> {
                 let absent =
                     self.source.sought().or_else(first).map(|cid| format!("nobody sent block {}", usual(&cid)));
                 let cause = obstacle.or(absent).unwrap_or_else(|| "blocks are missing".to_owned());
-                return End::Failed(format!("no progress for {} s: {cause}", self.config.fetch_timeout.as_secs()));
+                return FetchOutcome::Failed(format!("no progress for {} s: {cause}", self.config.fetch_timeout.as_secs()));
             }
             if let Some(account) = self.account.as_ref().filter(|_| STUCK_AFTER <= still) {
                 account.give_back_unused().await;
@@ -47,9 +47,9 @@ impl Fetch<'_> {
     }
 
     /// Ends the fetch if the job is another member's. A repeated order restarts the timeout.
-    async fn follow_job(&self) -> Result<(), End> {
-        let Ok(job) = Job::read(self.node, self.pin, Consistency::Local).await else { return Ok(()) };
-        let job = job.filter(|job| job.node == self.node.shared.identity.node).ok_or(End::Interrupted)?;
+    async fn follow_job(&self) -> Result<(), FetchOutcome> {
+        let Ok(job) = UnfinishedFetch::read(self.node, self.pin, Consistency::Local).await else { return Ok(()) };
+        let job = job.filter(|job| job.node == self.node.shared.identity.node).ok_or(FetchOutcome::Interrupted)?;
         if core::mem::replace(&mut *self.job.lock(), job.clone()) != job {
             self.moved();
         }
@@ -57,11 +57,11 @@ impl Fetch<'_> {
     }
 
     /// Takes steps if the pin can go on. `held` is the number of the pin's blocks at the last call.
-    async fn move_pin(&self, held: &mut Option<u64>) -> Result<(), End> {
+    async fn move_pin(&self, held: &mut Option<u64>) -> Result<(), FetchOutcome> {
         let (pins, has_stored) = (self.node.pin_set(), core::mem::take(&mut self.progress.lock().has_stored));
         match pins.state(self.pin).await {
-            Ok(PinState::Complete) => return Err(End::Complete),
-            Ok(PinState::Gone) => return Err(End::Gone),
+            Ok(PinState::Complete) => return Err(FetchOutcome::Complete),
+            Ok(PinState::Gone) => return Err(FetchOutcome::Gone),
             Ok(PinState::Lacks(missing)) if !has_stored => self.progress.lock().missing = missing,
             Ok(_) => drop(self.advance().await?),
             Err(_) => {}
@@ -77,11 +77,11 @@ impl Fetch<'_> {
 
     /// Takes new origins, and records changed lines. Each report is a write of the cluster, so reports keep a distance.
     async fn report(&self, lines: &[String], reported: &mut Option<Instant>) {
-        let Ok(notes) = Notes::read(self.node, self.pin, Consistency::Local).await else { return };
+        let Ok(notes) = FetchNotes::read(self.node, self.pin, Consistency::Local).await else { return };
         self.source.add_origins(&notes.origins());
-        if !notes.has_lines(Text::Asked, lines) && reported.is_none_or(|then| REPORT_PAUSE <= then.elapsed()) {
+        if !notes.has_lines(TextNoteKind::Asked, lines) && reported.is_none_or(|then| REPORT_PAUSE <= then.elapsed()) {
             *reported = Some(Instant::now());
-            let _next_report_follows = notes.set_lines(self.node, Text::Asked, lines).await;
+            let _next_report_follows = notes.set_lines(self.node, TextNoteKind::Asked, lines).await;
         }
     }
 

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use crate::node::Node;
 use crate::start::tests::{Kept, lone};
-use crate::tasks::Tasks;
+use crate::tasks::NodeTasks;
 use crate::testing::settle::WATCHDOG;
 
 async fn started() -> Node {
@@ -37,7 +37,7 @@ async fn a_task_that_panics_or_ends_stops_the_node_with_its_name() {
 #[tokio::test]
 async fn the_stop_waits_until_an_aborted_task_has_dropped_its_values() {
     let (node, value) = (started().await, Arc::new(()));
-    let (tasks, held) = (Tasks::new(node.shared.driver.clone(), &node.shared.writer.closing), Arc::clone(&value));
+    let (tasks, held) = (NodeTasks::new(node.shared.driver.clone(), &node.shared.writer.closing), Arc::clone(&value));
     tasks.spawn("holder", pending().map(move |()| drop(held)));
     tasks.abort();
     tasks.tracker.end(async {}).await;

@@ -1,15 +1,15 @@
 //! Mutated tokens and token records.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::Target;
+use blockraft_catalog::ReferenceTarget;
 use blockraft_test_inputs::check_parser;
 
-use crate::token::{Scope, Token, parse};
+use crate::token::{TokenScope, Token, parse};
 
 fn issued() -> [(Token, String); 2] {
     let name = "ci-1.a".parse().unwrap();
-    let of_owner = Token::issue_for("alice".parse().unwrap(), &name, [0xcd; 32], Scope::Pin, None);
-    [Token::issue(&name, [0xab; 32], Scope::Write, Some(1 << 30), Some(9)), of_owner]
+    let of_owner = Token::issue_for("alice".parse().unwrap(), &name, [0xcd; 32], TokenScope::Pin, None);
+    [Token::issue(&name, [0xab; 32], TokenScope::Write, Some(1 << 30), Some(9)), of_owner]
 }
 
 #[test]
@@ -29,7 +29,7 @@ fn mutated_tokens_prove_nothing_without_the_exact_secret() {
 #[test]
 fn mutated_token_records_survive_encoding() {
     check_parser(&issued().map(|(token, _)| token.to_target().0.to_bytes()), |bytes| {
-        let Ok(Ok(token)) = Cid::from_bytes(bytes).map(|cid| Token::from_target(&Target(cid))) else { return false };
+        let Ok(Ok(token)) = Cid::from_bytes(bytes).map(|cid| Token::from_target(&ReferenceTarget(cid))) else { return false };
         assert_eq!(Token::from_target(&token.to_target()).unwrap(), token);
         true
     });

@@ -9,7 +9,7 @@ use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::PinOptions;
 
 use super::{Upload, UploadKind};
-use crate::account::Account;
+use crate::account::QuotaAccount;
 use crate::node::Node;
 use crate::node::gc::WasteLevel;
 use crate::pins::graph::tests::{block, lone_node};
@@ -28,7 +28,7 @@ async fn node() -> Node {
 }
 
 async fn upload(node: &Node, kind: UploadKind, blocks: Vec<Block>) -> Upload {
-    let upload = Upload::new(node.pin_set().of_owner(alice()), Some(Account::of_owner(node, alice())), kind);
+    let upload = Upload::new(node.pin_set().of_owner(alice()), Some(QuotaAccount::of_owner(node, alice())), kind);
     upload.put_blocks(blocks).await.unwrap();
     upload
 }

@@ -9,13 +9,13 @@ use tokio::time::Instant;
 
 /// Follows the longest round trip to a peer. Clones share their measurements.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Distance {
+pub(crate) struct PeerRoundTrip {
     transport: Option<Weak<dyn Transport>>,
     /// The time of the last measurement, and whether the peers were near.
     last: Arc<Mutex<Option<(Instant, bool)>>>,
 }
 
-impl Distance {
+impl PeerRoundTrip {
     pub(crate) fn over(transport: &Arc<dyn Transport>) -> Self {
         Self { transport: Some(Arc::downgrade(transport)), last: Arc::default() }
     }
@@ -55,11 +55,11 @@ const INTERVAL: Duration = Duration::from_millis(100);
 mod tests {
     use tokio::time::advance;
 
-    use super::{Distance, FAR, INTERVAL, NEAR};
+    use super::{PeerRoundTrip, FAR, INTERVAL, NEAR};
 
     #[tokio::test(start_paused = true)]
     async fn between_the_bounds_the_judgement_stays() {
-        let distance = Distance::default();
+        let distance = PeerRoundTrip::default();
         assert!(distance.is_short());
         for (round_trip, is_short) in [(NEAR, false), (NEAR / 2, true), (FAR / 2, true), (FAR, false), (NEAR, false)] {
             assert_eq!(distance.judge(|| Some(round_trip)), is_short, "{round_trip:?}");

@@ -24,7 +24,7 @@ impl LatePuts {
     pub(crate) async fn list_after(&self, usual_time: Duration, op: PutId, name: Multihash) -> Infallible {
         sleep(usual_time).await;
         self.names.lock().insert(op, name);
-        let _listed = Listed { puts: self, op };
+        let _listed = LatePutGuard { puts: self, op };
         pending().await
     }
 
@@ -36,12 +36,12 @@ impl LatePuts {
 }
 
 /// Takes a put off the list when dropped.
-struct Listed<'a> {
+struct LatePutGuard<'a> {
     puts: &'a LatePuts,
     op: PutId,
 }
 
-impl Drop for Listed<'_> {
+impl Drop for LatePutGuard<'_> {
     fn drop(&mut self) {
         self.puts.names.lock().remove(&self.op);
     }

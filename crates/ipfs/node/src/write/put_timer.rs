@@ -17,32 +17,32 @@ use crate::driver::NodeDriver;
 #[derive(Debug, Default)]
 pub(crate) struct PutTimer {
     /// Hashing the blocks of a request, with the wait for a thread. Precedes `put`.
-    pub(crate) hash: Counts,
+    pub(crate) hash: StageHistogram,
     /// Waiting while too much was being put.
-    pub(crate) room: Counts,
+    pub(crate) room: StageHistogram,
     /// The time until a majority has the bytes on disk, for a block that isn't inlined.
-    pub(crate) copies: Counts,
+    pub(crate) copies: StageHistogram,
     /// The time until a majority has the log entry on disk and this node has applied it.
-    pub(crate) entry: Counts,
+    pub(crate) entry: StageHistogram,
     /// A whole put.
-    pub(crate) put: Counts,
+    pub(crate) put: StageHistogram,
     /// A synced write of blocks to the node's store.
-    pub(crate) block_write: Counts,
+    pub(crate) block_write: StageHistogram,
     /// A synced write to the node's log.
-    pub(crate) log_write: Counts,
+    pub(crate) log_write: StageHistogram,
 }
 
 /// How often a stage took how long.
 #[derive(Debug)]
-pub(crate) struct Counts([AtomicU64; Histogram::STEPS]);
+pub(crate) struct StageHistogram([AtomicU64; Histogram::STEPS]);
 
-impl Default for Counts {
+impl Default for StageHistogram {
     fn default() -> Self {
         Self(array::from_fn(|_| AtomicU64::new(0)))
     }
 }
 
-impl Counts {
+impl StageHistogram {
     /// Counts the time since `begun`.
     pub(crate) fn end(&self, begun: Instant) {
         self.end_many(begun, 1);
@@ -78,7 +78,7 @@ impl PutTimer {
             ("hash", hash),
         ];
         let of_stage =
-            |(stage, counts): (&str, &Counts)| StageTimes { stage: stage.to_owned(), times: counts.histogram() };
+            |(stage, counts): (&str, &StageHistogram)| StageTimes { stage: stage.to_owned(), times: counts.histogram() };
         PutTimes { stages: stages.into_iter().map(of_stage).collect() }
     }
 }

@@ -5,31 +5,31 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::{Sequence, SessionId, Turn, Turns};
+use blockraft_types::{Sequence, SessionId, RequestId, RequestSequencer};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 /// A session that the node opens at its first use, and again once the session is unusable.
-pub(crate) type OwnSession = tokio::sync::Mutex<Option<Arc<Register>>>;
+pub(crate) type OwnSession = tokio::sync::Mutex<Option<Arc<SessionRegister>>>;
 
 /// The writes under way.
 #[derive(Debug)]
-pub(crate) struct Register {
-    turns: Mutex<Turns>,
+pub(crate) struct SessionRegister {
+    turns: Mutex<RequestSequencer>,
     ended: Notify,
     is_usable: AtomicBool,
 }
 
 /// A write under way; dropping the value gives up the write.
 #[derive(Debug)]
-pub(crate) struct Begun<'a> {
-    register: &'a Register,
+pub(crate) struct PendingWrite<'a> {
+    register: &'a SessionRegister,
     sequence: Sequence,
 }
 
-impl Register {
+impl SessionRegister {
     pub(crate) fn new(session: SessionId) -> Self {
-        Self { turns: Mutex::new(Turns::new(session)), ended: Notify::new(), is_usable: AtomicBool::new(true) }
+        Self { turns: Mutex::new(RequestSequencer::new(session)), ended: Notify::new(), is_usable: AtomicBool::new(true) }
     }
 
     /// Notes the error of a write. An unknown outcome may mean that the session refuses all further turns.
@@ -48,32 +48,32 @@ impl Register {
     }
 
     /// Begins writes with consecutive turns; waits while too many are under way.
-    pub(crate) async fn begin(&self, writes: usize) -> Begun<'_> {
+    pub(crate) async fn begin(&self, writes: usize) -> PendingWrite<'_> {
         loop {
             let mut ended = pin!(self.ended.notified());
             // Registered before the check, so that no write ends unnoticed in between.
             ended.as_mut().enable();
             let sequence = self.turns().begin(writes as u64);
             if let Some(sequence) = sequence {
-                return Begun { register: self, sequence };
+                return PendingWrite { register: self, sequence };
             }
             ended.await;
         }
     }
 
-    fn turns(&self) -> MutexGuard<'_, Turns> {
+    fn turns(&self) -> MutexGuard<'_, RequestSequencer> {
         // Every change of the turns is a single statement.
         self.turns.lock()
     }
 }
 
-impl Begun<'_> {
-    pub(crate) fn turn(&self) -> Turn {
+impl PendingWrite<'_> {
+    pub(crate) fn turn(&self) -> RequestId {
         self.register.turns().turn(self.sequence)
     }
 }
 
-impl Drop for Begun<'_> {
+impl Drop for PendingWrite<'_> {
     fn drop(&mut self) {
         self.register.turns().end(self.sequence);
         self.register.ended.notify_waiters();

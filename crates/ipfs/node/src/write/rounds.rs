@@ -1,24 +1,24 @@
-//! Lets writes wait for their [rounds](Schedule). On long lines no write waits: a round takes mostly the time of the line.
+//! Lets writes wait for their [rounds](RoundSchedule). On long lines no write waits: a round takes mostly the time of the line.
 
 use core::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
-use blockraft_node_core::member::freshness::Moment;
-use blockraft_node_core::member::pacing::rounds::{OpenWrites, Schedule};
+use blockraft_node_core::member::freshness::MonotonicTime;
+use blockraft_node_core::member::pacing::rounds::{OpenWrites, RoundSchedule};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
 use tracing::trace;
 
 use crate::runtime;
-use crate::write::distance::Distance;
+use crate::write::distance::PeerRoundTrip;
 
 /// Gathers the writes of the next round.
 #[derive(Debug)]
-pub(crate) struct Pacer {
-    distance: Distance,
+pub(crate) struct RoundPacer {
+    distance: PeerRoundTrip,
     /// Changes when a round ends.
-    schedule: watch::Sender<Schedule>,
+    schedule: watch::Sender<RoundSchedule>,
     /// Where moments are counted from.
     started: Instant,
     load_factor: usize,
@@ -26,15 +26,15 @@ pub(crate) struct Pacer {
 
 /// A round under way, until dropped.
 #[derive(Debug)]
-pub(crate) struct Round {
-    schedule: watch::Sender<Schedule>,
+pub(crate) struct RoundGuard {
+    schedule: watch::Sender<RoundSchedule>,
     writes: OpenWrites,
-    /// The callers of [`Rounds::join`] that haven't [started](Self::start_caller) their writes yet.
+    /// The callers of [`WriteRounds::join`] that haven't [started](Self::start_caller) their writes yet.
     unstarted: AtomicUsize,
 }
 
-impl Pacer {
-    pub(crate) fn new(distance: Distance) -> Self {
+impl RoundPacer {
+    pub(crate) fn new(distance: PeerRoundTrip) -> Self {
         Self {
             distance,
             schedule: watch::Sender::default(),
@@ -84,31 +84,31 @@ impl Pacer {
     }
 
     /// Begins a round with so many writes.
-    pub(crate) fn begin(&mut self, writes: usize) -> Round {
+    pub(crate) fn begin(&mut self, writes: usize) -> RoundGuard {
         let writes = writes * self.load_factor;
         let writes = self.decide(|schedule, now| schedule.begin(now, writes));
-        Round { schedule: self.schedule.clone(), writes, unstarted: AtomicUsize::new(0) }
+        RoundGuard { schedule: self.schedule.clone(), writes, unstarted: AtomicUsize::new(0) }
     }
 
     /// Uses the schedule without a signal of change.
-    fn decide<T>(&self, decide: impl FnOnce(&mut Schedule, Moment) -> T) -> T {
+    fn decide<T>(&self, decide: impl FnOnce(&mut RoundSchedule, MonotonicTime) -> T) -> T {
         let mut decision = None;
         self.schedule.send_if_modified(|schedule| {
-            decision = Some(decide(schedule, Moment(self.started.elapsed())));
+            decision = Some(decide(schedule, MonotonicTime(self.started.elapsed())));
             false
         });
         decision.expect("the channel calls the closure")
     }
 }
 
-impl Round {
+impl RoundGuard {
     /// Records that a caller has started its writes, and returns whether it is the last of the round.
     pub(crate) fn start_caller(&self) -> bool {
         self.unstarted.fetch_sub(1, Ordering::AcqRel) == 1
     }
 }
 
-impl Drop for Round {
+impl Drop for RoundGuard {
     fn drop(&mut self) {
         self.schedule.send_modify(|schedule| schedule.end(self.writes));
     }
@@ -116,16 +116,16 @@ impl Drop for Round {
 
 /// Lets callers go on together, in rounds.
 #[derive(Clone, Debug)]
-pub(crate) struct Rounds {
-    callers: mpsc::Sender<(usize, oneshot::Sender<Arc<Round>>)>,
+pub(crate) struct WriteRounds {
+    callers: mpsc::Sender<(usize, oneshot::Sender<Arc<RoundGuard>>)>,
 }
 
-impl Rounds {
+impl WriteRounds {
     /// Starts a task that ends with the last clone.
-    pub(crate) fn start(distance: Distance) -> Self {
-        let (callers, mut queue) = mpsc::channel::<(usize, oneshot::Sender<Arc<Round>>)>(ITEMS_MAX);
+    pub(crate) fn start(distance: PeerRoundTrip) -> Self {
+        let (callers, mut queue) = mpsc::channel::<(usize, oneshot::Sender<Arc<RoundGuard>>)>(ITEMS_MAX);
         runtime::spawn(async move {
-            let (mut pacer, mut gathered) = (Pacer::new(distance), Vec::new());
+            let (mut pacer, mut gathered) = (RoundPacer::new(distance), Vec::new());
             while pacer.gather(&mut queue, &mut gathered, |(writes, _)| *writes).await.is_some() {
                 let round = Arc::new(pacer.begin(gathered.iter().map(|(writes, _)| writes).sum()));
                 round.unstarted.store(gathered.len(), Ordering::Release);
@@ -139,7 +139,7 @@ impl Rounds {
     }
 
     /// Waits for the next round, which lasts until all its callers have dropped it. `None` if the runtime is ending.
-    pub(crate) async fn join(&self, writes: usize) -> Option<Arc<Round>> {
+    pub(crate) async fn join(&self, writes: usize) -> Option<Arc<RoundGuard>> {
         let (caller, round) = oneshot::channel();
         self.callers.send((writes, caller)).await.ok()?;
         round.await.ok()

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::{SessionId, Turn};
+use blockraft_types::{SessionId, RequestId};
 use tokio::time::sleep;
 
 use crate::answer::Written;
 use crate::node::Node;
-use crate::write::register::Register;
+use crate::write::register::SessionRegister;
 
 /// A session whose writes are carried out once, even if answers are lost.
 ///
@@ -35,7 +35,7 @@ use crate::write::register::Register;
 #[derive(Clone, Debug)]
 pub struct Session {
     node: Node,
-    register: Arc<Register>,
+    register: Arc<SessionRegister>,
 }
 
 impl Session {
@@ -46,7 +46,7 @@ impl Session {
     /// # Errors
     /// As [`Node::open_session`].
     pub async fn open(node: &Node) -> Result<Self, WriteError> {
-        Ok(Self { node: node.clone(), register: Arc::new(Register::new(node.open_session().await?)) })
+        Ok(Self { node: node.clone(), register: Arc::new(SessionRegister::new(node.open_session().await?)) })
     }
 
     /// The session's id.
@@ -77,7 +77,7 @@ impl Session {
         self.write(|turn| self.node.delete_in(turn, multihash)).await
     }
 
-    async fn write<F>(&self, ask: impl Fn(Turn) -> F) -> Result<Written, WriteError>
+    async fn write<F>(&self, ask: impl Fn(RequestId) -> F) -> Result<Written, WriteError>
     where
         F: Future<Output = Result<Written, WriteError>>,
     {

@@ -19,45 +19,45 @@ use crate::runtime;
 use crate::write::put_timer::PutTimer;
 
 /// Bytes, with the multihash claimed by their sender.
-pub(crate) type Said = (Multihash, Bytes);
+pub(crate) type ClaimedBlock = (Multihash, Bytes);
 
 /// Checks bytes against their multihashes.
 ///
 /// Clones share the work.
 #[derive(Clone, Debug)]
-pub struct Verifier {
-    shared: Arc<Shared>,
+pub struct HashVerifier {
+    shared: Arc<VerifierState>,
 }
 
 #[derive(Debug)]
-struct Shared {
-    queue: Mutex<Queue>,
+struct VerifierState {
+    queue: Mutex<VerifyQueue>,
     /// Threads that hash at once. With a thread for every core, groups would be single blocks.
     threads_max: usize,
     timer: Arc<PutTimer>,
 }
 
 #[derive(Debug, Default)]
-struct Queue {
-    waiting: VecDeque<Question>,
+struct VerifyQueue {
+    waiting: VecDeque<VerifyRequest>,
     threads: usize,
     /// When the last request came that wasn't quick.
     asked_at: Option<Instant>,
 }
 
 #[derive(Debug)]
-struct Question {
-    said: Vec<Said>,
+struct VerifyRequest {
+    said: Vec<ClaimedBlock>,
     answer: oneshot::Sender<Vec<Result<Block, VerifyError>>>,
 }
 
-impl Default for Verifier {
+impl Default for HashVerifier {
     fn default() -> Self {
         Self::new()
     }
 }
 
-impl Verifier {
+impl HashVerifier {
     /// A verifier independent of all others.
     #[must_use]
     pub fn new() -> Self {
@@ -67,7 +67,7 @@ impl Verifier {
     /// A verifier that counts its times as the stage `hash`.
     pub(crate) fn timed_by(timer: Arc<PutTimer>) -> Self {
         let cores = runtime::cores();
-        Self { shared: Arc::new(Shared { queue: Mutex::default(), threads_max: (cores / 2).max(1), timer }) }
+        Self { shared: Arc::new(VerifierState { queue: Mutex::default(), threads_max: (cores / 2).max(1), timer }) }
     }
 
     /// The blocks, or errors for bytes with another hash, in the order given; `None` if the runtime is shutting down.
@@ -77,21 +77,21 @@ impl Verifier {
     ///
     /// # Panics
     /// Outside of a tokio runtime.
-    pub async fn verify(&self, said: Vec<Said>) -> Option<Vec<Result<Block, VerifyError>>> {
+    pub async fn verify(&self, said: Vec<ClaimedBlock>) -> Option<Vec<Result<Block, VerifyError>>> {
         let begun = Instant::now();
         let verified = self.hash(said).await;
         self.shared.timer.hash.end(begun);
         verified
     }
 
-    async fn hash(&self, said: Vec<Said>) -> Option<Vec<Result<Block, VerifyError>>> {
+    async fn hash(&self, said: Vec<ClaimedBlock>) -> Option<Vec<Result<Block, VerifyError>>> {
         if is_quick(&said) || self.shared.queue().is_lone(&said, Instant::now()) {
             return Some(Block::verify_many(said));
         }
         let (answer, verified) = oneshot::channel();
         let is_thread_wanted = {
             let mut queue = self.shared.queue();
-            queue.waiting.push_back(Question { said, answer });
+            queue.waiting.push_back(VerifyRequest { said, answer });
             let is_wanted = queue.threads < self.shared.threads_max;
             queue.threads += usize::from(is_wanted);
             is_wanted
@@ -104,13 +104,13 @@ impl Verifier {
     }
 }
 
-impl Shared {
+impl VerifierState {
     /// Hashes until the queue is empty.
     fn work(&self) {
         while let Some(group) = self.next_group() {
             let lengths: Vec<usize> = group.iter().map(|question| question.said.len()).collect();
             let (said, answers): (Vec<_>, Vec<_>) =
-                group.into_iter().map(|Question { said, answer }| (said, answer)).unzip();
+                group.into_iter().map(|VerifyRequest { said, answer }| (said, answer)).unzip();
             let mut verified = Block::verify_many(said.into_iter().flatten().collect()).into_iter();
             for (answer, length) in answers.into_iter().zip(lengths) {
                 // The caller may have given up.
@@ -120,7 +120,7 @@ impl Shared {
     }
 
     /// Takes waiting requests, up to as many blocks as are worth hashing together; `None` ends the thread.
-    fn next_group(&self) -> Option<Vec<Question>> {
+    fn next_group(&self) -> Option<Vec<VerifyRequest>> {
         let mut queue = self.queue();
         let mut group = Vec::new();
         let mut blocks = 0;
@@ -139,26 +139,26 @@ impl Shared {
         Some(group)
     }
 
-    fn queue(&self) -> MutexGuard<'_, Queue> {
+    fn queue(&self) -> MutexGuard<'_, VerifyQueue> {
         // The parts of the queue change in statements that can't panic.
         self.queue.lock()
     }
 }
 
-impl Queue {
+impl VerifyQueue {
     /// Notes a request, and tells whether it is short and would find no company in a group.
-    fn is_lone(&mut self, said: &[Said], now: Instant) -> bool {
+    fn is_lone(&mut self, said: &[ClaimedBlock], now: Instant) -> bool {
         let is_quiet = self.asked_at.replace(now).is_none_or(|asked_at| LONE_PAUSE <= now - asked_at);
         is_quiet && self.threads == 0 && bytes_of(said) <= LONE_BYTES_MAX
     }
 }
 
-fn bytes_of(said: &[Said]) -> usize {
+fn bytes_of(said: &[ClaimedBlock]) -> usize {
     said.iter().map(|(_, bytes)| bytes.len()).sum()
 }
 
 /// Whether hashing is too short to be worth a switch to another thread.
-fn is_quick(said: &[Said]) -> bool {
+fn is_quick(said: &[ClaimedBlock]) -> bool {
     let bytes = bytes_of(said);
     bytes < APART_BYTES_MIN
         || bytes < APART_IN_HARDWARE_BYTES_MIN && said.iter().all(|(name, _)| name.hash_code().is_in_hardware())

@@ -1,4 +1,4 @@
-//! Writes of the node's clients: follows their [courses](WriteCourse), and puts waiting commands into one entry.
+//! Writes of the node's clients: follows their [courses](WriteMachine), and puts waiting commands into one entry.
 
 mod command_group;
 mod fencing;
@@ -17,19 +17,19 @@ use blockraft_blocks::{Block, BlockLimits, Multihash};
 use blockraft_catalog::batch::BatchLimits;
 use blockraft_catalog::{AnyCommand, Command, Request};
 use blockraft_node_core::member::config::NodeLimits;
-use blockraft_node_core::member::forwarding::BatchFate;
-use blockraft_node_core::member::freshness::Moment;
-use blockraft_node_core::member::pacing::inlining::Inlining;
+use blockraft_node_core::member::forwarding::BatchOutcome;
+use blockraft_node_core::member::freshness::MonotonicTime;
+use blockraft_node_core::member::pacing::inlining::InliningPolicy;
 use blockraft_node_core::member::pacing::rounds::{SMALL_BYTES_MAX, writes_of};
-use blockraft_node_core::member::write_batch::{self, Filled};
-use blockraft_node_core::member::write_course::{CommandFate, Confirmed, Copy, Done, Step, View, WriteCourse};
+use blockraft_node_core::member::write_batch::{self, ReadyBatch};
+use blockraft_node_core::member::write_course::{CommandOutcome, ConfirmedPresence, LocalCopyState, CompletedWrite, WriteStep, NodeView, WriteMachine};
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_node_core::payloads::Input;
+use blockraft_node_core::payloads::ExchangeInput;
 use blockraft_node_core::payloads::effect::PutFailure;
 use blockraft_node_core::payloads::ticket::PutId;
-use blockraft_peers::{Place, RemovalFence, Repeat};
+use blockraft_peers::{PendingRequest, RemovalFence, RetrySafety};
 use blockraft_types::frames::node::NotProposed;
-use blockraft_types::{SessionId, Turn};
+use blockraft_types::{SessionId, RequestId};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::sync::{Notify, Semaphore, SemaphorePermit, mpsc, oneshot};
@@ -37,30 +37,30 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 use crate::answer::Written;
-use crate::cold::fence::Fence;
+use crate::cold::fence::BucketFence;
 use crate::driver::NodeDriver;
-use crate::peers::proposer::Proposer;
+use crate::peers::proposer::BatchProposer;
 use crate::peers::stop_gate;
-use crate::plane::group_gate::Inputs;
+use crate::plane::group_gate::InputBatch;
 use crate::read::read_error::ReadError;
-use crate::read::reader::Reader;
+use crate::read::reader::BlockReader;
 use crate::runtime;
-use crate::simulation::{Event, TaskId};
-use crate::waiting::Waiting;
-use crate::write::distance::Distance;
+use crate::simulation::{TaskEvent, TaskId};
+use crate::waiting::PayloadWaiters;
+use crate::write::distance::PeerRoundTrip;
 use crate::write::late_puts::LatePuts;
-use crate::write::put_timer::{Counts, PutTimer};
-use crate::write::rounds::{Pacer, Round, Rounds};
+use crate::write::put_timer::{StageHistogram, PutTimer};
+use crate::write::rounds::{RoundPacer, RoundGuard, WriteRounds};
 use crate::write::writer::recent_leaves::RecentLeaves;
 use crate::write::writer::version_raise::raise_version;
 
 /// A command waiting for the next batch.
-pub(crate) type Submission = write_batch::Submission<Asker>;
+pub(crate) type QueuedWrite = write_batch::QueuedCommand<CommandCaller>;
 
 /// The caller of a command.
 #[derive(Debug)]
-pub(crate) struct Asker {
-    fate: oneshot::Sender<CommandFate>,
+pub(crate) struct CommandCaller {
+    fate: oneshot::Sender<CommandOutcome>,
     /// The block that the command inlines, so that a leader needn't hash the bytes again.
     inlined: Option<Block>,
     /// Lets a simulation tell equal commands apart.
@@ -68,20 +68,20 @@ pub(crate) struct Asker {
 }
 
 /// A command for the queue, and the receiver of its fate. `block` is the block of a put.
-fn submission(request: Request, block: Option<&Block>) -> (Submission, oneshot::Receiver<CommandFate>) {
+fn submission(request: Request, block: Option<&Block>) -> (QueuedWrite, oneshot::Receiver<CommandOutcome>) {
     let (fate, receiver) = oneshot::channel();
     let inlines = matches!(request.command, AnyCommand::Basic(Command::Put { inline: Some(_), .. }));
-    let asker = Asker { fate, inlined: block.filter(|_| inlines).cloned(), task: TaskId::current() };
-    (Submission { request, asker }, receiver)
+    let asker = CommandCaller { fate, inlined: block.filter(|_| inlines).cloned(), task: TaskId::current() };
+    (QueuedWrite { request, asker }, receiver)
 }
 
 /// Carries out writes of the node's clients.
 #[derive(Clone, Debug)]
-pub(crate) struct Writer {
+pub(crate) struct CommandWriter {
     limits: NodeLimits,
     driver: NodeDriver,
-    waiting: Arc<Waiting>,
-    commands: mpsc::Sender<Submission>,
+    waiting: Arc<PayloadWaiters>,
+    commands: mpsc::Sender<QueuedWrite>,
     next_put: Arc<AtomicU64>,
     put_bytes: Arc<Semaphore>,
     puts: Arc<Semaphore>,
@@ -90,40 +90,40 @@ pub(crate) struct Writer {
     /// Where moments are counted from.
     started: Instant,
     put_timer: Arc<PutTimer>,
-    pub(crate) inlining: Arc<Inlining>,
+    pub(crate) inlining: Arc<InliningPolicy>,
     /// Lets small blocks share their transfers and syncs.
-    transfers: Rounds,
+    transfers: WriteRounds,
     pub(crate) late_puts: Arc<LatePuts>,
-    pub(crate) fence: Arc<Fence>,
+    pub(crate) fence: Arc<BucketFence>,
     pub(crate) removal_fence: Arc<RemovalFence>,
     pub(crate) recent_leaves: Arc<RecentLeaves>,
 }
 
 /// A block to be put, with the reader to look it up.
 #[derive(Clone, Copy, Debug)]
-struct Put<'a> {
+struct PutRequest<'a> {
     block: &'a Block,
-    reader: &'a Reader,
+    reader: &'a BlockReader,
     /// Notified once the put's command waits for an entry.
     queued: Option<&'a Notify>,
 }
 
 /// A place among the writes under way, and room for the bytes of the block.
-struct Room<'a> {
+struct WritePermit<'a> {
     _place: SemaphorePermit<'a>,
     _bytes: Option<SemaphorePermit<'a>>,
 }
 
-impl Writer {
+impl CommandWriter {
     /// A writer, with the queue that [`batch_commands`] must serve.
     pub(crate) fn new(
         limits: NodeLimits,
         driver: NodeDriver,
-        waiting: Arc<Waiting>,
+        waiting: Arc<PayloadWaiters>,
         put_timer: Arc<PutTimer>,
-        distance: Distance,
-        (fence, removal_fence): (Fence, Arc<RemovalFence>),
-    ) -> (Self, mpsc::Receiver<Submission>) {
+        distance: PeerRoundTrip,
+        (fence, removal_fence): (BucketFence, Arc<RemovalFence>),
+    ) -> (Self, mpsc::Receiver<QueuedWrite>) {
         let (commands, queue) = mpsc::channel(limits.puts_max.max(1));
         let writer = Self {
             limits,
@@ -137,7 +137,7 @@ impl Writer {
             started: Instant::now(),
             put_timer,
             inlining: Arc::default(),
-            transfers: Rounds::start(distance),
+            transfers: WriteRounds::start(distance),
             late_puts: Arc::default(),
             fence: Arc::new(fence),
             removal_fence,
@@ -152,21 +152,21 @@ impl Writer {
     }
 
     /// Puts a block. See [`Node::put`](crate::Node::put) and [`Node::put_in`](crate::Node::put_in).
-    pub(crate) async fn put(&self, reader: &Reader, turn: Option<Turn>, block: Block) -> Result<Written, WriteError> {
-        self.perform(turn, Put { block: &block, reader, queued: None }).await
+    pub(crate) async fn put(&self, reader: &BlockReader, turn: Option<RequestId>, block: Block) -> Result<Written, WriteError> {
+        self.perform(turn, PutRequest { block: &block, reader, queued: None }).await
     }
 
     /// Puts a block in `turn`, and carries out a command in the next turn. Mostly both share an entry, but the command
     /// may be applied without the put, or before. The outer error is the put's, which ends the wait for the command.
     pub(crate) async fn put_before(
         &self,
-        reader: &Reader,
-        turn: Turn,
+        reader: &BlockReader,
+        turn: RequestId,
         block: Block,
         command: AnyCommand,
-    ) -> Result<Result<Done, WriteError>, WriteError> {
+    ) -> Result<Result<CompletedWrite, WriteError>, WriteError> {
         let queued = Notify::new();
-        let mut put = pin!(self.perform(Some(turn), Put { block: &block, reader, queued: Some(&queued) }));
+        let mut put = pin!(self.perform(Some(turn), PutRequest { block: &block, reader, queued: Some(&queued) }));
         // The command adds no load of its own, and the turns of the session bound the number of such commands.
         let next = self.run_without_room(Some(turn.plus(1)), command);
         tokio::select! {
@@ -180,10 +180,10 @@ impl Writer {
         }
     }
 
-    async fn perform(&self, turn: Option<Turn>, put: Put<'_>) -> Result<Written, WriteError> {
+    async fn perform(&self, turn: Option<RequestId>, put: PutRequest<'_>) -> Result<Written, WriteError> {
         self.pass_fences().await?;
-        let (Put { block, reader, .. }, begun) = (put, Instant::now());
-        let (mut course, step) = WriteCourse::put(turn, block.clone(), reader.sees(block.multihash()), &self.limits);
+        let (PutRequest { block, reader, .. }, begun) = (put, Instant::now());
+        let (mut course, step) = WriteMachine::put(turn, block.clone(), reader.sees(block.multihash()), &self.limits);
         course.divert_above(self.inline_bytes_max_beside(0, 0));
         let done = self.follow((course, step), Some(put)).await?;
         self.put_timer.put.end(begun);
@@ -191,7 +191,7 @@ impl Writer {
     }
 
     /// Deletes a block. See [`Node::delete`](crate::Node::delete) and [`Node::delete_in`](crate::Node::delete_in).
-    pub(crate) async fn delete(&self, turn: Option<Turn>, multihash: Multihash) -> Result<Written, WriteError> {
+    pub(crate) async fn delete(&self, turn: Option<RequestId>, multihash: Multihash) -> Result<Written, WriteError> {
         Ok(self.run_in(turn, Command::Delete { multihash }.into()).await?.settled.into())
     }
 
@@ -203,19 +203,19 @@ impl Writer {
 
     /// Carries out a command without session or payload, and returns its number within the entry.
     pub(crate) async fn command(&self, command: Command) -> Result<(Written, u32), WriteError> {
-        let Done { settled, number, .. } = self.run(command).await?;
+        let CompletedWrite { settled, number, .. } = self.run(command).await?;
         Ok((settled.into(), number))
     }
 
     /// Carries out any command without session or payload.
-    pub(crate) async fn run(&self, command: impl Into<AnyCommand>) -> Result<Done, WriteError> {
+    pub(crate) async fn run(&self, command: impl Into<AnyCommand>) -> Result<CompletedWrite, WriteError> {
         self.run_in(None, command.into()).await
     }
 
     /// Carries out any command without payload.
-    pub(crate) async fn run_in(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
+    pub(crate) async fn run_in(&self, turn: Option<RequestId>, command: AnyCommand) -> Result<CompletedWrite, WriteError> {
         self.pass_fences().await?;
-        self.follow(WriteCourse::command(turn, command, &self.limits), None).await
+        self.follow(WriteMachine::command(turn, command, &self.limits), None).await
     }
 
     /// Carries out a command without a wait for room among the writes. The caller bounds the number of such commands.
@@ -223,8 +223,8 @@ impl Writer {
         Ok(self.run_without_room(None, command.into()).await?.settled.into())
     }
 
-    pub(crate) async fn run_without_room(&self, turn: Option<Turn>, command: AnyCommand) -> Result<Done, WriteError> {
-        let (mut course, _admit) = WriteCourse::command(turn, command, &self.limits);
+    pub(crate) async fn run_without_room(&self, turn: Option<RequestId>, command: AnyCommand) -> Result<CompletedWrite, WriteError> {
+        let (mut course, _admit) = WriteMachine::command(turn, command, &self.limits);
         let step = course.admitted(self.now());
         self.follow((course, step), None).await
     }
@@ -269,33 +269,33 @@ impl Writer {
     /// Follows the steps of the course until the answer.
     fn follow<'a>(
         &'a self,
-        (mut course, mut step): (WriteCourse, Step),
-        put: Option<Put<'a>>,
-    ) -> BoxFuture<'a, Result<Done, WriteError>> {
+        (mut course, mut step): (WriteMachine, WriteStep),
+        put: Option<PutRequest<'a>>,
+    ) -> BoxFuture<'a, Result<CompletedWrite, WriteError>> {
         Box::pin(async move {
             // Held until the write is over.
             let (mut _room, mut _round, mut _hold) = (None, None, None);
             let timer = &self.put_timer;
             loop {
                 let begun = Instant::now();
-                let ended = |stage: &Counts| {
+                let ended = |stage: &StageHistogram| {
                     if put.is_some() {
                         stage.end(begun);
                     }
                 };
                 // The futures of rare steps are boxed, or they would enlarge the future of every put.
                 step = match step {
-                    Step::Confirm => {
+                    WriteStep::Confirm => {
                         let (confirmed, view) = Box::pin(self.confirm(put)).await;
                         course.confirmed(confirmed, view)
                     }
-                    Step::CheckCopy => course.checked(Box::pin(check_copy(put)).await),
-                    Step::Admit => {
+                    WriteStep::CheckCopy => course.checked(Box::pin(check_copy(put)).await),
+                    WriteStep::Admit => {
                         _room = Some(self.admit(put).await?);
                         ended(&timer.room);
                         course.admitted(self.now())
                     }
-                    Step::Spread(block) => {
+                    WriteStep::Spread(block) => {
                         if block.bytes().len() <= SMALL_BYTES_MAX {
                             _round = self.transfers.join(1).await;
                         }
@@ -307,44 +307,44 @@ impl Writer {
                         ended(&timer.copies);
                         course.spread(outcome, view)
                     }
-                    Step::Submit(request) => {
+                    WriteStep::Submit(request) => {
                         let (fate, view) = self.submit(request, put, self.instant(course.deadline())).await;
                         ended(&timer.entry);
                         course.submitted(fate, view)
                     }
-                    Step::Pause { until } => {
+                    WriteStep::Pause { until } => {
                         Box::pin(self.wait_for_news(self.instant(until))).await;
                         course.resumed(self.view())
                     }
-                    Step::Answer(answer) => return self.unless_superseded(answer),
+                    WriteStep::Answer(answer) => return self.unless_superseded(answer),
                 };
             }
         })
     }
 
-    async fn confirm(&self, put: Option<Put<'_>>) -> (Confirmed, View) {
-        let Some(Put { block, reader, .. }) = put else { return (Confirmed::Absent, self.view()) };
+    async fn confirm(&self, put: Option<PutRequest<'_>>) -> (ConfirmedPresence, NodeView) {
+        let Some(PutRequest { block, reader, .. }) = put else { return (ConfirmedPresence::Absent, self.view()) };
         let present = tokio::select! {
             biased;
             present = reader.confirmed_present(*block.multihash()) => present,
             () = self.closed() => Err(ReadError::Stopping),
         };
         match present {
-            Ok(Some(position)) => (Confirmed::Present(position), self.view()),
+            Ok(Some(position)) => (ConfirmedPresence::Present(position), self.view()),
             // A put through the log doesn't need this node's disk.
-            Err(error) if error.is_disk_stalled() => (Confirmed::Absent, self.view()),
-            Err(ReadError::NotConfirmed { .. }) => (Confirmed::Nothing, self.view()),
-            Err(ReadError::Stopping) => (Confirmed::Nothing, self.stopping()),
+            Err(error) if error.is_disk_stalled() => (ConfirmedPresence::Absent, self.view()),
+            Err(ReadError::NotConfirmed { .. }) => (ConfirmedPresence::Nothing, self.view()),
+            Err(ReadError::Stopping) => (ConfirmedPresence::Nothing, self.stopping()),
             Ok(None) | Err(ReadError::NoCopy { .. } | ReadError::Bucket { .. } | ReadError::Storage { .. }) => {
-                (Confirmed::Absent, self.view())
+                (ConfirmedPresence::Absent, self.view())
             }
         }
     }
 
     /// Waits while too much is being put.
-    async fn admit(&self, put: Option<Put<'_>>) -> Result<Room<'_>, WriteError> {
-        let Some(Put { block, reader, .. }) = put else {
-            return Ok(Room { _place: self.puts.acquire().await.map_err(|_| WriteError::Stopping)?, _bytes: None });
+    async fn admit(&self, put: Option<PutRequest<'_>>) -> Result<WritePermit<'_>, WriteError> {
+        let Some(PutRequest { block, reader, .. }) = put else {
+            return Ok(WritePermit { _place: self.puts.acquire().await.map_err(|_| WriteError::Stopping)?, _bytes: None });
         };
         let length = block.bytes().len() as u32; // a block is at most 64 MiB
         self.limits.blocks.check(length.into())?;
@@ -352,7 +352,7 @@ impl Writer {
     }
 
     /// Waits for capacity for `puts` puts, at most `puts_max`, with `bytes` in total.
-    async fn admit_puts(&self, reader: &Reader, puts: u32, bytes: u32) -> Result<Room<'_>, WriteError> {
+    async fn admit_puts(&self, reader: &BlockReader, puts: u32, bytes: u32) -> Result<WritePermit<'_>, WriteError> {
         if reader.bucket.is_crowded() {
             Box::pin(self.closing.run_until_cancelled(reader.wait_for_room())).await;
         }
@@ -360,26 +360,26 @@ impl Writer {
         // A block longer than the whole budget takes all of it.
         let charge = bytes.clamp(1, self.limits.put_bytes_max);
         let _bytes = Some(self.put_bytes.acquire_many(charge).await.map_err(|_| WriteError::Stopping)?);
-        Ok(Room { _place, _bytes })
+        Ok(WritePermit { _place, _bytes })
     }
 
     /// Has the data plane begin to spread blocks. Returns a put for each block, in order.
     ///
     /// Only the last caller of a round wakes the consensus loop, so that the round shares its transfers and its sync. If
     /// a caller was cancelled, the loop's next event or tick takes the puts of the others.
-    fn open_puts(&self, blocks: Vec<Block>, round: Option<&Round>) -> (Hold<'_>, Vec<OpenPut<'_>>) {
+    fn open_puts(&self, blocks: Vec<Block>, round: Option<&RoundGuard>) -> (PayloadHold<'_>, Vec<OpenPut<'_>>) {
         let first = self.next_put.fetch_add(blocks.len() as u64, Ordering::Relaxed);
         let ops = first..first + blocks.len() as u64;
         let open = |op| OpenPut { op, place: Some(self.waiting.puts.wait(op)) };
         let mut open: Vec<OpenPut<'_>> = ops.clone().map(PutId).map(open).collect();
-        let put = |(op, block): (u64, Block)| Input::Put { op: PutId(op), payload: block.into() };
-        if self.driver.gate_quietly(Inputs::each(ops.clone().zip(blocks), put)).is_err() {
+        let put = |(op, block): (u64, Block)| ExchangeInput::Put { op: PutId(op), payload: block.into() };
+        if self.driver.gate_quietly(InputBatch::each(ops.clone().zip(blocks), put)).is_err() {
             open.iter_mut().for_each(|put| put.place = None);
         }
-        if round.is_none_or(Round::start_caller) {
+        if round.is_none_or(RoundGuard::start_caller) {
             self.driver.wake();
         }
-        (Hold { driver: &self.driver, ops }, open)
+        (PayloadHold { driver: &self.driver, ops }, open)
     }
 
     /// Waits until the payload is durable on a commit quorum that includes the leader.
@@ -390,7 +390,7 @@ impl Writer {
         open: &mut OpenPut<'_>,
         name: &Multihash,
         begun: Instant,
-    ) -> (Option<Result<(), PutFailure>>, View) {
+    ) -> (Option<Result<(), PutFailure>>, NodeView) {
         let (op, usual_time) = (open.op, self.limits.request_timeout.saturating_sub(begun.elapsed()));
         let answered = tokio::select! {
             biased;
@@ -405,7 +405,7 @@ impl Writer {
     }
 
     /// Adds a command to the next batch, and waits for its fate.
-    async fn submit(&self, request: Request, put: Option<Put<'_>>, deadline: Instant) -> (CommandFate, View) {
+    async fn submit(&self, request: Request, put: Option<PutRequest<'_>>, deadline: Instant) -> (CommandOutcome, NodeView) {
         let (submission, fate) = submission(request, put.map(|put| put.block));
         match timeout_at(deadline, self.commands.send(submission)).await {
             Ok(Ok(())) => {}
@@ -429,38 +429,38 @@ impl Writer {
         drop(timeout_at(next_try, runtime::ordered(roles.changed())).await);
     }
 
-    fn view(&self) -> View {
-        View { now: self.now(), leader: self.driver.roles().borrow().leader, is_stopping: self.closing.is_cancelled() }
+    fn view(&self) -> NodeView {
+        NodeView { now: self.now(), leader: self.driver.roles().borrow().leader, is_stopping: self.closing.is_cancelled() }
     }
 
     /// The view after a channel has closed: only a stopping node closes its channels.
-    fn stopping(&self) -> View {
-        View { is_stopping: true, ..self.view() }
+    fn stopping(&self) -> NodeView {
+        NodeView { is_stopping: true, ..self.view() }
     }
 
-    fn now(&self) -> Moment {
-        Moment(self.started.elapsed())
+    fn now(&self) -> MonotonicTime {
+        MonotonicTime(self.started.elapsed())
     }
 
-    fn instant(&self, moment: Moment) -> Instant {
+    fn instant(&self, moment: MonotonicTime) -> Instant {
         self.started + moment.0
     }
 }
 
-const fn not_proposed(reason: NotProposed) -> CommandFate {
-    CommandFate::NotProposed { reason, leader: None }
+const fn not_proposed(reason: NotProposed) -> CommandOutcome {
+    CommandOutcome::NotProposed { reason, leader: None }
 }
 
 /// Checks this node's copy of the block.
-async fn check_copy(put: Option<Put<'_>>) -> Copy {
-    let Some(Put { block, reader, .. }) = put else { return Copy::Doubtful };
-    reader.check_copies(&[*block.multihash()]).await.pop().unwrap_or(Copy::Doubtful)
+async fn check_copy(put: Option<PutRequest<'_>>) -> LocalCopyState {
+    let Some(PutRequest { block, reader, .. }) = put else { return LocalCopyState::Doubtful };
+    reader.check_copies(&[*block.multihash()]).await.pop().unwrap_or(LocalCopyState::Doubtful)
 }
 
 /// Puts whose payloads the data plane holds. Dropping the value, also by cancellation, closes the puts: a payload that
 /// no entry names is reclaimed after the grace period.
 #[derive(Debug)]
-struct Hold<'a> {
+struct PayloadHold<'a> {
     driver: &'a NodeDriver,
     ops: Range<u64>,
 }
@@ -470,7 +470,7 @@ struct Hold<'a> {
 struct OpenPut<'a> {
     op: PutId,
     /// Where the data plane's report arrives; `None` after the report, and if the driver has stopped.
-    place: Option<Place<'a, PutId, Result<(), PutFailure>>>,
+    place: Option<PendingRequest<'a, PutId, Result<(), PutFailure>>>,
 }
 
 impl OpenPut<'_> {
@@ -482,27 +482,27 @@ impl OpenPut<'_> {
     }
 }
 
-impl Drop for Hold<'_> {
+impl Drop for PayloadHold<'_> {
     fn drop(&mut self) {
         // A stopped driver holds no payload. A later put that needs the capacity queues behind this input.
-        let _ = self.driver.gate_quietly(Inputs::each(self.ops.clone(), |op| Input::PutClosed { op: PutId(op) }));
+        let _ = self.driver.gate_quietly(InputBatch::each(self.ops.clone(), |op| ExchangeInput::PutClosed { op: PutId(op) }));
     }
 }
 
 /// Serves a writer's queue: all waiting commands go into one entry, and the next ones gather while the entry is under
 /// way. Once `closing` is cancelled, refuses the waiting commands and ends.
 pub(crate) async fn batch_commands(
-    mut queue: mpsc::Receiver<Submission>,
-    proposer: Arc<Proposer>,
+    mut queue: mpsc::Receiver<QueuedWrite>,
+    proposer: Arc<BatchProposer>,
     limits: BatchLimits,
-    distance: Distance,
+    distance: PeerRoundTrip,
     closing: CancellationToken,
 ) {
     let mut gathered = Vec::new();
     tokio::select! {
         biased;
         () = closing.cancelled() => {}
-        () = propose_batches(&mut queue, &mut gathered, proposer, limits, Pacer::new(distance)) => {}
+        () = propose_batches(&mut queue, &mut gathered, proposer, limits, RoundPacer::new(distance)) => {}
     }
     // Without an answer, the fate of these commands would be unknown, although no entry has them.
     queue.close();
@@ -510,19 +510,19 @@ pub(crate) async fn batch_commands(
         gathered.push(submission);
     }
     let askers = gathered.into_iter().map(|submission| submission.asker).collect();
-    tell(askers, &BatchFate::NotProposed { reason: NotProposed::Stopping, leader: None });
+    tell(askers, &BatchOutcome::NotProposed { reason: NotProposed::Stopping, leader: None });
 }
 
 async fn propose_batches(
-    queue: &mut mpsc::Receiver<Submission>,
-    gathered: &mut Vec<Submission>,
-    proposer: Arc<Proposer>,
+    queue: &mut mpsc::Receiver<QueuedWrite>,
+    gathered: &mut Vec<QueuedWrite>,
+    proposer: Arc<BatchProposer>,
     limits: BatchLimits,
-    mut pacer: Pacer,
+    mut pacer: RoundPacer,
 ) {
     Box::pin(raise_version(queue, gathered, tell, &proposer, limits)).await;
     let batches = Arc::new(Semaphore::new(BATCHES_MAX));
-    let writes = |submission: &Submission| writes_of(&submission.request);
+    let writes = |submission: &QueuedWrite| writes_of(&submission.request);
     while let Ok(place) = Arc::clone(&batches).acquire_owned().await {
         if gathered.is_empty() && pacer.gather(queue, gathered, writes).await.is_none() {
             return;
@@ -530,7 +530,7 @@ async fn propose_batches(
         // Commands whose callers have given up are not carried out.
         gathered.retain(|submission| !submission.asker.fate.is_closed());
         // The leader would refuse the commands of the last restore point along with the writes in their batch.
-        let passes = |submission: &Submission| stop_gate::passes(&submission.request);
+        let passes = |submission: &QueuedWrite| stop_gate::passes(&submission.request);
         if gathered.iter().any(passes)
             && let Some(refusal) = proposer.refusal_before_stop()
         {
@@ -538,9 +538,9 @@ async fn propose_batches(
         }
         let before: usize = gathered.iter().map(writes).sum();
         let have_turns = gathered.iter().all(|submission| submission.request.turn.is_some());
-        let repeat = if have_turns { Repeat::Safe } else { Repeat::Unsafe };
-        let Filled { body, mut askers, refused } = write_batch::fill(gathered, limits);
-        let never = BatchFate::NotProposed { reason: NotProposed::Invalid, leader: None };
+        let repeat = if have_turns { RetrySafety::Safe } else { RetrySafety::Unsafe };
+        let ReadyBatch { body, mut askers, refused } = write_batch::fill(gathered, limits);
+        let never = BatchOutcome::NotProposed { reason: NotProposed::Invalid, leader: None };
         tell(refused, &never);
         if askers.is_empty() {
             continue;
@@ -549,7 +549,7 @@ async fn propose_batches(
             (Arc::clone(&proposer), pacer.begin(before - gathered.iter().map(writes).sum::<usize>()));
         runtime::spawn(async move {
             let inlined: Vec<Block> = askers.iter_mut().filter_map(|asker| asker.inlined.take()).collect();
-            runtime::report(|| Event::Proposes { body: &body, submitters: askers.iter().map(|it| it.task).collect() });
+            runtime::report(|| TaskEvent::Proposes { body: &body, submitters: askers.iter().map(|it| it.task).collect() });
             let fate = proposer.commit(body, &inlined, repeat, place).await;
             drop(round);
             tell(askers, &fate);
@@ -557,7 +557,7 @@ async fn propose_batches(
     }
 }
 
-fn tell(askers: Vec<Asker>, fate: &BatchFate) {
+fn tell(askers: Vec<CommandCaller>, fate: &BatchOutcome) {
     for (number, asker) in (0..).zip(askers) {
         // The client may have gone away.
         let _ = asker.fate.send(fate.of_command(number));
@@ -565,10 +565,10 @@ fn tell(askers: Vec<Asker>, fate: &BatchFate) {
 }
 
 /// The fate of a command whose batch ended with the node.
-const STOPPED: CommandFate = CommandFate::Unknown { reason: "the node stopped while it was under way" };
+const STOPPED: CommandOutcome = CommandOutcome::Unknown { reason: "the node stopped while it was under way" };
 
 /// The fate of a command at its deadline.
-const LATE: CommandFate = CommandFate::Unknown { reason: "it is still under way" };
+const LATE: CommandOutcome = CommandOutcome::Unknown { reason: "it is still under way" };
 
 /// The node's entries under way at once. Beyond this limit, commands gather into larger batches. Entries sent to a
 /// deposed leader no longer count.

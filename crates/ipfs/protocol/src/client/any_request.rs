@@ -1,13 +1,13 @@
 //! A client's request of any kind, for the node that receives it.
 
 use blockraft_types::frames::frame::{self, DecodeError};
-use blockraft_types::frames::kind::Kind;
+use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
 use crate::client::bucket::BucketOperation;
 use crate::client::dump::DumpOperation;
-use crate::client::graph_frame::GraphRequest;
-use crate::client::inspection::Inspection;
+use crate::client::graph_frame::DagRequest;
+use crate::client::inspection::InspectionRequest;
 use crate::client::put_progress::PutProgressRequest;
 use crate::client::request::{Request, WireOperation, WireRequest};
 use crate::client::swarm::SwarmOperation;
@@ -20,13 +20,13 @@ pub enum AnyRequest {
     /// For the times of puts.
     PutTimes,
     /// About pins, imports, references or collection.
-    Graph(GraphRequest),
+    Graph(DagRequest),
     /// For the progress of slow puts.
     PutProgress(PutProgressRequest),
     /// About a dump.
     Dump(DumpOperation),
     /// About the node's health.
-    Inspection(Inspection),
+    Inspection(InspectionRequest),
     /// About the bucket.
     Bucket(BucketOperation),
     /// About the IPFS network.
@@ -39,10 +39,10 @@ impl AnyRequest {
     /// # Errors
     /// The bytes are no request of this release.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        let (WireRequest { position, operation }, tail) = frame::decode_parts(Kind::ClientRequest, head, tail)?;
+        let (WireRequest { position, operation }, tail) = frame::decode_parts(FrameKind::ClientRequest, head, tail)?;
         let request = match operation {
             WireOperation::PutTimes => Self::PutTimes,
-            WireOperation::Graph(operation) => Self::Graph(GraphRequest { position, operation }),
+            WireOperation::Graph(operation) => Self::Graph(DagRequest { position, operation }),
             WireOperation::PutProgress { multihashes } => Self::PutProgress(PutProgressRequest { multihashes }),
             WireOperation::Dump(operation) => Self::Dump(operation),
             WireOperation::Inspection(inspection) => Self::Inspection(inspection),
@@ -50,6 +50,6 @@ impl AnyRequest {
             WireOperation::Swarm(operation) => Self::Swarm(operation),
             operation => return Request::join((WireRequest { position, operation }, tail)).map(Self::Basic),
         };
-        if tail.is_empty() { Ok(request) } else { Err(DecodeError::Bodies { kind: Kind::ClientRequest }) }
+        if tail.is_empty() { Ok(request) } else { Err(DecodeError::Bodies { kind: FrameKind::ClientRequest }) }
     }
 }

@@ -165,22 +165,22 @@ impl BucketMember {
 /// A status on the wire.
 #[derive(Serialize, Deserialize)]
 struct WireStatus {
-    cluster: Fields,
-    traffic: Fields,
+    cluster: ExtensibleFields,
+    traffic: ExtensibleFields,
     #[serde(deserialize_with = "bounded::vec::<_, _, FIELDS_MAX>")]
-    members: Vec<Fields>,
+    members: Vec<ExtensibleFields>,
 }
 
 /// The fields of a struct. A later release appends numbers and texts, which this release skips.
 #[derive(Serialize, Deserialize)]
-struct Fields {
+struct ExtensibleFields {
     #[serde(deserialize_with = "bounded::vec::<_, _, FIELDS_MAX>")]
     numbers: Vec<Option<u64>>,
     #[serde(deserialize_with = "bounded::vec::<_, _, FIELDS_MAX>")]
     texts: Vec<Option<String>>,
 }
 
-impl Fields {
+impl ExtensibleFields {
     fn optional(&self, place: usize) -> Option<u64> {
         self.numbers.get(place).copied().flatten()
     }
@@ -221,12 +221,12 @@ impl From<BucketStatus> for WireStatus {
             status.scrub_period,
             status.last_point,
         ];
-        let member = |member: BucketMember| Fields {
+        let member = |member: BucketMember| ExtensibleFields {
             numbers: vec![Some(member.node.0), Some(member.is_ready.into())],
             texts: vec![member.trouble],
         };
         Self {
-            cluster: Fields { numbers, texts: vec![Some(status.folder)] },
+            cluster: ExtensibleFields { numbers, texts: vec![Some(status.folder)] },
             traffic: status.traffic.fields(),
             members: status.members.into_iter().map(member).collect(),
         }
@@ -236,7 +236,7 @@ impl From<BucketStatus> for WireStatus {
 impl From<WireStatus> for BucketStatus {
     fn from(WireStatus { cluster, traffic, members }: WireStatus) -> Self {
         let phase = (0..).zip(PHASES).find(|(number, _)| Some(*number) == cluster.optional(0));
-        let member = |of: &Fields| BucketMember::new(NodeId(of.number(0)), of.number(1) != 0, of.text(0));
+        let member = |of: &ExtensibleFields| BucketMember::new(NodeId(of.number(0)), of.number(1) != 0, of.text(0));
         Self {
             phase: phase.map_or(BucketPhase::Unknown, |(_, phase)| phase),
             folder: cluster.text(0).unwrap_or_default(),
@@ -269,11 +269,11 @@ impl From<WireStatus> for BucketStatus {
 }
 
 impl BucketTraffic {
-    fn fields(mut self) -> Fields {
-        Fields { numbers: self.counters().map(|counter| Some(*counter)).into(), texts: Vec::new() }
+    fn fields(mut self) -> ExtensibleFields {
+        ExtensibleFields { numbers: self.counters().map(|counter| Some(*counter)).into(), texts: Vec::new() }
     }
 
-    fn of(fields: &Fields) -> Self {
+    fn of(fields: &ExtensibleFields) -> Self {
         let mut traffic = Self::default();
         for (place, counter) in traffic.counters().into_iter().enumerate() {
             *counter = fields.number(place);

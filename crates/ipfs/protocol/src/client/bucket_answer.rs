@@ -11,7 +11,7 @@ use crate::client::inspection::{CAUSE_BYTES_MAX, shortened};
 /// The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum BucketAnswer {
+pub enum BucketResult {
     /// The request was carried out.
     Status(Box<BucketStatus>),
     /// Why the request failed; see [`failed`](Self::failed).
@@ -20,7 +20,7 @@ pub enum BucketAnswer {
     Unknown(#[serde(deserialize_with = "bounded::text::<_, CAUSE_BYTES_MAX>")] String),
 }
 
-impl BucketAnswer {
+impl BucketResult {
     /// A failure, with as much of `cause` as fits.
     #[must_use]
     pub fn failed(cause: &str) -> Self {

@@ -1,14 +1,14 @@
-//! The frames of [`BucketOperation`] and [`BucketAnswer`].
+//! The frames of [`BucketOperation`] and [`BucketResult`].
 
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
-use blockraft_types::frames::kind::Kind;
+use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
 use crate::client::bucket::BucketOperation;
-use crate::client::bucket_answer::BucketAnswer;
+use crate::client::bucket_answer::BucketResult;
 use crate::client::request::{WireOperation, WireRequest};
-use crate::client::response::{WireAnswer, WireResponse};
+use crate::client::response::{WireResult, WireResponse};
 
 impl BucketOperation {
     /// Writes a frame.
@@ -20,7 +20,7 @@ impl BucketOperation {
             frame::at_most("bytes of an address", address.len(), ADDRESS_BYTES_MAX)?;
         }
         let request = WireRequest { position: Position::ZERO, operation: WireOperation::Bucket(self.clone()) };
-        frame::encode(Kind::ClientRequest, &request, Vec::new())
+        frame::encode(FrameKind::ClientRequest, &request, Vec::new())
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -28,21 +28,21 @@ impl BucketOperation {
     /// # Errors
     /// The frame has other content.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        match frame::decode_parts(Kind::ClientRequest, head, tail)? {
+        match frame::decode_parts(FrameKind::ClientRequest, head, tail)? {
             (WireRequest { operation: WireOperation::Bucket(operation), .. }, tail) if tail.is_empty() => Ok(operation),
-            _ => Err(DecodeError::Bodies { kind: Kind::ClientRequest }),
+            _ => Err(DecodeError::Bodies { kind: FrameKind::ClientRequest }),
         }
     }
 }
 
-impl BucketAnswer {
+impl BucketResult {
     /// Writes a frame.
     ///
     /// # Errors
     /// More bytes than a frame may hold.
     pub fn encode(self) -> Result<Frame, EncodeError> {
-        let response = WireResponse::Answered { position: Position::ZERO, answer: WireAnswer::Bucket(self) };
-        frame::encode(Kind::ClientResponse, &response, Vec::new())
+        let response = WireResponse::Answered { position: Position::ZERO, answer: WireResult::Bucket(self) };
+        frame::encode(FrameKind::ClientResponse, &response, Vec::new())
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -50,9 +50,9 @@ impl BucketAnswer {
     /// # Errors
     /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        match frame::decode_parts(Kind::ClientResponse, head, tail)? {
-            (WireResponse::Answered { answer: WireAnswer::Bucket(answer), .. }, tail) if tail.is_empty() => Ok(answer),
-            _ => Err(DecodeError::Bodies { kind: Kind::ClientResponse }),
+        match frame::decode_parts(FrameKind::ClientResponse, head, tail)? {
+            (WireResponse::Answered { answer: WireResult::Bucket(answer), .. }, tail) if tail.is_empty() => Ok(answer),
+            _ => Err(DecodeError::Bodies { kind: FrameKind::ClientResponse }),
         }
     }
 }

@@ -15,19 +15,19 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
 }
 
 pub(super) mod optional {
-    use super::{Cid, Deserialize, Deserializer, Serialize, Serializer, Wrapped};
+    use super::{Cid, Deserialize, Deserializer, Serialize, Serializer, WireCid};
 
     pub(in crate::client) fn serialize<S: Serializer>(cid: &Option<Cid>, serializer: S) -> Result<S::Ok, S::Error> {
-        cid.clone().map(Wrapped).serialize(serializer)
+        cid.clone().map(WireCid).serialize(serializer)
     }
 
     pub(in crate::client) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Cid>, D::Error> {
-        Ok(Option::<Wrapped>::deserialize(deserializer)?.map(|Wrapped(cid)| cid))
+        Ok(Option::<WireCid>::deserialize(deserializer)?.map(|WireCid(cid)| cid))
     }
 }
 
 #[derive(Serialize, Deserialize)]
-struct Wrapped(#[serde(with = "self")] Cid);
+struct WireCid(#[serde(with = "self")] Cid);
 
 struct CidVisitor;
 

@@ -34,7 +34,7 @@ pub enum DumpOperation {
 /// The answer to a [`DumpOperation`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum DumpAnswer {
+pub enum DumpResult {
     /// An encoded page; empty behind the last page.
     Page(Bytes),
     /// Unverified bytes in the order asked; `None` where the node has no good copy.
@@ -43,9 +43,9 @@ pub enum DumpAnswer {
     Closed,
 }
 
-/// The header of a [`DumpAnswer`].
+/// The header of a [`DumpResult`].
 #[derive(Serialize, Deserialize)]
-pub(super) enum WireDumpAnswer {
+pub(super) enum WireDumpResult {
     Page,
     Blocks(#[serde(deserialize_with = "bounded::vec::<_, _, DUMP_BLOCKS_MAX>")] Vec<Option<u64>>),
     Closed,

@@ -1,13 +1,13 @@
-//! The frames of [`DumpOperation`] and [`DumpAnswer`].
+//! The frames of [`DumpOperation`] and [`DumpResult`].
 
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
-use blockraft_types::frames::kind::Kind;
+use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
-use crate::client::dump::{DUMP_BLOCKS_MAX, DumpAnswer, DumpOperation, WireDumpAnswer};
+use crate::client::dump::{DUMP_BLOCKS_MAX, DumpResult, DumpOperation, WireDumpResult};
 use crate::client::request::{WireOperation, WireRequest};
-use crate::client::response::{WireAnswer, WireResponse};
+use crate::client::response::{WireResult, WireResponse};
 
 impl DumpOperation {
     /// Writes a frame.
@@ -19,7 +19,7 @@ impl DumpOperation {
             frame::at_most("blocks", blocks.len(), DUMP_BLOCKS_MAX)?;
         }
         let request = WireRequest { position: Position::ZERO, operation: WireOperation::Dump(self.clone()) };
-        frame::encode(Kind::ClientRequest, &request, Vec::new())
+        frame::encode(FrameKind::ClientRequest, &request, Vec::new())
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -27,30 +27,30 @@ impl DumpOperation {
     /// # Errors
     /// The frame has other content.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        match frame::decode_parts(Kind::ClientRequest, head, tail)? {
+        match frame::decode_parts(FrameKind::ClientRequest, head, tail)? {
             (WireRequest { operation: WireOperation::Dump(operation), .. }, tail) if tail.is_empty() => Ok(operation),
-            _ => Err(DecodeError::Bodies { kind: Kind::ClientRequest }),
+            _ => Err(DecodeError::Bodies { kind: FrameKind::ClientRequest }),
         }
     }
 }
 
-impl DumpAnswer {
+impl DumpResult {
     /// Writes a frame.
     ///
     /// # Errors
     /// More blocks or bytes than an answer may have.
     pub fn encode(self) -> Result<Frame, EncodeError> {
         let (header, bodies) = match self {
-            Self::Page(page) => (WireDumpAnswer::Page, vec![page]),
+            Self::Page(page) => (WireDumpResult::Page, vec![page]),
             Self::Blocks(blocks) => {
                 frame::at_most("blocks", blocks.len(), DUMP_BLOCKS_MAX)?;
                 let lengths = blocks.iter().map(|block| block.as_ref().map(|bytes| bytes.len() as u64)).collect();
-                (WireDumpAnswer::Blocks(lengths), blocks.into_iter().flatten().collect())
+                (WireDumpResult::Blocks(lengths), blocks.into_iter().flatten().collect())
             }
-            Self::Closed => (WireDumpAnswer::Closed, Vec::new()),
+            Self::Closed => (WireDumpResult::Closed, Vec::new()),
         };
-        let response = WireResponse::Answered { position: Position::ZERO, answer: WireAnswer::Dump(header) };
-        frame::encode(Kind::ClientResponse, &response, bodies)
+        let response = WireResponse::Answered { position: Position::ZERO, answer: WireResult::Dump(header) };
+        frame::encode(FrameKind::ClientResponse, &response, bodies)
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -58,12 +58,12 @@ impl DumpAnswer {
     /// # Errors
     /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        let other = || DecodeError::Bodies { kind: Kind::ClientResponse };
-        let (response, mut tail) = frame::decode_parts(Kind::ClientResponse, head, tail)?;
-        let WireResponse::Answered { answer: WireAnswer::Dump(header), .. } = response else { return Err(other()) };
+        let other = || DecodeError::Bodies { kind: FrameKind::ClientResponse };
+        let (response, mut tail) = frame::decode_parts(FrameKind::ClientResponse, head, tail)?;
+        let WireResponse::Answered { answer: WireResult::Dump(header), .. } = response else { return Err(other()) };
         let answer = match header {
-            WireDumpAnswer::Page => return Ok(Self::Page(tail)),
-            WireDumpAnswer::Blocks(lengths) => {
+            WireDumpResult::Page => return Ok(Self::Page(tail)),
+            WireDumpResult::Blocks(lengths) => {
                 let mut take = |length: u64| {
                     let length = usize::try_from(length).ok().filter(|length| *length <= tail.len());
                     length.map(|length| tail.split_to(length)).ok_or_else(other)
@@ -71,7 +71,7 @@ impl DumpAnswer {
                 let blocks = lengths.into_iter().map(|length| length.map(&mut take).transpose());
                 Self::Blocks(blocks.collect::<Result<_, _>>()?)
             }
-            WireDumpAnswer::Closed => Self::Closed,
+            WireDumpResult::Closed => Self::Closed,
         };
         if tail.is_empty() { Ok(answer) } else { Err(other()) }
     }
@@ -83,18 +83,18 @@ mod tests {
 
     #[test]
     fn an_answer_keeps_empty_blocks_apart_from_missing_ones() {
-        let answer = DumpAnswer::Blocks(vec![Some(Bytes::new()), None, Some("abc".into())]);
+        let answer = DumpResult::Blocks(vec![Some(Bytes::new()), None, Some("abc".into())]);
         let (head, tail) = answer.clone().encode().unwrap().into_parts();
-        assert_eq!(DumpAnswer::decode_parts(head, tail).unwrap(), answer);
+        assert_eq!(DumpResult::decode_parts(head, tail).unwrap(), answer);
     }
 
     #[test]
     fn lengths_that_differ_from_the_body_are_refused() {
         for length in [2, 4, u64::MAX] {
-            let answer = WireAnswer::Dump(WireDumpAnswer::Blocks(vec![Some(length)]));
+            let answer = WireResult::Dump(WireDumpResult::Blocks(vec![Some(length)]));
             let response = WireResponse::Answered { position: Position::ZERO, answer };
-            let (head, tail) = frame::encode(Kind::ClientResponse, &response, vec!["abc".into()]).unwrap().into_parts();
-            assert!(DumpAnswer::decode_parts(head, tail).is_err(), "{length}");
+            let (head, tail) = frame::encode(FrameKind::ClientResponse, &response, vec!["abc".into()]).unwrap().into_parts();
+            assert!(DumpResult::decode_parts(head, tail).is_err(), "{length}");
         }
     }
 }

@@ -2,14 +2,14 @@
 
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_types::frames::bounded;
-use blockraft_types::{ImportId, LogIndex, NodeId, Turn};
+use blockraft_types::{ImportId, LogIndex, NodeId, RequestId};
 use serde::{Deserialize, Serialize};
 
 use crate::client::consistency::Consistency;
-use crate::client::graph_change::GraphChange;
+use crate::client::graph_change::DagChange;
 use crate::client::open_import::{IMPORTS_MAX, OpenImport};
-use crate::client::owner::{ListedOwner, OWNERS_MAX, OwnRemoval};
-pub use crate::client::pin_options::{NOTES_MAX, Note, PinExtent};
+use crate::client::owner::{ListedOwner, OWNERS_MAX, OwnerRemovalOutcome};
+pub use crate::client::pin_options::{NOTES_MAX, PinNote, PinExtent};
 use crate::client::pin_search::{PinRows, PinSearch};
 use crate::client::reference::{
     KeptVersions, ListedReference, NAME_BYTES_MAX, REFERENCES_MAX, Reference, ReferenceChange,
@@ -26,7 +26,7 @@ use crate::client::reference::{
 /// The order of the variants belongs to the protocol: new variants come last.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum GraphOperation {
+pub enum DagOperation {
     /// Retired: open an import.
     RetiredOpenImport,
     /// Keep an import open for another lease.
@@ -37,9 +37,9 @@ pub enum GraphOperation {
     /// Retired: end an import.
     RetiredEndImport(ImportId),
     /// Retired: add a pin.
-    RetiredPin(Vertex, PinExtent),
+    RetiredPin(DagNodeId, PinExtent),
     /// Retired: remove a pin.
-    RetiredUnpin(Vertex, PinExtent),
+    RetiredUnpin(DagNodeId, PinExtent),
     /// List pins, in the order of their roots' multihashes.
     Pins {
         /// The `next` of the page before; `None` for the first page.
@@ -79,9 +79,9 @@ pub enum GraphOperation {
     /// Retired: publish an import under a reference.
     RetiredPublish(ImportId, ReferenceChange),
     /// Retired: add a named pin.
-    RetiredPinNamed(Vertex, PinExtent, String),
+    RetiredPinNamed(DagNodeId, PinExtent, String),
     /// Retired: remove pins by name.
-    RetiredUnpinNamed(Vertex, PinExtent, Option<String>),
+    RetiredUnpinNamed(DagNodeId, PinExtent, Option<String>),
     /// List the pins that have names or lack blocks, the oldest first.
     NamedPins {
         /// The `next` of the page before; `None` for the first page.
@@ -103,17 +103,17 @@ pub enum GraphOperation {
     },
     /// Retired: add a pin with notes.
     RetiredPinNoted(
-        Vertex,
+        DagNodeId,
         PinExtent,
         String,
-        #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")] Vec<Note>,
+        #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")] Vec<PinNote>,
     ),
     /// Carry out a change once.
     InSession {
         /// The turn.
-        turn: Turn,
+        turn: RequestId,
         /// The change.
-        change: Box<GraphChange>,
+        change: Box<DagChange>,
     },
     /// List the open imports.
     Imports,
@@ -137,7 +137,7 @@ pub enum GraphOperation {
     RequireDenylistsVersion,
 }
 
-impl GraphOperation {
+impl DagOperation {
     /// Whether nodes no longer carry out this request.
     #[must_use]
     pub const fn is_retired(&self) -> bool {
@@ -158,7 +158,7 @@ impl GraphOperation {
 
 /// A block, read under one codec, as a CID names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Vertex {
+pub struct DagNodeId {
     /// The name of the block.
     pub multihash: Multihash,
     /// The codec.
@@ -176,7 +176,7 @@ pub enum CollectPurpose {
 
 /// When a node collects blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum CollectionMode {
+pub enum GcMode {
     /// Only on demand.
     Off,
     /// All the time, while the node leads.
@@ -185,7 +185,7 @@ pub enum CollectionMode {
 
 /// The unpinned blocks on a page, and the settings of the node that counted them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Survey {
+pub struct GarbageSurvey {
     /// The number of unpinned blocks.
     pub blocks: u64,
     /// The length of these blocks in bytes.
@@ -197,19 +197,19 @@ pub struct Survey {
     /// The `after` for the next page; `None` at the end.
     pub next: Option<Multihash>,
     /// When the node collects blocks.
-    pub mode: CollectionMode,
+    pub mode: GcMode,
     /// The age in seconds from which on a block counts as old.
     pub grace_seconds: u64,
     /// For how many seconds the node has counted ages. No older block is known.
     pub known_seconds: u64,
 }
 
-/// The answer to a [`GraphOperation`].
+/// The answer to a [`DagOperation`].
 ///
 /// The order of the variants belongs to the protocol: new variants come last.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum GraphAnswer {
+pub enum DagResult {
     /// The import is open.
     ImportOpened {
         /// The name of the import.
@@ -232,7 +232,7 @@ pub enum GraphAnswer {
     PinIncomplete {
         /// Absent blocks, nearest to the root first; at most [`MISSING_MAX`].
         #[serde(deserialize_with = "bounded::vec::<_, _, MISSING_MAX>")]
-        missing: Vec<Vertex>,
+        missing: Vec<DagNodeId>,
     },
     /// The pin can't be set.
     PinRefused {
@@ -292,7 +292,7 @@ pub enum GraphAnswer {
         next: Option<PinId>,
     },
     /// A page of unpinned blocks was counted.
-    Surveyed(Survey),
+    Surveyed(GarbageSurvey),
     /// A page of the pins that cover a block.
     Cover {
         /// The pins; at most [`COVER_MAX`].
@@ -311,7 +311,7 @@ pub enum GraphAnswer {
     /// The open imports, the oldest first.
     Imports(#[serde(deserialize_with = "bounded::vec::<_, _, IMPORTS_MAX>")] Vec<OpenImport>),
     /// A page of unpinned blocks was collected.
-    Swept(Sweep),
+    Swept(GcSweep),
     /// A page of owners.
     Owners(#[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")] Vec<ListedOwner>),
     /// The owner was made, changed or removed.
@@ -319,7 +319,7 @@ pub enum GraphAnswer {
     /// The owner doesn't exist.
     OwnerAbsent,
     /// The selected pins of one owner, or without an owner, don't exist any more.
-    OwnPinsRemoved(OwnRemoval),
+    OwnPinsRemoved(OwnerRemovalOutcome),
     /// A page of a search among pins.
     PinRows(PinRows),
     /// The versions that a reference keeps.
@@ -336,7 +336,7 @@ pub enum GraphAnswer {
 /// The result of a collection of one page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Sweep {
+pub struct GcSweep {
     /// The number of removed blocks.
     pub blocks: u64,
     /// The length of the removed blocks in bytes.
@@ -353,7 +353,7 @@ pub struct Sweep {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Pin {
     /// The root.
-    pub root: Vertex,
+    pub root: DagNodeId,
     /// How much the pin covers.
     pub extent: PinExtent,
 }
@@ -362,7 +362,7 @@ pub struct Pin {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NamedPin {
     /// The root.
-    pub root: Vertex,
+    pub root: DagNodeId,
     /// How much the pin covers.
     pub extent: PinExtent,
     /// The name; empty for a pin without a name.
@@ -379,7 +379,7 @@ pub struct CoveringPin {
     pub pin: NamedPin,
     /// The metadata; at most [`NOTES_MAX`] notes.
     #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")]
-    pub notes: Vec<Note>,
+    pub notes: Vec<PinNote>,
     /// How far the pin has come; `None` for a pin that was set at once.
     pub progress: Option<PinProgress>,
 }

@@ -15,7 +15,7 @@ use crate::client::reference::ReferenceChange;
 /// The order of the variants belongs to the protocol: new variants come last.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum GraphChange {
+pub enum DagChange {
     /// Open an import.
     OpenImport,
     /// End an import.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// The health of a node's disk and copies, in the node's own view.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "Numbers", into = "Numbers")]
+#[serde(from = "WireHealthNumbers", into = "WireHealthNumbers")]
 #[non_exhaustive]
 pub struct NodeHealth {
     /// Whether the block store takes writes.
@@ -67,9 +67,9 @@ impl StoreHealth {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Numbers(#[serde(deserialize_with = "bounded::vec::<_, _, NUMBERS_MAX>")] Vec<Option<u64>>);
+struct WireHealthNumbers(#[serde(deserialize_with = "bounded::vec::<_, _, NUMBERS_MAX>")] Vec<Option<u64>>);
 
-impl From<NodeHealth> for Numbers {
+impl From<NodeHealth> for WireHealthNumbers {
     fn from(health: NodeHealth) -> Self {
         let mut numbers = vec![
             Some(health.store as u64),
@@ -88,8 +88,8 @@ impl From<NodeHealth> for Numbers {
     }
 }
 
-impl From<Numbers> for NodeHealth {
-    fn from(Numbers(numbers): Numbers) -> Self {
+impl From<WireHealthNumbers> for NodeHealth {
+    fn from(WireHealthNumbers(numbers): WireHealthNumbers) -> Self {
         let at = |place: usize| numbers.get(place).copied().flatten();
         let stores = [StoreHealth::Working, StoreHealth::Full, StoreHealth::Stalled, StoreHealth::Failed];
         Self {

@@ -18,7 +18,7 @@ use crate::client::report::MemberReport;
 /// The order of the variants is part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum Inspection {
+pub enum InspectionRequest {
     /// Asks for the node's health.
     Health,
     /// Checks and repairs the copies behind a cursor, or the first copies. For the administrator alone.
@@ -43,12 +43,12 @@ pub enum Inspection {
     Setting(Multihash),
 }
 
-/// The answer to an [`Inspection`].
+/// The answer to an [`InspectionRequest`].
 ///
 /// The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum InspectionAnswer {
+pub enum InspectionResult {
     /// The node's health.
     Health(NodeHealth),
     /// The result of a step of a scrub.
@@ -90,7 +90,7 @@ pub enum SettingStatus {
     Unconfirmed,
 }
 
-impl InspectionAnswer {
+impl InspectionResult {
     /// A failure, with as much of `cause` as fits.
     #[must_use]
     pub fn failed(cause: &str) -> Self {

@@ -2,22 +2,22 @@
 
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
-use blockraft_types::frames::kind::Kind;
+use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
-use crate::client::inspection::{Inspection, InspectionAnswer};
+use crate::client::inspection::{InspectionRequest, InspectionResult};
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::request::{WireOperation, WireRequest};
-use crate::client::response::{WireAnswer, WireResponse};
+use crate::client::response::{WireResult, WireResponse};
 
-impl Inspection {
+impl InspectionRequest {
     /// Writes a frame.
     ///
     /// # Errors
     /// None: the request always fits.
     pub fn encode(self) -> Result<Frame, EncodeError> {
         let operation = WireOperation::Inspection(self);
-        frame::encode(Kind::ClientRequest, &WireRequest { position: Position::ZERO, operation }, Vec::new())
+        frame::encode(FrameKind::ClientRequest, &WireRequest { position: Position::ZERO, operation }, Vec::new())
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -25,15 +25,15 @@ impl Inspection {
     /// # Errors
     /// The frame has other content.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        let (request, tail): (WireRequest, Bytes) = frame::decode_parts(Kind::ClientRequest, head, tail)?;
+        let (request, tail): (WireRequest, Bytes) = frame::decode_parts(FrameKind::ClientRequest, head, tail)?;
         match request.operation {
             WireOperation::Inspection(inspection) if tail.is_empty() => Ok(inspection),
-            _ => Err(DecodeError::Bodies { kind: Kind::ClientRequest }),
+            _ => Err(DecodeError::Bodies { kind: FrameKind::ClientRequest }),
         }
     }
 }
 
-impl InspectionAnswer {
+impl InspectionResult {
     /// Writes a frame.
     ///
     /// # Errors
@@ -42,8 +42,8 @@ impl InspectionAnswer {
         if let Self::Scrubbed(page) = &self {
             frame::at_most("blocks", page.unrepairable.len(), BLOCKS_MAX)?;
         }
-        let answer = WireAnswer::Inspection(self);
-        frame::encode(Kind::ClientResponse, &WireResponse::Answered { position: Position::ZERO, answer }, Vec::new())
+        let answer = WireResult::Inspection(self);
+        frame::encode(FrameKind::ClientResponse, &WireResponse::Answered { position: Position::ZERO, answer }, Vec::new())
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -51,10 +51,10 @@ impl InspectionAnswer {
     /// # Errors
     /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        let (response, tail): (WireResponse, Bytes) = frame::decode_parts(Kind::ClientResponse, head, tail)?;
+        let (response, tail): (WireResponse, Bytes) = frame::decode_parts(FrameKind::ClientResponse, head, tail)?;
         match response {
-            WireResponse::Answered { answer: WireAnswer::Inspection(answer), .. } if tail.is_empty() => Ok(answer),
-            _ => Err(DecodeError::Bodies { kind: Kind::ClientResponse }),
+            WireResponse::Answered { answer: WireResult::Inspection(answer), .. } if tail.is_empty() => Ok(answer),
+            _ => Err(DecodeError::Bodies { kind: FrameKind::ClientResponse }),
         }
     }
 }

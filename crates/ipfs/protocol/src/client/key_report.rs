@@ -11,13 +11,13 @@ pub enum KeyReport {
     NoSwarm,
     /// The member has all keys of the cluster but these: at most [`LACKING_MAX`](Self::LACKING_MAX), published ones
     /// first.
-    Lacks(Vec<LackingKey>),
+    Lacks(Vec<MissingKey>),
 }
 
 /// A key that a member should have.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct LackingKey {
+pub struct MissingKey {
     /// The IPNS name, in base 36.
     pub id: String,
     /// Whether a reference is published under the key.
@@ -29,7 +29,7 @@ impl KeyReport {
     pub const LACKING_MAX: usize = 100;
 }
 
-impl LackingKey {
+impl MissingKey {
     /// Describes a key.
     #[must_use]
     pub const fn new(id: String, is_published: bool) -> Self {

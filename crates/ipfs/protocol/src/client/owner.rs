@@ -57,7 +57,7 @@ pub struct ListedOwner {
 /// The result of a removal that spares the pins of other owners.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct OwnRemoval {
+pub struct OwnerRemovalOutcome {
     /// The widest extent among the removed pins; `None` if there was no such pin.
     pub widest: Option<PinExtent>,
     /// After a removal without an owner: the owners whose pins of the root stay, at most [`OWNERS_MAX`].

@@ -3,7 +3,7 @@
 use blockraft_types::frames::bounded;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::client::pin_options::{NOTES_MAX, Note};
+use crate::client::pin_options::{NOTES_MAX, PinNote};
 
 /// What to change in a pin. `None` keeps a value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,13 +15,13 @@ pub struct PinEdit {
     pub expires: Option<Option<u64>>,
     /// The metadata that replaces all present metadata.
     #[serde(deserialize_with = "bounded_meta")]
-    pub meta: Option<Vec<Note>>,
+    pub meta: Option<Vec<PinNote>>,
     /// The new owner, or `Some(None)` for none.
     pub owner: Option<Option<String>>,
 }
 
-fn bounded_meta<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<Note>>, D::Error> {
+fn bounded_meta<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<PinNote>>, D::Error> {
     #[derive(Deserialize)]
-    struct Meta(#[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")] Vec<Note>);
-    Ok(Option::<Meta>::deserialize(deserializer)?.map(|meta| meta.0))
+    struct WirePinMetadata(#[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")] Vec<PinNote>);
+    Ok(Option::<WirePinMetadata>::deserialize(deserializer)?.map(|meta| meta.0))
 }

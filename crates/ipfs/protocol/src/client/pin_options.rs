@@ -19,7 +19,7 @@ pub struct PinOptions {
     pub name: String,
     /// The metadata.
     #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")]
-    pub meta: Vec<Note>,
+    pub meta: Vec<PinNote>,
     /// See [`exact_cid`](Self::exact_cid).
     pub is_exact: bool,
     /// See [`exclusive`](Self::exclusive).
@@ -81,7 +81,7 @@ pub enum PinExtent {
 
 /// A part of the metadata of a pin.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Note {
+pub struct PinNote {
     /// The key, at most [`NAME_BYTES_MAX`] bytes.
     #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
     pub key: String,
@@ -120,7 +120,7 @@ impl PinOptions {
     ///
     /// The request fails if the pin exists without this metadata.
     pub fn with_meta(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
-        let note = Note { key: key.into(), value: value.into() };
+        let note = PinNote { key: key.into(), value: value.into() };
         self.meta.retain(|earlier| earlier.key != note.key);
         self.meta.push(note);
         self

@@ -3,12 +3,12 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
-use blockraft_types::frames::kind::Kind;
+use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::request::{WireOperation, WireRequest};
-use crate::client::response::{WireAnswer, WireResponse};
+use crate::client::response::{WireResult, WireResponse};
 
 /// Asks a node whether blocks of an unanswered put are still on their way to other members.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ impl PutProgressRequest {
     pub fn encode(self) -> Result<Frame, EncodeError> {
         frame::at_most("blocks", self.multihashes.len(), BLOCKS_MAX)?;
         let operation = WireOperation::PutProgress { multihashes: self.multihashes };
-        frame::encode(Kind::ClientRequest, &WireRequest { position: Position::ZERO, operation }, Vec::new())
+        frame::encode(FrameKind::ClientRequest, &WireRequest { position: Position::ZERO, operation }, Vec::new())
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -41,10 +41,10 @@ impl PutProgressRequest {
     /// # Errors
     /// The frame has other content.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        let (request, tail): (WireRequest, Bytes) = frame::decode_parts(Kind::ClientRequest, head, tail)?;
+        let (request, tail): (WireRequest, Bytes) = frame::decode_parts(FrameKind::ClientRequest, head, tail)?;
         match request.operation {
             WireOperation::PutProgress { multihashes } if tail.is_empty() => Ok(Self { multihashes }),
-            _ => Err(DecodeError::Bodies { kind: Kind::ClientRequest }),
+            _ => Err(DecodeError::Bodies { kind: FrameKind::ClientRequest }),
         }
     }
 }
@@ -55,8 +55,8 @@ impl PutProgress {
     /// # Errors
     /// None: the answer always fits.
     pub fn encode(self) -> Result<Frame, EncodeError> {
-        let answer = WireAnswer::PutProgress { delivered_bytes: self.delivered_bytes };
-        frame::encode(Kind::ClientResponse, &WireResponse::Answered { position: Position::ZERO, answer }, Vec::new())
+        let answer = WireResult::PutProgress { delivered_bytes: self.delivered_bytes };
+        frame::encode(FrameKind::ClientResponse, &WireResponse::Answered { position: Position::ZERO, answer }, Vec::new())
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -64,12 +64,12 @@ impl PutProgress {
     /// # Errors
     /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        let (response, tail): (WireResponse, Bytes) = frame::decode_parts(Kind::ClientResponse, head, tail)?;
+        let (response, tail): (WireResponse, Bytes) = frame::decode_parts(FrameKind::ClientResponse, head, tail)?;
         match response {
-            WireResponse::Answered { answer: WireAnswer::PutProgress { delivered_bytes }, .. } if tail.is_empty() => {
+            WireResponse::Answered { answer: WireResult::PutProgress { delivered_bytes }, .. } if tail.is_empty() => {
                 Ok(Self { delivered_bytes })
             }
-            _ => Err(DecodeError::Bodies { kind: Kind::ClientResponse }),
+            _ => Err(DecodeError::Bodies { kind: FrameKind::ClientResponse }),
         }
     }
 }

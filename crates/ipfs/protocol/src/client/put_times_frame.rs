@@ -5,12 +5,12 @@
 
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
-use blockraft_types::frames::kind::Kind;
+use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
 use crate::client::put_times::{Histogram, PutTimes, STAGE_BYTES_MAX, STAGES_MAX, StageTimes};
 use crate::client::request::{WireOperation, WireRequest};
-use crate::client::response::{WireAnswer, WireResponse};
+use crate::client::response::{WireResult, WireResponse};
 
 /// Asks a node how long the stages of its clients' puts took.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ impl PutTimesRequest {
     /// None: the request always fits.
     pub fn encode(self) -> Result<Frame, EncodeError> {
         let request = WireRequest { position: Position::ZERO, operation: WireOperation::PutTimes };
-        frame::encode(Kind::ClientRequest, &request, Vec::new())
+        frame::encode(FrameKind::ClientRequest, &request, Vec::new())
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -31,10 +31,10 @@ impl PutTimesRequest {
     /// # Errors
     /// The frame has other content.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        let (request, tail): (WireRequest, Bytes) = frame::decode_parts(Kind::ClientRequest, head, tail)?;
+        let (request, tail): (WireRequest, Bytes) = frame::decode_parts(FrameKind::ClientRequest, head, tail)?;
         match request.operation {
             WireOperation::PutTimes if tail.is_empty() => Ok(Self),
-            _ => Err(DecodeError::Bodies { kind: Kind::ClientRequest }),
+            _ => Err(DecodeError::Bodies { kind: FrameKind::ClientRequest }),
         }
     }
 }
@@ -50,8 +50,8 @@ impl PutTimes {
             frame::at_most("bytes of a stage's name", stage.len(), STAGE_BYTES_MAX)?;
             frame::at_most("steps of a histogram", times.counts.len(), Histogram::STEPS)?;
         }
-        let answer = WireAnswer::PutTimes(self.clone());
-        frame::encode(Kind::ClientResponse, &WireResponse::Answered { position: Position::ZERO, answer }, Vec::new())
+        let answer = WireResult::PutTimes(self.clone());
+        frame::encode(FrameKind::ClientResponse, &WireResponse::Answered { position: Position::ZERO, answer }, Vec::new())
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -59,10 +59,10 @@ impl PutTimes {
     /// # Errors
     /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        let (response, tail): (WireResponse, Bytes) = frame::decode_parts(Kind::ClientResponse, head, tail)?;
+        let (response, tail): (WireResponse, Bytes) = frame::decode_parts(FrameKind::ClientResponse, head, tail)?;
         match response {
-            WireResponse::Answered { answer: WireAnswer::PutTimes(times), .. } if tail.is_empty() => Ok(times),
-            _ => Err(DecodeError::Bodies { kind: Kind::ClientResponse }),
+            WireResponse::Answered { answer: WireResult::PutTimes(times), .. } if tail.is_empty() => Ok(times),
+            _ => Err(DecodeError::Bodies { kind: FrameKind::ClientResponse }),
         }
     }
 }

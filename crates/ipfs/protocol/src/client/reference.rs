@@ -11,15 +11,15 @@ use crate::client::cid_bytes;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reference {
     /// The current CID.
-    pub current: Setting,
+    pub current: ReferenceVersion,
     /// The previous CIDs, newest first; at most [`HISTORY_MAX`].
     #[serde(deserialize_with = "bounded::vec::<_, _, HISTORY_MAX>")]
-    pub history: Vec<Setting>,
+    pub history: Vec<ReferenceVersion>,
 }
 
 /// One CID of a reference.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Setting {
+pub struct ReferenceVersion {
     /// The CID.
     #[serde(with = "cid_bytes")]
     pub target: Cid,
@@ -34,7 +34,7 @@ pub struct ListedReference {
     #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
     pub name: String,
     /// The current CID.
-    pub current: Setting,
+    pub current: ReferenceVersion,
 }
 
 /// A change of a reference, carried out only if the reference is as expected.

@@ -184,7 +184,7 @@ mod tests {
     use blockraft_types::{ClusterId, Incarnation, NodeId};
 
     use super::{EXTENSION_BYTES_MAX, MemberReport, PeerReport, WireReport};
-    use crate::client::key_report::{KeyReport, LackingKey};
+    use crate::client::key_report::{KeyReport, MissingKey};
     use crate::client::status::NodeStatus;
 
     fn sample() -> MemberReport {
@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn the_keys_of_a_report_have_golden_bytes_and_later_fields_may_follow() {
-        let lacking = KeyReport::Lacks(vec![LackingKey::new("k".to_owned(), true)]);
+        let lacking = KeyReport::Lacks(vec![MissingKey::new("k".to_owned(), true)]);
         for (keys, golden) in [(KeyReport::NoSwarm, &[1, 0][..]), (lacking, &[1, 1, 1, 1, b'k', 1])] {
             let report = MemberReport { keys: Some(keys), ..sample() };
             assert_eq!(WireReport::from(report.clone()).extension, golden);
@@ -250,7 +250,7 @@ mod tests {
 
     #[test]
     fn keys_that_do_not_fit_are_left_out_and_the_other_fields_stay() {
-        let keys = KeyReport::Lacks(vec![LackingKey::new("k".repeat(EXTENSION_BYTES_MAX), true)]);
+        let keys = KeyReport::Lacks(vec![MissingKey::new("k".repeat(EXTENSION_BYTES_MAX), true)]);
         let expected = MemberReport { undone_recoveries: vec![NodeId(7)], ..sample() };
         let sent = WireReport::from(MemberReport { keys: Some(keys), ..expected.clone() });
         assert_eq!(MemberReport::from(sent), expected);

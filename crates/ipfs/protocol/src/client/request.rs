@@ -6,16 +6,16 @@ use blockraft_types::frames::bounded;
 use blockraft_types::frames::change::WireChange;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
 use blockraft_types::frames::header::BodyReader;
-use blockraft_types::frames::kind::Kind;
-use blockraft_types::{MembershipChange, Position, Turn};
+use blockraft_types::frames::kind::FrameKind;
+use blockraft_types::{MembershipChange, Position, RequestId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::client::bucket::BucketOperation;
 use crate::client::consistency::Consistency;
 use crate::client::dump::DumpOperation;
-use crate::client::graph::GraphOperation;
-use crate::client::inspection::Inspection;
+use crate::client::graph::DagOperation;
+use crate::client::inspection::InspectionRequest;
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::swarm::SwarmOperation;
 
@@ -63,7 +63,7 @@ pub enum Operation {
     /// List visible blocks in the order of their multihashes.
     List {
         /// The end of the page before, or `None` for the first page.
-        cursor: Option<Cursor>,
+        cursor: Option<ListCursor>,
         /// The most blocks in the page; the node may send fewer.
         limit: u32,
         /// How sure the answer has to be.
@@ -83,14 +83,14 @@ pub enum Operation {
     /// Make blocks visible, each once; safe to repeat with the same turn after any outcome.
     PutInSession {
         /// The turn of the first block; every further block has the next turn.
-        turn: Turn,
+        turn: RequestId,
         /// At most [`BLOCKS_MAX`].
         blocks: Vec<UnverifiedBlock>,
     },
     /// Make blocks invisible, each once; safe to repeat with the same turn after any outcome.
     DeleteInSession {
         /// The turn of the first block; every further block has the next turn.
-        turn: Turn,
+        turn: RequestId,
         /// At most [`BLOCKS_MAX`].
         multihashes: Vec<Multihash>,
     },
@@ -107,7 +107,7 @@ pub struct UnverifiedBlock {
 
 /// Where a page of a listing ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Cursor {
+pub struct ListCursor {
     /// The last block of the page.
     pub after: Multihash,
     /// The position at which the page was true; the next page is never older.
@@ -144,7 +144,7 @@ impl Request {
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         let (operation, bodies) = WireOperation::split(&self.operation);
         frame::at_most("blocks", operation.blocks(), BLOCKS_MAX)?;
-        frame::encode(Kind::ClientRequest, &WireRequest { position: self.position, operation }, bodies)
+        frame::encode(FrameKind::ClientRequest, &WireRequest { position: self.position, operation }, bodies)
     }
 
     /// Reads a frame; blocks are slices of it.
@@ -152,7 +152,7 @@ impl Request {
     /// # Errors
     /// The bytes are not exactly one frame of the right kind in the supported version.
     pub fn decode(frame: Bytes) -> Result<Self, DecodeError> {
-        frame::decode(Kind::ClientRequest, frame).and_then(Self::join)
+        frame::decode(FrameKind::ClientRequest, frame).and_then(Self::join)
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -160,15 +160,15 @@ impl Request {
     /// # Errors
     /// As [`decode`](Self::decode).
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        frame::decode_parts(Kind::ClientRequest, head, tail).and_then(Self::join)
+        frame::decode_parts(FrameKind::ClientRequest, head, tail).and_then(Self::join)
     }
 
     pub(super) fn join((header, tail): (WireRequest, Bytes)) -> Result<Self, DecodeError> {
         let mut bodies = BodyReader::new(tail);
-        let operation = header.operation.join(&mut bodies).ok_or(DecodeError::Bodies { kind: Kind::ClientRequest })?;
+        let operation = header.operation.join(&mut bodies).ok_or(DecodeError::Bodies { kind: FrameKind::ClientRequest })?;
         match bodies.rest_bytes() {
             0 => Ok(Self { position: header.position, operation }),
-            _ => Err(DecodeError::Bodies { kind: Kind::ClientRequest }),
+            _ => Err(DecodeError::Bodies { kind: FrameKind::ClientRequest }),
         }
     }
 }
@@ -203,7 +203,7 @@ pub(super) enum WireOperation {
         multihashes: Vec<Multihash>,
     },
     List {
-        cursor: Option<Cursor>,
+        cursor: Option<ListCursor>,
         limit: u32,
         consistency: Consistency,
     },
@@ -211,19 +211,19 @@ pub(super) enum WireOperation {
     ChangeMembers(WireChange),
     OpenSession,
     PutInSession {
-        turn: Turn,
+        turn: RequestId,
         #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
         blocks: Vec<BlockHead>,
     },
     DeleteInSession {
-        turn: Turn,
+        turn: RequestId,
         #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
         multihashes: Vec<Multihash>,
     },
     /// See [`PutTimesRequest`](crate::client::PutTimesRequest).
     PutTimes,
-    /// See [`GraphRequest`](crate::client::GraphRequest).
-    Graph(GraphOperation),
+    /// See [`DagRequest`](crate::client::DagRequest).
+    Graph(DagOperation),
     /// See [`PutProgressRequest`](crate::client::PutProgressRequest).
     PutProgress {
         #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
@@ -232,7 +232,7 @@ pub(super) enum WireOperation {
     /// A request with frames of its own.
     Dump(DumpOperation),
     /// A request with a type of its own.
-    Inspection(Inspection),
+    Inspection(InspectionRequest),
     /// A request with a type of its own.
     Bucket(BucketOperation),
     /// A request with a type of its own.

@@ -4,21 +4,21 @@ use blockraft_blocks::Multihash;
 use blockraft_types::frames::bounded;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
 use blockraft_types::frames::header::BodyReader;
-use blockraft_types::frames::kind::Kind;
+use blockraft_types::frames::kind::FrameKind;
 use blockraft_types::{ChangeRefusal, Position, SessionId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::client::bucket_answer::BucketAnswer;
-use crate::client::dump::WireDumpAnswer;
-use crate::client::graph::GraphAnswer;
-use crate::client::inspection::InspectionAnswer;
+use crate::client::bucket_answer::BucketResult;
+use crate::client::dump::WireDumpResult;
+use crate::client::graph::DagResult;
+use crate::client::inspection::InspectionResult;
 use crate::client::limits::{BLOCKS_MAX, RELEASE_BYTES_MAX, STATUS_ROWS_MAX};
 use crate::client::put_times::PutTimes;
 use crate::client::refusal::Refusal;
-use crate::client::request::Cursor;
-use crate::client::status::{NodeStatus, Reserve};
-use crate::client::swarm::SwarmAnswer;
+use crate::client::request::ListCursor;
+use crate::client::status::{NodeStatus, QuorumReserve};
+use crate::client::swarm::SwarmResult;
 
 /// The response of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub enum Response {
         /// applied before.
         position: Position,
         /// The answer.
-        answer: Answer,
+        answer: OperationResult,
     },
     /// The request was refused, or its outcome is unknown.
     Refused(Refusal),
@@ -38,7 +38,7 @@ pub enum Response {
 /// The result of an [`Operation`](crate::client::Operation), in the variant of the same name; operations in a session
 /// share the variant.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum OperationResult {
     /// For each block, in the order given.
     Put {
         /// The effects of the put.
@@ -47,12 +47,12 @@ pub enum Answer {
     /// For each block, in the order asked.
     Get {
         /// The results of the get.
-        blocks: Vec<Found>,
+        blocks: Vec<GetResult>,
     },
     /// For each block, in the order asked.
     Stat {
         /// Whether the blocks are visible.
-        presences: Vec<Presence>,
+        presences: Vec<BlockPresence>,
     },
     /// For each block, in the order asked.
     Delete {
@@ -64,7 +64,7 @@ pub enum Answer {
         /// Visible blocks in the order of their multihashes.
         blocks: Vec<ListedBlock>,
         /// Where the next page begins; `None` at the end of the listing.
-        next: Option<Cursor>,
+        next: Option<ListCursor>,
     },
     /// How the node is doing.
     Status(NodeStatus),
@@ -121,7 +121,7 @@ pub enum DeleteOutcome {
 
 /// The result of a get for a block.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Found {
+pub enum GetResult {
     /// The block's bytes, for the client to verify.
     Present(Bytes),
     /// The block is not visible.
@@ -134,7 +134,7 @@ pub enum Found {
 
 /// The result of a stat for a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Presence {
+pub enum BlockPresence {
     /// The block is visible.
     Present {
         /// The length of the block in bytes.
@@ -162,12 +162,12 @@ impl Response {
         let (header, bodies) = match self {
             Self::Answered { position, answer } => {
                 check(answer)?;
-                let (answer, bodies) = WireAnswer::split(answer);
+                let (answer, bodies) = WireResult::split(answer);
                 (WireResponse::Answered { position: *position, answer }, bodies)
             }
             Self::Refused(refusal) => (WireResponse::Refused(*refusal), Vec::new()),
         };
-        frame::encode(Kind::ClientResponse, &header, bodies)
+        frame::encode(FrameKind::ClientResponse, &header, bodies)
     }
 
     /// Reads a frame; blocks are slices of it.
@@ -175,7 +175,7 @@ impl Response {
     /// # Errors
     /// The bytes are not exactly one frame of the right kind in the supported version.
     pub fn decode(frame: Bytes) -> Result<Self, DecodeError> {
-        frame::decode(Kind::ClientResponse, frame).and_then(Self::join)
+        frame::decode(FrameKind::ClientResponse, frame).and_then(Self::join)
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -183,21 +183,21 @@ impl Response {
     /// # Errors
     /// As [`decode`](Self::decode).
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        frame::decode_parts(Kind::ClientResponse, head, tail).and_then(Self::join)
+        frame::decode_parts(FrameKind::ClientResponse, head, tail).and_then(Self::join)
     }
 
     fn join((header, tail): (WireResponse, Bytes)) -> Result<Self, DecodeError> {
         let mut bodies = BodyReader::new(tail);
         let response = match header {
             WireResponse::Answered { position, answer } => {
-                let answer = answer.join(&mut bodies).ok_or(DecodeError::Bodies { kind: Kind::ClientResponse })?;
+                let answer = answer.join(&mut bodies).ok_or(DecodeError::Bodies { kind: FrameKind::ClientResponse })?;
                 Self::Answered { position, answer }
             }
             WireResponse::Refused(refusal) => Self::Refused(refusal),
         };
         match bodies.rest_bytes() {
             0 => Ok(response),
-            _ => Err(DecodeError::Bodies { kind: Kind::ClientResponse }),
+            _ => Err(DecodeError::Bodies { kind: FrameKind::ClientResponse }),
         }
     }
 }
@@ -207,23 +207,23 @@ impl Response {
 /// The order of the variants is part of the wire format and changes only with the version.
 #[derive(Serialize, Deserialize)]
 pub(super) enum WireResponse {
-    Answered { position: Position, answer: WireAnswer },
+    Answered { position: Position, answer: WireResult },
     Refused(Refusal),
 }
 
 #[derive(Serialize, Deserialize)]
-pub(super) enum WireAnswer {
+pub(super) enum WireResult {
     Put {
         #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
         outcomes: Vec<PutOutcome>,
     },
     Get {
         #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
-        blocks: Vec<WireFound>,
+        blocks: Vec<WireGetResult>,
     },
     Stat {
         #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
-        presences: Vec<Presence>,
+        presences: Vec<BlockPresence>,
     },
     Delete {
         #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
@@ -232,7 +232,7 @@ pub(super) enum WireAnswer {
     List {
         #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
         blocks: Vec<ListedBlock>,
-        next: Option<Cursor>,
+        next: Option<ListCursor>,
     },
     Status(NodeStatus),
     ChangeMembers {
@@ -244,68 +244,68 @@ pub(super) enum WireAnswer {
     /// An answer with a type of its own.
     PutTimes(PutTimes),
     /// An answer with a type of its own.
-    Graph(GraphAnswer),
+    Graph(DagResult),
     /// An answer with a type of its own.
     PutProgress {
         delivered_bytes: Option<u64>,
     },
     /// An answer with a type of its own.
-    Dump(WireDumpAnswer),
+    Dump(WireDumpResult),
     /// An answer with a type of its own.
-    Inspection(InspectionAnswer),
+    Inspection(InspectionResult),
     /// An answer with a type of its own.
-    Bucket(BucketAnswer),
+    Bucket(BucketResult),
     /// An answer with a type of its own.
-    Swarm(Box<SwarmAnswer>),
+    Swarm(Box<SwarmResult>),
 }
 
 #[derive(Serialize, Deserialize)]
-pub(super) enum WireFound {
+pub(super) enum WireGetResult {
     Present { length: u64 },
     Absent,
     Unreadable,
     LeftOut,
 }
 
-impl WireAnswer {
-    fn split(answer: &Answer) -> (Self, Vec<Bytes>) {
+impl WireResult {
+    fn split(answer: &OperationResult) -> (Self, Vec<Bytes>) {
         let header = match answer {
-            Answer::Put { outcomes } => Self::Put { outcomes: outcomes.clone() },
-            Answer::Get { blocks } => {
+            OperationResult::Put { outcomes } => Self::Put { outcomes: outcomes.clone() },
+            OperationResult::Get { blocks } => {
                 let bodies = blocks.iter().filter_map(|found| match found {
-                    Found::Present(bytes) => Some(bytes.clone()),
-                    Found::Absent | Found::Unreadable | Found::LeftOut => None,
+                    GetResult::Present(bytes) => Some(bytes.clone()),
+                    GetResult::Absent | GetResult::Unreadable | GetResult::LeftOut => None,
                 });
-                return (Self::Get { blocks: blocks.iter().map(WireFound::of).collect() }, bodies.collect());
+                return (Self::Get { blocks: blocks.iter().map(WireGetResult::of).collect() }, bodies.collect());
             }
-            Answer::Stat { presences } => Self::Stat { presences: presences.clone() },
-            Answer::Delete { outcomes } => Self::Delete { outcomes: outcomes.clone() },
-            Answer::List { blocks, next } => Self::List { blocks: blocks.clone(), next: *next },
-            Answer::Status(status) => Self::Status(status.clone()),
-            Answer::ChangeMembers { outcome } => Self::ChangeMembers { outcome: *outcome },
-            Answer::SessionOpened { session } => Self::SessionOpened { session: *session },
+            OperationResult::Stat { presences } => Self::Stat { presences: presences.clone() },
+            OperationResult::Delete { outcomes } => Self::Delete { outcomes: outcomes.clone() },
+            OperationResult::List { blocks, next } => Self::List { blocks: blocks.clone(), next: *next },
+            OperationResult::Status(status) => Self::Status(status.clone()),
+            OperationResult::ChangeMembers { outcome } => Self::ChangeMembers { outcome: *outcome },
+            OperationResult::SessionOpened { session } => Self::SessionOpened { session: *session },
         };
         (header, Vec::new())
     }
 
-    fn join(self, bodies: &mut BodyReader) -> Option<Answer> {
+    fn join(self, bodies: &mut BodyReader) -> Option<OperationResult> {
         Some(match self {
-            Self::Put { outcomes } => Answer::Put { outcomes },
+            Self::Put { outcomes } => OperationResult::Put { outcomes },
             Self::Get { blocks } => {
                 let found = |found| match found {
-                    WireFound::Present { length } => bodies.take(length).map(Found::Present),
-                    WireFound::Absent => Some(Found::Absent),
-                    WireFound::Unreadable => Some(Found::Unreadable),
-                    WireFound::LeftOut => Some(Found::LeftOut),
+                    WireGetResult::Present { length } => bodies.take(length).map(GetResult::Present),
+                    WireGetResult::Absent => Some(GetResult::Absent),
+                    WireGetResult::Unreadable => Some(GetResult::Unreadable),
+                    WireGetResult::LeftOut => Some(GetResult::LeftOut),
                 };
-                Answer::Get { blocks: blocks.into_iter().map(found).collect::<Option<_>>()? }
+                OperationResult::Get { blocks: blocks.into_iter().map(found).collect::<Option<_>>()? }
             }
-            Self::Stat { presences } => Answer::Stat { presences },
-            Self::Delete { outcomes } => Answer::Delete { outcomes },
-            Self::List { blocks, next } => Answer::List { blocks, next },
-            Self::Status(status) => Answer::Status(status),
-            Self::ChangeMembers { outcome } => Answer::ChangeMembers { outcome },
-            Self::SessionOpened { session } => Answer::SessionOpened { session },
+            Self::Stat { presences } => OperationResult::Stat { presences },
+            Self::Delete { outcomes } => OperationResult::Delete { outcomes },
+            Self::List { blocks, next } => OperationResult::List { blocks, next },
+            Self::Status(status) => OperationResult::Status(status),
+            Self::ChangeMembers { outcome } => OperationResult::ChangeMembers { outcome },
+            Self::SessionOpened { session } => OperationResult::SessionOpened { session },
             Self::PutTimes(_)
             | Self::Graph(_)
             | Self::PutProgress { .. }
@@ -319,31 +319,31 @@ impl WireAnswer {
     }
 }
 
-impl WireFound {
-    fn of(found: &Found) -> Self {
+impl WireGetResult {
+    fn of(found: &GetResult) -> Self {
         match found {
-            Found::Present(bytes) => Self::Present { length: bytes.len() as u64 },
-            Found::Absent => Self::Absent,
-            Found::Unreadable => Self::Unreadable,
-            Found::LeftOut => Self::LeftOut,
+            GetResult::Present(bytes) => Self::Present { length: bytes.len() as u64 },
+            GetResult::Absent => Self::Absent,
+            GetResult::Unreadable => Self::Unreadable,
+            GetResult::LeftOut => Self::LeftOut,
         }
     }
 }
 
-fn check(answer: &Answer) -> Result<(), EncodeError> {
+fn check(answer: &OperationResult) -> Result<(), EncodeError> {
     let blocks = match answer {
-        Answer::ChangeMembers { .. } | Answer::SessionOpened { .. } => return Ok(()),
-        Answer::Put { outcomes } => outcomes.len(),
-        Answer::Get { blocks } => blocks.len(),
-        Answer::Stat { presences } => presences.len(),
-        Answer::Delete { outcomes } => outcomes.len(),
-        Answer::List { blocks, .. } => blocks.len(),
-        Answer::Status(status) => {
+        OperationResult::ChangeMembers { .. } | OperationResult::SessionOpened { .. } => return Ok(()),
+        OperationResult::Put { outcomes } => outcomes.len(),
+        OperationResult::Get { blocks } => blocks.len(),
+        OperationResult::Stat { presences } => presences.len(),
+        OperationResult::Delete { outcomes } => outcomes.len(),
+        OperationResult::List { blocks, .. } => blocks.len(),
+        OperationResult::Status(status) => {
             frame::at_most("bytes of a release's name", status.release.len(), RELEASE_BYTES_MAX)?;
             frame::at_most("groups", status.groups.len(), STATUS_ROWS_MAX)?;
             let far = status.groups.iter().filter_map(|group| match &group.reserve {
-                Some(Reserve::Short { far }) => Some(far.len()),
-                Some(Reserve::Impossible | Reserve::Enough) | None => None,
+                Some(QuorumReserve::Short { far }) => Some(far.len()),
+                Some(QuorumReserve::Impossible | QuorumReserve::Enough) | None => None,
             });
             frame::at_most("voters that are far behind", far.max().unwrap_or(0), STATUS_ROWS_MAX)?;
             let members = status.groups.iter().map(|group| group.members.len());

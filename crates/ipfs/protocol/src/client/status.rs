@@ -53,7 +53,7 @@ pub struct GroupStatus {
     /// The total length of the visible blocks in bytes.
     pub block_bytes: u64,
     /// Whether a voter may fail without a wait for a voter that is far behind; known to leaders alone.
-    pub reserve: Option<Reserve>,
+    pub reserve: Option<QuorumReserve>,
     /// All members, with the node itself, at most [`STATUS_ROWS_MAX`].
     #[serde(deserialize_with = "bounded::vec::<_, _, STATUS_ROWS_MAX>")]
     pub members: Vec<MemberStatus>,
@@ -83,7 +83,7 @@ pub struct MemberStatus {
 ///
 /// If not, the failure of a close voter stops all writes until another voter has copied the missing entries.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Reserve {
+pub enum QuorumReserve {
     /// The group has at most two voters.
     Impossible,
     /// Enough voters are close.

@@ -104,9 +104,9 @@ pub enum SwarmOperation {
 /// The answer to a [`SwarmOperation`]. The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum SwarmAnswer {
+pub enum SwarmResult {
     /// Why the request failed; see [`failed`](Self::failed).
-    Failed(SwarmFault, String),
+    Failed(SwarmFailureKind, String),
     /// The fetch of this pin is recorded.
     Ordered(PinId),
     /// The status of a fetch.
@@ -129,7 +129,7 @@ pub enum SwarmAnswer {
 /// The kinds of failed requests. The order of the variants is part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum SwarmFault {
+pub enum SwarmFailureKind {
     /// The request is wrong.
     Invalid,
     /// The node has no swarm, or its settings don't allow the request.
@@ -191,10 +191,10 @@ pub struct IpnsKey {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PrivateKey(#[serde(deserialize_with = "bounded::vec::<_, _, PRIVATE_KEY_BYTES_MAX>")] Vec<u8>);
 
-impl SwarmAnswer {
+impl SwarmResult {
     /// A failure, with as much of `cause` as fits.
     #[must_use]
-    pub fn failed(fault: SwarmFault, cause: &str) -> Self {
+    pub fn failed(fault: SwarmFailureKind, cause: &str) -> Self {
         Self::Failed(fault, shortened(cause))
     }
 }

@@ -1,13 +1,13 @@
-//! The frames of [`SwarmOperation`] and [`SwarmAnswer`].
+//! The frames of [`SwarmOperation`] and [`SwarmResult`].
 
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
-use blockraft_types::frames::kind::Kind;
+use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
 use crate::client::request::{WireOperation, WireRequest};
-use crate::client::response::{WireAnswer, WireResponse};
-use crate::client::swarm::{ORIGINS_MAX, SwarmAnswer, SwarmOperation};
+use crate::client::response::{WireResult, WireResponse};
+use crate::client::swarm::{ORIGINS_MAX, SwarmResult, SwarmOperation};
 
 impl SwarmOperation {
     /// Writes a frame.
@@ -19,7 +19,7 @@ impl SwarmOperation {
             frame::at_most("origins", origins.len(), ORIGINS_MAX)?;
         }
         let request = WireRequest { position: Position::ZERO, operation: WireOperation::Swarm(Box::new(self.clone())) };
-        let frame = frame::encode(Kind::ClientRequest, &request, Vec::new())?;
+        let frame = frame::encode(FrameKind::ClientRequest, &request, Vec::new())?;
         frame::at_most("bytes of a request", frame.frame_bytes(), REQUEST_BYTES_MAX)?;
         Ok(frame)
     }
@@ -29,21 +29,21 @@ impl SwarmOperation {
     /// # Errors
     /// The frame has other content.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
-        match frame::decode_parts(Kind::ClientRequest, head, tail)? {
+        match frame::decode_parts(FrameKind::ClientRequest, head, tail)? {
             (WireRequest { operation: WireOperation::Swarm(operation), .. }, tail) if tail.is_empty() => Ok(*operation),
-            _ => Err(DecodeError::Bodies { kind: Kind::ClientRequest }),
+            _ => Err(DecodeError::Bodies { kind: FrameKind::ClientRequest }),
         }
     }
 }
 
-impl SwarmAnswer {
+impl SwarmResult {
     /// Writes a frame, with the position at which the answer is true.
     ///
     /// # Errors
     /// More bytes than a frame may hold.
     pub fn encode(self, position: Position) -> Result<Frame, EncodeError> {
-        let response = WireResponse::Answered { position, answer: WireAnswer::Swarm(Box::new(self)) };
-        frame::encode(Kind::ClientResponse, &response, Vec::new())
+        let response = WireResponse::Answered { position, answer: WireResult::Swarm(Box::new(self)) };
+        frame::encode(FrameKind::ClientResponse, &response, Vec::new())
     }
 
     /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
@@ -51,11 +51,11 @@ impl SwarmAnswer {
     /// # Errors
     /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<(Position, Self), DecodeError> {
-        match frame::decode_parts(Kind::ClientResponse, head, tail)? {
-            (WireResponse::Answered { position, answer: WireAnswer::Swarm(answer) }, tail) if tail.is_empty() => {
+        match frame::decode_parts(FrameKind::ClientResponse, head, tail)? {
+            (WireResponse::Answered { position, answer: WireResult::Swarm(answer) }, tail) if tail.is_empty() => {
                 Ok((position, *answer))
             }
-            _ => Err(DecodeError::Bodies { kind: Kind::ClientResponse }),
+            _ => Err(DecodeError::Bodies { kind: FrameKind::ClientResponse }),
         }
     }
 }

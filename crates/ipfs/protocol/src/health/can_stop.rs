@@ -5,9 +5,9 @@ use blockraft_types::{LogIndex, NodeId, Role};
 use crate::client::{GroupStatus, MemberKind};
 use crate::health::diagnosis::{member_problems, misses_packed_blocks};
 use crate::health::keys::{first_and_count, unreplicated_keys};
-use crate::health::names::Names;
-use crate::health::observation::Observations;
-use crate::health::problem::{Problem, ProblemKind};
+use crate::health::names::NodeNames;
+use crate::health::observation::ClusterObservations;
+use crate::health::problem::{HealthProblem, ProblemKind};
 use crate::health::quorum::{is_member, is_quorum, reaches, voters};
 
 /// Whether a member may stop.
@@ -26,7 +26,7 @@ pub enum StopVerdict {
 
 /// The last entry that the leader knows to be committed; `None` without a report from a leader.
 #[must_use]
-pub fn committed(seen: &Observations) -> Option<LogIndex> {
+pub fn committed(seen: &ClusterObservations) -> Option<LogIndex> {
     leader(seen).map(|leader| leader.commit_index.max(leader.last_applied.index))
 }
 
@@ -38,13 +38,13 @@ pub fn committed(seen: &Observations) -> Option<LogIndex> {
 /// Under writes, no follower has the leader's commit index of the same moment, so pass an earlier result of
 /// [`committed`](fn@committed).
 #[must_use]
-pub fn can_stop(seen: &Observations, node: NodeId, committed: LogIndex) -> StopVerdict {
-    can_stop_named(seen, node, committed, &Names::default())
+pub fn can_stop(seen: &ClusterObservations, node: NodeId, committed: LogIndex) -> StopVerdict {
+    can_stop_named(seen, node, committed, &NodeNames::default())
 }
 
 /// As [`can_stop()`], with the members' names in the reasons.
 #[must_use]
-pub fn can_stop_named(seen: &Observations, node: NodeId, committed: LogIndex, names: &Names) -> StopVerdict {
+pub fn can_stop_named(seen: &ClusterObservations, node: NodeId, committed: LogIndex, names: &NodeNames) -> StopVerdict {
     let Some(leader) = leader(seen) else { return StopVerdict::NotNow(vec!["no leader responds".to_owned()]) };
     if !is_member(leader, node) {
         return StopVerdict::NoMember;
@@ -62,7 +62,7 @@ pub fn can_stop_named(seen: &Observations, node: NodeId, committed: LogIndex, na
         return StopVerdict::NotNow(vec![reason]);
     }
     let (accepts_full, accepts_lost) = (!is_needed_for_space(seen, leader, node), all_lack_the_same(seen, leader));
-    let counts = |problem: &&Problem| {
+    let counts = |problem: &&HealthProblem| {
         let is_accepted = (accepts_full && matches!(problem.kind, ProblemKind::DiskFull(_)))
             || (accepts_lost && matches!(problem.kind, ProblemKind::Unrepairable(_)));
         !is_accepted
@@ -97,18 +97,18 @@ pub fn can_stop_named(seen: &Observations, node: NodeId, committed: LogIndex, na
     StopVerdict::NotNow(reasons)
 }
 
-fn leader(seen: &Observations) -> Option<&GroupStatus> {
+fn leader(seen: &ClusterObservations) -> Option<&GroupStatus> {
     seen.view().filter(|view| view.role == Role::Leader)
 }
 
 /// Whether `node` is part of a majority whose disks aren't full.
-fn is_needed_for_space(seen: &Observations, leader: &GroupStatus, node: NodeId) -> bool {
+fn is_needed_for_space(seen: &ClusterObservations, leader: &GroupStatus, node: NodeId) -> bool {
     let has_space = |voter| !member_problems(seen, voter).iter().any(|it| matches!(it.kind, ProblemKind::DiskFull(_)));
     has_space(node) && is_quorum(leader, has_space)
 }
 
 /// Whether all voters lack the same blocks and no others. Equal counts don't show that: each may have another's block.
-fn all_lack_the_same(seen: &Observations, leader: &GroupStatus) -> bool {
+fn all_lack_the_same(seen: &ClusterObservations, leader: &GroupStatus) -> bool {
     let mut digests = voters(leader).map(|voter| seen.report(voter)?.health?.unrepairable_digest);
     digests.next().flatten().is_some_and(|first| digests.all(|digest| digest == Some(first)))
 }

@@ -6,17 +6,17 @@ use std::collections::BTreeMap;
 use blockraft_types::{NodeId, Role};
 
 use crate::client::{BucketMember, CatalogAlarm, GroupStatus, MemberKind, MemberReport, StoreHealth};
-use crate::health::observation::{ClockOffset, NoReport, Observations, replaced_by};
-use crate::health::problem::{Problem, ProblemKind};
+use crate::health::observation::{ClockOffset, NoReport, ClusterObservations, replaced_by};
+use crate::health::problem::{HealthProblem, ProblemKind};
 use crate::health::quorum::{follows, is_member, reaches};
 
 /// All problems except a missing quorum, in no particular order.
-pub(crate) fn problems(seen: &Observations, view: &GroupStatus) -> Vec<Problem> {
+pub(crate) fn problems(seen: &ClusterObservations, view: &GroupStatus) -> Vec<HealthProblem> {
     if seen.newest().and_then(replaced_by).is_some() {
         // The observer sees only the abandoned history, whose view of the others is wrong.
-        return vec![Problem::of_cluster(ProblemKind::Replaced)];
+        return vec![HealthProblem::of_cluster(ProblemKind::Replaced)];
     }
-    let mut found: Vec<Problem> = view.members.iter().flat_map(|member| member_problems(seen, member.node)).collect();
+    let mut found: Vec<HealthProblem> = view.members.iter().flat_map(|member| member_problems(seen, member.node)).collect();
     // Only a leader certainly knows all new members.
     let others = seen.all_reports().filter(|report| !is_member(view, report.status.node));
     let removed = others.filter(|report| view.role == Role::Leader || report.superseded_by.is_some());
@@ -35,13 +35,13 @@ pub(crate) fn problems(seen: &Observations, view: &GroupStatus) -> Vec<Problem> 
     found.extend(cut_off(seen, view));
     found.extend(wrong_clocks(seen, view));
     let catalogs = catalog_fault(seen).map(|_| ProblemKind::Catalogs(alarm(seen).cloned()));
-    found.extend(catalogs.into_iter().chain(bucket_problems(seen)).map(Problem::of_cluster));
+    found.extend(catalogs.into_iter().chain(bucket_problems(seen)).map(HealthProblem::of_cluster));
     found
 }
 
 /// The reasons why the cluster can't rely on one member, apart from its connections to other followers.
 #[must_use]
-pub fn member_problems(seen: &Observations, node: NodeId) -> Vec<Problem> {
+pub fn member_problems(seen: &ClusterObservations, node: NodeId) -> Vec<HealthProblem> {
     let Some(view) = seen.view() else { return Vec::new() };
     let observation = seen.of(node);
     let kinds = match observation.map(|it| &it.report) {
@@ -62,11 +62,11 @@ pub fn member_problems(seen: &Observations, node: NodeId) -> Vec<Problem> {
 }
 
 /// `members admit` needs the address as it is configured, and the observer may know only the IP address.
-pub(crate) fn address_of(seen: &Observations, node: NodeId) -> Option<String> {
+pub(crate) fn address_of(seen: &ClusterObservations, node: NodeId) -> Option<String> {
     seen.hearsay(node).find_map(|peer| peer.address.clone()).or_else(|| seen.of(node)?.address.clone())
 }
 
-fn reported_problems(seen: &Observations, view: &GroupStatus, report: &MemberReport) -> Vec<ProblemKind> {
+fn reported_problems(seen: &ClusterObservations, view: &GroupStatus, report: &MemberReport) -> Vec<ProblemKind> {
     if replaced_by(report).is_some() {
         return vec![ProblemKind::NotFollowing(Some("it runs a second cluster, and refuses writes".to_owned()))];
     }
@@ -96,7 +96,7 @@ pub(crate) const fn store_problem(store: StoreHealth, free_bytes: Option<u64>) -
 
 /// The number of blocks that a member far behind has, and that of the cluster; `None` if the member is close.
 #[must_use]
-pub fn catch_up(seen: &Observations, node: NodeId) -> Option<(u64, u64)> {
+pub fn catch_up(seen: &ClusterObservations, node: NodeId) -> Option<(u64, u64)> {
     let (report, ahead) = (seen.report(node)?, seen.newest()?.group()?);
     let own = report.group()?;
     let entries = ahead.last_applied.index.0.saturating_sub(own.last_applied.index.0);
@@ -108,7 +108,7 @@ pub fn catch_up(seen: &Observations, node: NodeId) -> Option<(u64, u64)> {
 }
 
 /// Members that run but aren't connected to each other. Each pair is reported once, at the member with more such pairs.
-fn cut_off(seen: &Observations, view: &GroupStatus) -> Vec<Problem> {
+fn cut_off(seen: &ClusterObservations, view: &GroupStatus) -> Vec<HealthProblem> {
     let settled = members(seen, view).filter(|report| CONNECTED_WITHIN_MS <= report.status.uptime_ms);
     let unreached = |report: &MemberReport| -> Vec<NodeId> {
         let is_down = |own: &GroupStatus, node| is_member(own, node) && !reaches(own, node);
@@ -133,7 +133,7 @@ fn cut_off(seen: &Observations, view: &GroupStatus) -> Vec<Problem> {
 }
 
 /// Compares the members' clocks with the one that most of them agree with. The observer's clock only breaks ties.
-fn wrong_clocks(seen: &Observations, view: &GroupStatus) -> Vec<Problem> {
+fn wrong_clocks(seen: &ClusterObservations, view: &GroupStatus) -> Vec<HealthProblem> {
     let clocks = seen.members.iter().filter(|it| is_member(view, it.node)).filter_map(|it| Some((it.node, it.clock?)));
     let differs = |one: ClockOffset, other| CLOCK_SECONDS_MAX < one.ahead_of(other).unsigned_abs();
     let dissent = |clock: &ClockOffset| {
@@ -147,7 +147,7 @@ fn wrong_clocks(seen: &Observations, view: &GroupStatus) -> Vec<Problem> {
 
 /// The text of the catalog alarm, or else of totals that differ at the same log position.
 #[must_use]
-pub fn catalog_fault(seen: &Observations) -> Option<String> {
+pub fn catalog_fault(seen: &ClusterObservations) -> Option<String> {
     if let Some(alarm) = alarm(seen) {
         return Some(alarm.to_string());
     }
@@ -165,13 +165,13 @@ pub fn catalog_fault(seen: &Observations) -> Option<String> {
     })
 }
 
-fn alarm(seen: &Observations) -> Option<&CatalogAlarm> {
+fn alarm(seen: &ClusterObservations) -> Option<&CatalogAlarm> {
     let latest = || members(seen, seen.view()?).filter_map(|it| it.audit.as_ref()).max_by_key(|audit| audit.index);
     seen.newest()?.audit.as_ref().or_else(latest)?.alarm.as_ref()
 }
 
 /// Whether the bucket fails for a member that isn't known to have a local copy of every block in it.
-pub(crate) fn misses_packed_blocks(seen: &Observations, node: NodeId) -> bool {
+pub(crate) fn misses_packed_blocks(seen: &ClusterObservations, node: NodeId) -> bool {
     let fails = |kind: &ProblemKind| matches!(kind, ProblemKind::BucketFailing(nodes) if nodes.contains(&node));
     let lacking_bytes = seen.report(node).and_then(|report| report.bucket.as_ref()?.lacking_bytes);
     seen.bucket().is_some_and(|bucket| 0 < bucket.cold_blocks)
@@ -179,7 +179,7 @@ pub(crate) fn misses_packed_blocks(seen: &Observations, node: NodeId) -> bool {
         && bucket_problems(seen).iter().any(fails)
 }
 
-fn bucket_problems(seen: &Observations) -> Vec<ProblemKind> {
+fn bucket_problems(seen: &ClusterObservations) -> Vec<ProblemKind> {
     let Some(bucket) = seen.bucket() else { return Vec::new() };
     let is_replaced = |member: &BucketMember| seen.report(member.node).is_some_and(|it| it.is_replaced == Some(true));
     if bucket.members.iter().any(is_replaced) {
@@ -195,7 +195,7 @@ fn bucket_problems(seen: &Observations) -> Vec<ProblemKind> {
 }
 
 /// The reports of the current members that aren't superseded.
-fn members<'a>(seen: &'a Observations, view: &'a GroupStatus) -> impl Iterator<Item = &'a MemberReport> + Clone {
+fn members<'a>(seen: &'a ClusterObservations, view: &'a GroupStatus) -> impl Iterator<Item = &'a MemberReport> + Clone {
     seen.reports().filter(|report| is_member(view, report.status.node) && report.superseded_by.is_none())
 }
 
@@ -203,9 +203,9 @@ fn connect_failure(report: &MemberReport, node: NodeId) -> Option<String> {
     report.peers.iter().find(|peer| peer.node == node)?.connect_failure.clone()
 }
 
-fn problem(view: &GroupStatus, node: NodeId, kind: ProblemKind) -> Problem {
+fn problem(view: &GroupStatus, node: NodeId, kind: ProblemKind) -> HealthProblem {
     let is_learner = view.members.iter().any(|member| member.node == node && member.kind == MemberKind::Learner);
-    Problem { node: Some(node), is_learner, kind }
+    HealthProblem { node: Some(node), is_learner, kind }
 }
 
 /// A smaller lag is usual under load.

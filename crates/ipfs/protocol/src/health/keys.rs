@@ -2,34 +2,34 @@
 
 use blockraft_types::NodeId;
 
-use crate::client::{GroupStatus, KeyReport, LackingKey};
-use crate::health::observation::Observations;
+use crate::client::{GroupStatus, KeyReport, MissingKey};
+use crate::health::observation::ClusterObservations;
 
 /// The IPNS names of the keys that no responding member has.
-pub(crate) fn keyless_names(seen: &Observations, view: &GroupStatus) -> Vec<String> {
+pub(crate) fn keyless_names(seen: &ClusterObservations, view: &GroupStatus) -> Vec<String> {
     lacked_by_all(seen, view, None)
 }
 
 /// The keys that only `node` has. Empty if it doesn't report its keys.
-pub(crate) fn unreplicated_keys(seen: &Observations, view: &GroupStatus, node: NodeId) -> Vec<String> {
+pub(crate) fn unreplicated_keys(seen: &ClusterObservations, view: &GroupStatus, node: NodeId) -> Vec<String> {
     let Some(KeyReport::Lacks(own)) = seen.report(node).and_then(|it| it.keys.as_ref()) else { return Vec::new() };
     lacked_by_all(seen, view, Some(node)).into_iter().filter(|id| !may_lack(own, id)).collect()
 }
 
 /// A name that several keys have. Copied key files cause that, and so can keys from release 0.6.0 or earlier.
-pub(crate) fn conflicting_key_name(seen: &Observations, view: &GroupStatus) -> Option<String> {
+pub(crate) fn conflicting_key_name(seen: &ClusterObservations, view: &GroupStatus) -> Option<String> {
     view.members.iter().find_map(|member| seen.report(member.node)?.key_conflict.clone())
 }
 
 /// The members with a damaged copy of a key, and the key's IPNS name. Leaves out the keys that are `lost` altogether.
-pub(crate) fn damaged_copies(seen: &Observations, view: &GroupStatus, lost: &[String]) -> Vec<(NodeId, String)> {
+pub(crate) fn damaged_copies(seen: &ClusterObservations, view: &GroupStatus, lost: &[String]) -> Vec<(NodeId, String)> {
     let damaged = |node: NodeId| Some((node, seen.report(node)?.damaged_key.clone()?));
     view.members.iter().filter_map(|member| damaged(member.node)).filter(|(_, id)| !lost.contains(id)).collect()
 }
 
 /// The keys that all responding members lack, published ones first. Empty if a member doesn't tell, since it may have
 /// any key.
-fn lacked_by_all(seen: &Observations, view: &GroupStatus, except: Option<NodeId>) -> Vec<String> {
+fn lacked_by_all(seen: &ClusterObservations, view: &GroupStatus, except: Option<NodeId>) -> Vec<String> {
     let mut lists = Vec::new();
     for node in view.members.iter().map(|member| member.node).filter(|node| Some(*node) != except && seen.is_up(*node))
     {
@@ -46,7 +46,7 @@ fn lacked_by_all(seen: &Observations, view: &GroupStatus, except: Option<NodeId>
 }
 
 /// A full list may leave out further keys that the member lacks.
-fn may_lack(list: &[LackingKey], id: &str) -> bool {
+fn may_lack(list: &[MissingKey], id: &str) -> bool {
     KeyReport::LACKING_MAX <= list.len() || list.iter().any(|key| key.id == id)
 }
 

@@ -6,9 +6,9 @@ use blockraft_types::NodeId;
 
 /// The names of the members that have one. Messages keep the id beside the name, since logs and metrics have only ids.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Names(BTreeMap<NodeId, String>);
+pub struct NodeNames(BTreeMap<NodeId, String>);
 
-impl Names {
+impl NodeNames {
     /// A member's name.
     #[must_use]
     pub fn get(&self, node: NodeId) -> Option<&str> {
@@ -41,7 +41,7 @@ impl Names {
     }
 }
 
-impl FromIterator<(NodeId, String)> for Names {
+impl FromIterator<(NodeId, String)> for NodeNames {
     fn from_iter<I: IntoIterator<Item = (NodeId, String)>>(names: I) -> Self {
         Self(names.into_iter().collect())
     }

@@ -7,9 +7,9 @@ use blockraft_types::NodeId;
 
 use crate::client::{CatalogAlarm, GroupStatus};
 use crate::health::diagnosis::address_of;
-use crate::health::names::Names;
-use crate::health::observation::{Observations, replaced_by};
-use crate::health::problem::{Problem, ProblemKind};
+use crate::health::names::NodeNames;
+use crate::health::observation::{ClusterObservations, replaced_by};
+use crate::health::problem::{HealthProblem, ProblemKind};
 use crate::health::quorum::{is_member, is_quorum, reaches, voters};
 
 /// What to do about a cluster's most urgent problem. It is displayed as sentences, without a final full stop.
@@ -108,7 +108,7 @@ pub enum NextStep {
 
 impl NextStep {
     /// The step while nodes run a second cluster, and have fenced themselves.
-    pub(crate) fn after_split(seen: &Observations) -> Option<Self> {
+    pub(crate) fn after_split(seen: &ClusterObservations) -> Option<Self> {
         let by = seen.replaced_by()?;
         let fenced = seen.reports().filter(|report| replaced_by(report).is_some());
         Some(Self::Rejoin { nodes: fenced.map(|report| report.status.node).collect(), by })
@@ -116,7 +116,7 @@ impl NextStep {
 
     /// The step while a member's forced recovery is undone, and its disk isn't replaced yet. It comes before all others,
     /// which could start that disk or prefer its history.
-    pub(crate) fn after_undo(seen: &Observations, problems: &[Problem], has_quorum: bool) -> Option<Self> {
+    pub(crate) fn after_undo(seen: &ClusterObservations, problems: &[HealthProblem], has_quorum: bool) -> Option<Self> {
         let view = seen.view()?;
         let is_undone = |node: &NodeId| {
             let mut undone = seen.reports().flat_map(|report| report.undone_recoveries.iter().copied());
@@ -138,22 +138,22 @@ impl NextStep {
         if !is_quorum(view, |voter| !undone.contains(&voter)) {
             return Some(Self::RecoverWithout(undone));
         }
-        let is_other = |problem: &&Problem| problem.node.is_none_or(|node| !undone.contains(&node));
+        let is_other = |problem: &&HealthProblem| problem.node.is_none_or(|node| !undone.contains(&node));
         Self::of(&problems.iter().filter(is_other).cloned().collect::<Vec<_>>(), Some(view))
     }
 
     /// The step that solves the first of the ranked `problems`.
-    pub(crate) fn of(problems: &[Problem], view: Option<&GroupStatus>) -> Option<Self> {
+    pub(crate) fn of(problems: &[HealthProblem], view: Option<&GroupStatus>) -> Option<Self> {
         let (first, others) = problems.split_first()?;
         let node = first.node;
         Some(match &first.kind {
             ProblemKind::NoMembers => Self::StartCluster,
             ProblemKind::TooFewVoters => restore_quorum(others, view?),
             ProblemKind::NoLeader => {
-                let prevents_election = |it: &&Problem| {
+                let prevents_election = |it: &&HealthProblem| {
                     matches!(it.kind, ProblemKind::DiskFailed | ProblemKind::DiskStalled | ProblemKind::CutOff(..))
                 };
-                let causes: Vec<Problem> = others.iter().filter(prevents_election).cloned().collect();
+                let causes: Vec<HealthProblem> = others.iter().filter(prevents_election).cloned().collect();
                 Self::of(&causes, view).unwrap_or(Self::AwaitElection)
             }
             ProblemKind::Removed(by) => {
@@ -191,19 +191,19 @@ impl NextStep {
 
 impl fmt::Display for NextStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.write(f, &Names::default())
+        self.write(f, &NodeNames::default())
     }
 }
 
 impl NextStep {
-    pub(crate) fn describe(&self, names: &Names) -> String {
+    pub(crate) fn describe(&self, names: &NodeNames) -> String {
         let mut text = String::new();
         self.write(&mut text, names).expect("memory takes all text");
         text
     }
 
     /// Commands get ids, which are never ambiguous.
-    fn write(&self, f: &mut impl fmt::Write, names: &Names) -> fmt::Result {
+    fn write(&self, f: &mut impl fmt::Write, names: &NodeNames) -> fmt::Result {
         let (label, listed) = (|node: &NodeId| names.label(*node), |nodes: &[NodeId]| names.list(nodes));
         match self {
             Self::StartCluster => f.write_str("Start the nodes, or check the network"),
@@ -335,7 +335,7 @@ impl NextStep {
 }
 
 /// Without a quorum, no member can be admitted, removed or replaced.
-fn restore_quorum(problems: &[Problem], view: &GroupStatus) -> NextStep {
+fn restore_quorum(problems: &[HealthProblem], view: &GroupStatus) -> NextStep {
     let voters_with = |has: fn(&ProblemKind) -> bool| -> Vec<NodeId> {
         nodes_with(problems, has).into_iter().filter(|node| voters(view).any(|voter| voter == *node)).collect()
     };
@@ -347,7 +347,7 @@ fn restore_quorum(problems: &[Problem], view: &GroupStatus) -> NextStep {
     }
 }
 
-fn nodes_with(problems: &[Problem], has: fn(&ProblemKind) -> bool) -> Vec<NodeId> {
+fn nodes_with(problems: &[HealthProblem], has: fn(&ProblemKind) -> bool) -> Vec<NodeId> {
     problems.iter().filter(|problem| has(&problem.kind)).filter_map(|problem| problem.node).collect()
 }
 

@@ -9,16 +9,16 @@ use crate::health::quorum::{is_member, is_quorum};
 
 /// The result of asking every member once.
 #[derive(Clone, Debug, Default)]
-pub struct Observations {
+pub struct ClusterObservations {
     /// The nodes that were asked, in the order of their ids.
-    pub members: Vec<Observation>,
+    pub members: Vec<NodeObservation>,
     /// Whether a linearizable read failed. The observer tries one if [`needs_read`](Self::needs_read) is true.
     pub has_read_failed: bool,
 }
 
 /// What the observer learned about one node.
 #[derive(Clone, Debug)]
-pub struct Observation {
+pub struct NodeObservation {
     /// The node.
     pub node: NodeId,
     /// Where the observer looked for the node.
@@ -67,7 +67,7 @@ impl ClockOffset {
     }
 }
 
-impl Observation {
+impl NodeObservation {
     /// An observation without an address and a clock.
     #[must_use]
     pub const fn new(node: NodeId, report: Result<MemberReport, NoReport>) -> Self {
@@ -75,10 +75,10 @@ impl Observation {
     }
 }
 
-impl Observations {
+impl ClusterObservations {
     /// The observation of one node.
     #[must_use]
-    pub fn of(&self, node: NodeId) -> Option<&Observation> {
+    pub fn of(&self, node: NodeId) -> Option<&NodeObservation> {
         self.members.iter().find(|member| member.node == node)
     }
 

@@ -6,11 +6,11 @@ use blockraft_input::size;
 use blockraft_types::NodeId;
 
 use crate::client::CatalogAlarm;
-use crate::health::names::Names;
+use crate::health::names::NodeNames;
 
 /// Something that is wrong with a member or with the whole cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct HealthProblem {
     /// The affected node; `None` for the whole cluster.
     pub node: Option<NodeId>,
     /// Whether the node is a learner.
@@ -96,14 +96,14 @@ impl ProblemKind {
     }
 }
 
-impl Problem {
+impl HealthProblem {
     pub(crate) const fn of_cluster(kind: ProblemKind) -> Self {
         Self { node: None, is_learner: false, kind }
     }
 
     /// The problem in words, with the members' names.
     #[must_use]
-    pub fn describe(&self, names: &Names) -> String {
+    pub fn describe(&self, names: &NodeNames) -> String {
         let mut text = match self.node {
             Some(node) if self.is_learner => names.learner(node) + " ",
             Some(node) => names.label(node) + " ",
@@ -114,21 +114,21 @@ impl Problem {
     }
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for HealthProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.describe(&Names::default()))
+        f.write_str(&self.describe(&NodeNames::default()))
     }
 }
 
 /// For a node's problem, the text lacks its subject.
 impl fmt::Display for ProblemKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.write(f, &Names::default())
+        self.write(f, &NodeNames::default())
     }
 }
 
 impl ProblemKind {
-    fn write(&self, f: &mut impl fmt::Write, names: &Names) -> fmt::Result {
+    fn write(&self, f: &mut impl fmt::Write, names: &NodeNames) -> fmt::Result {
         let listed = |nodes: &[NodeId]| names.list(nodes);
         let because = |cause: &Option<String>| cause.as_ref().map(|cause| format!(" ({cause})")).unwrap_or_default();
         match self {

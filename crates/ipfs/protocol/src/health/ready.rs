@@ -11,7 +11,7 @@ use crate::health::quorum::{is_member, is_quorum};
 ///
 /// A node that is still looking for missing blocks is ready: it fetches any block that a read needs.
 #[derive(Clone, Debug)]
-pub struct ReadyFacts {
+pub struct ReadinessInputs {
     /// The node's status.
     pub group: GroupStatus,
     /// The voter that reports this node as removed.
@@ -28,7 +28,7 @@ pub struct ReadyFacts {
     pub read: Result<(), String>,
 }
 
-impl ReadyFacts {
+impl ReadinessInputs {
     /// Checks whether the node is ready.
     ///
     /// # Errors

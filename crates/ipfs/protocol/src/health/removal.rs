@@ -6,7 +6,7 @@ use blockraft_types::{LogIndex, NodeId};
 
 use crate::client::GroupStatus;
 use crate::health::keys::{first_and_count, keyless_names};
-use crate::health::observation::Observations;
+use crate::health::observation::ClusterObservations;
 
 /// Whether members may be removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub enum RemovalVerdict {
 
 /// The last entry that any member has applied.
 #[must_use]
-pub fn furthest_applied(seen: &Observations) -> LogIndex {
+pub fn furthest_applied(seen: &ClusterObservations) -> LogIndex {
     let members = seen.view().into_iter().flat_map(|view| &view.members);
     members.filter_map(|member| Some(seen.group(member.node)?.last_applied.index)).max().unwrap_or(LogIndex(0))
 }
@@ -32,7 +32,7 @@ pub fn furthest_applied(seen: &Observations) -> LogIndex {
 ///
 /// Under writes, one member is always ahead of the others, so pass an earlier result of [`furthest_applied`].
 #[must_use]
-pub fn can_remove(seen: &Observations, removed: &BTreeSet<NodeId>, applied: LogIndex) -> RemovalVerdict {
+pub fn can_remove(seen: &ClusterObservations, removed: &BTreeSet<NodeId>, applied: LogIndex) -> RemovalVerdict {
     let Some(view) = seen.view() else { return RemovalVerdict::Undecided };
     let (leaving, staying): (Vec<NodeId>, Vec<NodeId>) =
         view.members.iter().map(|member| member.node).partition(|node| removed.contains(node));
@@ -73,7 +73,7 @@ pub fn can_remove(seen: &Observations, removed: &BTreeSet<NodeId>, applied: LogI
 }
 
 /// The keys that no remaining member has, except those that the leaving members report as missing too.
-fn last_keys(seen: &Observations, view: &GroupStatus, leaving: &[NodeId]) -> Vec<String> {
+fn last_keys(seen: &ClusterObservations, view: &GroupStatus, leaving: &[NodeId]) -> Vec<String> {
     let mut remaining = view.clone();
     remaining.members.retain(|member| !leaving.contains(&member.node));
     let mut keys = keyless_names(seen, &remaining);

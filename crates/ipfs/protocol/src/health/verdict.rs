@@ -7,21 +7,21 @@ use blockraft_types::{NodeId, Role};
 use crate::client::GroupStatus;
 use crate::health::diagnosis::{misses_packed_blocks, problems};
 use crate::health::keys::{conflicting_key_name, damaged_copies, first_and_count, keyless_names};
-use crate::health::names::Names;
+use crate::health::names::NodeNames;
 use crate::health::next_step::NextStep;
-use crate::health::observation::Observations;
-use crate::health::problem::{Problem, ProblemKind, counted};
+use crate::health::observation::ClusterObservations;
+use crate::health::problem::{HealthProblem, ProblemKind, counted};
 use crate::health::quorum::{follows, is_quorum, reaches, spare_voters, voters};
 
 /// The health of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verdict {
+pub struct HealthVerdict {
     /// The verdict in a word.
-    pub state: State,
+    pub state: HealthState,
     /// How many more voters can fail, whichever they are, before writes stop or a block may be unreadable.
     pub tolerates: u64,
     /// What is wrong, the most urgent problem first.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<HealthProblem>,
     /// What to do about the first problem, without a final full stop.
     pub next_step: Option<String>,
     step: Option<NextStep>,
@@ -33,12 +33,12 @@ pub struct Verdict {
     damaged_keys: Vec<(NodeId, String)>,
     leader: Option<NodeId>,
     members: usize,
-    names: Names,
+    names: NodeNames,
 }
 
 /// The health of a cluster in a word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
+pub enum HealthState {
     /// Nothing is wrong.
     Healthy,
     /// The cluster has a quorum, but needs attention.
@@ -47,7 +47,7 @@ pub enum State {
     NoQuorum,
 }
 
-impl State {
+impl HealthState {
     /// All states, from the best to the worst.
     pub const ALL: [Self; 3] = [Self::Healthy, Self::Degraded, Self::NoQuorum];
 
@@ -62,30 +62,30 @@ impl State {
     }
 }
 
-impl Verdict {
+impl HealthVerdict {
     /// Applies the rules.
     #[must_use]
-    pub fn of(seen: &Observations) -> Self {
+    pub fn of(seen: &ClusterObservations) -> Self {
         let view = seen.view().filter(|view| !view.members.is_empty());
         let leader = view.and_then(|view| leader_with_quorum(seen, view));
         let mut problems = view.map(|view| problems(seen, view)).unwrap_or_default();
         if leader.is_none() {
             // There is no current leader to follow.
             problems.retain(|problem| !matches!(problem.kind, ProblemKind::NotFollowing(_)));
-            problems.extend(lack_of_quorum(seen, view).map(Problem::of_cluster));
+            problems.extend(lack_of_quorum(seen, view).map(HealthProblem::of_cluster));
         }
         problems.sort_by_key(|problem| problem.kind.rank());
         let keyless = view.map(|view| keyless_names(seen, view)).unwrap_or_default();
         let damaged_keys = view.map(|view| damaged_copies(seen, view, &keyless)).unwrap_or_default();
         let key_conflict = view.and_then(|view| conflicting_key_name(seen, view));
         let state = match leader {
-            None => State::NoQuorum,
+            None => HealthState::NoQuorum,
             Some(_)
                 if problems.is_empty() && keyless.is_empty() && key_conflict.is_none() && damaged_keys.is_empty() =>
             {
-                State::Healthy
+                HealthState::Healthy
             }
-            Some(_) => State::Degraded,
+            Some(_) => HealthState::Degraded,
         };
         let step = NextStep::after_split(seen)
             .or_else(|| NextStep::after_undo(seen, &problems, leader.is_some()))
@@ -110,13 +110,13 @@ impl Verdict {
             problems,
             leader,
             members: view.map_or(0, |view| view.members.len()),
-            names: Names::default(),
+            names: NodeNames::default(),
         }
     }
 
     /// Uses the members' names in the summary and the next step.
     #[must_use]
-    pub fn with_names(self, names: Names) -> Self {
+    pub fn with_names(self, names: NodeNames) -> Self {
         Self { next_step: self.step.as_ref().map(|step| step.describe(&names)), names, ..self }
     }
 
@@ -147,8 +147,8 @@ impl Verdict {
     /// Whether the verdict explains why a write failed or timed out.
     #[must_use]
     pub fn explains_failed_writes(&self) -> bool {
-        let refuses = |it: &Problem| matches!(it.kind, ProblemKind::Replaced | ProblemKind::Removed(Some(_)));
-        self.state == State::NoQuorum || self.problems.iter().any(refuses)
+        let refuses = |it: &HealthProblem| matches!(it.kind, ProblemKind::Replaced | ProblemKind::Removed(Some(_)));
+        self.state == HealthState::NoQuorum || self.problems.iter().any(refuses)
     }
 
     /// The problems, or else the members and their leader, without a final full stop.
@@ -168,18 +168,18 @@ impl Verdict {
     pub fn detail(&self) -> String {
         let failures = counted(self.tolerates, "voter failure");
         let tolerance = match (self.state, self.tolerates) {
-            (State::NoQuorum, _) => String::new(),
-            (State::Healthy, 0) => " The cluster tolerates no failure; that takes three voters.".to_owned(),
-            (State::Healthy, _) => format!(" The cluster tolerates {failures}."),
-            (State::Degraded, 0) => " The cluster still has a quorum, but tolerates no further failure.".to_owned(),
-            (State::Degraded, _) => format!(" The cluster still has a quorum, and tolerates {failures}."),
+            (HealthState::NoQuorum, _) => String::new(),
+            (HealthState::Healthy, 0) => " The cluster tolerates no failure; that takes three voters.".to_owned(),
+            (HealthState::Healthy, _) => format!(" The cluster tolerates {failures}."),
+            (HealthState::Degraded, 0) => " The cluster still has a quorum, but tolerates no further failure.".to_owned(),
+            (HealthState::Degraded, _) => format!(" The cluster still has a quorum, and tolerates {failures}."),
         };
         let step = self.next_step.as_ref().map(|step| format!(" {step}.")).unwrap_or_default();
         format!("{}.{tolerance}{step}", self.summary())
     }
 }
 
-impl fmt::Display for Verdict {
+impl fmt::Display for HealthVerdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.state.as_str(), self.detail())
     }
@@ -187,7 +187,7 @@ impl fmt::Display for Verdict {
 
 /// A leader without a majority steps down within an election timeout or two, and its followers then forget it. So a
 /// member that doesn't respond to the observer counts for the leader, unless the leader is disconnected from it too.
-fn leader_with_quorum(seen: &Observations, view: &GroupStatus) -> Option<NodeId> {
+fn leader_with_quorum(seen: &ClusterObservations, view: &GroupStatus) -> Option<NodeId> {
     let leader = view.leader.filter(|_| !seen.has_read_failed)?;
     let counts = |node| match seen.group(node) {
         Some(own) => follows(own, view) && seen.superseded_by(node).is_none(),
@@ -197,7 +197,7 @@ fn leader_with_quorum(seen: &Observations, view: &GroupStatus) -> Option<NodeId>
 }
 
 /// `None` if members are superseded: they are the cause, and the cluster that removed them may be working.
-fn lack_of_quorum(seen: &Observations, view: Option<&GroupStatus>) -> Option<ProblemKind> {
+fn lack_of_quorum(seen: &ClusterObservations, view: Option<&GroupStatus>) -> Option<ProblemKind> {
     let Some(view) = view else { return Some(ProblemKind::NoMembers) };
     if voters(view).any(|node| seen.superseded_by(node).is_some()) {
         return None;
@@ -207,8 +207,8 @@ fn lack_of_quorum(seen: &Observations, view: Option<&GroupStatus>) -> Option<Pro
     Some(if needs_silent_voters { ProblemKind::TooFewVoters } else { ProblemKind::NoLeader })
 }
 
-fn tolerated(seen: &Observations, view: &GroupStatus, problems: &[Problem]) -> u64 {
-    let affects = |problem: &Problem, node| {
+fn tolerated(seen: &ClusterObservations, view: &GroupStatus, problems: &[HealthProblem]) -> u64 {
+    let affects = |problem: &HealthProblem, node| {
         problem.kind == ProblemKind::Replaced || (problem.node == Some(node) && !problem.kind.is_harmless_to_quorum())
     };
     let is_reliable = |node| !problems.iter().any(|it| affects(it, node)) && !misses_packed_blocks(seen, node);

@@ -1,11 +1,11 @@
 //! Any bytes give a value or an error.
 
 use blockraft_types::frames::frame::PRELUDE_BYTES;
-use blockraft_types::frames::{DecodeError, Kind, Prelude, node};
+use blockraft_types::frames::{DecodeError, FrameKind, Prelude, node};
 use bytes::Bytes;
 use proptest::prelude::*;
 
-use crate::samples::{Dice, Sample, fixed, random};
+use crate::samples::{SampleRng, Sample, fixed, random};
 
 #[test]
 fn a_frame_cut_short_anywhere_is_refused() {
@@ -74,7 +74,7 @@ fn another_version_is_refused_by_its_number() {
 fn a_frame_of_another_kind_is_refused_by_both_names() {
     let (_, sample) = fixed().swap_remove(0);
     let refusal = node::decode(sample.encode().unwrap());
-    assert_eq!(refusal, Err(DecodeError::WrongKind { expected: Kind::Node, found: Kind::Raft }));
+    assert_eq!(refusal, Err(DecodeError::WrongKind { expected: FrameKind::Node, found: FrameKind::Raft }));
     let mut frame = sample.encode().unwrap().to_vec();
     frame[2] = 99;
     assert_eq!(node::decode(frame.clone().into()), Err(DecodeError::UnknownKind { found: 99 }));
@@ -84,7 +84,7 @@ fn a_frame_of_another_kind_is_refused_by_both_names() {
 
 #[test]
 fn an_announced_length_beyond_the_limit_is_refused_from_the_prelude_alone() {
-    for kind in Kind::ALL {
+    for kind in FrameKind::ALL {
         let limits = kind.limits();
         let prelude = |header: u32, body: u32| {
             let mut prelude = [0; PRELUDE_BYTES];
@@ -107,7 +107,7 @@ fn an_announced_length_beyond_the_limit_is_refused_from_the_prelude_alone() {
 
 #[test]
 fn a_header_that_isnt_one_is_refused() {
-    for kind in Kind::ALL {
+    for kind in FrameKind::ALL {
         let junk = [0xff; 40];
         let framed = [&[b'b', b'R', kind.number(), kind.version(), 40, 0, 0, 0, 0, 0, 0, 0], &junk[..]].concat();
         assert!(Sample::decode(kind, framed.into()).is_err(), "{kind}");
@@ -130,7 +130,7 @@ proptest! {
 
     #[test]
     fn arbitrary_bytes_never_panic(bytes in any::<Vec<u8>>(), number in 0usize..4) {
-        let kind = Kind::ALL[number];
+        let kind = FrameKind::ALL[number];
         let _ = Sample::decode(kind, bytes.clone().into());
         // Behind a good prelude the header's decoder is reached.
         let length = (bytes.len() as u32).to_le_bytes();
@@ -142,7 +142,7 @@ proptest! {
     fn mutated_frames_never_panic_and_what_is_read_can_be_written(seed in any::<u64>()) {
         let sample = random(seed);
         let mut frame = sample.encode().unwrap().to_vec();
-        let mut dice = Dice::new(seed ^ 1);
+        let mut dice = SampleRng::new(seed ^ 1);
         for _ in 0..=dice.below(3) {
             let place = dice.below(frame.len() as u64) as usize;
             frame[place] = if dice.below(2) == 0 { dice.any() as u8 } else { 0xff };

@@ -1,10 +1,10 @@
 //! Every limit: just below, at and just above.
 
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_protocol::client::{Answer, BLOCKS_MAX, Operation, PutOutcome, Request, Response};
+use blockraft_protocol::client::{OperationResult, BLOCKS_MAX, Operation, PutOutcome, Request, Response};
 use blockraft_types::frames::kind::CONTROL_FRAME_BYTES_MAX;
 use blockraft_types::frames::raft::{self, HEADS_MAX, MESSAGES_MAX, RaftMessage};
-use blockraft_types::frames::{DecodeError, EncodeError, Kind, frame};
+use blockraft_types::frames::{DecodeError, EncodeError, FrameKind, frame};
 use blockraft_types::message::{AppendEntries, Heartbeat, ReadRound, StreamEpoch};
 use blockraft_types::{BodyDigest, ChainDigest, EntryHead, EntryKind, GroupId, LogIndex, Message, Position, Term};
 use bytes::Bytes;
@@ -41,7 +41,7 @@ fn a_control_frame_has_room_for_4_mib_of_entries() {
     let frame = raft::encode(&[append(64, 64 * 1024)]).unwrap();
     assert!(4 << 20 < frame.len() && frame.len() <= CONTROL_FRAME_BYTES_MAX as usize);
     let refusal = raft::encode(&[append(65, 65 * 1024)]).unwrap_err();
-    assert!(matches!(refusal, EncodeError::TooLarge { kind: Kind::Raft, .. }), "{refusal}");
+    assert!(matches!(refusal, EncodeError::TooLarge { kind: FrameKind::Raft, .. }), "{refusal}");
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn bodies_that_do_not_fit_their_heads_are_not_written() {
     let mut fewer = append(2, 10);
     fewer.bodies.pop();
     for message in [shorter, fewer] {
-        assert!(matches!(raft::encode(&[message]), Err(EncodeError::Bodies { kind: Kind::Raft })));
+        assert!(matches!(raft::encode(&[message]), Err(EncodeError::Bodies { kind: FrameKind::Raft })));
     }
 }
 
@@ -71,13 +71,13 @@ fn a_request_names_so_many_blocks_and_no_more() {
 #[test]
 fn a_reader_takes_no_more_blocks_than_a_writer_may_send() {
     let answer = |count: usize| {
-        let answer = Answer::Put { outcomes: vec![PutOutcome::Created; count] };
+        let answer = OperationResult::Put { outcomes: vec![PutOutcome::Created; count] };
         Response::Answered { position: Position::ZERO, answer }
     };
     assert!(matches!(answer(BLOCKS_MAX + 1).encode(), Err(EncodeError::TooMany { .. })));
     // The same header, written past the check: variant, position, variant, a sequence.
     let forged = |count: usize| (0u8, Position::ZERO, 0u8, vec![0u8; count]);
-    let frame = |count| frame::encode(Kind::ClientResponse, &forged(count), vec![]).unwrap().into_contiguous();
+    let frame = |count| frame::encode(FrameKind::ClientResponse, &forged(count), vec![]).unwrap().into_contiguous();
     assert_eq!(Response::decode(frame(BLOCKS_MAX)).unwrap(), answer(BLOCKS_MAX));
     assert!(matches!(Response::decode(frame(BLOCKS_MAX + 1)), Err(DecodeError::Header { .. })));
 }

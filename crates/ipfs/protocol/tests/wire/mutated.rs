@@ -4,17 +4,17 @@ use std::fmt::Debug;
 
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
 use blockraft_protocol::client::graph::{PinExtent, PinId};
-use blockraft_protocol::client::swarm::{FetchStatus, PrivateKey, SwarmAnswer, SwarmFault, SwarmOperation};
+use blockraft_protocol::client::swarm::{FetchStatus, PrivateKey, SwarmResult, SwarmFailureKind, SwarmOperation};
 use blockraft_protocol::client::{
-    AnyRequest, BucketAnswer, BucketOperation, DumpAnswer, GraphAnswer, GraphChange, GraphOperation, GraphRequest,
-    GraphResponse, Histogram, Inspection, InspectionAnswer, OwnerUpdate, PinOptions, PinRow, PinRows, PinTerms,
+    AnyRequest, BucketResult, BucketOperation, DumpResult, DagResult, DagChange, DagOperation, DagRequest,
+    DagResponse, Histogram, InspectionRequest, InspectionResult, OwnerUpdate, PinOptions, PinRow, PinRows, PinTerms,
     PutProgress, PutProgressRequest, PutTimes, StageTimes, UnpinExtents, UnpinOptions,
 };
 use blockraft_protocol::snapshot::{SnapshotRow, decode_rows, encode_rows};
 use blockraft_test_inputs::check_parser;
 use blockraft_types::frames::frame::PRELUDE_BYTES;
 use blockraft_types::frames::{DecodeError, EncodeError, Frame};
-use blockraft_types::{ImportId, LogIndex, Position, Sequence, SessionId, Turns};
+use blockraft_types::{ImportId, LogIndex, Position, Sequence, SessionId, RequestSequencer};
 use bytes::Bytes;
 
 #[test]
@@ -31,26 +31,26 @@ fn mutated_snapshot_rows_round_trip() {
 
 #[test]
 fn mutated_dag_requests_and_responses_round_trip() {
-    let turn = Turns::new(SessionId { opened: LogIndex(3), number: 0 }).turn(Sequence(9));
+    let turn = RequestSequencer::new(SessionId { opened: LogIndex(3), number: 0 }).turn(Sequence(9));
     let mut update = OwnerUpdate::default();
     (update.quota, update.grant) = (Some(Some(9)), vec!["g".into()]);
     let changes = [
-        GraphChange::AddPinWith(root(), options(), terms()),
-        GraphChange::RemovePins(root(), UnpinOptions::new(UnpinExtents::Both).named("n").if_pinned(root())),
-        GraphChange::SetOwner("o".into(), update),
-        GraphChange::EndImport(ImportId { opened: LogIndex(7), number: 2 }),
+        DagChange::AddPinWith(root(), options(), terms()),
+        DagChange::RemovePins(root(), UnpinOptions::new(UnpinExtents::Both).named("n").if_pinned(root())),
+        DagChange::SetOwner("o".into(), update),
+        DagChange::EndImport(ImportId { opened: LogIndex(7), number: 2 }),
     ];
-    let operations = changes.map(|change| GraphOperation::InSession { turn, change: Box::new(change) });
-    let operations = operations.into_iter().chain([GraphOperation::Survey { after: Some(name()), limit: 9 }]);
-    let requests = operations.map(|operation| GraphRequest { position: AT, operation });
-    round_trips(requests, |request| request.encode(), GraphRequest::decode_parts);
+    let operations = changes.map(|change| DagOperation::InSession { turn, change: Box::new(change) });
+    let operations = operations.into_iter().chain([DagOperation::Survey { after: Some(name()), limit: 9 }]);
+    let requests = operations.map(|operation| DagRequest { position: AT, operation });
+    round_trips(requests, |request| request.encode(), DagRequest::decode_parts);
 
     let (mut row, mut rows) = (PinRow::new(root(), PinExtent::Recursive), PinRows::default());
     (row.owner, row.expires) = (Some("o".into()), Some(7));
     (rows.pins, rows.next) = (vec![row], Some("a".into()));
-    let answers = [GraphAnswer::PinRows(rows), GraphAnswer::PinRefused { reason: "r".into() }];
-    let responses = answers.map(|answer| GraphResponse::Answered { position: AT, answer });
-    round_trips(responses, |response| response.encode(), GraphResponse::decode_parts);
+    let answers = [DagResult::PinRows(rows), DagResult::PinRefused { reason: "r".into() }];
+    let responses = answers.map(|answer| DagResponse::Answered { position: AT, answer });
+    round_trips(responses, |response| response.encode(), DagResponse::decode_parts);
 }
 
 #[test]
@@ -63,20 +63,20 @@ fn mutated_swarm_requests_and_responses_round_trip() {
     round_trips(requests, |request| request.encode(), SwarmOperation::decode_parts);
     let mut status = FetchStatus::default();
     (status.missing, status.asked) = (Some(root()), vec!["p".into()]);
-    let answers = [SwarmAnswer::Fetch(Box::new(status)), SwarmAnswer::failed(SwarmFault::Invalid, "a")];
-    round_trips(answers.map(|answer| (AT, answer)), |(at, answer)| answer.encode(at), SwarmAnswer::decode_parts);
+    let answers = [SwarmResult::Fetch(Box::new(status)), SwarmResult::failed(SwarmFailureKind::Invalid, "a")];
+    round_trips(answers.map(|answer| (AT, answer)), |(at, answer)| answer.encode(at), SwarmResult::decode_parts);
 }
 
 #[test]
 fn mutated_operator_requests_and_responses_round_trip() {
     round_trips([BucketOperation::Attach("s3://b".into())], |request| request.encode(), BucketOperation::decode_parts);
-    let answers = [BucketAnswer::Status(Box::default()), BucketAnswer::failed("a")];
-    round_trips(answers, BucketAnswer::encode, BucketAnswer::decode_parts);
-    round_trips([Inspection::Scrub(None), Inspection::Bucket], Inspection::encode, Inspection::decode_parts);
-    let answers = [InspectionAnswer::Bucket(Box::default()), InspectionAnswer::failed("a")];
-    round_trips(answers, InspectionAnswer::encode, InspectionAnswer::decode_parts);
-    let blocks = DumpAnswer::Blocks(vec![Some("ab".into()), None, Some("c".into())]);
-    round_trips([blocks], DumpAnswer::encode, DumpAnswer::decode_parts);
+    let answers = [BucketResult::Status(Box::default()), BucketResult::failed("a")];
+    round_trips(answers, BucketResult::encode, BucketResult::decode_parts);
+    round_trips([InspectionRequest::Scrub(None), InspectionRequest::Bucket], InspectionRequest::encode, InspectionRequest::decode_parts);
+    let answers = [InspectionResult::Bucket(Box::default()), InspectionResult::failed("a")];
+    round_trips(answers, InspectionResult::encode, InspectionResult::decode_parts);
+    let blocks = DumpResult::Blocks(vec![Some("ab".into()), None, Some("c".into())]);
+    round_trips([blocks], DumpResult::encode, DumpResult::decode_parts);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Written frames can be read back, and decoding never copies bodies.
 
 use blockraft_protocol::client::{Operation, Request};
-use blockraft_types::frames::{Kind, frame};
+use blockraft_types::frames::{FrameKind, frame};
 use bytes::Bytes;
 use proptest::prelude::*;
 
@@ -29,8 +29,8 @@ proptest! {
 
     #[test]
     fn a_header_of_another_crates_type_is_read_back(header in any::<(u64, String, Vec<u32>)>(), body in any::<Vec<u8>>()) {
-        let frame = frame::encode(Kind::Exchange, &header, vec![body.clone().into()]).unwrap().into_contiguous();
-        let (read, rest) = frame::decode::<(u64, String, Vec<u32>)>(Kind::Exchange, frame).unwrap();
+        let frame = frame::encode(FrameKind::Exchange, &header, vec![body.clone().into()]).unwrap().into_contiguous();
+        let (read, rest) = frame::decode::<(u64, String, Vec<u32>)>(FrameKind::Exchange, frame).unwrap();
         prop_assert_eq!((read, rest.to_vec()), (header, body));
     }
 }

@@ -4,16 +4,16 @@ use std::net::SocketAddr;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_protocol::client::{
-    Answer, ChangeMembersOutcome, Connection, Consistency, Cursor, DeleteOutcome, Found, GiveUpReason, GroupStatus,
-    LeaderHint, ListedBlock, MemberKind, MemberStatus, NodeStatus, Operation, Presence, PutOutcome, Refusal, Request,
-    Reserve, Response, RetryElsewhereReason, RetryLaterReason, UnverifiedBlock,
+    OperationResult, ChangeMembersOutcome, Connection, Consistency, ListCursor, DeleteOutcome, GetResult, GiveUpReason, GroupStatus,
+    LeaderHint, ListedBlock, MemberKind, MemberStatus, NodeStatus, Operation, BlockPresence, PutOutcome, Refusal, Request,
+    QuorumReserve, Response, RetryElsewhereReason, RetryLaterReason, UnverifiedBlock,
 };
 use blockraft_types::frames::node::{
     ChangeMembers, ChangeMembersReply, ChangeMembersResult, Forward, ForwardReply, ForwardResult, NodeMessage,
-    NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult, Recall, RecallReply,
+    NotProposed, ReadIndex, ReadIndexReply, ReadIndexResult, HighWaterQuery, HighWaterReply,
 };
 use blockraft_types::frames::raft::RaftMessage;
-use blockraft_types::frames::{DecodeError, EncodeError, Kind, node, raft};
+use blockraft_types::frames::{DecodeError, EncodeError, FrameKind, node, raft};
 use blockraft_types::message::{
     AppendEntries, AppendEntriesReply, AppendVerdict, Ballot, CampaignId, CampaignReason, ConflictHint, Heartbeat,
     HeartbeatReply, InstallSnapshot, InstallSnapshotReply, ReadRound, RequestVote, RequestVoteReply, StreamEpoch,
@@ -22,7 +22,7 @@ use blockraft_types::message::{
 use blockraft_types::{
     BodyDigest, BootNonce, ChainDigest, ChangeRefusal, ClusterId, EntryHead, EntryKind, GroupId, Incarnation, LogIndex,
     LostTail, Membership, MembershipChange, Message, NodeId, Position, RemoteTicket, Role, Sequence, SessionId, Term,
-    Turn,
+    RequestId,
 };
 use bytes::Bytes;
 use rand_xoshiro::SplitMix64;
@@ -38,12 +38,12 @@ pub(crate) enum Sample {
 }
 
 impl Sample {
-    pub(crate) fn kind(&self) -> Kind {
+    pub(crate) fn kind(&self) -> FrameKind {
         match self {
-            Self::Raft(_) => Kind::Raft,
-            Self::Node(_) => Kind::Node,
-            Self::Request(_) => Kind::ClientRequest,
-            Self::Response(_) => Kind::ClientResponse,
+            Self::Raft(_) => FrameKind::Raft,
+            Self::Node(_) => FrameKind::Node,
+            Self::Request(_) => FrameKind::ClientRequest,
+            Self::Response(_) => FrameKind::ClientResponse,
         }
     }
 
@@ -56,13 +56,13 @@ impl Sample {
         }
     }
 
-    /// Reads a frame of `kind`, which is not [`Kind::Exchange`].
-    pub(crate) fn decode(kind: Kind, frame: Bytes) -> Result<Self, DecodeError> {
+    /// Reads a frame of `kind`, which is not [`FrameKind::Exchange`].
+    pub(crate) fn decode(kind: FrameKind, frame: Bytes) -> Result<Self, DecodeError> {
         match kind {
-            Kind::Raft => raft::decode(frame).map(Self::Raft),
-            Kind::Node => node::decode(frame).map(Self::Node),
-            Kind::ClientRequest => Request::decode(frame).map(Self::Request),
-            Kind::ClientResponse | Kind::Exchange => Response::decode(frame).map(Self::Response),
+            FrameKind::Raft => raft::decode(frame).map(Self::Raft),
+            FrameKind::Node => node::decode(frame).map(Self::Node),
+            FrameKind::ClientRequest => Request::decode(frame).map(Self::Request),
+            FrameKind::ClientResponse | FrameKind::Exchange => Response::decode(frame).map(Self::Response),
         }
     }
 }
@@ -194,9 +194,9 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
     ] {
         reply(name, ChangeMembersResult::Refused(refusal));
     }
-    node("recall", NodeMessage::Recall(Recall { group, ticket }));
+    node("recall", NodeMessage::Recall(HighWaterQuery { group, ticket }));
     let Position { term, index } = position;
-    let recalled = RecallReply { group, ticket, term, voted_for: Some(NodeId(3)), index };
+    let recalled = HighWaterReply { group, ticket, term, voted_for: Some(NodeId(3)), index };
     node("recall-reply", NodeMessage::RecallReply(recalled));
 
     let mut request = |name: &str, operation| {
@@ -212,12 +212,12 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
     request("stat", Operation::Stat { multihashes: multihashes.clone(), consistency });
     request("delete", Operation::Delete { multihashes: multihashes.clone() });
     let multihash = Multihash::of(HashCode::Blake3, b"a block");
-    let cursor = Some(Cursor { after: multihash, position });
+    let cursor = Some(ListCursor { after: multihash, position });
     request("list", Operation::List { cursor, limit: 1000, consistency });
     request("status", Operation::Status);
     request("change-members", Operation::ChangeMembers(add(Some("10.0.0.4:4001".to_owned()))));
     let session = SessionId { opened: LogIndex(300), number: 2 };
-    let turn = Turn { session, sequence: Sequence(301), first_unanswered: Sequence(299) };
+    let turn = RequestId { session, sequence: Sequence(301), first_unanswered: Sequence(299) };
     request("open-session", Operation::OpenSession);
     request("put-in-session", Operation::PutInSession { turn, blocks: blocks.to_vec() });
     request("delete-in-session", Operation::DeleteInSession { turn, multihashes: multihashes.clone() });
@@ -225,17 +225,17 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
     let mut answer = |name: &str, answer| {
         samples.push((format!("response-{name}"), Sample::Response(Response::Answered { position, answer })));
     };
-    answer("put", Answer::Put { outcomes: vec![PutOutcome::Created, PutOutcome::AlreadyPresent] });
-    let present = Found::Present(Bytes::from_static(b"a block"));
+    answer("put", OperationResult::Put { outcomes: vec![PutOutcome::Created, PutOutcome::AlreadyPresent] });
+    let present = GetResult::Present(Bytes::from_static(b"a block"));
     answer(
         "get",
-        Answer::Get { blocks: vec![present.clone(), Found::Absent, Found::Unreadable, present, Found::LeftOut] },
+        OperationResult::Get { blocks: vec![present.clone(), GetResult::Absent, GetResult::Unreadable, present, GetResult::LeftOut] },
     );
-    answer("stat", Answer::Stat { presences: vec![Presence::Present { length: 7 }, Presence::Absent] });
-    answer("delete", Answer::Delete { outcomes: vec![DeleteOutcome::Deleted, DeleteOutcome::Absent] });
-    answer("list", Answer::List { blocks: vec![ListedBlock { multihash, length: 7 }], next: cursor });
-    answer("status", Answer::Status(status()));
-    answer("session-opened", Answer::SessionOpened { session });
+    answer("stat", OperationResult::Stat { presences: vec![BlockPresence::Present { length: 7 }, BlockPresence::Absent] });
+    answer("delete", OperationResult::Delete { outcomes: vec![DeleteOutcome::Deleted, DeleteOutcome::Absent] });
+    answer("list", OperationResult::List { blocks: vec![ListedBlock { multihash, length: 7 }], next: cursor });
+    answer("status", OperationResult::Status(status()));
+    answer("session-opened", OperationResult::SessionOpened { session });
     let refusal = ChangeRefusal::NotCaughtUp { node: id, match_index: LogIndex(7), needed: LogIndex(300) };
     for (name, outcome) in [
         ("already-so", ChangeMembersOutcome::AlreadySo),
@@ -243,7 +243,7 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
         ("not-yet", ChangeMembersOutcome::NotYet { refusal: Some(refusal) }),
         ("refused", ChangeMembersOutcome::Refused { refusal: ChangeRefusal::NoVoters }),
     ] {
-        answer(&format!("change-members-{name}"), Answer::ChangeMembers { outcome });
+        answer(&format!("change-members-{name}"), OperationResult::ChangeMembers { outcome });
     }
 
     let mut refuse =
@@ -264,7 +264,7 @@ pub(crate) fn fixed() -> Vec<(String, Sample)> {
 
 /// A random message, determined by `seed`.
 pub(crate) fn random(seed: u64) -> Sample {
-    let mut dice = Dice::new(seed);
+    let mut dice = SampleRng::new(seed);
     match dice.below(4) {
         0 => {
             let messages = (0..dice.below(4)).map(|_| random_raft(&mut dice)).collect();
@@ -277,9 +277,9 @@ pub(crate) fn random(seed: u64) -> Sample {
 }
 
 /// A small generator of numbers.
-pub(crate) struct Dice(SplitMix64);
+pub(crate) struct SampleRng(SplitMix64);
 
-impl Dice {
+impl SampleRng {
     pub(crate) fn new(seed: u64) -> Self {
         Self(SplitMix64::seed_from_u64(seed))
     }
@@ -320,7 +320,7 @@ impl Dice {
     }
 }
 
-fn random_raft(dice: &mut Dice) -> RaftMessage {
+fn random_raft(dice: &mut SampleRng) -> RaftMessage {
     let (_, sample) = dice_pick(dice, "raft-");
     let Sample::Raft(messages) = sample else { unreachable!("chosen by its name") };
     let mut message = messages.into_iter().next().expect("each sample is one message");
@@ -336,7 +336,7 @@ fn random_raft(dice: &mut Dice) -> RaftMessage {
     message
 }
 
-fn random_node(dice: &mut Dice) -> NodeMessage {
+fn random_node(dice: &mut SampleRng) -> NodeMessage {
     let (_, sample) = dice_pick(dice, "node-");
     let Sample::Node(mut message) = sample else { unreachable!("chosen by its name") };
     match &mut message {
@@ -360,12 +360,12 @@ fn random_node(dice: &mut Dice) -> NodeMessage {
     message
 }
 
-fn random_request(dice: &mut Dice) -> Request {
+fn random_request(dice: &mut SampleRng) -> Request {
     let consistency = dice.one_of(&CONSISTENCIES).1;
     let count = dice.below(20);
     let multihashes = (0..count).map(|_| dice.multihash()).collect();
     let session = SessionId { opened: LogIndex(dice.number()), number: dice.number() as u32 };
-    let turn = Turn { session, sequence: Sequence(dice.number()), first_unanswered: Sequence(dice.number()) };
+    let turn = RequestId { session, sequence: Sequence(dice.number()), first_unanswered: Sequence(dice.number()) };
     let operation = match dice.below(7) {
         0 | 5 => {
             let block = |_| UnverifiedBlock { multihash: dice.multihash(), bytes: dice.bytes(300) };
@@ -377,34 +377,34 @@ fn random_request(dice: &mut Dice) -> Request {
         2 => Operation::Stat { multihashes, consistency },
         3 => Operation::Delete { multihashes },
         _ => {
-            let cursor = dice.maybe(|dice| Cursor { after: dice.multihash(), position: dice.position() });
+            let cursor = dice.maybe(|dice| ListCursor { after: dice.multihash(), position: dice.position() });
             Operation::List { cursor, limit: dice.number() as u32, consistency }
         }
     };
     Request { position: dice.position(), operation }
 }
 
-fn random_response(dice: &mut Dice) -> Response {
+fn random_response(dice: &mut SampleRng) -> Response {
     let count = dice.below(20);
     let answer = match dice.below(4) {
         0 => {
             let found = |_| match dice.below(4) {
-                0 => Found::Absent,
-                1 => Found::Unreadable,
-                2 => Found::LeftOut,
-                _ => Found::Present(dice.bytes(300)),
+                0 => GetResult::Absent,
+                1 => GetResult::Unreadable,
+                2 => GetResult::LeftOut,
+                _ => GetResult::Present(dice.bytes(300)),
             };
-            Answer::Get { blocks: (0..count).map(found).collect() }
+            OperationResult::Get { blocks: (0..count).map(found).collect() }
         }
         1 => {
             let presence = |_| {
-                dice.maybe(Dice::number).map_or(Presence::Absent, |length| Presence::Present { length: length as u32 })
+                dice.maybe(SampleRng::number).map_or(BlockPresence::Absent, |length| BlockPresence::Present { length: length as u32 })
             };
-            Answer::Stat { presences: (0..count).map(presence).collect() }
+            OperationResult::Stat { presences: (0..count).map(presence).collect() }
         }
         2 => {
             let listed = |_| ListedBlock { multihash: dice.multihash(), length: dice.number() as u32 };
-            Answer::List { blocks: (0..count).map(listed).collect(), next: None }
+            OperationResult::List { blocks: (0..count).map(listed).collect(), next: None }
         }
         _ => {
             let (_, Sample::Response(response)) = dice_pick(dice, "re") else {
@@ -416,7 +416,7 @@ fn random_response(dice: &mut Dice) -> Response {
     Response::Answered { position: dice.position(), answer }
 }
 
-fn dice_pick(dice: &mut Dice, prefix: &str) -> (String, Sample) {
+fn dice_pick(dice: &mut SampleRng, prefix: &str) -> (String, Sample) {
     let samples: Vec<_> = fixed().into_iter().filter(|(name, _)| name.starts_with(prefix)).collect();
     let choice = dice.below(samples.len() as u64) as usize;
     samples.into_iter().nth(choice).expect("chosen below the length")
@@ -480,7 +480,7 @@ fn status() -> NodeStatus {
             last_applied: position(8, 302),
             blocks: 12,
             block_bytes: 3_145_728,
-            reserve: Some(Reserve::Short { far: vec![NodeId(2)] }),
+            reserve: Some(QuorumReserve::Short { far: vec![NodeId(2)] }),
             members: vec![member(1, Connection::Itself), member(2, Connection::Up), member(3, Connection::Down)],
         }],
     }

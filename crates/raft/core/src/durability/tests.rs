@@ -3,7 +3,7 @@ use blockraft_types::{
     Position, Term,
 };
 
-use super::{Durability, NextBatch, StrangeReceipt};
+use super::{Durability, NextBatch, UnexpectedReceipt};
 use crate::{Config, LogPoint, Options};
 
 fn head(term: u64, index: u64) -> EntryHead {
@@ -122,8 +122,8 @@ fn a_receipt_of_another_group_or_of_no_batch_is_strange() {
     let batch = durability.take_next().expect("a batch");
     let foreign = PersistTicket::new(GroupId(2), PersistNumber(1)).redeem();
     let future = PersistTicket::new(GroupId(1), PersistNumber(2)).redeem();
-    assert_eq!(durability.confirm(foreign), Err(StrangeReceipt));
-    assert_eq!(durability.confirm(future), Err(StrangeReceipt));
+    assert_eq!(durability.confirm(foreign), Err(UnexpectedReceipt));
+    assert_eq!(durability.confirm(future), Err(UnexpectedReceipt));
     assert_eq!(durability.durable_index(), LogIndex(0));
     assert_eq!(durability.confirm(receipt(batch)), Ok(()));
 }

@@ -5,7 +5,7 @@ use blockraft_types::{GroupId, LogIndex, Message, NodeId, PersistNumber, Term};
 
 use super::Outbox;
 use crate::ready::Ready;
-use crate::sealed::Sealed;
+use crate::sealed::SealedMessage;
 
 fn matched(term: u64, match_index: u64) -> Message {
     let verdict = AppendVerdict::Matched { match_index: LogIndex(match_index) };
@@ -28,7 +28,7 @@ fn sealed(messages: &[Message]) -> usize {
     take_sealed(&mut outbox, PersistNumber(3)).len()
 }
 
-fn take_sealed(outbox: &mut Outbox, issued: PersistNumber) -> Vec<Sealed> {
+fn take_sealed(outbox: &mut Outbox, issued: PersistNumber) -> Vec<SealedMessage> {
     let mut ready = Ready::default();
     outbox.hand_out(issued, &mut ready);
     ready.sealed

@@ -1,20 +1,20 @@
 use blockraft_types::message::CampaignId;
 use blockraft_types::{Incarnation, Membership, NodeId, PersistNumber};
 
-use super::Pace;
-use crate::quorum::Electorate;
-use crate::{Config, Timeouts};
+use super::ElectionTiming;
+use crate::quorum::VoterSet;
+use crate::{Config, TimeoutBasis};
 
 const ME: NodeId = NodeId(1);
 const NEAR: NodeId = NodeId(2);
 const FAR: NodeId = NodeId(3);
 
-fn election_ticks(pace: &Pace) -> u32 {
+fn election_ticks(pace: &ElectionTiming) -> u32 {
     let members = Membership::of_voters([ME, NEAR, FAR].map(|id| (id, Incarnation::from_bytes([0; 16]))));
-    pace.election_ticks(ME, Electorate::new(&members))
+    pace.election_ticks(ME, VoterSet::new(&members))
 }
 
-fn pass(pace: &mut Pace, ticks: u32) {
+fn pass(pace: &mut ElectionTiming, ticks: u32) {
     for _ in 0..ticks {
         pace.tick();
     }
@@ -22,7 +22,7 @@ fn pass(pace: &mut Pace, ticks: u32) {
 
 #[test]
 fn an_election_takes_as_long_as_a_majority_takes_to_answer() {
-    let mut pace = Pace::new(&Config::default());
+    let mut pace = ElectionTiming::new(&Config::default());
     assert_eq!(election_ticks(&pace), 0, "nothing is known");
     pace.answered(FAR, 30);
     assert_eq!(election_ticks(&pace), 30, "the near one may be down");
@@ -34,7 +34,7 @@ fn an_election_takes_as_long_as_a_majority_takes_to_answer() {
 
 #[test]
 fn an_answer_to_an_earlier_campaign_is_timed_from_its_own_beginning() {
-    let mut pace = Pace::new(&Config::default());
+    let mut pace = ElectionTiming::new(&Config::default());
     pace.asked(CampaignId(1));
     pass(&mut pace, 20);
     pace.asked(CampaignId(2));
@@ -47,7 +47,7 @@ fn an_answer_to_an_earlier_campaign_is_timed_from_its_own_beginning() {
 
 #[test]
 fn a_slow_disk_makes_elections_long() {
-    let mut pace = Pace::new(&Config::default());
+    let mut pace = ElectionTiming::new(&Config::default());
     pace.issued(PersistNumber(1));
     pass(&mut pace, 40);
     pace.issued(PersistNumber(2));
@@ -57,11 +57,11 @@ fn a_slow_disk_makes_elections_long() {
 
 #[test]
 fn no_pause_counts_for_ever_and_model_checkers_measure_nothing() {
-    let mut pace = Pace::new(&Config::default());
+    let mut pace = ElectionTiming::new(&Config::default());
     pace.answered(FAR, u32::MAX);
     assert_eq!(election_ticks(&pace), Config::default().measured_ticks_max());
 
-    let mut timeless = Pace::new(&Config::default().with_timeouts(Timeouts::Configured));
+    let mut timeless = ElectionTiming::new(&Config::default().with_timeouts(TimeoutBasis::Configured));
     let before = timeless.clone();
     timeless.asked(CampaignId(1));
     timeless.issued(PersistNumber(1));
@@ -71,7 +71,7 @@ fn no_pause_counts_for_ever_and_model_checkers_measure_nothing() {
 
 #[test]
 fn what_nobody_measures_any_more_is_forgotten() {
-    let mut pace = Pace::new(&Config::default());
+    let mut pace = ElectionTiming::new(&Config::default());
     pace.answered(FAR, 100);
     pass(&mut pace, Config::default().measured_ticks_max());
     assert_eq!(election_ticks(&pace), 87);

@@ -5,7 +5,7 @@ use blockraft_types::message::VoteVerdict;
 use blockraft_types::{Incarnation, Membership, NodeId};
 use proptest::prelude::*;
 
-use super::{Electorate, Tally};
+use super::{VoterSet, VoteTally};
 
 fn half(ids: &[u64]) -> BTreeMap<NodeId, Incarnation> {
     ids.iter().map(|&id| (NodeId(id), Incarnation::from_bytes([0; 16]))).collect()
@@ -29,7 +29,7 @@ proptest! {
     ) {
         let membership =
             Membership { voters: half(&voters), outgoing: half(&outgoing), learners: half(&learners), ..Membership::default() };
-        let electorate = Electorate::new(&membership);
+        let electorate = VoterSet::new(&membership);
         let value = |node: NodeId| values.get(node.0 as usize).copied().unwrap_or_default();
         let expected = (0..5).rev().find(|&at_least| naive(&membership, |node| at_least <= value(node)));
         prop_assert_eq!(electorate.reached(value), expected);
@@ -50,13 +50,13 @@ proptest! {
             _ => None,
         };
         let expected = if naive(&membership, |node| verdict(node) == Some(VoteVerdict::Granted)) {
-            Tally::Won
+            VoteTally::Won
         } else if naive(&membership, |node| verdict(node) != Some(VoteVerdict::Refused)) {
-            Tally::Open
+            VoteTally::Open
         } else {
-            Tally::Lost
+            VoteTally::Lost
         };
-        prop_assert_eq!(Electorate::new(&membership).tally(verdict), expected);
+        prop_assert_eq!(VoterSet::new(&membership).tally(verdict), expected);
     }
 
     #[test]
@@ -64,7 +64,7 @@ proptest! {
         voters in ids(), outgoing in ids(), some in prop::collection::vec(any::<bool>(), 9),
     ) {
         let membership = Membership { voters: half(&voters), outgoing: half(&outgoing), ..Membership::default() };
-        let electorate = Electorate::new(&membership);
+        let electorate = VoterSet::new(&membership);
         let says = |node: NodeId| some.get(node.0 as usize) == Some(&true);
         prop_assert!(!(electorate.agrees(says) && electorate.agrees(|node| !says(node))));
     }

@@ -55,7 +55,7 @@ impl Raft {
         true
     }
 
-    /// Takes the buffer of [`Persist::heads`](crate::Persist::heads) back for the next batch, and drops its content.
+    /// Takes the buffer of [`PersistBatch::heads`](crate::PersistBatch::heads) back for the next batch, and drops its content.
     ///
     /// Call it before the next proposal or append: a batch that has begun keeps its own buffer.
     pub fn recycle_heads(&mut self, heads: Vec<EntryHead>) {

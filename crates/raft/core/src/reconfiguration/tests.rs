@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use blockraft_types::{ChangeRefusal, Incarnation, Membership, MembershipChange, NodeId};
 use proptest::prelude::*;
 
-use super::{Planned, left, plan, reverted};
+use super::{ChangePlan, left, plan, reverted};
 
 fn incarnation(node: u64) -> Incarnation {
     Incarnation::from_bytes([node as u8; 16])
@@ -22,8 +22,8 @@ fn reconfigure(promote: &[u64], remove: &[u64]) -> MembershipChange {
 
 fn next(current: &Membership, change: &MembershipChange) -> Membership {
     match plan(current, change).expect("the change makes sense") {
-        Planned::Next(next) => next,
-        Planned::AlreadySo => panic!("it changes something"),
+        ChangePlan::Next(next) => next,
+        ChangePlan::AlreadySo => panic!("it changes something"),
     }
 }
 
@@ -63,8 +63,8 @@ fn a_member_gets_another_address_in_one_step() {
     let before = of(&[1, 2, 3], &[]);
     let there = next(&before, &at(Some("10.0.0.2:4001")));
     assert_eq!((&there.voters, there.is_joint()), (&before.voters, false));
-    assert_eq!(plan(&there, &at(Some("10.0.0.2:4001"))), Ok(Planned::AlreadySo));
-    assert_eq!(plan(&there, &at(None)), Ok(Planned::AlreadySo), "who names no address means no other one");
+    assert_eq!(plan(&there, &at(Some("10.0.0.2:4001"))), Ok(ChangePlan::AlreadySo));
+    assert_eq!(plan(&there, &at(None)), Ok(ChangePlan::AlreadySo), "who names no address means no other one");
     let moved = next(&there, &at(Some("10.0.0.9:4001")));
     assert_eq!(moved.addresses.get(&NodeId(2)).map(|address| &**address), Some("10.0.0.9:4001"));
 }
@@ -89,7 +89,7 @@ proptest! {
         let list = |set: &BTreeSet<u64>| set.iter().copied().collect::<std::vec::Vec<_>>();
         let current = of(&list(&voters), &list(&learners));
         let change = reconfigure(&list(&promote), &list(&remove));
-        if let Ok(Planned::Next(next)) = plan(&current, &change) {
+        if let Ok(ChangePlan::Next(next)) = plan(&current, &change) {
             let joined: BTreeSet<u64> = voters.union(&promote).copied().collect();
             let expected: BTreeSet<u64> = joined.difference(&remove).copied().collect();
             prop_assert_eq!(next.voters.keys().map(|node| node.0).collect::<BTreeSet<_>>(), expected);
@@ -104,7 +104,7 @@ proptest! {
                 prop_assert_eq!(settled.is_removed(NodeId(*node)), remove.contains(node));
             }
             prop_assert!(settled.voters.keys().all(|node| !settled.learners.contains_key(node)));
-            prop_assert_eq!(plan(&settled, &change), Ok(Planned::AlreadySo));
+            prop_assert_eq!(plan(&settled, &change), Ok(ChangePlan::AlreadySo));
         }
     }
 }

@@ -46,7 +46,7 @@ pub(super) fn a_term_that_is_known_by_a_snapshot_alone_is_written_down() {
     let position = Position { term: Term(6), index: LogIndex(10) };
     member.log.anchor = LogPoint { position, ..member.log.anchor };
     let hard_state = HardState { term: Term(6), voted_for: None };
-    let restored = crate::Restored { hard_state, ..member.log.restored(SELF, LogIndex(10)) };
+    let restored = crate::RestoredState { hard_state, ..member.log.restored(SELF, LogIndex(10)) };
     member.raft = Raft::new(member.config, 3, restored).expect("a sound log");
     assert_eq!(member.log.hard_state.term, Term(5), "so says the disk");
     member.step(Input::Tick);

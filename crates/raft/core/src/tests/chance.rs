@@ -5,9 +5,9 @@ use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 /// SplitMix64, separate from the members' generator, so that changes there don't shift the faults here.
 #[derive(Clone, Debug)]
-pub(super) struct Chance(SplitMix64);
+pub(super) struct TestRng(SplitMix64);
 
-impl Chance {
+impl TestRng {
     pub(super) fn new(seed: u64) -> Self {
         Self(SplitMix64::seed_from_u64(seed))
     }

@@ -18,7 +18,7 @@ use super::configurations::{Configurations, is_quorum};
 use super::image::Image;
 use super::node::{Node, Write};
 use super::story;
-use crate::ready::{ChangeOutcome, CommittedRange, Outgoing, Persist, ProposalRefusal, ReadRefusal, Ready};
+use crate::ready::{ChangeOutcome, CommittedRange, OutgoingMessage, PersistBatch, ProposalRefusal, ReadRefusal, Ready};
 use crate::{
     Alarm, AppendRange, BodyHead, ChangeTicket, Config, Input, LogPoint, ProposalTicket, Raft, ReadTicket, Snapshot,
     SnapshotOffer,
@@ -418,7 +418,7 @@ impl Cluster {
         if let Some(state) = ready.state {
             self.note(|| story::state(id, &state));
         }
-        if let Some(Persist { ticket, reset, hard_state, truncate_from, heads }) = ready.persist {
+        if let Some(PersistBatch { ticket, reset, hard_state, truncate_from, heads }) = ready.persist {
             let leads = self.raft(id).role() == Role::Leader;
             let led_before = self.node(id).led.is_some_and(|(term, ..)| term == self.raft(id).term());
             assert!(!(leads && led_before && truncate_from.is_some()), "a leader dropped an entry of its own log");
@@ -448,7 +448,7 @@ impl Cluster {
             node.writes.push_back(Write { ticket, reset, hard_state, truncate_from, heads });
         }
         self.node_mut(id).sealed.extend(ready.sealed);
-        for Outgoing { to, message } in ready.messages {
+        for OutgoingMessage { to, message } in ready.messages {
             self.send(id, to, message);
         }
         for accepted in &ready.accepted {

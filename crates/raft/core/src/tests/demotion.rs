@@ -11,10 +11,10 @@ use super::solo::{OTHER, PEER, SELF, Solo, heartbeat_reply};
 use crate::ready::ChangeOutcome;
 use crate::{ChangeTicket, Config, Input};
 
-type Answer = Result<ChangeOutcome, ChangeRefusal>;
+type ChangeResult = Result<ChangeOutcome, ChangeRefusal>;
 
 impl Cluster {
-    pub(super) fn set_voters(&mut self, id: NodeId, voters: &BTreeSet<NodeId>, based_on: LogIndex) -> Option<Answer> {
+    pub(super) fn set_voters(&mut self, id: NodeId, voters: &BTreeSet<NodeId>, based_on: LogIndex) -> Option<ChangeResult> {
         let ticket = ChangeTicket(self.ticket());
         self.nodes.get_mut(&id)?.raft.as_mut()?.set_voters(ticket, voters, based_on);
         self.settle(id);
@@ -22,7 +22,7 @@ impl Cluster {
     }
 }
 
-fn set_voters(member: &mut Solo, voters: &[u64], based_on: u64) -> Answer {
+fn set_voters(member: &mut Solo, voters: &[u64], based_on: u64) -> ChangeResult {
     member.raft.set_voters(ChangeTicket(1), &voters.iter().copied().map(NodeId).collect(), LogIndex(based_on));
     // Any input makes the harness take the effects.
     member.step(Input::TransferLeadership { to: SELF });

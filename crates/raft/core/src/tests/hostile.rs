@@ -12,13 +12,13 @@ use blockraft_types::{
     Position, Term,
 };
 
-use super::chance::Chance;
+use super::chance::TestRng;
 use super::solo::Solo;
 use crate::{BodyHead, Input, LogPoint, ProposalTicket, ReadTicket, Snapshot};
 
-struct Stranger(Chance);
+struct UnknownPeer(TestRng);
 
-impl Stranger {
+impl UnknownPeer {
     fn number(&mut self) -> u64 {
         let small = self.0.below(12);
         self.0.pick(&[small, small, small, small, small, small, u64::MAX, u64::MAX - 1, 1 << 40])
@@ -161,7 +161,7 @@ impl Stranger {
 #[test]
 fn nothing_that_arrives_makes_a_member_panic_or_go_back() {
     for seed in 0..300 {
-        let mut stranger = Stranger(Chance::new(seed));
+        let mut stranger = UnknownPeer(TestRng::new(seed));
         let mut solo = Solo::new(3, &[1, 1, 2, 3]);
         for _ in 0..600 {
             let before = (solo.raft.term(), solo.raft.commit_index());

@@ -6,7 +6,7 @@ use blockraft_types::{
     EntryHead, EntryKind, GroupId, HardState, LogIndex, LostTail, Membership, NodeId, Position, Term,
 };
 
-use crate::{LogPoint, Restored, Snapshot};
+use crate::{LogPoint, RestoredState, Snapshot};
 
 #[derive(Clone, Debug)]
 pub(super) struct Image {
@@ -118,7 +118,7 @@ impl Image {
         self.membership = (snapshot.membership_index, snapshot.membership.clone());
     }
 
-    pub(super) fn restored(&self, id: NodeId, applied: LogIndex) -> Restored {
+    pub(super) fn restored(&self, id: NodeId, applied: LogIndex) -> RestoredState {
         let mut terms: Vec<Position> = Vec::new();
         for head in &self.heads {
             if terms.last().is_none_or(|run| run.term != head.position.term) {
@@ -127,7 +127,7 @@ impl Image {
         }
         let start = applied.max(self.anchor.position.index);
         let (membership_index, membership) = self.membership_at(start);
-        Restored {
+        RestoredState {
             id,
             group: GroupId(0),
             hard_state: self.hard_state,

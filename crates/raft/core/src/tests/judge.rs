@@ -5,7 +5,7 @@ use blockraft_types::{LogIndex, Membership, NodeId, Position, Role, Term};
 use super::cluster::Cluster;
 use super::configurations::{Step, is_quorum};
 use super::node::Node;
-use crate::{LogPoint, Proof};
+use crate::{LogPoint, AlarmConclusion};
 
 impl Cluster {
     /// An acknowledged entry is durable and equal to the leader's.
@@ -90,7 +90,7 @@ impl Cluster {
             node.led = None;
         }
         for (node, alarm) in &self.alarms {
-            assert_eq!(alarm.proves(), Proof::Nothing, "{node:?} raised {alarm:?} although every disk is sound");
+            assert_eq!(alarm.proves(), AlarmConclusion::Nothing, "{node:?} raised {alarm:?} although every disk is sound");
         }
     }
 

@@ -8,7 +8,7 @@ use std::vec::Vec;
 use blockraft_test_inputs::rounds;
 use blockraft_types::NodeId;
 
-use super::chance::Chance;
+use super::chance::TestRng;
 use super::cluster::{Cluster, voters};
 use crate::Config;
 
@@ -72,7 +72,7 @@ fn all_64_ways_to_cut_the_links_of_three_members_leave_a_connected_quorum_workin
 #[test]
 fn drawn_ways_to_cut_the_links_of_five_members_leave_a_connected_quorum_working() {
     let links = links(5);
-    let mut chance = Chance::new(5);
+    let mut chance = TestRng::new(5);
     for seed in 0..rounds(30, 400) {
         let cut = chance.pick(&[50, 200, 400]);
         let up = links.iter().copied().filter(|_| !chance.permille(cut)).collect();

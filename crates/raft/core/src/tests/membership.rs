@@ -15,7 +15,7 @@ use blockraft_types::{
 
 use super::cluster::{Cluster, incarnation, voters};
 use super::solo::{OTHER, PEER, SELF, Solo, append, heartbeat, heartbeat_reply};
-use crate::ready::{ChangeOutcome, ProposalRefusal, Standing};
+use crate::ready::{ChangeOutcome, ProposalRefusal, MembershipStatus};
 use crate::{BodyHead, Config, Input, ProposalTicket};
 
 pub(super) const NEW: NodeId = NodeId(4);
@@ -309,7 +309,7 @@ fn a_configuration_is_told_when_it_is_appended_and_again_when_it_is_committed() 
     let mut leader = leader();
     leader.raft.step(Input::ChangeMembership { ticket: crate::ChangeTicket(1), change: add(NEW) });
     let told = leader.raft.take_ready().membership.expect("it is in force at once");
-    assert_eq!((told.index, told.standing), (LogIndex(2), Standing::Appended));
+    assert_eq!((told.index, told.standing), (LogIndex(2), MembershipStatus::Appended));
     let mut member = Solo::new(1, &[1]);
     let mut message = append(member.log.anchor, 1, &[1], &[1], 2);
     let head = &message.heads[0];
@@ -317,7 +317,7 @@ fn a_configuration_is_told_when_it_is_appended_and_again_when_it_is_committed() 
     message.heads[0] = EntryHead::chained(message.prev_chain, head.position, kind, 0, head.body_digest);
     member.raft.step(Input::Message { from: PEER, message: Message::AppendEntries(message) });
     let told = member.raft.take_ready().membership.expect("it is in force at once");
-    assert_eq!((told.index, told.standing), (LogIndex(2), Standing::Committed));
+    assert_eq!((told.index, told.standing), (LogIndex(2), MembershipStatus::Committed));
 }
 
 #[test]

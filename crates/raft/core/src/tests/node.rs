@@ -6,7 +6,7 @@ use std::vec::Vec;
 use blockraft_types::{EntryHead, HardState, LogIndex, Membership, PersistTicket, Term};
 
 use super::image::Image;
-use crate::{Config, Raft, Sealed, Snapshot, SnapshotOffer};
+use crate::{Config, Raft, SealedMessage, Snapshot, SnapshotOffer};
 
 /// A batch on its way to the disk.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ pub(super) struct Node {
     /// same.
     pub(super) forgotten: Option<Image>,
     pub(super) writes: VecDeque<Write>,
-    pub(super) sealed: Vec<Sealed>,
+    pub(super) sealed: Vec<SealedMessage>,
     pub(super) applied: LogIndex,
     /// The applied index that the state machine has made durable.
     pub(super) applied_durable: LogIndex,

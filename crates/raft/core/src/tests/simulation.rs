@@ -8,7 +8,7 @@ use std::vec::Vec;
 
 use blockraft_types::{LogIndex, Membership, MembershipChange, Message, NodeId};
 
-use super::chance::Chance;
+use super::chance::TestRng;
 use super::cluster::{Cluster, Envelope, incarnation, voters};
 use super::configurations::is_quorum;
 use crate::ready::ChangeOutcome;
@@ -16,7 +16,7 @@ use crate::{Config, Input, Options, Snapshot};
 
 /// The faults of a run, in thousandths per tick, node or message.
 #[derive(Clone, Copy, Debug)]
-struct Weather {
+struct RunParameters {
     loss: u64,
     duplication: u64,
     delay_max: u64,
@@ -43,11 +43,11 @@ struct Weather {
     lost_tail: u64,
 }
 
-struct World {
+struct Simulation {
     cluster: Cluster,
     config: Config,
-    chance: Chance,
-    weather: Weather,
+    chance: TestRng,
+    weather: RunParameters,
     now: u64,
     /// Messages on their way, and the time of arrival.
     network: Vec<(u64, Envelope)>,
@@ -60,7 +60,7 @@ struct World {
 
 /// A cluster and a mix of faults, drawn from `seed`, through `ticks` of trouble and a healing.
 pub(super) fn run(seed: u64, ticks: u64) -> Outcome {
-    let mut world = World::new(seed);
+    let mut world = Simulation::new(seed);
     for _ in 0..ticks {
         world.trouble();
     }
@@ -82,9 +82,9 @@ pub(super) struct Outcome {
     demotions: u64,
 }
 
-impl World {
+impl Simulation {
     fn new(seed: u64) -> Self {
-        let mut chance = Chance::new(seed);
+        let mut chance = TestRng::new(seed);
         let membership = draw_membership(&mut chance);
         let options = draw_options(&mut chance);
         let weather = draw_weather(&mut chance);
@@ -305,7 +305,7 @@ impl World {
     /// A request that an operator might send to `leader`, sensible or not.
     fn draw_change(&mut self, leader: NodeId) -> MembershipChange {
         let membership = self.cluster.raft(leader).status().membership;
-        let pick = |chance: &mut Chance, from: Vec<NodeId>, share| -> BTreeSet<NodeId> {
+        let pick = |chance: &mut TestRng, from: Vec<NodeId>, share| -> BTreeSet<NodeId> {
             from.into_iter().filter(|_| chance.permille(share)).collect()
         };
         let ids = |half: &BTreeMap<NodeId, _>| half.keys().copied().collect::<Vec<_>>();
@@ -342,7 +342,7 @@ impl World {
     /// than the configured timeouts allow for.
     fn heal(&mut self) {
         let (distance, persist) = (self.chance.pick(&[0, 0, 2, 6, 15]), self.chance.pick(&[1000, 1000, 100, 40]));
-        self.weather = Weather { distance, persist, ..CALM };
+        self.weather = RunParameters { distance, persist, ..CALM };
         self.cut.clear();
         self.paused_until.clear();
         let configurations = self.configurations_that_matter();
@@ -416,7 +416,7 @@ impl World {
     }
 }
 
-const CALM: Weather = Weather {
+const CALM: RunParameters = RunParameters {
     loss: 0,
     duplication: 0,
     delay_max: 1,
@@ -439,7 +439,7 @@ const CALM: Weather = Weather {
     lost_tail: 0,
 };
 
-fn draw_membership(chance: &mut Chance) -> Membership {
+fn draw_membership(chance: &mut TestRng) -> Membership {
     let size = chance.pick(&[1, 3, 3, 3, 5, 5, 2, 4]);
     let mut membership = voters(1..=size);
     if chance.permille(150) {
@@ -453,7 +453,7 @@ fn draw_membership(chance: &mut Chance) -> Membership {
     membership
 }
 
-fn draw_options(chance: &mut Chance) -> Options {
+fn draw_options(chance: &mut TestRng) -> Options {
     Options {
         heartbeat_ticks: 3,
         election_ticks_min: 10,
@@ -470,9 +470,9 @@ fn draw_options(chance: &mut Chance) -> Options {
     }
 }
 
-fn draw_weather(chance: &mut Chance) -> Weather {
+fn draw_weather(chance: &mut TestRng) -> RunParameters {
     let mut sometimes = |values: &[u64]| if chance.permille(600) { chance.pick(values) } else { 0 };
-    let mut weather = Weather {
+    let mut weather = RunParameters {
         loss: sometimes(&[10, 50, 200]),
         duplication: sometimes(&[10, 100, 300]),
         delay_max: sometimes(&[1, 3, 8]),
@@ -504,7 +504,7 @@ fn draw_weather(chance: &mut Chance) -> Weather {
 #[test]
 fn the_same_seed_tells_the_same_story() {
     let story = |seed| {
-        let mut world = World::new(seed);
+        let mut world = Simulation::new(seed);
         world.cluster.story = Some(Vec::new());
         (0..400).for_each(|_| world.trouble());
         world.cluster.story.take()

@@ -3,15 +3,15 @@
 use blockraft_types::{LogIndex, Message, Role, Term};
 
 use super::solo::{OTHER, PEER, Solo, heartbeat, heartbeat_reply};
-use crate::{Alarm, Transit};
+use crate::{Alarm, TransitProgress};
 
 #[test]
 fn only_an_append_of_the_current_term_keeps_a_follower_from_campaigning() {
     for (term, transit, role) in [
-        (2, Transit::AppendArriving, Role::Follower),
-        (1, Transit::AppendArriving, Role::PreCandidate),
-        (2, Transit::RequestArriving, Role::PreCandidate),
-        (2, Transit::Confirmed, Role::PreCandidate),
+        (2, TransitProgress::AppendArriving, Role::Follower),
+        (1, TransitProgress::AppendArriving, Role::PreCandidate),
+        (2, TransitProgress::RequestArriving, Role::PreCandidate),
+        (2, TransitProgress::Confirmed, Role::PreCandidate),
     ] {
         let mut solo = Solo::new(2, &[]);
         solo.hear(PEER, heartbeat(2, 1, 0));
@@ -48,7 +48,7 @@ fn leader_after_slow_append() -> Solo {
     let mut solo = Solo::new(1, &[]);
     solo.lead();
     for _ in 0..ROUNDS {
-        solo.raft.in_transit(PEER, Term(2), Transit::Confirmed);
+        solo.raft.in_transit(PEER, Term(2), TransitProgress::Confirmed);
         solo.tick(5);
     }
     solo

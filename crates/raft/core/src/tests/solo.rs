@@ -14,7 +14,7 @@ use blockraft_types::{
 use super::cluster::voters;
 use super::image::Image;
 use crate::ready::{ChangeOutcome, CommittedRange};
-use crate::{Alarm, ChangeTicket, Config, Input, LogPoint, Raft, Sealed, Snapshot, SnapshotOffer};
+use crate::{Alarm, ChangeTicket, Config, Input, LogPoint, Raft, SealedMessage, Snapshot, SnapshotOffer};
 
 pub(super) const SELF: NodeId = NodeId(1);
 pub(super) const PEER: NodeId = NodeId(2);
@@ -33,7 +33,7 @@ pub(super) struct Solo {
     /// The answers to requested changes of members.
     pub(super) answers: Vec<Result<ChangeOutcome, ChangeRefusal>>,
     tickets: Vec<PersistTicket>,
-    sealed: Vec<Sealed>,
+    sealed: Vec<SealedMessage>,
 }
 
 impl Solo {

@@ -8,7 +8,7 @@ use blockraft_types::message::{AppendVerdict, CampaignReason};
 use blockraft_types::{ChangeRefusal, EntryHead, EntryKind, HardState, LogIndex, Membership, Message, NodeId};
 
 use crate::LogPoint;
-use crate::ready::{ChangeOutcome, InForce, Standing, StateChange};
+use crate::ready::{ChangeOutcome, ActiveMembership, MembershipStatus, StateChange};
 
 pub(super) fn state(id: NodeId, state: &StateChange) -> String {
     let leader = match state.leader {
@@ -26,10 +26,10 @@ pub(super) fn change(id: NodeId, outcome: &Result<ChangeOutcome, ChangeRefusal>)
     }
 }
 
-pub(super) fn in_force(id: NodeId, InForce { membership, index, standing }: &InForce) -> String {
+pub(super) fn in_force(id: NodeId, ActiveMembership { membership, index, standing }: &ActiveMembership) -> String {
     let standing = match standing {
-        Standing::Appended => "appended",
-        Standing::Committed => "committed",
+        MembershipStatus::Appended => "appended",
+        MembershipStatus::Committed => "committed",
     };
     format!("{id:?} has {} in force, {standing} at {index}", members(membership))
 }

@@ -1,6 +1,6 @@
 use blockraft_types::LogIndex;
 
-use super::{Compaction, Reach};
+use super::{Compaction, CompactionLimits};
 use crate::config::CompactionPolicy;
 
 const POLICY: CompactionPolicy =
@@ -13,8 +13,8 @@ fn log(entries: u64, bytes: u64) -> Compaction {
     log
 }
 
-const fn reach(limit: u64, held_by_all: u64) -> Reach {
-    Reach { limit: LogIndex(limit), held_by_all: LogIndex(held_by_all) }
+const fn reach(limit: u64, held_by_all: u64) -> CompactionLimits {
+    CompactionLimits { limit: LogIndex(limit), held_by_all: LogIndex(held_by_all) }
 }
 
 #[test]

@@ -2,18 +2,18 @@
 
 use tracing::{error, warn};
 
-use crate::condition::Condition;
+use crate::condition::MemberCondition;
 use crate::effect::Alarm;
 
-pub(super) fn trace_alarm(alarm: &Alarm, own: Condition, strands_follower: bool) {
+pub(super) fn trace_alarm(alarm: &Alarm, own: MemberCondition, strands_follower: bool) {
     match alarm {
         Alarm::PersistStalled => warn!(target: TARGET, "stalled_persist"),
         Alarm::ObstructedLeader { to } => {
             let reason = match own {
                 _ if strands_follower => "the log has an unreadable entry that a follower needs",
-                Condition { is_log_full: true, .. } => "the log is full",
-                Condition { is_obstructed: true, .. } => "payloads or snapshots can't be stored",
-                Condition { .. } => "the state machine is behind",
+                MemberCondition { is_log_full: true, .. } => "the log is full",
+                MemberCondition { is_obstructed: true, .. } => "payloads or snapshots can't be stored",
+                MemberCondition { .. } => "the state machine is behind",
             };
             warn!(target: TARGET, to = to.0, reason, "obstructed_leader_hands_over");
         }

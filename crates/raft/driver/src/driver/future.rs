@@ -13,10 +13,10 @@ use std::time::Instant;
 
 use crate::apply_thread::{ApplyQueue, ApplyThread};
 use crate::config::DriverConfig;
-use crate::driver::{Driver, DriverParts, Loop, PANICKED, StartError, apply_in_loop, end};
+use crate::driver::{Driver, DriverParts, DriverLoop, PANICKED, StartError, apply_in_loop, end};
 use crate::gate::AppendGate;
 use crate::handle::DriverHandle;
-use crate::inbox::Item;
+use crate::inbox::InboxItem;
 use crate::state_machine::StateMachine;
 use crate::stop::StopReason;
 
@@ -62,7 +62,7 @@ impl Driver {
         };
         let handle = DriverHandle::new(Arc::clone(&raft.shared));
         let first_tick = raft.clock.next();
-        let mut polled = Polled { running: Some((raft, apply)), items: VecDeque::new() };
+        let mut polled = PolledLoop { running: Some((raft, apply)), items: VecDeque::new() };
         let future = async move {
             let mut timer = pin!(sleep_until(first_tick));
             let turns = poll_fn(|context| {
@@ -119,13 +119,13 @@ impl FutureOptions {
 }
 
 /// A loop that runs while polled, and ends when dropped.
-struct Polled<O: Send + 'static, G: AppendGate> {
+struct PolledLoop<O: Send + 'static, G: AppendGate> {
     /// `None` after the end.
-    running: Option<(Loop<O, G>, ApplyThread)>,
-    items: VecDeque<Item<O, G::Event>>,
+    running: Option<(DriverLoop<O, G>, ApplyThread)>,
+    items: VecDeque<InboxItem<O, G::Event>>,
 }
 
-impl<O: Send + 'static, G: AppendGate> Polled<O, G> {
+impl<O: Send + 'static, G: AppendGate> PolledLoop<O, G> {
     /// Takes a few turns, and leaves `waker` for further items. Returns the time of the next tick; `None` at the end.
     fn take_turns(&mut self, waker: &Waker) -> Option<Instant> {
         let (raft, apply) = self.running.as_mut()?;
@@ -171,7 +171,7 @@ impl<O: Send + 'static, G: AppendGate> Polled<O, G> {
     }
 }
 
-impl<O: Send + 'static, G: AppendGate> Drop for Polled<O, G> {
+impl<O: Send + 'static, G: AppendGate> Drop for PolledLoop<O, G> {
     fn drop(&mut self) {
         self.end(StopReason::Cancelled);
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use blockraft_core::{Config, Input, LogPoint, Raft, RestoreError};
-use blockraft_log::{Anchor, Batch, LogStore, MemoryDisk, MemoryLog, Syncs};
+use blockraft_log::{Anchor, Batch, LogStore, MemoryDisk, MemoryLog, SyncBehavior};
 use blockraft_types::message::{Ballot, CampaignId, CampaignReason, Heartbeat, ReadRound, RequestVote, VoteVerdict};
 use blockraft_types::{
     BodyDigest, ChainDigest, ClusterId, Entry, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex,
@@ -11,8 +11,8 @@ use blockraft_types::{
 };
 use bytes::Bytes;
 
-use super::{Plan, RecoveryRefusal, Remnant, Succession, TERMS_AHEAD, append};
-use crate::restore::{Remains, restore};
+use super::{RecoveryPlan, RecoveryRefusal, SurvivorState, RecoveryBatch, TERMS_AHEAD, append};
+use crate::restore::{PersistedState, restore};
 
 const GROUP: GroupId = GroupId(0);
 const SURVIVOR: NodeId = NodeId(1);
@@ -20,7 +20,7 @@ const SURVIVOR: NodeId = NodeId(1);
 #[test]
 fn the_survivor_alone_votes_in_a_term_of_its_own_and_all_others_are_removed() {
     let log = Log::of(voters([1, 2, 3])).holding([blank(4), blank(5)]);
-    let Succession { hard_state, entry, removed } = log.succession([2, 3]);
+    let RecoveryBatch { hard_state, entry, removed } = log.succession([2, 3]);
     let term = Term(5 + TERMS_AHEAD);
     assert_eq!(entry.head.position, Position { term, index: LogIndex(3) });
     assert_eq!(hard_state, HardState { term, voted_for: Some(SURVIVOR) });
@@ -84,30 +84,30 @@ fn a_lost_member_that_comes_back_gets_no_vote_and_is_not_listened_to() {
 fn repeated_it_is_so_already_and_nothing_is_appended() {
     let mut log = Log::of(voters([1, 2, 3])).holding([blank(4)]);
     log.recover([2, 3]);
-    assert_eq!(log.remnant().plan(&nodes([2, 3])), Ok(Plan::AlreadySo));
-    assert_eq!(log.remnant().plan(&nodes([3])), Ok(Plan::AlreadySo));
+    assert_eq!(log.remnant().plan(&nodes([2, 3])), Ok(RecoveryPlan::AlreadySo));
+    assert_eq!(log.remnant().plan(&nodes([3])), Ok(RecoveryPlan::AlreadySo));
 }
 
 #[test]
 fn after_a_power_cut_in_the_middle_it_is_done_from_the_same_log_again() {
     let mut log = Log::of(voters([1, 2, 3])).holding([blank(4)]);
     let before = log.succession([2, 3]);
-    log.disk.set_syncs(Syncs::Swallowed);
+    log.disk.set_syncs(SyncBehavior::Swallowed);
     log.recover([2, 3]);
     log.disk.cut_power();
-    log.disk.set_syncs(Syncs::Honoured);
+    log.disk.set_syncs(SyncBehavior::Honoured);
     log.store = log.disk.open();
     assert_eq!(log.succession([2, 3]), before);
     log.recover([2, 3]);
     log.disk.cut_power();
     log.store = log.disk.open();
-    assert_eq!(log.remnant().plan(&nodes([2, 3])), Ok(Plan::AlreadySo));
+    assert_eq!(log.remnant().plan(&nodes([2, 3])), Ok(RecoveryPlan::AlreadySo));
 }
 
 #[test]
 fn members_that_the_survivor_never_heard_of_are_removed_as_well() {
     let log = Log::of(voters([1, 2, 3])).holding([blank(4)]);
-    let Succession { entry, removed, .. } = log.succession([2, 3, 5]);
+    let RecoveryBatch { entry, removed, .. } = log.succession([2, 3, 5]);
     assert_eq!(removed, nodes([2, 3, 5]));
     let EntryKind::Membership(alone) = entry.head.kind else { panic!("a configuration") };
     assert_eq!(alone.next_id(), NodeId(6));
@@ -118,7 +118,7 @@ fn members_that_the_survivor_never_heard_of_are_removed_as_well() {
 fn a_joint_configuration_that_was_never_committed_gives_way_and_its_ids_are_used_up() {
     let joint = Membership { outgoing: voters([1, 2, 3]).voters, ..voters([1, 4, 5]) };
     let log = Log::of(voters([1, 2, 3])).holding([blank(4), (4, EntryKind::Membership(Box::new(joint)))]);
-    let Succession { entry, removed, .. } = log.succession([2, 3]);
+    let RecoveryBatch { entry, removed, .. } = log.succession([2, 3]);
     assert_eq!(removed, nodes([2, 3, 4, 5]));
     assert_eq!(
         entry.head.kind,
@@ -215,7 +215,7 @@ fn a_lost_tail_counts_as_a_lost_vote_and_is_made_good() {
         log.store = log.disk.open();
         assert!(matches!(log.try_start(), Err(RestoreError::Irrecoverable { .. })));
 
-        let Plan::Append(succession) = log.remnant().plan(&nodes(lost.iter().copied())).unwrap() else {
+        let RecoveryPlan::Append(succession) = log.remnant().plan(&nodes(lost.iter().copied())).unwrap() else {
             panic!("needed")
         };
         assert_eq!(succession.entry.head.position, Position { term: Term(6 + TERMS_AHEAD), index: LogIndex(2) });
@@ -235,7 +235,7 @@ fn of_three_one_that_lost_its_tail_is_mended_by_the_others_and_not_forced() {
     // Node 3 has an intact log: going on from the survivor's log would give up entries of node 3.
     let held = RecoveryRefusal::HeldByOthers { node: SURVIVOR, voters: nodes([3]) };
     assert_eq!(remnant.plan(&nodes([2])), Err(held));
-    assert!(matches!(remnant.plan(&nodes([2, 3])), Ok(Plan::Append(_))));
+    assert!(matches!(remnant.plan(&nodes([2, 3])), Ok(RecoveryPlan::Append(_))));
 }
 
 /// A control: the test above must notice a recovery that gives up entries of node 3.
@@ -279,14 +279,14 @@ impl Log {
         self.store.persist(vec![Batch { hard_state, entries, ..Batch::new(ticket) }]).unwrap();
     }
 
-    fn remnant(&self) -> Remnant {
+    fn remnant(&self) -> SurvivorState {
         let state = self.store.load(GROUP).unwrap().unwrap();
-        Remnant::new((SURVIVOR, incarnation(1)), &state, LogIndex::ZERO, (LogIndex::ZERO, self.born.clone()))
+        SurvivorState::new((SURVIVOR, incarnation(1)), &state, LogIndex::ZERO, (LogIndex::ZERO, self.born.clone()))
     }
 
-    fn succession<const N: usize>(&self, lost: [u64; N]) -> Succession {
+    fn succession<const N: usize>(&self, lost: [u64; N]) -> RecoveryBatch {
         match self.remnant().plan(&nodes(lost)) {
-            Ok(Plan::Append(succession)) => *succession,
+            Ok(RecoveryPlan::Append(succession)) => *succession,
             other => panic!("{other:?}"),
         }
     }
@@ -304,7 +304,7 @@ impl Log {
         let log = self.store.load(GROUP).unwrap().unwrap();
         let (membership, membership_index, reader) = (self.born.clone(), LogIndex::ZERO, self.store.reader());
         let (applied, node) = (log.anchor, SURVIVOR);
-        let remains = Remains { node, group: GROUP, log, applied, membership, membership_index, reader: &*reader };
+        let remains = PersistedState { node, group: GROUP, log, applied, membership, membership_index, reader: &*reader };
         Raft::new(Config::default(), 1, restore(remains).unwrap())
     }
 

@@ -1,6 +1,6 @@
 use blockraft_types::{NodeId, Role, Term};
 
-use super::Route;
+use super::ForwardRoute;
 use crate::status::RoleStatus;
 
 const fn role(role: Role, leader: Option<NodeId>) -> RoleStatus {
@@ -10,9 +10,9 @@ const fn role(role: Role, leader: Option<NodeId>) -> RoleStatus {
 #[test]
 fn a_batch_goes_to_who_leads_in_the_term_that_is_known() {
     let (one, two) = (NodeId(1), NodeId(2));
-    assert_eq!(Route::of(one, role(Role::Leader, Some(one))), Route::Here { term: Term(4) });
-    assert_eq!(Route::of(one, role(Role::Follower, Some(two))), Route::To { leader: two, term: Term(4) });
-    assert_eq!(Route::of(one, role(Role::Candidate, None)), Route::Nowhere);
+    assert_eq!(ForwardRoute::of(one, role(Role::Leader, Some(one))), ForwardRoute::Here { term: Term(4) });
+    assert_eq!(ForwardRoute::of(one, role(Role::Follower, Some(two))), ForwardRoute::To { leader: two, term: Term(4) });
+    assert_eq!(ForwardRoute::of(one, role(Role::Candidate, None)), ForwardRoute::Nowhere);
     // A leader that stepped down may still be recorded as the leader of its term.
-    assert_eq!(Route::of(one, role(Role::Follower, Some(one))), Route::Nowhere);
+    assert_eq!(ForwardRoute::of(one, role(Role::Follower, Some(one))), ForwardRoute::Nowhere);
 }

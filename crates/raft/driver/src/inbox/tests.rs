@@ -3,7 +3,7 @@ use std::time::{Duration, Instant};
 
 use blockraft_types::NodeId;
 
-use super::{Inbox, Item};
+use super::{Inbox, InboxItem};
 
 const MESSAGES_MAX: usize = 3;
 const BYTES_MAX: usize = 100;
@@ -17,7 +17,7 @@ fn queue() -> Queue {
 fn taken(queue: &Queue) -> Vec<u32> {
     let mut items = VecDeque::new();
     queue.take(&mut items, Instant::now());
-    let gate = |item| if let Item::Gate(event) = item { Some(event) } else { None };
+    let gate = |item| if let InboxItem::Gate(event) = item { Some(event) } else { None };
     items.into_iter().filter_map(gate).collect()
 }
 
@@ -27,8 +27,8 @@ fn a_flood_of_peers_is_dropped_and_what_the_node_sends_itself_never_is() {
     let queued: Vec<bool> = (0..5).map(|event| queue.push_gate_message(event, 1)).collect();
     assert_eq!(queued, [true, true, true, false, false]);
     assert_eq!(queue.messages_dropped(), 2);
-    (10..20).for_each(|event| queue.push(Item::Gate(event)).unwrap());
-    queue.push(Item::PeerConnected(NodeId(1))).unwrap();
+    (10..20).for_each(|event| queue.push(InboxItem::Gate(event)).unwrap());
+    queue.push(InboxItem::PeerConnected(NodeId(1))).unwrap();
     assert_eq!(taken(&queue), [0, 1, 2, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19]);
 
     assert!(queue.push_gate_message(1, 5 * BYTES_MAX), "a single message always fits");
@@ -41,19 +41,19 @@ fn a_quiet_item_keeps_its_place_and_wakes_no_thread() {
     let ends_early = |wait: Duration| {
         let (mut items, deadline) = (VecDeque::new(), Instant::now() + wait);
         queue.take(&mut items, deadline);
-        assert!(matches!(items.front(), Some(Item::Gate(1))));
+        assert!(matches!(items.front(), Some(InboxItem::Gate(1))));
         Instant::now() < deadline
     };
-    queue.push_quietly(Item::Gate(1)).unwrap();
-    queue.push(Item::Gate(2)).unwrap();
+    queue.push_quietly(InboxItem::Gate(1)).unwrap();
+    queue.push(InboxItem::Gate(2)).unwrap();
     assert!(ends_early(Duration::from_secs(60)));
 
-    queue.push_quietly(Item::Gate(1)).unwrap();
+    queue.push_quietly(InboxItem::Gate(1)).unwrap();
     queue.wake();
     assert!(ends_early(Duration::from_secs(60)));
 
     queue.wake();
-    queue.push_quietly(Item::Gate(1)).unwrap();
+    queue.push_quietly(InboxItem::Gate(1)).unwrap();
     assert!(!ends_early(Duration::from_millis(10)));
 }
 

@@ -9,7 +9,7 @@ use blockraft_types::{
 };
 use bytes::Bytes;
 
-use super::{APPEND_HEADER_BYTES_MAX, Dispatch, Outbox, TransportOutbox};
+use super::{APPEND_HEADER_BYTES_MAX, SendOutcome, Outbox, TransportOutbox};
 
 /// Configurations take more memory than a reader grants to so short a frame.
 #[tokio::test]
@@ -24,7 +24,7 @@ async fn of_an_append_that_no_frame_may_hold_the_first_entries_are_sent() {
     let (heads, bodies) = (append.heads.clone(), vec![Bytes::new(); 200]);
     let outbox = TransportOutbox::new(sender);
     let sent = outbox.send(NodeId(2), GroupId(0), Message::AppendEntries(append), bodies);
-    assert_eq!(sent, Dispatch::Queued);
+    assert_eq!(sent, SendOutcome::Queued);
     let Some(Incoming::Message { frame, .. }) = receiver.receive().await else { panic!("a message") };
     let [received] = raft::decode(frame).unwrap().try_into().unwrap();
     let Message::AppendEntries(append) = received.message else { panic!("an append") };

@@ -4,10 +4,10 @@ use blockraft_core::{Input, Snapshot};
 use blockraft_log::Anchor;
 use blockraft_types::LogIndex;
 
-use crate::compaction::Reach;
+use crate::compaction::CompactionLimits;
 use crate::effect::Effect;
 use crate::gate::{AppendGate, LogEvent};
-use crate::replica::{Body, Replica};
+use crate::replica::{ProposalBody, Replica};
 
 impl<G: AppendGate> Replica<G> {
     /// Sets the size of a log found at a restart: bytes of bodies by the last entry of each section, in order.
@@ -44,7 +44,7 @@ impl<G: AppendGate> Replica<G> {
         if !unhanded.is_empty() {
             self.gate.observe(LogEvent::Dropped { entries: &unhanded });
         }
-        for Body { ticket, .. } in self.accepted.drain_from(LogIndex::ZERO) {
+        for ProposalBody { ticket, .. } in self.accepted.drain_from(LogIndex::ZERO) {
             self.gate.observe(LogEvent::ProposalRefused { ticket });
         }
         // The log on disk holds the entries covered by the snapshot until the state machine has the snapshot.
@@ -79,7 +79,7 @@ impl<G: AppendGate> Replica<G> {
 
     pub(super) fn flushed(&mut self, index: LogIndex) {
         let reach = self.reach();
-        let reach = Reach { limit: reach.limit.min(index), ..reach };
+        let reach = CompactionLimits { limit: reach.limit.min(index), ..reach };
         if self.compaction.flushed(reach).is_some() {
             self.compact_further();
         }
@@ -114,8 +114,8 @@ impl<G: AppendGate> Replica<G> {
     }
 
     /// How far the log can be compacted. A compaction can't end at a damaged entry.
-    pub(super) fn reach(&self) -> Reach {
-        Reach { limit: self.damage.last_intact(self.droppable_through()), held_by_all: self.raft.held_by_all() }
+    pub(super) fn reach(&self) -> CompactionLimits {
+        CompactionLimits { limit: self.damage.last_intact(self.droppable_through()), held_by_all: self.raft.held_by_all() }
     }
 
     /// The last entry that is applied, and that neither the gate nor a member without snapshots needs.

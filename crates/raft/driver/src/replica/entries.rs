@@ -1,7 +1,7 @@
 //! Joins the heads of the core with their bodies, for the log and for the state machine.
 
 use blockraft_core::ready::CommittedRange;
-use blockraft_core::{LogPoint, Persist, ProposalTicket};
+use blockraft_core::{LogPoint, PersistBatch, ProposalTicket};
 use blockraft_log::{Anchor, Batch};
 use blockraft_types::{Entry, EntryHead, EntryKind, Position};
 use bytes::Bytes;
@@ -11,8 +11,8 @@ use crate::gate::{AppendGate, LogEvent};
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
-    pub(super) fn persist(&mut self, persist: Persist) {
-        let Persist { ticket, reset, hard_state, truncate_from, mut heads } = persist;
+    pub(super) fn persist(&mut self, persist: PersistBatch) {
+        let PersistBatch { ticket, reset, hard_state, truncate_from, mut heads } = persist;
         self.persists.issue(ticket.number(), self.tick);
         if reset.is_some() || truncate_from.is_some() {
             self.inquiry.give_up();

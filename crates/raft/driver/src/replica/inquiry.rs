@@ -2,10 +2,10 @@
 
 use blockraft_core::Alarm;
 
-use crate::contradiction::{Contradiction, Finding};
+use crate::contradiction::{LogContradiction, LogCheckResult};
 use crate::effect::{Effect, RangeRead, RangeResult};
 use crate::gate::AppendGate;
-use crate::inquiry::Progress;
+use crate::inquiry::VerificationStep;
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
@@ -15,7 +15,7 @@ impl<G: AppendGate> Replica<G> {
         if self.durable < position.index {
             return;
         }
-        let contradiction = Contradiction { from, position, ours, theirs, finding: Finding::Sound };
+        let contradiction = LogContradiction { from, position, ours, theirs, finding: LogCheckResult::Sound };
         let begun = self.inquiry.begin(self.ranges.next_request(), contradiction, self.ranges.anchor());
         self.inquire(begun);
     }
@@ -26,12 +26,12 @@ impl<G: AppendGate> Replica<G> {
         self.inquire(goes_on);
     }
 
-    fn inquire(&mut self, progress: Option<Progress>) {
+    fn inquire(&mut self, progress: Option<VerificationStep>) {
         match progress {
-            Some(Progress::Read { request, first, last }) => {
+            Some(VerificationStep::Read { request, first, last }) => {
                 self.effects.push(Effect::ReadEntries { request, first, last, bytes_max: READ_BYTES });
             }
-            Some(Progress::Over(contradiction)) => self.effects.push(Effect::Contradicted(contradiction)),
+            Some(VerificationStep::Over(contradiction)) => self.effects.push(Effect::Contradicted(contradiction)),
             None => {}
         }
     }

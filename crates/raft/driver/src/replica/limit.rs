@@ -2,23 +2,23 @@
 
 use blockraft_types::{Entry, NodeId, Role};
 
-use crate::condition::Condition;
+use crate::condition::MemberCondition;
 use crate::effect::{Alarm, Effect};
 use crate::gate::{AppendGate, LogEvent};
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
     /// What this member reports to its leader.
-    pub(crate) fn condition(&self) -> Condition {
-        Condition {
+    pub(crate) fn condition(&self) -> MemberCondition {
+        MemberCondition {
             applied: self.backlog.applied(),
             is_log_full: self.is_log_nearly_full(),
             is_obstructed: self.gate.is_obstructed() || self.damage.first().is_some(),
-            ..Condition::default()
+            ..MemberCondition::default()
         }
     }
 
-    pub(crate) fn take_report(&mut self, from: NodeId, condition: Condition) {
+    pub(crate) fn take_report(&mut self, from: NodeId, condition: MemberCondition) {
         if self.raft.membership().incarnation(from).is_some() {
             self.reports.take(self.tick, from, condition, self.backlog.applied());
             if condition.has_chosen_leader {

@@ -3,13 +3,13 @@
 use blockraft_core::{Input, Status};
 use blockraft_types::{LogIndex, NodeId, Role};
 
-use crate::condition::LeaderChoice;
+use crate::condition::LeadershipHints;
 use crate::gate::AppendGate;
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
     /// Called after each tick. Returns the voter that this leader has begun to hand over to.
-    pub(crate) fn follow_priorities(&mut self, own: NodeId, choice: &mut LeaderChoice) -> Option<NodeId> {
+    pub(crate) fn follow_priorities(&mut self, own: NodeId, choice: &mut LeadershipHints) -> Option<NodeId> {
         if let Some(leader) = self.role.leader {
             self.preference.observe_leader(self.tick, leader, self.reports.tolerance);
         }

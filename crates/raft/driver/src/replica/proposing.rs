@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crate::effect::Effect;
 use crate::gate::{Admission, AppendGate, LogEvent};
 use crate::proposal::NotProposed;
-use crate::replica::{Body, Proposal, Replica};
+use crate::replica::{ProposalBody, Proposal, Replica};
 
 impl<G: AppendGate> Replica<G> {
     pub(super) fn propose(&mut self, ticket: ProposalTicket, term: Option<Term>, body: Bytes) {
@@ -39,7 +39,7 @@ impl<G: AppendGate> Replica<G> {
             self.gate.observe(LogEvent::ProposalRefused { ticket });
             return self.refuse(ticket, NotProposed::OtherTerm { term: present });
         }
-        self.entering.insert(ticket, Body { ticket, digest: head.digest, bytes: body });
+        self.entering.insert(ticket, ProposalBody { ticket, digest: head.digest, bytes: body });
         self.raft.propose(ticket, &[head]);
     }
 

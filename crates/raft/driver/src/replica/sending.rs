@@ -6,7 +6,7 @@ use blockraft_types::{Message, Role};
 
 use crate::effect::{Alarm, Effect, RangeRead, RangeResult};
 use crate::gate::AppendGate;
-use crate::ranges::{Filled, Plan, Unfilled};
+use crate::ranges::{FilledAppend, RangeStep, FillFailure};
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
@@ -23,24 +23,24 @@ impl<G: AppendGate> Replica<G> {
         self.perform(plan);
     }
 
-    fn take_entries(&mut self, request: RangeRead, result: RangeResult) -> Option<Plan> {
+    fn take_entries(&mut self, request: RangeRead, result: RangeResult) -> Option<RangeStep> {
         let ends = result.as_ref().ok().and_then(|entries| entries.first().zip(entries.last()));
         let read = ends.map(|(first, last)| first.head.position.index..=last.head.position.index);
         let plan = self.ranges.read(request, result, &self.cache, self.durable)?;
-        if let Some(read) = read.filter(|_| !matches!(plan, Plan::Refuse(..))) {
+        if let Some(read) = read.filter(|_| !matches!(plan, RangeStep::Refuse(..))) {
             self.damage.remove(|index| read.contains(&index));
         }
         Some(plan)
     }
 
-    fn perform(&mut self, plan: Plan) {
+    fn perform(&mut self, plan: RangeStep) {
         match plan {
-            Plan::Send(range, Filled { message, bodies, sent }) => {
+            RangeStep::Send(range, FilledAppend { message, bodies, sent }) => {
                 self.effects.push(Effect::Send { to: range.to, message: Message::AppendEntries(message), bodies });
                 self.raft.step(Input::AppendSent(sent));
                 self.raft.recycle_range(range);
             }
-            Plan::Read { request, to, first, last, bytes_max } => {
+            RangeStep::Read { request, to, first, last, bytes_max } => {
                 if let Some(last) = self.damage.limit_read(self.tick, to, first, last) {
                     self.effects.push(Effect::ReadEntries { request, first, last, bytes_max });
                 } else {
@@ -48,17 +48,17 @@ impl<G: AppendGate> Replica<G> {
                     self.raft.step(Input::Unreachable { peer: to });
                 }
             }
-            Plan::Refuse(range, first, unfilled) => {
+            RangeStep::Refuse(range, first, unfilled) => {
                 self.raft.step(Input::Unreachable { peer: range.to });
                 let (index, what) = match unfilled {
                     // The core will soon hear of the compaction and act by itself.
-                    Unfilled::Unreadable(ReadError::Compacted { .. }) => return,
-                    Unfilled::Unreadable(error @ ReadError::Damaged { index, .. }) => (index, error.to_string()),
-                    Unfilled::Unreadable(ReadError::Failed { source, .. }) => {
+                    FillFailure::Unreadable(ReadError::Compacted { .. }) => return,
+                    FillFailure::Unreadable(error @ ReadError::Damaged { index, .. }) => (index, error.to_string()),
+                    FillFailure::Unreadable(ReadError::Failed { source, .. }) => {
                         (first, format!("the log can't be read from entry {first} on: {source}"))
                     }
-                    Unfilled::Unreadable(error) => (first, error.to_string()),
-                    Unfilled::Other(error) => (first, error.to_string()),
+                    FillFailure::Unreadable(error) => (first, error.to_string()),
+                    FillFailure::Other(error) => (first, error.to_string()),
                 };
                 if self.note_damage(index, &what) {
                     self.effects.push(Effect::Alarm(Alarm::UnreadableRange { to: range.to, first, what }));

@@ -15,9 +15,9 @@ use crate::event::Event;
 use crate::tests::cluster::{Cluster, Node, tight};
 
 /// The same seed repeats a schedule.
-struct Chance(SplitMix64);
+struct TestRng(SplitMix64);
 
-impl Chance {
+impl TestRng {
     fn below(&mut self, bound: usize) -> usize {
         (self.0.next_u64() >> 33) as usize % bound
     }
@@ -25,7 +25,7 @@ impl Chance {
 
 struct Campaign {
     cluster: Cluster,
-    chance: Chance,
+    chance: TestRng,
     payloads: Vec<Bytes>,
     tickets: u64,
     transfers: Vec<(u64, Vec<Entry>)>,
@@ -35,7 +35,7 @@ struct Campaign {
 
 impl Campaign {
     fn new(seed: u64) -> Self {
-        let mut chance = Chance(SplitMix64::seed_from_u64(seed));
+        let mut chance = TestRng(SplitMix64::seed_from_u64(seed));
         let voters = if chance.below(4) == 0 { 5 } else { 3 };
         Self {
             cluster: Cluster::new(voters, tight()),

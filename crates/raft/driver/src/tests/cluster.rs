@@ -17,7 +17,7 @@ use crate::event::Event;
 use crate::gate::{Admission, AppendGate, GateChanges, GateRefusal, HeldChange, LogEvent};
 use crate::proposal::NotProposed;
 use crate::replica::Replica;
-use crate::restore::{Remains, reconcile, restore};
+use crate::restore::{PersistedState, reconcile, restore};
 
 pub(super) const GROUP: GroupId = GroupId(3);
 
@@ -264,7 +264,7 @@ impl Node {
         let (membership, membership_index) = (members.clone(), LogIndex::ZERO);
         let reader = log.reader();
         let remains =
-            Remains { node, group: GROUP, log: state, applied, membership, membership_index, reader: &*reader };
+            PersistedState { node, group: GROUP, log: state, applied, membership, membership_index, reader: &*reader };
         Replica::new(options, node.0, restore(remains).unwrap(), gate).unwrap()
     }
 

@@ -13,10 +13,10 @@ use bytes::Bytes;
 use tokio::time::timeout;
 
 use crate::config::DriverConfig;
-use crate::contradiction::{Contradiction, Finding};
+use crate::contradiction::{LogContradiction, LogCheckResult};
 use crate::driver::{Driver, DriverParts};
 use crate::effect::RangeRead;
-use crate::inquiry::{Inquiry, Progress};
+use crate::inquiry::{LogVerification, VerificationStep};
 use crate::log_thread::LogThread;
 use crate::stop::StopReason;
 use crate::tests::cluster::{GROUP, anchor_of, birth, membership};
@@ -63,7 +63,7 @@ fn member(log: MemoryLog, faults: LogFaults) -> Handle {
 }
 
 /// Sends `entries` after `prev` as the leader, again and again, until the member stops.
-async fn contradict(member: &Handle, prev: Anchor, entries: &[Entry]) -> Contradiction {
+async fn contradict(member: &Handle, prev: Anchor, entries: &[Entry]) -> LogContradiction {
     let append = AppendEntries {
         term: Term(1),
         stream: StreamEpoch(1),
@@ -97,7 +97,7 @@ async fn a_member_whose_own_entry_is_damaged_stops_and_names_it() {
     let theirs = Anchor { position, chain: ChainDigest::from_bytes([9; 16]) };
     let found = contradict(&member, theirs, &[]).await;
     assert_eq!((found.from, found.position, found.theirs), (LEADER, position, theirs.chain));
-    assert_eq!(found.finding, Finding::Damaged { index: LogIndex(2) });
+    assert_eq!(found.finding, LogCheckResult::Damaged { index: LogIndex(2) });
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -107,20 +107,20 @@ async fn two_logs_that_both_hold_together_stop_the_member_which_names_the_entry_
     let first = anchor_of(&next(birth(&membership(3)), "one"));
     let (ours, theirs) = (next(first, "changed"), next(first, "two"));
     let found = contradict(&member, first, core::slice::from_ref(&theirs)).await;
-    assert_eq!((found.position, found.finding), (ours.head.position, Finding::Sound));
+    assert_eq!((found.position, found.finding), (ours.head.position, LogCheckResult::Sound));
     assert_eq!((found.ours, found.theirs), (ours.head.chain, theirs.head.chain));
     let words = found.to_string();
     assert!(words.contains("1.2") && words.contains(&format!("{:?}", ours.head.chain)), "{words}");
 }
 
 /// The result of a check that reads `entries`, if the local log is said to have the digest `ours` at entry 2.
-fn look(inquiry: &mut Inquiry, ours: ChainDigest, entries: Vec<Entry>) -> Option<Progress> {
+fn look(inquiry: &mut LogVerification, ours: ChainDigest, entries: Vec<Entry>) -> Option<VerificationStep> {
     let position = Position { term: Term(1), index: LogIndex(2) };
     let theirs = ChainDigest::from_bytes([9; 16]);
-    let contradiction = Contradiction { from: LEADER, position, ours, theirs, finding: Finding::Sound };
+    let contradiction = LogContradiction { from: LEADER, position, ours, theirs, finding: LogCheckResult::Sound };
     let begun = inquiry.begin(RangeRead(1), contradiction, birth(&membership(3)));
     match begun {
-        Some(Progress::Read { request, .. }) => inquiry.read(request, &Ok(entries)),
+        Some(VerificationStep::Read { request, .. }) => inquiry.read(request, &Ok(entries)),
         begun => begun,
     }
 }
@@ -133,11 +133,11 @@ fn entries() -> [Entry; 2] {
 
 #[test]
 fn a_sound_log_is_believed_only_when_the_leader_contradicts_it_again() {
-    let (mut inquiry, entries) = (Inquiry::default(), entries());
+    let (mut inquiry, entries) = (LogVerification::default(), entries());
     let ours = entries[1].head.chain;
     assert!(look(&mut inquiry, ours, entries.to_vec()).is_none(), "the leader's own log may refuse it meanwhile");
     let found = look(&mut inquiry, ours, Vec::new());
-    assert!(matches!(found, Some(Progress::Over(Contradiction { finding: Finding::Sound, .. }))), "{found:?}");
+    assert!(matches!(found, Some(VerificationStep::Over(LogContradiction { finding: LogCheckResult::Sound, .. }))), "{found:?}");
 }
 
 #[test]
@@ -150,8 +150,8 @@ fn a_wrong_body_a_wrong_digest_and_a_gap_are_damage() {
     for read in [vec![first.clone(), body], vec![first.clone(), chain], vec![second], vec![first, entries()[0].clone()]]
     {
         let wrong = LogIndex(read.len() as u64);
-        let found = look(&mut Inquiry::default(), ours, read);
-        let Some(Progress::Over(Contradiction { finding: Finding::Damaged { index }, .. })) = found else {
+        let found = look(&mut LogVerification::default(), ours, read);
+        let Some(VerificationStep::Over(LogContradiction { finding: LogCheckResult::Damaged { index }, .. })) = found else {
             panic!("{found:?}");
         };
         assert_eq!(index, wrong);
@@ -160,6 +160,6 @@ fn a_wrong_body_a_wrong_digest_and_a_gap_are_damage() {
 
 #[test]
 fn a_digest_that_only_this_process_remembers_is_told_from_damage() {
-    let found = look(&mut Inquiry::default(), ChainDigest::from_bytes([4; 16]), entries().to_vec());
-    assert!(matches!(found, Some(Progress::Over(Contradiction { finding: Finding::Misremembered, .. }))), "{found:?}");
+    let found = look(&mut LogVerification::default(), ChainDigest::from_bytes([4; 16]), entries().to_vec());
+    assert!(matches!(found, Some(VerificationStep::Over(LogContradiction { finding: LogCheckResult::Misremembered, .. }))), "{found:?}");
 }

@@ -5,26 +5,26 @@ use std::sync::Arc;
 use blockraft_types::{LogIndex, Position, Term};
 use tokio::sync::{Semaphore, oneshot};
 
-use crate::proposal::{Committed, NotProposed, ProposeError, Unknown};
-use crate::proposals::{Promise, Proposals};
+use crate::proposal::{CommittedProposal, NotProposed, ProposeError, Unknown};
+use crate::proposals::{ProposalResponder, PendingProposals};
 
-type Answer = oneshot::Receiver<Result<Committed<u8>, ProposeError>>;
+type ProposalReceiver = oneshot::Receiver<Result<CommittedProposal<u8>, ProposeError>>;
 
 struct Table {
-    proposals: Proposals<Promise<u8>>,
+    proposals: PendingProposals<ProposalResponder<u8>>,
     room: Arc<Semaphore>,
 }
 
 impl Table {
     fn new() -> Self {
-        Self { proposals: Proposals::new(), room: Arc::new(Semaphore::new(100)) }
+        Self { proposals: PendingProposals::new(), room: Arc::new(Semaphore::new(100)) }
     }
 
-    fn accept(&mut self, term: u64, index: u64) -> Answer {
+    fn accept(&mut self, term: u64, index: u64) -> ProposalReceiver {
         let (sender, answer) = oneshot::channel();
         let permit = || Arc::clone(&self.room).try_acquire_owned().unwrap();
         self.proposals
-            .accept(at(term, index), Promise { answer: sender, permits: Some([permit(), permit()]), at_commit: None });
+            .accept(at(term, index), ProposalResponder { answer: sender, permits: Some([permit(), permit()]), at_commit: None });
         answer
     }
 
@@ -45,7 +45,7 @@ fn at(term: u64, index: u64) -> Position {
     Position { term: Term(term), index: LogIndex(index) }
 }
 
-const OVERWRITTEN: Result<Committed<u8>, ProposeError> =
+const OVERWRITTEN: Result<CommittedProposal<u8>, ProposeError> =
     Err(ProposeError::NotProposed { reason: NotProposed::Overwritten, leader: None });
 
 #[test]
@@ -55,7 +55,7 @@ fn the_entry_itself_applied_means_committed() {
     table.apply(3, 9);
     assert!(answer.try_recv().is_err(), "nothing is decided yet");
     table.apply(3, 10);
-    assert_eq!(answer.try_recv().unwrap(), Ok(Committed { position: at(3, 10), output: 7 }));
+    assert_eq!(answer.try_recv().unwrap(), Ok(CommittedProposal { position: at(3, 10), output: 7 }));
     assert_eq!(table.room.available_permits(), 100);
 }
 

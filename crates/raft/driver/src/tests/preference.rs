@@ -2,33 +2,33 @@
 
 use blockraft_types::{LogIndex, NodeId};
 
-use crate::condition::{Condition, Reports};
+use crate::condition::{MemberCondition, ConditionReports};
 use crate::event::Event;
-use crate::preference::Preference;
+use crate::preference::LeaderPreference;
 use crate::tests::cluster::{Cluster, tight};
 
 /// Member 1 leads, and member 2 and the preferred member 3 report at every tick.
-struct Scene {
+struct Fixture {
     cluster: Cluster,
-    preference: Preference,
-    reports: Reports,
+    preference: LeaderPreference,
+    reports: ConditionReports,
     now: u64,
     /// The condition of member 3.
-    condition: Condition,
+    condition: MemberCondition,
     /// The ticks that member 3 needs to store an entry. One is committed at every tick.
     disk_ticks: u64,
 }
 
-impl Scene {
+impl Fixture {
     fn new() -> Self {
         let mut cluster = Cluster::new(3, tight());
         let leader = cluster.elect();
         cluster.node(leader).step(Event::TransferLeadership { to: NodeId(1) });
         cluster.run(20);
-        let condition = Condition { priority: 2, ..Condition::default() };
-        let mut preference = Preference::default();
+        let condition = MemberCondition { priority: 2, ..MemberCondition::default() };
+        let mut preference = LeaderPreference::default();
         preference.observe_leader(0, NodeId(1), PROBATION);
-        Self { cluster, preference, reports: Reports::new(PROBATION), now: 1_000, condition, disk_ticks: 1 }
+        Self { cluster, preference, reports: ConditionReports::new(PROBATION), now: 1_000, condition, disk_ticks: 1 }
     }
 
     /// The next transfer of a leader with priority `own`, and the whole seconds until then.
@@ -39,7 +39,7 @@ impl Scene {
             self.now += 1;
             status.commit_index = LogIndex(self.now);
             for (node, condition, ticks) in
-                [(2, Condition { priority: 1, ..Condition::default() }, 0), (3, self.condition, self.disk_ticks)]
+                [(2, MemberCondition { priority: 1, ..MemberCondition::default() }, 0), (3, self.condition, self.disk_ticks)]
             {
                 status.progress.get_mut(&NodeId(node)).unwrap().match_index = LogIndex(self.now - ticks);
                 self.reports.take(self.now, NodeId(node), condition, LogIndex::ZERO);
@@ -65,7 +65,7 @@ impl Scene {
 
 #[test]
 fn each_failed_transfer_doubles_the_probation_up_to_a_limit() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     for seconds in [3, 6, 12, 24, 48, 96, 192, 384, 384] {
         assert_eq!(scene.next_transfer(1), Some((3, seconds)));
     }
@@ -73,13 +73,13 @@ fn each_failed_transfer_doubles_the_probation_up_to_a_limit() {
 
 #[test]
 fn a_voter_that_loses_each_transfer_does_not_keep_the_next_best_from_leading() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     assert_eq!([scene.next_transfer(0), scene.next_transfer(0)], [Some((3, 3)), Some((2, 0))]);
 }
 
 #[test]
 fn a_short_tenure_doubles_the_probation_once_and_a_long_one_resets_it() {
-    let mut scene = Scene::new();
+    let mut scene = Fixture::new();
     for (seconds, tenure) in [(3, 100), (6, 38_399), (12, 38_400), (3, 0)] {
         assert_eq!(scene.next_transfer(1), Some((3, seconds)));
         scene.tenure(tenure);
@@ -88,14 +88,14 @@ fn a_short_tenure_doubles_the_probation_once_and_a_long_one_resets_it() {
 
 #[test]
 fn a_voter_that_is_unfit_in_any_way_is_passed_over() {
-    let faults: [fn(&mut Scene); 4] = [
+    let faults: [fn(&mut Fixture); 4] = [
         |scene| scene.condition.is_log_full = true,
         |scene| scene.condition.is_obstructed = true,
         |scene| scene.condition.declines_leadership = true,
         |scene| scene.disk_ticks = u64::from(TIMEOUT) + 1,
     ];
     for fault in faults {
-        let mut scene = Scene::new();
+        let mut scene = Fixture::new();
         fault(&mut scene);
         assert_eq!(scene.next_transfer(0), Some((2, 3)));
         assert_eq!(scene.next_transfer(1), None);

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use crate::body_cache::BodyCache;
 use crate::damage::Damage;
 use crate::event::Event;
-use crate::ranges::{Plan, Ranges};
+use crate::ranges::{RangeStep, PendingRanges};
 use crate::tests::cluster::{Cluster, Node, tight};
 
 /// A leader that is reading the log for a follower without entries.
@@ -150,22 +150,22 @@ fn a_large_entry_before_the_range_doesnt_keep_the_range_from_being_read() {
         bytes_max: 12_000,
         leader_commit: LogIndex(3),
     };
-    let (mut ranges, nothing) = (Ranges::new(birth), BodyCache::new(0, 0));
+    let (mut ranges, nothing) = (PendingRanges::new(birth), BodyCache::new(0, 0));
     let mut plan = ranges.plan(range, &nothing, LogIndex(3));
     for _ in 0..3 {
         plan = match plan {
-            Plan::Read { request, first, last, bytes_max, .. } => {
+            RangeStep::Read { request, first, last, bytes_max, .. } => {
                 // As many entries as the budget allows, and at least one.
                 let fitting = (bytes_max / 10_100).max(1) as usize;
                 let wanted = &entries[first.0 as usize - 1..last.0 as usize];
                 let read = wanted.iter().take(fitting).cloned().collect();
                 ranges.read(request, Ok(read), &nothing, LogIndex(3)).expect("it waits for this")
             }
-            Plan::Send(_, filled) => {
+            RangeStep::Send(_, filled) => {
                 assert_eq!(filled.message.heads, [entries[1].head.clone()]);
                 return;
             }
-            Plan::Refuse(.., unfilled) => panic!("{unfilled:?}"),
+            RangeStep::Refuse(.., unfilled) => panic!("{unfilled:?}"),
         };
     }
     panic!("{plan:?}");

@@ -3,14 +3,14 @@
 use blockraft_log::{Anchor, LogState, LogStore, MemoryDisk};
 use blockraft_types::{ChainDigest, HardState, LogIndex, NodeId, Position, Term};
 
-use crate::restore::{Remains, RestoreFailure, restore};
+use crate::restore::{PersistedState, RestoreFailure, restore};
 use crate::tests::cluster::{GROUP, birth, membership};
 
 fn restored(log: LogState, applied: Anchor) -> Result<HardState, RestoreFailure> {
     let mut store = MemoryDisk::new().open();
     store.create_group(GROUP, birth(&membership(3))).unwrap();
     let (membership, membership_index, reader) = (membership(3), LogIndex::ZERO, store.reader());
-    restore(Remains { node: NodeId(1), group: GROUP, log, applied, membership, membership_index, reader: &*reader })
+    restore(PersistedState { node: NodeId(1), group: GROUP, log, applied, membership, membership_index, reader: &*reader })
         .map(|restored| restored.hard_state)
 }
 

@@ -1,6 +1,6 @@
 //! A gate without snapshots is loud about its limits.
 
-use blockraft_core::Restored;
+use blockraft_core::RestoredState;
 use blockraft_types::message::{InstallSnapshot, StreamEpoch};
 use blockraft_types::{ChainDigest, ClusterId, LogIndex, Message, NodeId, Position, Term};
 
@@ -14,7 +14,7 @@ use crate::tests::cluster::{GROUP, membership};
 
 #[test]
 fn repeated_offers_of_a_snapshot_raise_one_alarm() {
-    let born = Restored::born(NodeId(1), ClusterId::from_bytes([9; 16]), GROUP, membership(3));
+    let born = RestoredState::born(NodeId(1), ClusterId::from_bytes([9; 16]), GROUP, membership(3));
     let mut replica = Replica::new(ReplicaOptions::default(), 1, born, OpenGate).unwrap();
     let (least, least_chain) = (Position { term: Term(1), index: LogIndex(9) }, ChainDigest::from_bytes([0; 16]));
     let offer = InstallSnapshot { term: Term(1), stream: StreamEpoch(1), least, least_chain };

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_core::{Config, Options};
-use blockraft_log::{FailingWrite, LogStore, MemoryDisk, MemoryLog, Reached};
+use blockraft_log::{FailingWrite, LogStore, MemoryDisk, MemoryLog, PersistedPart};
 use blockraft_types::{GroupId, LogIndex, Message, NodeId, Role, Term};
 use bytes::Bytes;
 use tokio::time::timeout;
@@ -13,9 +13,9 @@ use crate::config::{DriverConfig, ReplicaOptions};
 use crate::driver::{Driver, DriverParts, StartError};
 use crate::gate::OpenGate;
 use crate::log_thread::LogThread;
-use crate::outbox::{Dispatch, Outbox};
+use crate::outbox::{SendOutcome, Outbox};
 use crate::proposal::{NotProposed, ProposeError, Unknown};
-use crate::read::{Following, ReadError};
+use crate::read::{FollowerReadState, ReadError};
 use crate::status::{DriverStatus, RoleStatus};
 use crate::stop::{StopReason, Stopped};
 use crate::tests::cluster::{GROUP, birth, membership};
@@ -117,10 +117,10 @@ async fn a_follower_that_has_applied_the_commit_needs_no_round_for_its_read() {
     let id = trio.leader().await;
     let leader = trio.handle(id);
     let position = within(leader.propose(body("x"))).await.unwrap().position;
-    let following = Following { node: trio.others(id)[0], term: position.term, applied: position.index };
+    let following = FollowerReadState { node: trio.others(id)[0], term: position.term, applied: position.index };
     trio.isolate(id);
     assert_eq!(within(leader.read_index_for(Some(following))).await, Ok(position.index));
-    let behind = Following { applied: position.index.previous(), ..following };
+    let behind = FollowerReadState { applied: position.index.previous(), ..following };
     let read = within(leader.read_index_for(Some(behind))).await;
     assert!(matches!(read, Err(ReadError::NotLeader { .. })), "{read:?}");
 }
@@ -178,7 +178,7 @@ async fn fail_the_leaders_log(trio: &Trio) -> NodeId {
     let handle = trio.handle(old);
     within(handle.propose(body("shared"))).await.unwrap();
     let faults = &trio.members[&old].faults;
-    faults.fail(FailingWrite { nth: faults.writes() + 1, reached: Reached::Nothing });
+    faults.fail(FailingWrite { nth: faults.writes() + 1, reached: PersistedPart::Nothing });
     let outcome = within(handle.propose(body("doomed"))).await;
     assert_eq!(outcome, Err(ProposeError::Unknown { reason: Unknown::Stopped }));
     assert!(matches!(within(handle.stopped()).await, StopReason::LogFailed { .. }));
@@ -332,8 +332,8 @@ async fn an_entry_that_cannot_be_applied_stops_the_member_and_is_named() {
 struct NoOutbox;
 
 impl Outbox for NoOutbox {
-    fn send(&self, _: NodeId, _: GroupId, _: Message, _: Vec<Bytes>) -> Dispatch {
-        Dispatch::Dropped
+    fn send(&self, _: NodeId, _: GroupId, _: Message, _: Vec<Bytes>) -> SendOutcome {
+        SendOutcome::Dropped
     }
 }
 

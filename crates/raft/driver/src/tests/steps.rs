@@ -6,7 +6,7 @@ use blockraft_types::message::{AppendEntries, Heartbeat, ReadRound, StreamEpoch}
 use blockraft_types::{BodyDigest, Entry, EntryHead, EntryKind, LogIndex, Message, NodeId, Position, Term};
 use bytes::Bytes;
 
-use crate::condition::Condition;
+use crate::condition::MemberCondition;
 use crate::event::Event;
 use crate::proposal::NotProposed;
 use crate::tests::cluster::{Cluster, NOTHING_CAN_BE_KEPT, Node, SPACE_IS_SHORT, anchor_of, birth, membership, tight};
@@ -343,7 +343,7 @@ pub(super) fn a_leader_hands_over_to_a_faster_voter_after_three_seconds_each_tim
     for _ in 0..3 {
         let mut ticks = 0;
         while cluster.node(leader).leads() && ticks < 1_000 {
-            let condition = Condition { applied: LogIndex(1_000), ..Condition::default() };
+            let condition = MemberCondition { applied: LogIndex(1_000), ..MemberCondition::default() };
             cluster.node(leader).replica.take_report(NodeId(faster), condition);
             cluster.run(1);
             ticks += 1;

@@ -15,7 +15,7 @@ use tracing::{Event, Metadata, Subscriber};
 use crate::config::DriverConfig;
 use crate::driver::Driver;
 use crate::effect::RangeRead;
-use crate::inbox::{Inbox, Item};
+use crate::inbox::{Inbox, InboxItem};
 use crate::log_thread::{self, LogThread, ReadJob};
 use crate::stop::StopReason;
 use crate::tests::cluster::GROUP;
@@ -97,5 +97,5 @@ fn a_reader_of_the_log_that_panics_tells_whoever_asked() {
     let mut items = std::collections::VecDeque::new();
     inbox.take(&mut items, Instant::now() + Duration::from_secs(10));
     let failed = items.pop_front();
-    assert!(matches!(failed, Some(Item::Failed(StopReason::Panicked { thread: "log-read" }))), "{failed:?}");
+    assert!(matches!(failed, Some(InboxItem::Failed(StopReason::Panicked { thread: "log-read" }))), "{failed:?}");
 }

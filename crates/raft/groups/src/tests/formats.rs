@@ -7,47 +7,47 @@ use bytes::Bytes;
 use tempfile::TempDir;
 
 use crate::host::HostId;
-use crate::message::{ChannelId, DialRequest, Identity, Message, PREFIX_BYTES_MAX, Verdict};
+use crate::message::{ChannelId, DialRequest, PeerIdentity, HostMessage, PREFIX_BYTES_MAX, DialVerdict};
 use crate::tests::line::{LAN, open, peer, start_host};
 
-fn dial(channel: ChannelId, from: u64) -> Message {
-    Message::Dial(DialRequest {
+fn dial(channel: ChannelId, from: u64) -> HostMessage {
+    HostMessage::Dial(DialRequest {
         channel,
         group: "ab".to_owned(),
-        from: Identity(peer(from)),
+        from: PeerIdentity(peer(from)),
         to: NodeId(1),
         from_address: "host-2:7000".to_owned(),
         to_address: "host-1:7000".to_owned(),
     })
 }
 
-fn samples() -> Vec<(Message, Vec<u8>)> {
+fn samples() -> Vec<(HostMessage, Vec<u8>)> {
     let channel = ChannelId(0x0102);
-    let from = Identity(peer(3));
+    let from = PeerIdentity(peer(3));
     let with_channel = |kind: u8, rest: &[u8]| [&[kind, 2, 1, 0, 0, 0, 0, 0, 0], rest].concat();
     let reply = |verdict, rest: &[u8]| {
-        (Message::Reply { channel, group: "ab".to_owned(), verdict }, with_channel(1, &[b"\x02ab", rest].concat()))
+        (HostMessage::Reply { channel, group: "ab".to_owned(), verdict }, with_channel(1, &[b"\x02ab", rest].concat()))
     };
-    let refusal = |reason, code: u8| reply(Verdict::Refused(from, reason), &[&[3; 19][..], &[code]].concat());
+    let refusal = |reason, code: u8| reply(DialVerdict::Refused(from, reason), &[&[3; 19][..], &[code]].concat());
     vec![
         (
             dial(channel, 3),
             with_channel(0, &[&b"\x02ab"[..], &[3; 18], b"\x01\x0bhost-2:7000\x0bhost-1:7000"].concat()),
         ),
-        reply(Verdict::Accepted(from), &[&[0][..], &[3; 18]].concat()),
-        reply(Verdict::NotRunning, &[1]),
-        reply(Verdict::OtherMember(NodeId(300)), &[2, 172, 2]),
+        reply(DialVerdict::Accepted(from), &[&[0][..], &[3; 18]].concat()),
+        reply(DialVerdict::NotRunning, &[1]),
+        reply(DialVerdict::OtherMember(NodeId(300)), &[2, 172, 2]),
         refusal(IdentityRefusal::OtherIncarnation, 0),
         refusal(IdentityRefusal::Removed, 1),
         refusal(IdentityRefusal::Superseded, 2),
-        reply(Verdict::OtherAddress, &[4]),
-        (Message::Close { channel }, with_channel(2, &[])),
-        (Message::Piece { channel, frame: 5, offset: 0, length: 4 }, with_channel(3, &[5, 0, 4])),
-        (Message::Mark { sent: 7, micros: 8 }, vec![4, 7, 8]),
-        (Message::Receipt { sent: 7, micros: 8 }, vec![5, 7, 8]),
-        (Message::Transfer { channel, number: 9, has_long_header: true }, with_channel(6, &[9, 1])),
-        (Message::LongHeader { channel, number: 9 }, with_channel(7, &[9])),
-        (Message::TransferResult { channel, number: 9, is_taken: false }, with_channel(8, &[9, 0])),
+        reply(DialVerdict::OtherAddress, &[4]),
+        (HostMessage::Close { channel }, with_channel(2, &[])),
+        (HostMessage::Piece { channel, frame: 5, offset: 0, length: 4 }, with_channel(3, &[5, 0, 4])),
+        (HostMessage::Mark { sent: 7, micros: 8 }, vec![4, 7, 8]),
+        (HostMessage::Receipt { sent: 7, micros: 8 }, vec![5, 7, 8]),
+        (HostMessage::Transfer { channel, number: 9, has_long_header: true }, with_channel(6, &[9, 1])),
+        (HostMessage::LongHeader { channel, number: 9 }, with_channel(7, &[9])),
+        (HostMessage::TransferResult { channel, number: 9, is_taken: false }, with_channel(8, &[9, 0])),
     ]
 }
 
@@ -56,16 +56,16 @@ fn every_message_has_its_golden_bytes() {
     for (message, golden) in samples() {
         let encoded = message.encode(b"rest");
         assert_eq!(encoded, [&golden[..], b"rest"].concat(), "{message:?}");
-        assert_eq!(Message::decode(&encoded), Some((message, Bytes::from("rest"))));
+        assert_eq!(HostMessage::decode(&encoded), Some((message, Bytes::from("rest"))));
     }
-    assert_eq!(Message::decode(&Bytes::from_static(b"bS\x01\x05\0")), None, "the greeting of a plain `RaftNode`");
+    assert_eq!(HostMessage::decode(&Bytes::from_static(b"bS\x01\x05\0")), None, "the greeting of a plain `RaftNode`");
 }
 
 #[test]
 fn the_longest_prefix_fits_its_limit() {
     let channel = ChannelId(u64::MAX);
-    let piece = Message::Piece { channel, frame: u32::MAX, offset: u32::MAX, length: u32::MAX };
-    let transfer = Message::Transfer { channel, number: u64::MAX, has_long_header: false };
+    let piece = HostMessage::Piece { channel, frame: u32::MAX, offset: u32::MAX, length: u32::MAX };
+    let transfer = HostMessage::Transfer { channel, number: u64::MAX, has_long_header: false };
     assert!(piece.encode(&[]).len().max(transfer.encode(&[]).len()) <= PREFIX_BYTES_MAX);
 }
 
@@ -84,12 +84,12 @@ fn mutated_messages_leave_a_host_working() {
             sender.send(NodeId(1), frame).unwrap();
         }
         runtime.block_on(tokio::task::yield_now());
-        Message::decode(&input).is_some()
+        HostMessage::decode(&input).is_some()
     });
 
     let channel = ChannelId(7);
     sender.send(NodeId(1), dial(channel, 77).encode(&[])).unwrap();
-    sender.send(NodeId(1), Message::Piece { channel, frame: 1, offset: 0, length: 2 }.encode(b"ok")).unwrap();
+    sender.send(NodeId(1), HostMessage::Piece { channel, frame: 1, offset: 0, length: 2 }.encode(b"ok")).unwrap();
     let expected = Incoming::Message { from: peer(77), frame: "ok".into() };
     let arrives = async { while member.receive().await.unwrap() != expected {} };
     runtime.block_on(async { tokio::time::timeout(core::time::Duration::from_secs(1), arrives).await }).unwrap();

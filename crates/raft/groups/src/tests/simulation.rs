@@ -24,7 +24,7 @@ use tokio::time::timeout;
 
 use crate::tests::simulation::operator::Operator;
 use crate::tests::simulation::recovery::recover_by_force;
-use crate::tests::simulation::world::{Sabotage, World};
+use crate::tests::simulation::world::{Sabotage, RunState};
 
 #[test]
 fn groups_survive_faults_while_they_are_created_moved_and_deleted() {
@@ -79,7 +79,7 @@ fn run(seed: u64, sabotage: Option<Sabotage>) -> Result<BTreeMap<&'static str, u
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     runtime.block_on(Tasks::run(|tasks| async move {
         let (failures, mut failed) = mpsc::unbounded_channel();
-        let world = Arc::new(World::new(seed, sabotage, tasks, failures));
+        let world = Arc::new(RunState::new(seed, sabotage, tasks, failures));
         world.start_hosts_and_faults();
         let (running, mut ended) = mpsc::channel::<()>(1);
         for group in GROUPS {

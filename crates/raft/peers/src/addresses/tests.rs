@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use blockraft_driver::{InForce, Standing};
+use blockraft_driver::{ActiveMembership, MembershipStatus};
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId};
 use tokio::sync::watch;
@@ -25,13 +25,13 @@ async fn fixed_addresses_stay_and_a_removed_node_goes_after_its_farewell() {
         ..Membership::of_voters(members.map(|node| (node, incarnation)))
     };
     let (driver, memberships) =
-        watch::channel(InForce { membership, index: LogIndex(1), standing: Standing::Committed });
+        watch::channel(ActiveMembership { membership, index: LogIndex(1), standing: MembershipStatus::Committed });
     let mut keeping = Box::pin(keep_addresses(NodeId(1), memberships, Arc::clone(&transport) as _, [NodeId(2)].into()));
 
     timeout(FAREWELL / 10, &mut keeping).await.unwrap_err();
     assert_eq!(addresses(), ["owner:1", "log:1", "log:1"], "node 4 was removed before the start");
 
-    driver.send_modify(|InForce { membership, .. }| {
+    driver.send_modify(|ActiveMembership { membership, .. }| {
         membership.voters.remove(&NodeId(5));
         membership.addresses.remove(&NodeId(5));
         membership.removed_through = Some(NodeId(5));

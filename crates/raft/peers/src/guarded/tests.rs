@@ -10,8 +10,8 @@ use blockraft_transport::{Bulk, Incoming, Network, Peer, Transport};
 use blockraft_types::{BootNonce, Incarnation, Membership, NodeId};
 use tokio::time::{advance, timeout};
 
-use super::{Guarded, RECONNECT_TIME, REPEAT_INTERVAL};
-use crate::heard_starts::HeardStarts;
+use super::{GuardedTransport, RECONNECT_TIME, REPEAT_INTERVAL};
+use crate::heard_starts::CloneDetector;
 use crate::known_members::KnownMembers;
 
 /// A custom transport that reports the given version.
@@ -60,7 +60,7 @@ async fn a_peer_is_shown_only_if_it_greets_and_is_admitted() {
     ] {
         let [ours, theirs] = pair(&Network::new(), 1);
         let policy = KnownMembers::new(Membership::of_voters([(NodeId(2), peer(known_as).incarnation)]));
-        let ours = Guarded::new(ours, Arc::new(policy), VERSIONS);
+        let ours = GuardedTransport::new(ours, Arc::new(policy), VERSIONS);
         for text in ["early", "bS\x01", "bS\x01\x09\0", "late"] {
             theirs.send(NodeId(1), text.into()).unwrap();
         }
@@ -74,7 +74,7 @@ async fn a_peer_is_shown_only_if_it_greets_and_is_admitted() {
 #[tokio::test(start_paused = true)]
 async fn a_peer_that_never_greets_is_not_shown_even_without_a_policy() {
     let [ours, theirs] = pair(&Network::new(), 1);
-    let ours = Guarded::versions_only(ours, VERSIONS);
+    let ours = GuardedTransport::versions_only(ours, VERSIONS);
     theirs.send(NodeId(1), "old".into()).unwrap();
     assert_eq!(events(&*ours, 10_000).await, []);
     assert!(ours.send(NodeId(2), "frame".into()).is_err());
@@ -88,7 +88,7 @@ async fn a_peer_below_the_oldest_version_exchanges_no_frames_and_the_status_says
         for has_policy in [true, false] {
             let [ours, theirs] = pair(&Network::new(), 1);
             let ours: Arc<dyn Transport> =
-                if has_policy { Arc::new(guarded(ours, None)) } else { Guarded::versions_only(ours, VERSIONS) };
+                if has_policy { Arc::new(guarded(ours, None)) } else { GuardedTransport::versions_only(ours, VERSIONS) };
             for text in [greeting, "vote"] {
                 theirs.send(NodeId(1), text.into()).unwrap();
             }
@@ -112,7 +112,7 @@ async fn a_peer_below_the_oldest_version_exchanges_no_frames_and_the_status_says
 async fn a_lost_greeting_is_repeated_while_frames_wait_and_the_version_ends_with_the_connection() {
     let network = Network::new();
     let [ours, theirs] = pair(&network, 1);
-    let ours = Guarded::versions_only(ours, VERSIONS);
+    let ours = GuardedTransport::versions_only(ours, VERSIONS);
     network.cut(NodeId(1), NodeId(2));
     assert_eq!(events(&*ours, 1).await, []);
     network.heal(NodeId(1), NodeId(2));
@@ -132,8 +132,8 @@ async fn a_lost_greeting_is_repeated_while_frames_wait_and_the_version_ends_with
 #[tokio::test(start_paused = true)]
 async fn a_transport_that_knows_the_version_carries_no_greeting() {
     let [ours, theirs] = pair(&Network::new(), 3);
-    assert!(Arc::ptr_eq(&Guarded::versions_only(Arc::clone(&theirs), VERSIONS), &theirs));
-    let ours = Guarded::versions_only(ours, VERSIONS);
+    assert!(Arc::ptr_eq(&GuardedTransport::versions_only(Arc::clone(&theirs), VERSIONS), &theirs));
+    let ours = GuardedTransport::versions_only(ours, VERSIONS);
     assert_eq!(events(&*ours, 60_000).await, [Incoming::Connected(peer(2))]);
     assert_eq!(events(&*theirs, 1).await, [Incoming::Connected(peer(1))]);
     assert_eq!(ours.wire_version(NodeId(2)), 3);
@@ -144,7 +144,7 @@ async fn a_removal_is_reported_only_to_a_peer_that_dials() {
     let network = Network::new();
     let mut alone = Membership::of_voters([(NodeId(1), peer(1).incarnation)]);
     alone.removed_through = Some(NodeId(2));
-    let ours = Guarded::new(Arc::new(network.endpoint(peer(1))), Arc::new(KnownMembers::new(alone)), VERSIONS);
+    let ours = GuardedTransport::new(Arc::new(network.endpoint(peer(1))), Arc::new(KnownMembers::new(alone)), VERSIONS);
     let theirs = network.endpoint(peer(2));
     ours.set_peer(NodeId(2), Some(network.address()));
     assert_eq!(events(&ours, 1_000).await, []);
@@ -186,16 +186,16 @@ async fn a_process_that_displaces_another_waits_and_is_refused_if_the_other_reco
 }
 
 /// Guards the transport of node 1, which has `heard` a process of node 2 in consensus, or none.
-fn guarded(transport: Arc<dyn Transport>, heard: Option<Peer>) -> Guarded {
-    let starts = Arc::new(HeardStarts::default());
+fn guarded(transport: Arc<dyn Transport>, heard: Option<Peer>) -> GuardedTransport {
+    let starts = Arc::new(CloneDetector::default());
     heard.into_iter().for_each(|peer| starts.heard(peer));
     let policy = KnownMembers::new(Membership::of_voters([(NodeId(2), peer(2).incarnation)]));
     policy.judge_starts_by(starts);
-    Guarded::new(transport, Arc::new(policy), VERSIONS)
+    GuardedTransport::new(transport, Arc::new(policy), VERSIONS)
 }
 
 /// Connects a process of node 2, and returns the notices that it gets after its greeting.
-async fn notices_for(process: Peer, network: &Network, ours: &Guarded) -> (Endpoint, Vec<Incoming>) {
+async fn notices_for(process: Peer, network: &Network, ours: &GuardedTransport) -> (Endpoint, Vec<Incoming>) {
     let endpoint = network.endpoint(process);
     endpoint.send(NodeId(1), GREETING.into()).unwrap();
     events(ours, 1).await;
@@ -271,7 +271,7 @@ async fn a_queued_reconnection_from_before_a_restart_does_not_make_the_new_proce
 #[tokio::test(start_paused = true)]
 async fn a_refusal_is_the_connect_failure_until_the_peer_greets() {
     let [ours, theirs] = pair(&Network::new(), 1);
-    let ours = Guarded::new(ours, Arc::new(KnownMembers::new(Membership::default())), VERSIONS);
+    let ours = GuardedTransport::new(ours, Arc::new(KnownMembers::new(Membership::default())), VERSIONS);
     for (notice, cause) in [("bS\x04\x07\0", Some("it reports this node as removed")), (GREETING, None)] {
         theirs.send(NodeId(1), notice.into()).unwrap();
         events(&ours, 1).await;

@@ -3,14 +3,14 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_driver::{InForce, RoleStatus, Standing};
+use blockraft_driver::{ActiveMembership, RoleStatus, MembershipStatus};
 use blockraft_transport::{IdentityPolicy, IdentityRefusal, Network, Peer, Transport};
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId, Role, Term};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Disowned, KnownMembers};
-use crate::heard_starts::HeardStarts;
+use super::{ExitReason, KnownMembers};
+use crate::heard_starts::CloneDetector;
 use crate::removal_fence::RemovalFence;
 
 fn peer(node: u64, incarnation: u8) -> Peer {
@@ -47,7 +47,7 @@ async fn ended_by(
     known: &KnownMembers,
     roles: &watch::Sender<RoleStatus>,
     refusers: &[(u64, IdentityRefusal)],
-) -> Option<(Disowned, u64)> {
+) -> Option<(ExitReason, u64)> {
     let begun = Instant::now();
     let refusals = async {
         loop {
@@ -84,14 +84,14 @@ async fn a_node_that_hears_a_leader_does_not_end_as_removed() {
 async fn a_node_without_a_leader_believes_a_majority_at_once_and_doubts_one_peer() {
     let (known, roles) = third(None);
     let (removed, by) = (IdentityRefusal::Removed, NodeId(1));
-    let perhaps = Some((Disowned::PerhapsRemoved { by }, 15));
+    let perhaps = Some((ExitReason::PerhapsRemoved { by }, 15));
     assert_eq!(ended_by(&known, &roles, &[(1, removed)]).await, perhaps);
     assert_eq!(
         ended_by(&known, &roles, &[(1, removed), (4, removed)]).await,
         perhaps,
         "node 4 is no voter that it knows"
     );
-    let surely = Some((Disowned::Removed { by }, 0));
+    let surely = Some((ExitReason::Removed { by }, 0));
     assert_eq!(ended_by(&known, &roles, &[(1, removed), (2, removed)]).await, surely);
 }
 
@@ -100,7 +100,7 @@ async fn a_later_start_ends_this_one_and_a_peer_that_knows_another_directory_doe
     let (known, roles) = third(Some(2));
     assert_eq!(ended_by(&known, &roles, &[(2, IdentityRefusal::OtherIncarnation)]).await, None, "it may be behind");
     let superseded = ended_by(&known, &roles, &[(2, IdentityRefusal::Superseded)]).await;
-    assert_eq!(superseded, Some((Disowned::Superseded { by: NodeId(2) }, 0)));
+    assert_eq!(superseded, Some((ExitReason::Superseded { by: NodeId(2) }, 0)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -109,7 +109,7 @@ async fn a_node_without_members_admits_all_and_takes_no_peer_for_a_majority() {
     assert_eq!(known.admit(peer(1, 1)), Ok(()));
     assert_eq!(ended_by(&known, &roles, &[]).await, None);
     let ended = ended_by(&known, &roles, &[(1, IdentityRefusal::Removed)]).await;
-    assert_eq!(ended, Some((Disowned::PerhapsRemoved { by: NodeId(1) }, 15)));
+    assert_eq!(ended, Some((ExitReason::PerhapsRemoved { by: NodeId(1) }, 15)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -125,7 +125,7 @@ async fn a_node_learns_which_peer_takes_it_for_another() {
 #[test]
 fn of_two_processes_of_one_member_the_earlier_is_refused_once_the_later_takes_part() {
     let members = Membership::of_voters([peer(1, 1), peer(2, 2)].map(|peer| (peer.node, peer.incarnation)));
-    let (known, starts) = (KnownMembers::new(members), Arc::new(HeardStarts::default()));
+    let (known, starts) = (KnownMembers::new(members), Arc::new(CloneDetector::default()));
     let [earlier, later] = [1, 2].map(|boot| Peer { boot: BootNonce(boot), ..peer(2, 2) });
     assert_eq!(known.admit(earlier), Ok(()), "nothing was heard yet");
     known.judge_starts_by(Arc::clone(&starts));
@@ -145,10 +145,10 @@ fn a_removed_member_is_refused_once_its_removal_is_committed_and_not_before() {
     membership.voters.remove(&NodeId(3));
     membership.removed_through = Some(NodeId(3));
     let known = KnownMembers::new(before);
-    let told = |standing| InForce { membership: membership.clone(), index: LogIndex(9), standing };
-    known.learn(&told(Standing::Appended));
+    let told = |standing| ActiveMembership { membership: membership.clone(), index: LogIndex(9), standing };
+    known.learn(&told(MembershipStatus::Appended));
     assert_eq!(known.admit(peer(3, 3)), Ok(()), "it may be rolled back");
-    known.learn(&told(Standing::Committed));
+    known.learn(&told(MembershipStatus::Committed));
     assert_eq!(known.admit(peer(3, 3)), Err(IdentityRefusal::Removed));
     assert_eq!(known.admit(peer(4, 9)), Ok(()), "nobody heard of it yet");
 }
@@ -167,7 +167,7 @@ async fn a_fenced_node_keeps_running_only_while_it_reaches_a_quorum() {
     let refusers = [(1, IdentityRefusal::Removed)];
     assert_eq!(ended_by(&known, &roles, &refusers).await, None);
     drop(second);
-    assert_eq!(ended_by(&known, &roles, &refusers).await, Some((Disowned::PerhapsRemoved { by: NodeId(1) }, 15)));
+    assert_eq!(ended_by(&known, &roles, &refusers).await, Some((ExitReason::PerhapsRemoved { by: NodeId(1) }, 15)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -182,7 +182,7 @@ async fn a_removed_node_keeps_running_until_its_fence_is_stored() {
     let refusers = [1, 2].map(|node| (node, IdentityRefusal::Removed));
     assert_eq!(ended_by(&known, &roles, &refusers).await, None);
     has_space.send_replace(true);
-    assert!(matches!(ended_by(&known, &roles, &refusers).await, Some((Disowned::Removed { .. }, _))));
+    assert!(matches!(ended_by(&known, &roles, &refusers).await, Some((ExitReason::Removed { .. }, _))));
 }
 
 #[test]

@@ -5,16 +5,16 @@ mod mutated;
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_driver::Transit;
+use blockraft_driver::TransitProgress;
 use blockraft_transport::{Incoming, Network, Peer, SendError, Transport};
 use blockraft_types::frames::Frame;
 use blockraft_types::{BootNonce, GroupId, Incarnation, NodeId, Term};
 use bytes::Bytes;
 use tokio::time::{advance, timeout};
 
-use super::{Arrival, DRAINED_AFTER, Header, MAGIC, PART_BYTES, PartKind, Parts, REPORT_INTERVAL};
+use super::{PartOutcome, DRAINED_AFTER, PartHeader, MAGIC, PART_BYTES, PartKind, PartTransfers, REPORT_INTERVAL};
 
-impl Header {
+impl PartHeader {
     fn encode(self, part: &[u8]) -> Bytes {
         [&self.with_capacity(0), part].concat().into()
     }
@@ -24,16 +24,16 @@ fn whole(head: Bytes) -> Frame {
     Frame { head, bodies: Vec::new() }
 }
 
-fn pair() -> [Parts; 2] {
+fn pair() -> [PartTransfers; 2] {
     let network = Network::new();
     [(SENDER, RECEIVER), (RECEIVER, SENDER)].map(|(node, other)| {
         let end = network.endpoint(Peer { node, incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) });
         end.set_peer(other, Some(network.address()));
-        Parts::new(Arc::new(end), HEADER.group)
+        PartTransfers::new(Arc::new(end), HEADER.group)
     })
 }
 
-async fn queued(at: &Parts) -> Vec<Bytes> {
+async fn queued(at: &PartTransfers) -> Vec<Bytes> {
     let mut frames = Vec::new();
     while let Ok(Some(incoming)) = timeout(Duration::from_millis(1), at.transport.receive()).await {
         if let Incoming::Message { frame, .. } = incoming {
@@ -43,7 +43,7 @@ async fn queued(at: &Parts) -> Vec<Bytes> {
     frames
 }
 
-fn take(at: &Parts, from: NodeId, part: &[u8]) -> Option<Arrival> {
+fn take(at: &PartTransfers, from: NodeId, part: &[u8]) -> Option<PartOutcome> {
     at.receive(from, part.strip_prefix(MAGIC)?)
 }
 
@@ -51,7 +51,7 @@ fn take(at: &Parts, from: NodeId, part: &[u8]) -> Option<Arrival> {
 fn parts_keep_their_golden_bytes() {
     for (kind, code) in [(PartKind::Append, 1), (PartKind::Forward, 2), (PartKind::Receipt, 3)] {
         let golden = [b'b', b'P', code, 7, 0, 0, 0, 5, 0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 2, 0, 0, 0, 3, 0, 0, 0, b'x'];
-        assert_eq!(Header { kind, offset: 2, ..HEADER }.encode(b"x"), golden.as_slice());
+        assert_eq!(PartHeader { kind, offset: 2, ..HEADER }.encode(b"x"), golden.as_slice());
     }
 }
 
@@ -59,10 +59,10 @@ fn parts_keep_their_golden_bytes() {
 fn parts_do_not_depend_on_where_the_bodies_of_their_frame_end() {
     let bodies = ["", "d", "", "", "efghijk", "lm", ""].map(Bytes::from).into();
     let frame = Frame { head: "abc".into(), bodies };
-    let (header, bytes) = (Header { length: 13, ..HEADER }, frame.clone().into_contiguous());
+    let (header, bytes) = (PartHeader { length: 13, ..HEADER }, frame.clone().into_contiguous());
     for size in 1..=14 {
         let chunks = (0..).step_by(size).zip(bytes.chunks(size));
-        let expected = chunks.map(|(offset, chunk)| (offset, Header { offset, ..header }.encode(chunk)));
+        let expected = chunks.map(|(offset, chunk)| (offset, PartHeader { offset, ..header }.encode(chunk)));
         assert_eq!(Vec::from_iter(header.split(&frame, size)), Vec::from_iter(expected), "{size}");
     }
 }
@@ -75,26 +75,26 @@ async fn only_a_frame_that_arrives_slowly_is_reported_at_both_ends() {
         let report = |transit| (!pause.is_zero()).then_some((Term(5), transit));
         sender.send(RECEIVER, PartKind::Forward, Term(5), whole(frame.clone())).unwrap();
         let [first, last] = queued(&receiver).await.try_into().unwrap();
-        assert_eq!(take(&receiver, SENDER, &first), Some(Arrival::default()));
+        assert_eq!(take(&receiver, SENDER, &first), Some(PartOutcome::default()));
         advance(pause).await;
-        let complete = Arrival { progress: report(Transit::RequestArriving), frame: Some(frame.clone()) };
+        let complete = PartOutcome { progress: report(TransitProgress::RequestArriving), frame: Some(frame.clone()) };
         assert_eq!(take(&receiver, SENDER, &last), Some(complete));
         let receipt = queued(&sender).await.pop();
-        assert_eq!(receipt.and_then(|receipt| take(&sender, RECEIVER, &receipt)?.progress), report(Transit::Confirmed));
+        assert_eq!(receipt.and_then(|receipt| take(&sender, RECEIVER, &receipt)?.progress), report(TransitProgress::Confirmed));
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn parts_that_do_not_continue_the_frame_are_ignored() {
     let [_sender, receiver] = pair();
-    let (first, rest) = (HEADER.encode(b"a"), Header { offset: 1, ..HEADER });
+    let (first, rest) = (HEADER.encode(b"a"), PartHeader { offset: 1, ..HEADER });
     take(&receiver, SENDER, &first).unwrap();
     let wrong = [
-        Header { offset: 2, ..HEADER }.encode(b"c"),
-        Header { number: 10, ..rest }.encode(b"bc"),
-        Header { offset: u32::MAX, ..HEADER }.encode(b"c"),
-        Header { length: u32::MAX, ..HEADER }.encode(b"a"),
-        Header { group: GroupId(8), ..HEADER }.encode(b"abc"),
+        PartHeader { offset: 2, ..HEADER }.encode(b"c"),
+        PartHeader { number: 10, ..rest }.encode(b"bc"),
+        PartHeader { offset: u32::MAX, ..HEADER }.encode(b"c"),
+        PartHeader { length: u32::MAX, ..HEADER }.encode(b"a"),
+        PartHeader { group: GroupId(8), ..HEADER }.encode(b"abc"),
         rest.encode(b"bcd"),
     ];
     for part in wrong.into_iter().chain((0..first.len() - 1).map(|length| first.slice(..length))) {
@@ -113,7 +113,7 @@ async fn a_slow_queue_that_overflowed_takes_no_large_frame_until_it_has_drained(
     let send = |bytes| sender.send(RECEIVER, PartKind::Append, Term(5), whole(vec![0; bytes].into()));
     while send(1 << 20).is_ok() {}
     queued(&receiver).await;
-    take(&sender, RECEIVER, &Header { kind: PartKind::Receipt, ..HEADER }.encode(&[])).unwrap();
+    take(&sender, RECEIVER, &PartHeader { kind: PartKind::Receipt, ..HEADER }.encode(&[])).unwrap();
     assert_eq!(send(1 << 20), Err(SendError::QueueFull { peer: RECEIVER }));
     assert_eq!(send(100), Ok(()));
     advance(DRAINED_AFTER).await;
@@ -122,5 +122,5 @@ async fn a_slow_queue_that_overflowed_takes_no_large_frame_until_it_has_drained(
 
 const SENDER: NodeId = NodeId(1);
 const RECEIVER: NodeId = NodeId(2);
-const HEADER: Header =
-    Header { kind: PartKind::Append, group: GroupId(7), term: Term(5), number: 9, offset: 0, length: 3 };
+const HEADER: PartHeader =
+    PartHeader { kind: PartKind::Append, group: GroupId(7), term: Term(5), number: 9, offset: 0, length: 3 };

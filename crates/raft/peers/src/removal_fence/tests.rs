@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::io;
 use std::sync::Arc;
 
-use blockraft_driver::{InForce, Standing};
+use blockraft_driver::{ActiveMembership, MembershipStatus};
 use blockraft_transport::{Network, Peer, Transport};
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId};
 use parking_lot::Mutex;
@@ -17,20 +17,20 @@ use crate::fence_file;
 const INCARNATION: Incarnation = Incarnation::from_bytes([1; 16]);
 
 /// The fence of a node whose configuration has the voters 1 to 3, and the learner 4.
-fn fence_of(node: u64) -> (Arc<RemovalFence>, watch::Sender<InForce>) {
+fn fence_of(node: u64) -> (Arc<RemovalFence>, watch::Sender<ActiveMembership>) {
     let own = Peer { node: NodeId(node), incarnation: INCARNATION, boot: BootNonce(1) };
     let transport: Arc<dyn Transport> = Arc::new(Network::new().endpoint(own));
     let mut membership = Membership::of_voters([1, 2, 3].map(|id| (NodeId(id), INCARNATION)));
     membership.learners.insert(NodeId(4), INCARNATION);
     let fence = Arc::new(RemovalFence::new(own.node, membership.clone(), &transport));
     let (driver, memberships) =
-        watch::channel(InForce { membership, index: LogIndex(1), standing: Standing::Committed });
+        watch::channel(ActiveMembership { membership, index: LogIndex(1), standing: MembershipStatus::Committed });
     let maintained = Arc::clone(&fence);
     tokio::spawn(async move { maintained.maintain(memberships).await });
     (fence, driver)
 }
 
-async fn configure(driver: &watch::Sender<InForce>, change: impl FnOnce(&mut Membership)) {
+async fn configure(driver: &watch::Sender<ActiveMembership>, change: impl FnOnce(&mut Membership)) {
     driver.send_modify(|in_force| change(&mut in_force.membership));
     sleep(Duration::from_millis(1)).await;
 }
@@ -121,7 +121,7 @@ async fn a_voter_whose_recovery_was_undone_fences_again_only_after_it_has_connec
         written.lock().push(bytes.to_vec());
         Ok(())
     });
-    let driver = watch::Sender::new(InForce { membership, index: LogIndex(1), standing: Standing::Committed });
+    let driver = watch::Sender::new(ActiveMembership { membership, index: LogIndex(1), standing: MembershipStatus::Committed });
     let maintained = Arc::clone(&fence);
     let memberships = driver.subscribe();
     tokio::spawn(async move { maintained.maintain(memberships).await });

@@ -7,7 +7,7 @@ use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_driver::rollback_check::{RollbackCheck, RolledBack};
 use blockraft_driver::{Outbox, TransportOutbox};
 use blockraft_transport::{Bulk, BulkError, Incoming, Network, Peer, PeerAddress, PeerStatus, SendError, Transport};
-use blockraft_types::frames::node::{self, NodeMessage, RecallReply};
+use blockraft_types::frames::node::{self, NodeMessage, HighWaterReply};
 use blockraft_types::message::{Ballot, CampaignId, CampaignReason, RequestVote, RequestVoteReply, VoteVerdict};
 use blockraft_types::{BootNonce, GroupId, Incarnation, LogIndex, Membership, Message, NodeId, Position, Term};
 use bytes::Bytes;
@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::{GuardedOutbox, RollbackGuard};
-use crate::parts::Parts;
+use crate::parts::PartTransfers;
 use crate::removal_fence::RemovalFence;
 
 fn peer(node: u64) -> Peer {
@@ -31,7 +31,7 @@ fn starting<const N: usize>(transport: Arc<dyn Transport>, node: u64, others: [u
     let own = peer(node);
     let check = Mutex::new(RollbackCheck::new(own.node, past(5, 50), others.map(NodeId).into()));
     let marks = Mutex::new(HighWaterMarks::default());
-    let parts = Parts::new(Arc::clone(&transport), GroupId(0));
+    let parts = PartTransfers::new(Arc::clone(&transport), GroupId(0));
     let fence = Arc::new(RemovalFence::new(own.node, Membership::default(), &transport));
     RollbackGuard {
         transport,
@@ -58,7 +58,7 @@ async fn remembers(network: &Network, remembered: HighWaterMark) {
             continue;
         }
         let HighWaterMark { term, voted_for, index } = remembered;
-        let reply = RecallReply { group: question.group, ticket: question.ticket, term, voted_for, index };
+        let reply = HighWaterReply { group: question.group, ticket: question.ticket, term, voted_for, index };
         let _gone = endpoint.send(from.node, node::encode(&NodeMessage::RecallReply(reply)).unwrap());
     }
 }

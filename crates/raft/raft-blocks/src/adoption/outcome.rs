@@ -50,17 +50,17 @@ impl core::error::Error for PartialAdoption {}
 
 /// What a running adoption has skipped.
 #[derive(Default)]
-pub(crate) struct Skipped(Mutex<Reasons>);
+pub(crate) struct SkippedBlocks(Mutex<SkipReasons>);
 
 #[derive(Default)]
-struct Reasons {
+struct SkipReasons {
     count: usize,
     first: Vec<io::Error>,
     /// The error at which the listing was abandoned.
     fatal: Option<io::Error>,
 }
 
-impl Skipped {
+impl SkippedBlocks {
     /// Records the errors of a listing. It is abandoned after many errors in a row, since a broken cursor may never end.
     pub(crate) fn without_errors(
         &self,

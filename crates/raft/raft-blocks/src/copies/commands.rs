@@ -2,34 +2,34 @@
 
 use std::io;
 
-use crate::backend::{Backend, Effect};
-use crate::copies::state::{Copies, Install, Stage};
+use crate::backend::{Backend, BlockEffect};
+use crate::copies::state::{BlockTracker, RestorePhase, StartupPhase};
 use crate::holds::{Holder, Holds};
 use crate::key::Key;
-use crate::list::Rules;
-use crate::list::holders::Release;
+use crate::list::ListRules;
+use crate::list::holders::ReleaseOutcome;
 use crate::recent_deletes::RecentDeletes;
-use crate::rows::Set;
+use crate::rows::KeySet;
 
-impl<B: Backend> Copies<B> {
+impl<B: Backend> BlockTracker<B> {
     /// Applies a command of `BlockNode` whose block is verified. Returns whether it added or released that caller's hold.
-    pub(crate) fn apply(&mut self, key: &Key, effect: Effect<B::Block>) -> io::Result<bool> {
+    pub(crate) fn apply(&mut self, key: &Key, effect: BlockEffect<B::Block>) -> io::Result<bool> {
         self.apply_as(Holder::BlockNode, key, effect)
     }
 
     /// As [`apply`](Self::apply), for either caller.
-    pub(crate) fn apply_as(&mut self, holder: Holder, key: &Key, effect: Effect<B::Block>) -> io::Result<bool> {
+    pub(crate) fn apply_as(&mut self, holder: Holder, key: &Key, effect: BlockEffect<B::Block>) -> io::Result<bool> {
         self.list.rows.begin_change();
         match effect {
-            Effect::Put(block) => self.put(holder, key, block),
-            Effect::Delete => self.delete(holder, key),
-            Effect::Adopt { mark } => Ok(!self.is_void(key, mark) && self.adopt(key)?),
-            Effect::AdoptMultihash { mark } => Ok(!self.is_void(key, Some(mark)) && self.adopt_multihash(key)?),
-            Effect::IgnoreCodecs => Ok(!core::mem::replace(&mut self.list.rules_mut().ignores_codecs, true)),
+            BlockEffect::Put(block) => self.put(holder, key, block),
+            BlockEffect::Delete => self.delete(holder, key),
+            BlockEffect::Adopt { mark } => Ok(!self.is_void(key, mark) && self.adopt(key)?),
+            BlockEffect::AdoptMultihash { mark } => Ok(!self.is_void(key, Some(mark)) && self.adopt_multihash(key)?),
+            BlockEffect::IgnoreCodecs => Ok(!core::mem::replace(&mut self.list.rules_mut().ignores_codecs, true)),
         }
     }
 
-    /// See [`List::record_holds`](crate::list::List::record_holds).
+    /// See [`BlockList::record_holds`](crate::list::BlockList::record_holds).
     pub(crate) fn record_holds(&mut self) -> io::Result<()> {
         self.list.record_holds()
     }
@@ -73,7 +73,7 @@ impl<B: Backend> Copies<B> {
     }
 
     fn delete(&mut self, holder: Holder, key: &Key) -> io::Result<bool> {
-        let Release { was_held, unheld } = self.list.release_holds(key, holder)?;
+        let ReleaseOutcome { was_held, unheld } = self.list.release_holds(key, holder)?;
         // The logic can't cancel the adoption of a block that it merely names in a delete.
         let voids_adoption = holder == Holder::BlockNode || self.list.rules().holds.is_none() || !unheld.is_empty();
         if voids_adoption && self.list.rules().recent_deletes.is_some() {
@@ -136,12 +136,12 @@ impl<B: Backend> Copies<B> {
         if was_missing && self.ownership.is_joining() {
             return Ok(false);
         }
-        self.list.rows.set(Set::Deleted, key, true).map(|_| true)
+        self.list.rows.set(KeySet::Deleted, key, true).map(|_| true)
     }
 
     /// Begins to replace the state by a snapshot, which is the saved state from now on.
-    pub(crate) fn begin_restore(&mut self, rules: Rules) {
-        self.install = Install::Listing;
+    pub(crate) fn begin_restore(&mut self, rules: ListRules) {
+        self.install = RestorePhase::Listing;
         self.restores += 1;
         self.list.rows.begin_change();
         if *self.list.rules() != rules {
@@ -150,7 +150,7 @@ impl<B: Backend> Copies<B> {
         self.begin_inquiry();
     }
 
-    /// See [`List::set_hold_record`](crate::list::List::set_hold_record).
+    /// See [`BlockList::set_hold_record`](crate::list::BlockList::set_hold_record).
     pub(crate) fn restore_holds(&mut self, key: &[u8], record: Option<Vec<u8>>) -> io::Result<()> {
         self.list.set_hold_record(key, record)
     }
@@ -169,15 +169,15 @@ impl<B: Backend> Copies<B> {
     /// Records a file that was still to be deleted when this member's own snapshot was taken.
     pub(crate) fn restore_deleted(&mut self, key: &Key) -> io::Result<()> {
         self.list.note_prefix(key);
-        self.list.rows.set(Set::Deleted, key, true).map(drop)
+        self.list.rows.set(KeySet::Deleted, key, true).map(drop)
     }
 
     /// The list is now that of the snapshot.
     pub(crate) fn list_restored(&mut self, is_own_snapshot: bool) {
-        self.install = Install::Storing;
+        self.install = RestorePhase::Storing;
         self.removals.request_scan();
         if is_own_snapshot {
-            self.stage = Stage::Replaying { needs_check: true };
+            self.stage = StartupPhase::Replaying { needs_check: true };
         }
     }
 
@@ -190,7 +190,7 @@ impl<B: Backend> Copies<B> {
             None if self.ownership.is_joining() => Ok(()),
             None => {
                 // An earlier process may have stored it, and a power cut may then have torn the file of another CID.
-                if let Some(alias) = self.list.first_alias(Set::Listed, key)? {
+                if let Some(alias) = self.list.first_alias(KeySet::Listed, key)? {
                     self.hold(&alias, block)?;
                 }
                 // The put may be uncommitted, and the file may be older than the put.
@@ -204,10 +204,10 @@ impl<B: Backend> Copies<B> {
 
     #[cfg(test)]
     pub(crate) fn is_restoring(&self) -> bool {
-        self.install != Install::Finished
+        self.install != RestorePhase::Finished
     }
 
     pub(crate) const fn finish_restore(&mut self) {
-        self.install = Install::Finished;
+        self.install = RestorePhase::Finished;
     }
 }

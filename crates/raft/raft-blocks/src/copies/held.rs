@@ -3,16 +3,16 @@
 use std::io;
 
 use crate::backend::{Backend, PAGE_KEYS};
-use crate::copies::state::Copies;
+use crate::copies::state::BlockTracker;
 use crate::key::Key;
 
 /// Blocks for one write of the store.
-pub(crate) struct Batch<Block> {
+pub(crate) struct StoreBatch<Block> {
     pub(crate) keys: Vec<Key>,
     pub(crate) blocks: Vec<Block>,
 }
 
-impl<B: Backend> Copies<B> {
+impl<B: Backend> BlockTracker<B> {
     /// Takes a verified block under its listed key.
     pub(crate) fn hold(&mut self, key: &Key, block: B::Block) -> io::Result<()> {
         let bytes = B::bytes(&block).len() + ENTRY_BYTES;
@@ -62,8 +62,8 @@ impl<B: Backend> Copies<B> {
     }
 
     /// The oldest blocks from before `mark`, for the store.
-    pub(crate) fn next_batch(&self, mark: u64) -> Option<Batch<B::Block>> {
-        let mut batch = Batch { keys: Vec::new(), blocks: Vec::new() };
+    pub(crate) fn next_batch(&self, mark: u64) -> Option<StoreBatch<B::Block>> {
+        let mut batch = StoreBatch { keys: Vec::new(), blocks: Vec::new() };
         let mut bytes = 0;
         for (key, block) in self.held.before(mark).take(self.held.batch_blocks) {
             if BATCH_BYTES <= bytes {
@@ -77,7 +77,7 @@ impl<B: Backend> Copies<B> {
     }
 
     /// The store has taken a batch. Returns whether that ends a time in which it refused blocks.
-    pub(crate) fn stored(&mut self, batch: &Batch<B::Block>) -> bool {
+    pub(crate) fn stored(&mut self, batch: &StoreBatch<B::Block>) -> bool {
         let was_refused = self.held.is_refused();
         self.held.batch_blocks = PAGE_KEYS.min(2 * self.held.batch_blocks);
         batch.keys.iter().for_each(|key| self.held.remove(key));
@@ -87,7 +87,7 @@ impl<B: Backend> Copies<B> {
     }
 
     /// The store had no space for a batch. Returns whether that is news.
-    pub(crate) fn refused(&mut self, batch: &Batch<B::Block>, error: &io::Error) -> bool {
+    pub(crate) fn refused(&mut self, batch: &StoreBatch<B::Block>, error: &io::Error) -> bool {
         let Some(key) = batch.keys.iter().find(|key| self.held.get(key).is_some()) else { return false };
         let is_news = !self.held.is_refused();
         self.held.batch_blocks = 1;

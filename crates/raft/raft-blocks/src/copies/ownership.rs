@@ -1,6 +1,6 @@
 //! Whether the store is the member's own.
 //!
-//! A member writes a label into its store, and keeps that label in its [`Record`]. Each claim uses a new one, so a volume that
+//! A member writes a label into its store, and keeps that label in its [`OwnershipRecord`]. Each claim uses a new one, so a volume that
 //! returns after its mount point was refilled isn't recognised either. A store that keeps no label is recognised by its blocks.
 
 use std::io;
@@ -9,33 +9,33 @@ use blockraft_raft::Attachment;
 
 use crate::backend::Backend;
 use crate::copies::state::held::HELD_BYTES_MAX;
-use crate::copies::state::ownership::{Record, Verdict};
-use crate::copies::state::{Copies, Stage};
+use crate::copies::state::ownership::{OwnershipRecord, OwnershipVerdict};
+use crate::copies::state::{BlockTracker, StartupPhase};
 use crate::key::Key;
-use crate::rows::Set;
+use crate::rows::KeySet;
 
-impl<B: Backend> Copies<B> {
+impl<B: Backend> BlockTracker<B> {
     /// Ties the copies to a member with `record`, whose store has `label`.
-    pub(crate) fn attach(&mut self, member: &Attachment, record: Record, label: Option<&str>) {
+    pub(crate) fn attach(&mut self, member: &Attachment, record: OwnershipRecord, label: Option<&str>) {
         self.has_saved_lists = self.is_durable && !member.saves_blocks;
         // The log may grow to twice its setting.
         let logged_bytes_max = usize::try_from(member.max_log_bytes.saturating_mul(4)).unwrap_or(usize::MAX);
         self.held.bytes_max = HELD_BYTES_MAX.max(logged_bytes_max);
         self.ownership.verdict = match record.label.as_deref() {
-            _ if !self.has_saved_lists => Verdict::Recognised,
-            Some(expected) if label == Some(expected) => Verdict::Recognised,
-            None if label.is_none() && !record.has_run_unrecognised => Verdict::Undecided,
-            _ => Verdict::Unrecognised,
+            _ if !self.has_saved_lists => OwnershipVerdict::Recognised,
+            Some(expected) if label == Some(expected) => OwnershipVerdict::Recognised,
+            None if label.is_none() && !record.has_run_unrecognised => OwnershipVerdict::Undecided,
+            _ => OwnershipVerdict::Unrecognised,
         };
         self.ownership.record = record;
     }
 
-    pub(crate) const fn record(&self) -> &Record {
+    pub(crate) const fn record(&self) -> &OwnershipRecord {
         &self.ownership.record
     }
 
     /// The member's directory now has `record`.
-    pub(crate) fn recorded(&mut self, record: Record) {
+    pub(crate) fn recorded(&mut self, record: OwnershipRecord) {
         self.ownership.record = record;
     }
 
@@ -62,15 +62,15 @@ impl<B: Backend> Copies<B> {
 
     /// A store that should have no block says something only once the member knows all blocks that it lists.
     pub(super) fn is_identification_due(&self) -> bool {
-        let without_file = self.list.rows.count(Set::Missing) + self.held.count();
+        let without_file = self.list.rows.count(KeySet::Missing) + self.held.count();
         self.ownership.is_undecided() && (self.has_caught_up() || without_file < self.list.count())
     }
 
     /// The store has lost its label, or has none of the blocks that it should have.
     pub(crate) fn found_replaced(&mut self) {
-        self.ownership.verdict = Verdict::Unrecognised;
+        self.ownership.verdict = OwnershipVerdict::Unrecognised;
         self.stage =
-            if self.has_caught_up() { Stage::Checking { after: None } } else { Stage::Replaying { needs_check: true } };
+            if self.has_caught_up() { StartupPhase::Checking { after: None } } else { StartupPhase::Replaying { needs_check: true } };
         self.begin_inquiry();
     }
 
@@ -79,7 +79,7 @@ impl<B: Backend> Copies<B> {
         if self.ownership.is_unrecognised() {
             self.begin_inquiry();
         }
-        self.ownership.verdict = Verdict::Recognised;
+        self.ownership.verdict = OwnershipVerdict::Recognised;
         self.removals.request_scan();
     }
 
@@ -87,11 +87,11 @@ impl<B: Backend> Copies<B> {
     /// copies are saved as missing.
     pub(super) fn is_claim_due(&self) -> bool {
         let may_claim = self.ownership.is_recognised() || self.without_durable_copy() == Some(0);
-        self.ownership.may_have_torn_copies() && self.stage == Stage::Ready && may_claim
+        self.ownership.may_have_torn_copies() && self.stage == StartupPhase::Ready && may_claim
     }
 
     /// Whether the store should have the listed block `key`.
     pub(crate) fn expects_file(&self, key: &Key) -> io::Result<bool> {
-        Ok(self.held.get(key).is_none() && !self.list.rows.contains(Set::Missing, key)?)
+        Ok(self.held.get(key).is_none() && !self.list.rows.contains(KeySet::Missing, key)?)
     }
 }

@@ -8,32 +8,32 @@ use std::io;
 use bytes::Bytes;
 
 use crate::key::Key;
-use crate::rows::{Rows, Set};
+use crate::rows::{Rows, KeySet};
 
 /// Called or dropped when an attempt at a repair has ended. It gets the block if the store had no space for it, can't
 /// read it back, or doesn't answer.
-pub(crate) type Waiter = Box<dyn FnOnce(Bytes) + Send + Sync>;
+pub(crate) type RepairWaiter = Box<dyn FnOnce(Bytes) + Send + Sync>;
 
-pub(super) struct Queue {
-    waiters: BTreeMap<Key, Vec<Waiter>>,
+pub(super) struct RepairQueue {
+    waiters: BTreeMap<Key, Vec<RepairWaiter>>,
     /// The reads that the store doesn't answer.
-    relays: BTreeMap<Key, Vec<Waiter>>,
+    relays: BTreeMap<Key, Vec<RepairWaiter>>,
     found: BTreeSet<Key>,
     in_flight: BTreeSet<Key>,
     /// The number of batches that these keys are in.
     batches: usize,
-    pass: Pass,
+    pass: RepairPass,
     needs_pass: bool,
     /// Whether the store has lost a block that it once had.
     pub(super) has_found_damage: bool,
 }
 
-enum Pass {
+enum RepairPass {
     Idle,
     Running { after: Option<Key> },
 }
 
-impl Queue {
+impl RepairQueue {
     pub(super) const fn new() -> Self {
         Self {
             waiters: BTreeMap::new(),
@@ -41,7 +41,7 @@ impl Queue {
             found: BTreeSet::new(),
             in_flight: BTreeSet::new(),
             batches: 0,
-            pass: Pass::Idle,
+            pass: RepairPass::Idle,
             needs_pass: true,
             has_found_damage: false,
         }
@@ -63,11 +63,11 @@ impl Queue {
         }
     }
 
-    pub(super) fn wait(&mut self, key: &Key, waiter: Waiter) {
+    pub(super) fn wait(&mut self, key: &Key, waiter: RepairWaiter) {
         self.waiters.entry(key.clone()).or_default().push(waiter);
     }
 
-    pub(super) fn wait_for_relay(&mut self, key: &Key, waiter: Waiter) {
+    pub(super) fn wait_for_relay(&mut self, key: &Key, waiter: RepairWaiter) {
         self.relays.entry(key.clone()).or_default().push(waiter);
     }
 
@@ -75,7 +75,7 @@ impl Queue {
         !self.relays.is_empty()
     }
 
-    pub(super) fn take_relays(&mut self) -> Vec<(Key, Vec<Waiter>)> {
+    pub(super) fn take_relays(&mut self) -> Vec<(Key, Vec<RepairWaiter>)> {
         core::iter::from_fn(|| self.relays.pop_first()).take(REPAIR_KEYS_MAX).collect()
     }
 
@@ -94,17 +94,17 @@ impl Queue {
         loop {
             let mut keys = Vec::from_iter(core::iter::from_fn(|| self.found.pop_first()).take(REPAIR_KEYS_MAX));
             if keys.is_empty() {
-                let after = match core::mem::replace(&mut self.pass, Pass::Idle) {
-                    Pass::Running { after } => after,
-                    Pass::Idle if core::mem::take(&mut self.needs_pass) => None,
-                    Pass::Idle => return Ok(keys),
+                let after = match core::mem::replace(&mut self.pass, RepairPass::Idle) {
+                    RepairPass::Running { after } => after,
+                    RepairPass::Idle if core::mem::take(&mut self.needs_pass) => None,
+                    RepairPass::Idle => return Ok(keys),
                 };
-                let mut page = rows.page(Set::Missing, after.as_ref(), REPAIR_KEYS_MAX)?;
+                let mut page = rows.page(KeySet::Missing, after.as_ref(), REPAIR_KEYS_MAX)?;
                 if REPAIR_KEYS_MAX < page.keys.len() {
                     page.keys.truncate(REPAIR_KEYS_MAX);
                     page.next = page.keys.last().cloned();
                 }
-                self.pass = page.next.map_or(Pass::Idle, |next| Pass::Running { after: Some(next) });
+                self.pass = page.next.map_or(RepairPass::Idle, |next| RepairPass::Running { after: Some(next) });
                 keys = page.keys;
             }
             keys.retain(|key| !self.in_flight.contains(key));
@@ -134,17 +134,17 @@ impl Queue {
 
     /// Whether no key waits for its turn.
     pub(super) fn is_idle(&self) -> bool {
-        self.waiters.is_empty() && self.found.is_empty() && matches!(self.pass, Pass::Idle) && !self.needs_pass
+        self.waiters.is_empty() && self.found.is_empty() && matches!(self.pass, RepairPass::Idle) && !self.needs_pass
     }
 
-    pub(super) fn take_waiters(&mut self, key: &Key) -> Vec<Waiter> {
+    pub(super) fn take_waiters(&mut self, key: &Key) -> Vec<RepairWaiter> {
         self.waiters.remove(key).unwrap_or_default()
     }
 
     /// Leaves all but the awaited blocks to the next pass.
     pub(super) fn pause(&mut self) {
         self.found.clear();
-        self.pass = Pass::Idle;
+        self.pass = RepairPass::Idle;
         self.needs_pass = false;
     }
 }

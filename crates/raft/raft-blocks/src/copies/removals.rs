@@ -1,18 +1,18 @@
 //! When a file is deleted.
 //!
-//! A key that leaves the list enters the set [`Set::Deleted`], and stays there until its file is gone. A store may keep one file
+//! A key that leaves the list enters the set [`KeySet::Deleted`], and stays there until its file is gone. A store may keep one file
 //! for several CIDs, so every condition is about the multihash.
 
 use std::io;
 
 use crate::backend::{Backend, PAGE_KEYS};
-use crate::copies::state::removals::{Multihashes, Scan, multihash_of};
-use crate::copies::state::schedule::Job;
-use crate::copies::state::{Copies, Install, Stage};
+use crate::copies::state::removals::{BoundedMultihashSet, RemovalScan, multihash_of};
+use crate::copies::state::schedule::StoreJob;
+use crate::copies::state::{BlockTracker, RestorePhase, StartupPhase};
 use crate::key::Key;
-use crate::rows::Set;
+use crate::rows::KeySet;
 
-impl<B: Backend> Copies<B> {
+impl<B: Backend> BlockTracker<B> {
     /// Whether a saved state may list a block that has been deleted since.
     pub(crate) fn has_unsaved_deletes(&self) -> bool {
         !self.removals.unsaved.is_empty() || !self.removals.saving.is_empty()
@@ -24,21 +24,21 @@ impl<B: Backend> Copies<B> {
     }
 
     pub(super) fn is_save_due(&self) -> bool {
-        self.stage == Stage::Saving || self.has_unsaved_deletes() || self.removals.has_stale_rows
+        self.stage == StartupPhase::Saving || self.has_unsaved_deletes() || self.removals.has_stale_rows
     }
 
     /// The member is about to save its state. The deletes of a save that didn't end well stay with this one.
-    pub(crate) fn begin_save(&mut self) -> Save {
+    pub(crate) fn begin_save(&mut self) -> StartedSave {
         self.removals.saving.append(core::mem::take(&mut self.removals.unsaved));
-        Save { ends_start: self.stage == Stage::Saving, removal_events: self.removals.events }
+        StartedSave { ends_start: self.stage == StartupPhase::Saving, removal_events: self.removals.events }
     }
 
     /// The next start begins from a state that is at least as new as that at [`begin_save`](Self::begin_save).
-    pub(crate) fn saved(&mut self, save: &Save) {
+    pub(crate) fn saved(&mut self, save: &StartedSave) {
         self.removals.saved.append(core::mem::take(&mut self.removals.saving));
         self.removals.has_stale_rows &= save.removal_events != self.removals.events;
-        if save.ends_start && self.stage == Stage::Saving {
-            self.stage = Stage::Ready;
+        if save.ends_start && self.stage == StartupPhase::Saving {
+            self.stage = StartupPhase::Ready;
         }
     }
 
@@ -52,12 +52,12 @@ impl<B: Backend> Copies<B> {
     /// that is being stored is newer than all that the member has applied before.
     pub(crate) fn is_removal_due(&self) -> bool {
         let may_remove = match self.install {
-            Install::Listing => false,
-            Install::Storing => true,
-            Install::Finished => self.has_caught_up() || !self.has_saved_lists,
+            RestorePhase::Listing => false,
+            RestorePhase::Storing => true,
+            RestorePhase::Finished => self.has_caught_up() || !self.has_saved_lists,
         };
         let has_candidates = !self.removals.saved.is_empty() || self.removals.scan.is_some();
-        may_remove && has_candidates && 0 < self.list.rows.count(Set::Deleted)
+        may_remove && has_candidates && 0 < self.list.rows.count(KeySet::Deleted)
     }
 
     /// Some of the keys whose files are to be deleted now. The caller must write nothing else until it has called
@@ -66,7 +66,7 @@ impl<B: Backend> Copies<B> {
         let mut keys = Vec::new();
         for key in if self.is_removal_due() { self.next_candidates()? } else { Vec::new() } {
             if self.list.has(&key)? {
-                self.list.rows.set(Set::Deleted, &key, false)?;
+                self.list.rows.set(KeySet::Deleted, &key, false)?;
             } else if self.is_unneeded(&key)? {
                 self.held.remove(&key);
                 keys.push(key);
@@ -94,7 +94,7 @@ impl<B: Backend> Copies<B> {
         for key in untracked {
             if self.is_unneeded(key)? {
                 keys.push(key.clone());
-            } else if self.list.first_alias(Set::Listed, key)?.is_none() {
+            } else if self.list.first_alias(KeySet::Listed, key)?.is_none() {
                 self.restore_deleted(key)?;
             }
         }
@@ -107,11 +107,11 @@ impl<B: Backend> Copies<B> {
         self.removals.events += 1;
         // A block that was put again meanwhile is held, and may get a new file. A volume that isn't mounted still has its file.
         for key in keys.iter().filter(|key| self.held.get(key).is_none() && self.ownership.is_recognised()) {
-            let had_row = self.list.rows.set(Set::Deleted, key, false)?;
+            let had_row = self.list.rows.set(KeySet::Deleted, key, false)?;
             self.removals.has_stale_rows |= had_row && self.has_saved_lists;
         }
         if let Some(schedule) = self.schedule.as_mut().filter(|_| !keys.is_empty()) {
-            schedule.end_pause(Job::Store);
+            schedule.end_pause(StoreJob::Store);
         }
         Ok(())
     }
@@ -126,12 +126,12 @@ impl<B: Backend> Copies<B> {
     /// Deleted keys that may have become unneeded. Any that hasn't returns after the delete or the view that stands in its way.
     fn next_candidates(&mut self) -> io::Result<Vec<Key>> {
         if self.removals.saved.has_overflowed {
-            self.removals.saved = Multihashes::default();
+            self.removals.saved = BoundedMultihashSet::default();
             self.removals.request_scan();
         }
-        if let Some(Scan { after }) = self.removals.scan.take() {
-            let page = self.list.rows.page(Set::Deleted, after.as_ref(), PAGE_KEYS)?;
-            self.removals.scan = page.next.map(|next| Scan { after: Some(next) });
+        if let Some(RemovalScan { after }) = self.removals.scan.take() {
+            let page = self.list.rows.page(KeySet::Deleted, after.as_ref(), PAGE_KEYS)?;
+            self.removals.scan = page.next.map(|next| RemovalScan { after: Some(next) });
             return Ok(page.keys);
         }
         let mut keys = Vec::new();
@@ -139,7 +139,7 @@ impl<B: Backend> Copies<B> {
             && let Some(multihash) = self.removals.saved.known.pop_first()
         {
             for alias in self.list.aliases(&multihash) {
-                if self.list.rows.contains(Set::Deleted, &alias)? {
+                if self.list.rows.contains(KeySet::Deleted, &alias)? {
                     keys.push(alias);
                 }
             }
@@ -149,7 +149,7 @@ impl<B: Backend> Copies<B> {
 }
 
 /// A save that has begun.
-pub(crate) struct Save {
+pub(crate) struct StartedSave {
     ends_start: bool,
     removal_events: u64,
 }

@@ -3,14 +3,14 @@
 use std::io;
 
 use crate::backend::{Backend, PAGE_KEYS};
-use crate::copies::queue::Waiter;
-use crate::copies::state::{Copies, Install, Stage};
+use crate::copies::queue::RepairWaiter;
+use crate::copies::state::{BlockTracker, RestorePhase, StartupPhase};
 use crate::key::Key;
-use crate::rows::{Page, Set};
+use crate::rows::{KeyPage, KeySet};
 
 /// What a member can say about a block that it can't supply. A group's verdict is the least of its members'.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Absence {
+pub(crate) enum AbsenceVerdict {
     /// It may have a copy after all, or doesn't list the block.
     Unknown,
     /// Its store has no copy, but isn't recognised.
@@ -21,15 +21,15 @@ pub(crate) enum Absence {
 
 /// The moment before a read of the store, which tells afterwards whether the result still holds.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ReadMark {
+pub(crate) struct ReadEpoch {
     /// The number of restores, if the store was the only place of a copy.
     settled: Option<u64>,
     removal_events: u64,
 }
 
-impl<B: Backend> Copies<B> {
+impl<B: Backend> BlockTracker<B> {
     pub(crate) fn is_missing(&self, key: &Key) -> io::Result<bool> {
-        self.list.rows.contains(Set::Missing, key)
+        self.list.rows.contains(KeySet::Missing, key)
     }
 
     pub(crate) fn is_lost(&self, key: &Key) -> io::Result<bool> {
@@ -38,11 +38,11 @@ impl<B: Backend> Copies<B> {
 
     /// Whether no member has found the block, and one of them may lack it only because its volume isn't mounted.
     pub(crate) fn is_unconfirmed_loss(&self, key: &Key) -> io::Result<bool> {
-        self.list.rows.contains(Set::Unconfirmed, key)
+        self.list.rows.contains(KeySet::Unconfirmed, key)
     }
 
-    pub(super) const fn lost(&self) -> Set {
-        Set::Lost(self.inquiry)
+    pub(super) const fn lost(&self) -> KeySet {
+        KeySet::Lost(self.inquiry)
     }
 
     /// Queues the block for repair, if it is listed and not held.
@@ -52,7 +52,7 @@ impl<B: Backend> Copies<B> {
 
     /// As [`set_missing`](Self::set_missing), for a key that is listed.
     pub(super) fn add_missing(&mut self, key: &Key) -> io::Result<()> {
-        if self.held.get(key).is_none() && self.list.rows.set(Set::Missing, key, true)? {
+        if self.held.get(key).is_none() && self.list.rows.set(KeySet::Missing, key, true)? {
             self.queue.add(key);
         }
         Ok(())
@@ -60,8 +60,8 @@ impl<B: Backend> Copies<B> {
 
     /// Returns whether the block was missing.
     pub(super) fn clear_missing(&mut self, key: &Key) -> io::Result<bool> {
-        self.set_absence(key, Absence::Unknown)?;
-        self.list.rows.set(Set::Missing, key, false)
+        self.set_absence(key, AbsenceVerdict::Unknown)?;
+        self.list.rows.set(KeySet::Missing, key, false)
     }
 
     /// The store has no intact copy of a block, or has failed to say.
@@ -79,9 +79,9 @@ impl<B: Backend> Copies<B> {
     }
 
     /// The next keys for the check after a start. If the store may have torn copies, all of them are missing.
-    pub(crate) fn begin_check(&mut self) -> io::Result<Page> {
-        let Stage::Checking { after } = &self.stage else { return Ok(Page::default()) };
-        let mut page = self.list.rows.page(Set::Listed, after.as_ref(), PAGE_KEYS)?;
+    pub(crate) fn begin_check(&mut self) -> io::Result<KeyPage> {
+        let StartupPhase::Checking { after } = &self.stage else { return Ok(KeyPage::default()) };
+        let mut page = self.list.rows.page(KeySet::Listed, after.as_ref(), PAGE_KEYS)?;
         if self.ownership.may_have_torn_copies() {
             page.keys.drain(..).try_for_each(|key| self.add_missing(&key))?;
         }
@@ -92,33 +92,33 @@ impl<B: Backend> Copies<B> {
     pub(crate) fn checked(&mut self, next: Option<Key>) {
         self.progress += 1;
         self.stage = match next {
-            Some(next) => Stage::Checking { after: Some(next) },
-            None if 0 < self.list.rows.count(Set::Missing) || self.ownership.is_joining() => Stage::Saving,
-            None => Stage::Ready,
+            Some(next) => StartupPhase::Checking { after: Some(next) },
+            None if 0 < self.list.rows.count(KeySet::Missing) || self.ownership.is_joining() => StartupPhase::Saving,
+            None => StartupPhase::Ready,
         };
     }
 
-    pub(crate) fn read_mark(&self) -> ReadMark {
-        let is_settled = self.has_caught_up() && self.install == Install::Finished && !self.ownership.is_undecided();
-        ReadMark { settled: is_settled.then_some(self.restores), removal_events: self.removals.events }
+    pub(crate) fn read_mark(&self) -> ReadEpoch {
+        let is_settled = self.has_caught_up() && self.install == RestorePhase::Finished && !self.ownership.is_undecided();
+        ReadEpoch { settled: is_settled.then_some(self.restores), removal_events: self.removals.events }
     }
 
     /// What it means that a read after `mark` has found no intact copy, without an error.
-    pub(crate) fn absence(&self, key: &Key, mark: ReadMark) -> Absence {
+    pub(crate) fn absence(&self, key: &Key, mark: ReadEpoch) -> AbsenceVerdict {
         // A joining member hasn't stored the puts in its log.
         let is_settled =
             mark.settled.is_some() && mark.settled == self.read_mark().settled && !self.ownership.is_joining();
         if !is_settled || !self.is_missing(key).unwrap_or(false) {
-            Absence::Unknown
+            AbsenceVerdict::Unknown
         } else if self.ownership.is_recognised() {
-            Absence::Confirmed
+            AbsenceVerdict::Confirmed
         } else {
-            Absence::Unconfirmed
+            AbsenceVerdict::Unconfirmed
         }
     }
 
     /// A read after `mark` has found an intact copy. Returns false if its file may have been deleted since.
-    pub(crate) fn verified(&mut self, key: &Key, mark: ReadMark) -> io::Result<bool> {
+    pub(crate) fn verified(&mut self, key: &Key, mark: ReadEpoch) -> io::Result<bool> {
         let is_current = mark.removal_events == self.removals.events && self.removals.events.is_multiple_of(2);
         if is_current {
             self.set_repaired(key)?;
@@ -132,7 +132,7 @@ impl<B: Backend> Copies<B> {
     }
 
     /// A block has arrived that mustn't be stored yet. Returns the reads that wait for it.
-    pub(crate) fn fetched_early(&mut self, key: &Key) -> Vec<Waiter> {
+    pub(crate) fn fetched_early(&mut self, key: &Key) -> Vec<RepairWaiter> {
         self.queue.add(key);
         self.queue.take_waiters(key)
     }
@@ -146,13 +146,13 @@ impl<B: Backend> Copies<B> {
     }
 
     /// The store is full, or can't read the fetched block. It stays missing, but isn't lost. Returns the reads that wait for it.
-    pub(crate) fn fetched_in_vain(&mut self, key: &Key, error: &io::Error) -> io::Result<Vec<Waiter>> {
+    pub(crate) fn fetched_in_vain(&mut self, key: &Key, error: &io::Error) -> io::Result<Vec<RepairWaiter>> {
         let is_full = error.kind() == io::ErrorKind::StorageFull;
         if is_full {
             self.has_refused_fetched = true;
             self.queue.pause();
         }
-        self.set_absence(key, Absence::Unknown)?;
+        self.set_absence(key, AbsenceVerdict::Unknown)?;
         self.record_error(key, error, !is_full);
         Ok(self.queue.take_waiters(key))
     }
@@ -173,8 +173,8 @@ impl<B: Backend> Copies<B> {
     /// Forgets which blocks are lost, and asks for the missing ones again unless that is under way.
     pub(crate) fn begin_inquiry(&mut self) {
         let rows = &mut self.list.rows;
-        let lost = Set::Lost(self.inquiry);
-        if 0 < rows.count(Set::Missing) && self.queue.is_idle() || 0 < rows.count(lost) {
+        let lost = KeySet::Lost(self.inquiry);
+        if 0 < rows.count(KeySet::Missing) && self.queue.is_idle() || 0 < rows.count(lost) {
             self.queue.request_pass();
         }
         rows.drop_set(lost);
@@ -182,34 +182,34 @@ impl<B: Backend> Copies<B> {
     }
 
     /// Takes the least of what all members have said about a block during `inquiry`.
-    pub(crate) fn conclude(&mut self, key: &Key, absence: Absence, inquiry: u64) -> io::Result<()> {
-        if absence != Absence::Unknown && inquiry == self.inquiry && self.is_missing(key)? {
-            self.progress += u64::from(absence == Absence::Confirmed && !self.is_lost(key)?);
+    pub(crate) fn conclude(&mut self, key: &Key, absence: AbsenceVerdict, inquiry: u64) -> io::Result<()> {
+        if absence != AbsenceVerdict::Unknown && inquiry == self.inquiry && self.is_missing(key)? {
+            self.progress += u64::from(absence == AbsenceVerdict::Confirmed && !self.is_lost(key)?);
             self.set_absence(key, absence)?;
         }
         Ok(())
     }
 
-    fn set_absence(&mut self, key: &Key, absence: Absence) -> io::Result<()> {
-        self.list.rows.set(self.lost(), key, absence == Absence::Confirmed)?;
-        self.list.rows.set(Set::Unconfirmed, key, absence == Absence::Unconfirmed).map(drop)
+    fn set_absence(&mut self, key: &Key, absence: AbsenceVerdict) -> io::Result<()> {
+        self.list.rows.set(self.lost(), key, absence == AbsenceVerdict::Confirmed)?;
+        self.list.rows.set(KeySet::Unconfirmed, key, absence == AbsenceVerdict::Unconfirmed).map(drop)
     }
 
     /// Makes a read wait for the next attempt at a repair. Without a task, `waiter` is dropped at once.
-    pub(crate) fn await_repair(&mut self, key: &Key, waiter: Waiter) {
+    pub(crate) fn await_repair(&mut self, key: &Key, waiter: RepairWaiter) {
         if self.schedule.is_some() {
             self.queue.wait(key, waiter);
         }
     }
 
     /// As [`await_repair`](Self::await_repair), for a read that the store doesn't answer. It gets a peer's copy directly.
-    pub(crate) fn await_relay(&mut self, key: &Key, waiter: Waiter) {
+    pub(crate) fn await_relay(&mut self, key: &Key, waiter: RepairWaiter) {
         if self.schedule.is_some() {
             self.queue.wait_for_relay(key, waiter);
         }
     }
 
-    pub(crate) fn take_relays(&mut self) -> Vec<(Key, Vec<Waiter>)> {
+    pub(crate) fn take_relays(&mut self) -> Vec<(Key, Vec<RepairWaiter>)> {
         self.queue.take_relays()
     }
 
@@ -223,7 +223,7 @@ impl<B: Backend> Copies<B> {
     }
 
     pub(crate) fn has_queued_repairs(&self) -> bool {
-        !self.queue.is_idle() && self.install == Install::Finished && !self.ownership.is_undecided()
+        !self.queue.is_idle() && self.install == RestorePhase::Finished && !self.ownership.is_undecided()
     }
 
     /// The next batch of missing blocks, if one may start. Each peer gets two, so that it sends one while this member stores the
@@ -245,7 +245,7 @@ impl<B: Backend> Copies<B> {
         self.queue.end(keys);
         // An inquiry that began meanwhile needs its own responses.
         for key in keys.iter().filter(|_| inquiry != self.inquiry) {
-            if self.list.rows.contains(Set::Missing, key)? {
+            if self.list.rows.contains(KeySet::Missing, key)? {
                 self.queue.request_pass();
             }
         }

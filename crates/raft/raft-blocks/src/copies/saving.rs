@@ -9,21 +9,21 @@ use std::collections::BTreeSet;
 use std::io;
 
 use crate::backend::{Backend, block_of};
-use crate::copies::state::{Copies, Unflushed};
+use crate::copies::state::{BlockTracker, UnflushedWrites};
 use crate::key::Key;
 use crate::rows::SealedRows;
-use crate::rows::map::Map;
+use crate::rows::map::RowRange;
 
 /// A flush that has begun.
-pub(crate) struct Flush {
+pub(crate) struct StartedFlush {
     repairs: u64,
     /// To be written once the store is flushed.
     pub(crate) rows: Option<SealedRows>,
 }
 
-impl<B: Backend> Copies<B> {
+impl<B: Backend> BlockTracker<B> {
     pub(super) fn load_held(&mut self) -> io::Result<()> {
-        for (key, bytes) in self.list.rows.all_pairs(Map::Held)? {
+        for (key, bytes) in self.list.rows.all_pairs(RowRange::Held)? {
             let key = Key::new(&key);
             // After damage, the block is one that the store lacks, which the check after the start finds.
             if let Ok(block) = block_of::<B>(&key, bytes.into()) {
@@ -54,7 +54,7 @@ impl<B: Backend> Copies<B> {
 
     /// Flushes are frequent, because a large one would hold up the syncs of the log, and so cause elections.
     pub(crate) fn is_flush_due(&self) -> bool {
-        let Unflushed { bytes, blocks, repairs, .. } = self.unflushed;
+        let UnflushedWrites { bytes, blocks, repairs, .. } = self.unflushed;
         let is_large = UNFLUSHED_BYTES_MAX <= bytes || UNFLUSHED_BLOCKS_MAX <= blocks.max(repairs as usize);
         self.is_durable && is_large || 0 < self.list.rows.sealed_layers()
     }
@@ -75,7 +75,7 @@ impl<B: Backend> Copies<B> {
     }
 
     /// Must precede the flush of the store. One flush runs at a time, and a failed one is the last.
-    pub(crate) fn begin_flush(&mut self) -> Flush {
+    pub(crate) fn begin_flush(&mut self) -> StartedFlush {
         self.unflushed.bytes = 0;
         self.unflushed.blocks = 0;
         let mut rows = self.list.rows.sealed_rows();
@@ -87,11 +87,11 @@ impl<B: Backend> Copies<B> {
             rows.is_extended |= !held.is_empty();
             self.unflushed.in_table = held;
         }
-        Flush { repairs: self.unflushed.repairs, rows }
+        StartedFlush { repairs: self.unflushed.repairs, rows }
     }
 
     /// The store is flushed, and the table has the rows.
-    pub(crate) fn flushed(&mut self, flush: &Flush) {
+    pub(crate) fn flushed(&mut self, flush: &StartedFlush) {
         self.unflushed.repairs -= flush.repairs;
         if let Some(rows) = &flush.rows {
             self.list.rows.forget(rows);

@@ -9,29 +9,29 @@ use std::collections::BTreeSet;
 use std::io;
 
 use crate::backend::Backend;
-use crate::copies::queue::Queue;
-use crate::copies::state::held::Held;
-use crate::copies::state::ownership::Ownership;
+use crate::copies::queue::RepairQueue;
+use crate::copies::state::held::PendingWrites;
+use crate::copies::state::ownership::StoreOwnership;
 use crate::copies::state::removals::Removals;
-use crate::copies::state::schedule::Schedule;
+use crate::copies::state::schedule::JobSchedule;
 use crate::key::Key;
-use crate::list::List;
+use crate::list::BlockList;
 
-pub(crate) struct Copies<B: Backend> {
-    pub(super) list: List,
+pub(crate) struct BlockTracker<B: Backend> {
+    pub(super) list: BlockList,
     /// Whether the store outlasts the process.
     pub(super) is_durable: bool,
     /// Whether a member saves states that list blocks without containing them. Otherwise no saved state needs a file.
     pub(super) has_saved_lists: bool,
-    pub(super) stage: Stage,
-    pub(super) install: Install,
-    pub(super) ownership: Ownership,
-    pub(super) held: Held<B::Block>,
-    pub(super) unflushed: Unflushed,
+    pub(super) stage: StartupPhase,
+    pub(super) install: RestorePhase,
+    pub(super) ownership: StoreOwnership,
+    pub(super) held: PendingWrites<B::Block>,
+    pub(super) unflushed: UnflushedWrites,
     pub(super) removals: Removals,
-    pub(super) queue: Queue,
+    pub(super) queue: RepairQueue,
     /// `None` while no task runs.
-    pub(super) schedule: Option<Schedule>,
+    pub(super) schedule: Option<JobSchedule>,
     /// The number of the present inquiry into lost blocks.
     pub(super) inquiry: u64,
     /// The number of restores so far.
@@ -47,7 +47,7 @@ pub(crate) struct Copies<B: Backend> {
 
 /// How far the member is after its start.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(super) enum StartupPhase {
     /// It applies the entries that were committed before the start. Only a list that was loaded needs the check.
     Replaying {
         needs_check: bool,
@@ -63,7 +63,7 @@ pub(super) enum Stage {
 
 /// How far the restore of a snapshot is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Install {
+pub(super) enum RestorePhase {
     /// The list is partly the old one.
     Listing,
     /// The blocks of the snapshot or of the old log are being stored.
@@ -81,7 +81,7 @@ pub(super) struct StoreError {
 
 /// The writes since the last flush began, and what the table knows about held blocks.
 #[derive(Default)]
-pub(super) struct Unflushed {
+pub(super) struct UnflushedWrites {
     pub(super) bytes: usize,
     pub(super) blocks: usize,
     /// The copies that no log entry protects. They count as missing until a flush has ended.

@@ -3,32 +3,32 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use crate::list::List;
-use crate::rows::map::Map;
-use crate::rows::records::Pairs;
+use crate::list::BlockList;
+use crate::rows::map::RowRange;
+use crate::rows::records::KeyValuePage;
 
-impl List {
+impl BlockList {
     /// Inserts or replaces an entry, or removes it for `None`.
     pub(crate) fn set_entry(&mut self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()> {
         self.rows.begin_change();
         for (number, view) in &mut self.views {
-            if self.rows.get(Map::Replaced(*number), key)?.is_none() {
-                let earlier = self.rows.get(Map::Entries, key)?;
+            if self.rows.get(RowRange::Replaced(*number), key)?.is_none() {
+                let earlier = self.rows.get(RowRange::Entries, key)?;
                 let marked = earlier.map_or_else(|| vec![ABSENT], |value| [&[PRESENT], value.as_slice()].concat());
-                self.rows.insert(Map::Replaced(*number), key, marked);
+                self.rows.insert(RowRange::Replaced(*number), key, marked);
                 view.has_replaced_entries = true;
             }
         }
-        let Some(value) = value else { return self.rows.remove(Map::Entries, key) };
+        let Some(value) = value else { return self.rows.remove(RowRange::Entries, key) };
         self.has_had_entries = true;
-        self.rows.insert(Map::Entries, key, value);
+        self.rows.insert(RowRange::Entries, key, value);
         Ok(())
     }
 
     /// A page of the entries as they were when `view` was frozen.
-    pub(crate) fn frozen_entries(&self, view: u64, first: &[u8], limit: usize) -> io::Result<Pairs> {
-        let present = self.rows.pairs(Map::Entries, first, limit)?;
-        let replaced = self.rows.pairs(Map::Replaced(view), first, limit)?;
+    pub(crate) fn frozen_entries(&self, view: u64, first: &[u8], limit: usize) -> io::Result<KeyValuePage> {
+        let present = self.rows.pairs(RowRange::Entries, first, limit)?;
+        let replaced = self.rows.pairs(RowRange::Replaced(view), first, limit)?;
         let last = present.last.into_iter().chain(replaced.last).min();
         let mut entries = BTreeMap::from_iter(present.pairs);
         for (key, marked) in replaced.pairs {
@@ -38,7 +38,7 @@ impl List {
             };
         }
         let pairs = entries.into_iter().take_while(|(key, _)| last.as_ref().is_none_or(|last| key <= last)).collect();
-        Ok(Pairs { pairs, last })
+        Ok(KeyValuePage { pairs, last })
     }
 }
 

@@ -7,21 +7,21 @@ use std::io;
 
 use crate::holds::{HoldRules, Holder, Holds};
 use crate::key::Key;
-use crate::list::{List, Rules};
-use crate::rows::Set;
-use crate::rows::map::Map;
-use crate::rows::records::{Pairs, scan};
+use crate::list::{BlockList, ListRules};
+use crate::rows::KeySet;
+use crate::rows::map::RowRange;
+use crate::rows::records::{KeyValuePage, scan};
 
 /// What a delete has done to the holds.
 #[derive(Default)]
-pub(crate) struct Release {
+pub(crate) struct ReleaseOutcome {
     pub(crate) was_held: bool,
     /// The keys that nobody holds any longer. The caller must remove them from the list.
     pub(crate) unheld: Vec<Key>,
 }
 
-impl Rules {
-    /// Which of the [`related`](List::related) keys a read of `key` finds.
+impl ListRules {
+    /// Which of the [`related`](BlockList::related) keys a read of `key` finds.
     pub(crate) fn find_among(&self, related: Vec<(Key, Holds)>, key: &Key) -> Option<(Key, Holds)> {
         let is_found = |(listed, holds): &(Key, Holds)| {
             listed == key || self.ignores_codecs || holds.by_multihash || holds.logic.contains(key.split().0)
@@ -44,21 +44,21 @@ impl Rules {
     }
 }
 
-impl List {
+impl BlockList {
     /// Begins to record holds, unless the list does so already.
     pub(crate) fn record_holds(&mut self) -> io::Result<()> {
         if self.rules.holds.is_some() {
             return Ok(());
         }
         // The application's type can't decide this, since members gain a logic one at a time.
-        let has_earlier_state = self.count() > 0 && self.has_any(Map::Entries)?;
+        let has_earlier_state = self.count() > 0 && self.has_any(RowRange::Entries)?;
         self.rows.begin_change();
         self.rules_mut().holds = Some(HoldRules { has_earlier_state, has_adopted_multihashes: false });
         Ok(())
     }
 
     /// A single page may be empty although the map isn't, depending on the member's layers.
-    pub(super) fn has_any(&self, map: Map) -> io::Result<bool> {
+    pub(super) fn has_any(&self, map: RowRange) -> io::Result<bool> {
         let mut pairs = scan(Vec::new(), |first, limit| self.rows.pairs(map, first, limit));
         Ok(pairs.next().transpose()?.is_some())
     }
@@ -81,7 +81,7 @@ impl List {
     pub(crate) fn related(&self, key: &Key) -> io::Result<Vec<(Key, Holds)>> {
         let mut related = Vec::new();
         let mut add = |alias: Key| {
-            if self.rows.contains(Set::Listed, &alias)? {
+            if self.rows.contains(KeySet::Listed, &alias)? {
                 let holds = self.holds(&alias)?;
                 related.push((alias, holds));
             }
@@ -98,13 +98,13 @@ impl List {
     /// The holds on a listed key.
     pub(crate) fn holds(&self, listed: &Key) -> io::Result<Holds> {
         let Some(rules) = self.rules.holds else { return Ok(Holds { by_cid: true, ..Holds::default() }) };
-        let record = if self.has_had_holds { self.rows.get(Map::Holds, listed.as_bytes())? } else { None };
+        let record = if self.has_had_holds { self.rows.get(RowRange::Holds, listed.as_bytes())? } else { None };
         record.map_or_else(|| Ok(rules.unrecorded(listed)), |record| decode(&record))
     }
 
     /// Releases what `holder` holds under `key`.
-    pub(crate) fn release_holds(&mut self, key: &Key, holder: Holder) -> io::Result<Release> {
-        let mut release = Release::default();
+    pub(crate) fn release_holds(&mut self, key: &Key, holder: Holder) -> io::Result<ReleaseOutcome> {
+        let mut release = ReleaseOutcome::default();
         for (listed, holds) in self.related(key)? {
             let left = self.rules.without(&listed, &holds, key, holder);
             release.was_held |= left != holds;
@@ -132,28 +132,28 @@ impl List {
     pub(crate) fn set_hold_record(&mut self, key: &[u8], record: Option<Vec<u8>>) -> io::Result<()> {
         self.rows.begin_change();
         for (number, view) in &mut self.views {
-            if self.rows.get(Map::ReplacedHolds(*number), key)?.is_none() {
+            if self.rows.get(RowRange::ReplacedHolds(*number), key)?.is_none() {
                 // No record is empty, so that value can stand for an absent one.
-                let earlier = self.rows.get(Map::Holds, key)?.unwrap_or_default();
-                self.rows.insert(Map::ReplacedHolds(*number), key, earlier);
+                let earlier = self.rows.get(RowRange::Holds, key)?.unwrap_or_default();
+                self.rows.insert(RowRange::ReplacedHolds(*number), key, earlier);
                 view.has_replaced_holds = true;
             }
         }
-        let Some(record) = record else { return self.rows.remove(Map::Holds, key) };
+        let Some(record) = record else { return self.rows.remove(RowRange::Holds, key) };
         self.has_had_holds = true;
-        self.rows.insert(Map::Holds, key, record);
+        self.rows.insert(RowRange::Holds, key, record);
         Ok(())
     }
 
     /// A page of the records as they were when `view` was frozen.
-    pub(crate) fn frozen_holds(&self, view: u64, first: &[u8], limit: usize) -> io::Result<Pairs> {
-        let present = self.rows.pairs(Map::Holds, first, limit)?;
-        let replaced = self.rows.pairs(Map::ReplacedHolds(view), first, limit)?;
+    pub(crate) fn frozen_holds(&self, view: u64, first: &[u8], limit: usize) -> io::Result<KeyValuePage> {
+        let present = self.rows.pairs(RowRange::Holds, first, limit)?;
+        let replaced = self.rows.pairs(RowRange::ReplacedHolds(view), first, limit)?;
         let last = present.last.into_iter().chain(replaced.last).min();
         let mut records = BTreeMap::from_iter(present.pairs);
         records.extend(replaced.pairs);
         records.retain(|key, record| !record.is_empty() && last.as_ref().is_none_or(|last| key <= last));
-        Ok(Pairs { pairs: records.into_iter().collect(), last })
+        Ok(KeyValuePage { pairs: records.into_iter().collect(), last })
     }
 }
 

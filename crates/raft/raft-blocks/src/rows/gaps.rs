@@ -9,9 +9,9 @@ use parking_lot::Mutex;
 
 /// The first row of each gap, with the row behind its end. Gaps neither overlap nor touch, and no present row is in one.
 #[derive(Default)]
-pub(crate) struct Gaps(Mutex<BTreeMap<Vec<u8>, Vec<u8>>>);
+pub(crate) struct RowGaps(Mutex<BTreeMap<Vec<u8>, Vec<u8>>>);
 
-impl Gaps {
+impl RowGaps {
     /// The first row from `row` on that may be present.
     pub(crate) fn skip(&self, row: Vec<u8>) -> Vec<u8> {
         let gaps = self.0.lock();

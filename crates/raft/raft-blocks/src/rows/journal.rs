@@ -6,7 +6,7 @@
 //!
 //! Readers don't notice the steps, because the layers that are being saved hide these rows of the table.
 //!
-//! A row of the journal has the tag 0xe0 and a big-endian number. Its value is a list of [`Record`]s in postcard's encoding.
+//! A row of the journal has the tag 0xe0 and a big-endian number. Its value is a list of [`JournalRecord`]s in postcard's encoding.
 
 use std::io;
 
@@ -14,7 +14,7 @@ use blockraft_table::{Change, KeyRange, Table, WriteBatch};
 use serde::{Deserialize, Serialize};
 
 #[derive(Serialize, Deserialize)]
-enum Record {
+enum JournalRecord {
     Set(Vec<u8>, Vec<u8>),
     Remove(Vec<u8>),
     RemoveRange(Vec<u8>, Vec<u8>),
@@ -22,13 +22,13 @@ enum Record {
 
 /// Durably stores `changes` as a journal. They must set the `header` row, and change each other row once, or remove it with a range.
 pub(super) fn begin(table: &dyn Table, header: &[u8], changes: Vec<Change>) -> io::Result<()> {
-    let mut records = Vec::from_iter(changes.into_iter().map(Record::from));
+    let mut records = Vec::from_iter(changes.into_iter().map(JournalRecord::from));
     // Removals make space for the rest. A range also removes the rows that this batch sets in it.
     records.sort_by_key(|record| match record {
-        Record::Remove(_) => 0,
-        Record::Set(row, _) if row == header => 3,
-        Record::Set(..) => 1,
-        Record::RemoveRange(..) => 2,
+        JournalRecord::Remove(_) => 0,
+        JournalRecord::Set(row, _) if row == header => 3,
+        JournalRecord::Set(..) => 1,
+        JournalRecord::RemoveRange(..) => 2,
     });
     let mut changes = vec![Change::Set { key: header.to_vec(), value: MARK.to_vec() }];
     let mut records = records.into_iter().peekable();
@@ -56,7 +56,7 @@ pub(super) fn finish(table: &dyn Table) -> io::Result<()> {
                 break;
             }
             bytes += part.len();
-            let records: Vec<Record> = postcard::from_bytes(&part).map_err(io::Error::other)?;
+            let records: Vec<JournalRecord> = postcard::from_bytes(&part).map_err(io::Error::other)?;
             changes.extend(records.into_iter().map(Change::from));
             changes.push(Change::Remove { key });
         }
@@ -72,7 +72,7 @@ fn commit(table: &dyn Table, changes: Vec<Change>) -> io::Result<()> {
     table.flush().map_err(io::Error::other)
 }
 
-impl Record {
+impl JournalRecord {
     const fn bytes(&self) -> usize {
         match self {
             Self::Set(one, other) | Self::RemoveRange(one, other) => one.len() + other.len(),
@@ -81,7 +81,7 @@ impl Record {
     }
 }
 
-impl From<Change> for Record {
+impl From<Change> for JournalRecord {
     fn from(change: Change) -> Self {
         match change {
             Change::Set { key, value } => Self::Set(key, value),
@@ -91,12 +91,12 @@ impl From<Change> for Record {
     }
 }
 
-impl From<Record> for Change {
-    fn from(record: Record) -> Self {
+impl From<JournalRecord> for Change {
+    fn from(record: JournalRecord) -> Self {
         match record {
-            Record::Set(key, value) => Self::Set { key, value },
-            Record::Remove(key) => Self::Remove { key },
-            Record::RemoveRange(first, end) => Self::RemoveRange { first, end },
+            JournalRecord::Set(key, value) => Self::Set { key, value },
+            JournalRecord::Remove(key) => Self::Remove { key },
+            JournalRecord::RemoveRange(first, end) => Self::RemoveRange { first, end },
         }
     }
 }

@@ -2,7 +2,7 @@
 
 /// A range of rows.
 #[derive(Clone, Copy)]
-pub(crate) enum Map {
+pub(crate) enum RowRange {
     /// The request records of `Deduplicated`, by number.
     Requests,
     /// The bytes of held blocks. Only a flush writes them.
@@ -19,7 +19,7 @@ pub(crate) enum Map {
     ReplacedHolds(u64),
 }
 
-impl Map {
+impl RowRange {
     pub(crate) fn row(self, key: &[u8]) -> Vec<u8> {
         match self {
             Self::Requests => [&[4], key].concat(),

@@ -6,20 +6,20 @@ use std::io;
 use blockraft_table::{KeyRange, PageLimit, Table};
 
 use crate::rows::gaps::behind;
-use crate::rows::map::Map;
-use crate::rows::{Layer, ROW_BYTES, Rows};
+use crate::rows::map::RowRange;
+use crate::rows::{WriteBuffer, ROW_BYTES, Rows};
 
 /// A key and its value.
-pub(crate) type Pair = (Vec<u8>, Vec<u8>);
+pub(crate) type KeyValue = (Vec<u8>, Vec<u8>);
 
 /// Sorted pairs. They are all that a map has from the requested key up to `last`, or up to its end.
-pub(crate) struct Pairs {
-    pub(crate) pairs: Vec<Pair>,
+pub(crate) struct KeyValuePage {
+    pub(crate) pairs: Vec<KeyValue>,
     pub(crate) last: Option<Vec<u8>>,
 }
 
 impl Rows {
-    pub(crate) fn get(&self, map: Map, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
+    pub(crate) fn get(&self, map: RowRange, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
         let table = self.table()?;
         let row = map.row(key);
         self.recent.records.get(&row).map_or_else(|| self.get_older(table, &row), |value| Ok(value.clone()))
@@ -34,14 +34,14 @@ impl Rows {
         }
     }
 
-    pub(crate) fn insert(&mut self, map: Map, key: &[u8], value: Vec<u8>) {
+    pub(crate) fn insert(&mut self, map: RowRange, key: &[u8], value: Vec<u8>) {
         self.gaps.fill(|| map.row(key));
         self.unmeasured_bytes += ROW_BYTES + key.len() + value.len();
         self.recent.replace_record(map.row(key), Some(Some(value)));
     }
 
     /// Leaves nothing for scans to skip, unless an older layer has the row.
-    pub(crate) fn remove(&mut self, map: Map, key: &[u8]) -> io::Result<()> {
+    pub(crate) fn remove(&mut self, map: RowRange, key: &[u8]) -> io::Result<()> {
         let row = map.row(key);
         let table = self.table()?;
         let hides_older =
@@ -52,7 +52,7 @@ impl Rows {
     }
 
     /// Forgets a map that is never used again.
-    pub(crate) fn drop_map(&mut self, map: Map) {
+    pub(crate) fn drop_map(&mut self, map: RowRange) {
         let rows = Vec::from_iter(self.recent.records.range(map.row(&[])..map.end()).map(|(row, _)| row.clone()));
         for row in rows {
             self.recent.replace_record(row, None);
@@ -63,17 +63,17 @@ impl Rows {
     }
 
     /// About `limit` pairs from the key `first` on, or fewer if they are large. Even an empty page may have a next one.
-    pub(crate) fn pairs(&self, map: Map, first: &[u8], limit: usize) -> io::Result<Pairs> {
+    pub(crate) fn pairs(&self, map: RowRange, first: &[u8], limit: usize) -> io::Result<KeyValuePage> {
         let table = self.table()?;
         let limit = PageLimit { pairs: limit, bytes: PAGE_BYTES };
         let end = map.end();
         let start = self.gaps.skip(map.row(first));
         let range = KeyRange { first: &start, end: &end };
         let stored = table.map(|table| self.checked(table.view().scan_page(range, limit))).transpose()?;
-        let mut sources = vec![Source::of(stored.into_iter().flatten().map(|(row, value)| (row, Some(value))), limit)];
+        let mut sources = vec![PageSource::of(stored.into_iter().flatten().map(|(row, value)| (row, Some(value))), limit)];
         for layer in self.layers() {
             let records = layer.records.range(start.clone()..).take_while(|(row, _)| **row < end);
-            sources.push(Source::of(records.map(|(row, value)| (row.clone(), value.clone())), limit));
+            sources.push(PageSource::of(records.map(|(row, value)| (row.clone(), value.clone())), limit));
         }
         let ends = sources.iter().filter(|source| source.has_more).filter_map(|source| Some(&source.rows.last()?.0));
         let last = ends.min().cloned();
@@ -85,25 +85,25 @@ impl Rows {
         }
         let prefix = map.row(&[]);
         let key_of = |row: &[u8]| row.strip_prefix(prefix.as_slice()).map(<[u8]>::to_vec);
-        Ok(Pairs {
+        Ok(KeyValuePage {
             pairs: merged.into_iter().filter_map(|(row, value)| key_of(&row).zip(value)).collect(),
             last: last.as_deref().and_then(key_of),
         })
     }
 
     /// For a map that fits into memory.
-    pub(crate) fn all_pairs(&self, map: Map) -> io::Result<Vec<Pair>> {
+    pub(crate) fn all_pairs(&self, map: RowRange) -> io::Result<Vec<KeyValue>> {
         scan(Vec::new(), |first, limit| self.pairs(map, first, limit)).collect()
     }
 }
 
 /// What the table or one layer contributes to a page.
-struct Source {
+struct PageSource {
     rows: Vec<(Vec<u8>, Option<Vec<u8>>)>,
     has_more: bool,
 }
 
-impl Source {
+impl PageSource {
     fn of(rows: impl Iterator<Item = (Vec<u8>, Option<Vec<u8>>)>, limit: PageLimit) -> Self {
         let mut source = Self { rows: Vec::new(), has_more: false };
         let mut bytes = 0;
@@ -118,7 +118,7 @@ impl Source {
     }
 }
 
-impl Layer {
+impl WriteBuffer {
     /// `None` leaves the row as the older layers have it, and `Some(None)` hides it.
     #[expect(clippy::option_option, reason = "a layer has a row or not, and that row has a value or not")]
     fn replace_record(&mut self, row: Vec<u8>, record: Option<Option<Vec<u8>>>) {
@@ -136,15 +136,15 @@ impl Layer {
 /// The pairs from the key `first` on, which `read` supplies in pages of a given size. It ends at the first error.
 pub(crate) fn scan(
     first: Vec<u8>,
-    read: impl Fn(&[u8], usize) -> io::Result<Pairs>,
-) -> impl Iterator<Item = io::Result<Pair>> {
+    read: impl Fn(&[u8], usize) -> io::Result<KeyValuePage>,
+) -> impl Iterator<Item = io::Result<KeyValue>> {
     let mut cursor = Some(first);
     // Most scans end after a few pairs, and values may be large.
     let mut limit = FIRST_PAGE_PAIRS;
     let pages = core::iter::from_fn(move || {
         let page = read(&cursor.take()?, limit);
         limit = PAGE_PAIRS_MAX.min(2 * limit);
-        Some(page.map(|Pairs { pairs, last }| {
+        Some(page.map(|KeyValuePage { pairs, last }| {
             cursor = last.map(|last| behind(&last));
             pairs
         }))

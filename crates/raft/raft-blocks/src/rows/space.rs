@@ -5,21 +5,21 @@
 
 use core::sync::atomic::{AtomicBool, Ordering};
 
-use blockraft_table::{Space, Table};
+use blockraft_table::{TableSpace, Table};
 use parking_lot::Mutex;
 
 use crate::rows::journal::STEP_ROWS;
 
 /// The size of unsaved changes.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Unsaved {
+pub(crate) struct UnsavedSize {
     pub(crate) rows: u64,
     pub(crate) bytes: u64,
 }
 
-impl Unsaved {
+impl UnsavedSize {
     /// The most space that a save in one batch takes.
-    fn cost(self, space: &Space) -> u64 {
+    fn cost(self, space: &TableSpace) -> u64 {
         self.rows.saturating_mul(PAGE_BYTES).min(space.page_bytes).saturating_add(self.cost_in_steps())
     }
 
@@ -31,13 +31,13 @@ impl Unsaved {
 
 /// The last measurement of a table's space, and the verdict from it.
 #[derive(Default)]
-pub(crate) struct Gauge {
+pub(crate) struct SpaceGauge {
     /// `None` if the table doesn't know its space. It then never counts as full.
-    space: Mutex<Option<Space>>,
+    space: Mutex<Option<TableSpace>>,
     is_full: AtomicBool,
 }
 
-impl Gauge {
+impl SpaceGauge {
     pub(crate) fn is_known(&self) -> bool {
         self.space.lock().is_some()
     }
@@ -65,7 +65,7 @@ impl Gauge {
     }
 
     /// Renews the verdict. A full volume needs some more space to count as free again, so that the verdict doesn't flap.
-    pub(crate) fn judge(&self, unsaved: Unsaved) {
+    pub(crate) fn judge(&self, unsaved: UnsavedSize) {
         let guard = self.space.lock();
         let Some(space) = guard.as_ref() else { return };
         let margin = if self.is_full() { headroom(space) / 16 } else { 0 };
@@ -75,12 +75,12 @@ impl Gauge {
     }
 
     /// Layers shrink with the free space, so that those which wait for a slow table take only a small part of it.
-    pub(crate) fn is_layer_full(&self, layer: Unsaved) -> bool {
+    pub(crate) fn is_layer_full(&self, layer: UnsavedSize) -> bool {
         self.space.lock().is_some_and(|space| layer.cost(&space) >= LAYER_COST_MIN.max(surplus(&space) / 32))
     }
 
     /// Whether to save `batch` through a journal. One that can't be finished is never begun, since it would prevent a start.
-    pub(crate) fn needs_steps(&self, batch: Unsaved) -> bool {
+    pub(crate) fn needs_steps(&self, batch: UnsavedSize) -> bool {
         self.space.lock().is_some_and(|space| {
             let is_large = batch.rows > STEP_ROWS as u64 && space.page_bytes > 0;
             let fits_at_once = batch.cost(&space).saturating_add(headroom(&space)) <= space.free_bytes;
@@ -90,11 +90,11 @@ impl Gauge {
 }
 
 /// The space that the state may still grow into.
-fn surplus(space: &Space) -> u64 {
+fn surplus(space: &TableSpace) -> u64 {
     space.free_bytes.saturating_add(space.reusable_bytes).saturating_sub(headroom(space))
 }
 
-fn headroom(space: &Space) -> u64 {
+fn headroom(space: &TableSpace) -> u64 {
     (space.volume_bytes / 8).clamp(HEADROOM_MIN, HEADROOM_MAX).min(space.volume_bytes / 2)
 }
 

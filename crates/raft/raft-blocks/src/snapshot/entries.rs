@@ -5,10 +5,10 @@ use std::io::{self, Write};
 use blockraft_raft::{Snapshot, SnapshotReader};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::rows::records::Pair;
+use crate::rows::records::KeyValue;
 
 /// Writes nothing without entries.
-pub(crate) fn write(entries: impl Iterator<Item = io::Result<Pair>>, out: &mut dyn Write) -> io::Result<()> {
+pub(crate) fn write(entries: impl Iterator<Item = io::Result<KeyValue>>, out: &mut dyn Write) -> io::Result<()> {
     let mut entries = entries.peekable();
     if entries.peek().is_none() {
         return Ok(());
@@ -22,7 +22,7 @@ pub(crate) fn write(entries: impl Iterator<Item = io::Result<Pair>>, out: &mut d
 }
 
 /// Reads what follows [`START`]. The caller must stop at the first error.
-pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> impl Iterator<Item = io::Result<Pair>> {
+pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> impl Iterator<Item = io::Result<KeyValue>> {
     let mut last: Option<Vec<u8>> = None;
     let items = core::iter::from_fn(|| snapshot.item::<Option<(Buffer, Buffer)>>().transpose());
     items.map(move |item| {

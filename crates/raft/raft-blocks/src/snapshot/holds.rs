@@ -7,10 +7,10 @@ use blockraft_raft::{Snapshot, SnapshotReader};
 use crate::holds::Holds;
 use crate::key::Key;
 use crate::list::holders::{decode, encode};
-use crate::rows::records::Pair;
+use crate::rows::records::KeyValue;
 
 /// Writes nothing without records.
-pub(crate) fn write(records: impl Iterator<Item = io::Result<Pair>>, out: &mut dyn Write) -> io::Result<()> {
+pub(crate) fn write(records: impl Iterator<Item = io::Result<KeyValue>>, out: &mut dyn Write) -> io::Result<()> {
     let mut records = records.peekable();
     if records.peek().is_none() {
         return Ok(());
@@ -24,7 +24,7 @@ pub(crate) fn write(records: impl Iterator<Item = io::Result<Pair>>, out: &mut d
 }
 
 /// Reads what follows [`START`]. The caller must stop at the first error.
-pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> impl Iterator<Item = io::Result<Pair>> {
+pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> impl Iterator<Item = io::Result<KeyValue>> {
     let mut last: Option<Key> = None;
     let items = core::iter::from_fn(|| snapshot.item::<Option<(Key, Holds)>>().transpose());
     items.map(move |item| {

@@ -16,15 +16,15 @@ use std::io::{self, Write};
 use blockraft_raft::{Snapshot, SnapshotReader};
 
 use crate::backend::Backend;
-use crate::list::Rules;
+use crate::list::ListRules;
 use crate::recent_deletes::{DELETES_MAX, RecentDeletes};
 
-pub(crate) struct Sections<B: Backend> {
-    pub(crate) rules: Rules,
+pub(crate) struct SnapshotSections<B: Backend> {
+    pub(crate) rules: ListRules,
     pub(crate) held: Vec<B::Command>,
 }
 
-impl<B: Backend> Sections<B> {
+impl<B: Backend> SnapshotSections<B> {
     pub(crate) fn write(self, out: &mut dyn Write) -> io::Result<()> {
         if self.rules.ignores_codecs {
             write_start(IGNORES_CODECS, 0, out)?;
@@ -46,7 +46,7 @@ impl<B: Backend> Sections<B> {
 
     /// Also returns the first number and count that belong to no section.
     pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> io::Result<(Self, (u8, u64))> {
-        let mut sections = Self { rules: Rules::default(), held: Vec::new() };
+        let mut sections = Self { rules: ListRules::default(), held: Vec::new() };
         loop {
             match snapshot.item::<(u8, u64)>()? {
                 (IGNORES_CODECS, 0) => sections.rules.ignores_codecs = true,

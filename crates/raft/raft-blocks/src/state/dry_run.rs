@@ -8,25 +8,25 @@ use bytes::Bytes;
 use cid::Cid;
 use parking_lot::Mutex;
 
-use crate::backend::Effect;
+use crate::backend::BlockEffect;
 use crate::cid_blocks::{CidBlocks, key};
 use crate::holds::{Holder, Holds};
 use crate::key::Key;
-use crate::list::List;
-use crate::rows::gaps::{Gaps, behind};
-use crate::rows::records::Pairs;
-use crate::state::transaction::Access;
+use crate::list::BlockList;
+use crate::rows::gaps::{RowGaps, behind};
+use crate::rows::records::KeyValuePage;
+use crate::state::transaction::ErasedBlocks;
 
 /// A state with changes that it doesn't get.
 pub(super) struct DryRun<'a, S: CidStore> {
     state: &'a CidBlocks<S>,
-    changes: Mutex<Changes>,
+    changes: Mutex<DryRunChanges>,
 }
 
 #[derive(Default)]
-struct Changes {
+struct DryRunChanges {
     entries: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
-    gaps: Gaps,
+    gaps: RowGaps,
     /// By listed key. A key without holds has left the list.
     holds: BTreeMap<Key, Holds>,
     added_bytes: usize,
@@ -44,11 +44,11 @@ impl<'a, S: CidStore> DryRun<'a, S> {
         changes.added_bytes > changes.removed_bytes
     }
 
-    fn with_list<T>(&self, read: impl FnOnce(&List) -> T) -> T {
+    fn with_list<T>(&self, read: impl FnOnce(&BlockList) -> T) -> T {
         read(self.state.0.copies.read().list())
     }
 
-    /// As [`List::related`], after the changes.
+    /// As [`BlockList::related`], after the changes.
     fn related(&self, key: &Key) -> io::Result<Vec<(Key, Holds)>> {
         let mut related = self.with_list(|list| list.related(key))?;
         let changes = self.changes.lock();
@@ -67,16 +67,16 @@ impl<'a, S: CidStore> DryRun<'a, S> {
     }
 }
 
-impl<S: CidStore> Access for DryRun<'_, S> {
+impl<S: CidStore> ErasedBlocks for DryRun<'_, S> {
     fn entry(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
         let changed = self.changes.lock().entries.get(key).cloned();
         changed.map_or_else(|| self.state.entry(key), Ok)
     }
 
-    fn entries(&self, first: &[u8], limit: usize) -> io::Result<Pairs> {
+    fn entries(&self, first: &[u8], limit: usize) -> io::Result<KeyValuePage> {
         let changes = self.changes.lock();
         let first = changes.gaps.skip(first.to_vec());
-        let Pairs { pairs, last } = self.state.entries(&first, limit)?;
+        let KeyValuePage { pairs, last } = self.state.entries(&first, limit)?;
         let changed = Vec::from_iter(changes.entries.range(first.clone()..).take(limit));
         let last_changed = changed.last().filter(|_| changed.len() == limit).map(|(key, _)| (*key).clone());
         let last = last.into_iter().chain(last_changed).min();
@@ -86,7 +86,7 @@ impl<S: CidStore> Access for DryRun<'_, S> {
         if let Some((last_removed, _)) = merged.iter().take_while(|(_, value)| value.is_none()).last() {
             changes.gaps.add(first, behind(last_removed));
         }
-        Ok(Pairs { pairs: merged.into_iter().filter_map(|(key, value)| Some((key, value?))).collect(), last })
+        Ok(KeyValuePage { pairs: merged.into_iter().filter_map(|(key, value)| Some((key, value?))).collect(), last })
     }
 
     fn set_entry(&self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()> {
@@ -121,8 +121,8 @@ impl<S: CidStore> Access for DryRun<'_, S> {
     }
 
     /// A released hold counts as a row too, even if the block stays.
-    fn change_block(&self, cid: &Cid, effect: Effect<(Cid, Bytes)>) -> io::Result<bool> {
-        if !matches!(effect, Effect::Delete) {
+    fn change_block(&self, cid: &Cid, effect: BlockEffect<(Cid, Bytes)>) -> io::Result<bool> {
+        if !matches!(effect, BlockEffect::Delete) {
             return Err(io::Error::other("a dry run has no attached blocks"));
         }
         let key = key(cid);

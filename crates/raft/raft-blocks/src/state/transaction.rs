@@ -11,12 +11,12 @@ use blockraft_raft::LogIndex;
 use bytes::Bytes;
 use cid::Cid;
 
-use crate::backend::Effect;
+use crate::backend::BlockEffect;
 use crate::cid_blocks::{CidBlocks, key};
 use crate::cid_command::CidCommand;
 use crate::holds::Holder;
-use crate::rows::map::Map;
-use crate::rows::records::{Pairs, scan};
+use crate::rows::map::RowRange;
+use crate::rows::records::{KeyValuePage, scan};
 
 /// The keys and values of a [`StateLogic`](crate::StateLogic), ordered by the bytes of the keys.
 ///
@@ -31,7 +31,7 @@ use crate::rows::records::{Pairs, scan};
 ///     state.scan("").for_each(|(key, _)| transaction.remove(key));
 /// }
 /// ```
-pub struct State<'a>(&'a dyn Access);
+pub struct State<'a>(&'a dyn ErasedBlocks);
 
 impl<'a> State<'a> {
     pub(super) fn new<S: CidStore>(blocks: &'a CidBlocks<S>) -> Self {
@@ -75,7 +75,7 @@ impl<'a> Transaction<'a> {
         Self { state: State::new(blocks), index, failure: None }
     }
 
-    pub(super) fn over(state: &'a dyn Access, index: LogIndex) -> Self {
+    pub(super) fn over(state: &'a dyn ErasedBlocks, index: LogIndex) -> Self {
         Self { state: State(state), index, failure: None }
     }
 
@@ -98,7 +98,7 @@ impl<'a> Transaction<'a> {
     /// Stores a block on every member, and [holds](crate::BlockNode#holds) it until [`delete_block`](Self::delete_block). Returns
     /// whether it is new to your logic.
     pub fn put_block(&mut self, AttachedBlock { cid, bytes }: AttachedBlock) -> bool {
-        self.record(self.state.0.change_block(&cid, Effect::Put((cid, bytes))))
+        self.record(self.state.0.change_block(&cid, BlockEffect::Put((cid, bytes))))
     }
 
     /// As [`put_block`](Self::put_block), for a block that is replicated already, such as one that was put or adopted through
@@ -113,7 +113,7 @@ impl<'a> Transaction<'a> {
     /// If the group [ignores codecs](crate::BlockNode::ignore_codecs), that releases all CIDs with its multihash, so count
     /// references by multihash there.
     pub fn delete_block(&mut self, cid: &Cid) -> bool {
-        self.record(self.state.0.change_block(cid, Effect::Delete))
+        self.record(self.state.0.change_block(cid, BlockEffect::Delete))
     }
 
     fn record<T: Default>(&mut self, result: io::Result<T>) -> T {
@@ -160,22 +160,22 @@ impl AttachedBlock {
 }
 
 /// The blocks of an application without the type of its store.
-pub(super) trait Access: Sync {
+pub(super) trait ErasedBlocks: Sync {
     fn entry(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>>;
-    fn entries(&self, first: &[u8], limit: usize) -> io::Result<Pairs>;
+    fn entries(&self, first: &[u8], limit: usize) -> io::Result<KeyValuePage>;
     fn set_entry(&self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()>;
     fn has_block(&self, cid: &Cid) -> bool;
     fn hold_block(&self, cid: &Cid) -> io::Result<bool>;
-    fn change_block(&self, cid: &Cid, effect: Effect<(Cid, Bytes)>) -> io::Result<bool>;
+    fn change_block(&self, cid: &Cid, effect: BlockEffect<(Cid, Bytes)>) -> io::Result<bool>;
 }
 
-impl<S: CidStore> Access for CidBlocks<S> {
+impl<S: CidStore> ErasedBlocks for CidBlocks<S> {
     fn entry(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        self.0.copies.read().list().rows.get(Map::Entries, key)
+        self.0.copies.read().list().rows.get(RowRange::Entries, key)
     }
 
-    fn entries(&self, first: &[u8], limit: usize) -> io::Result<Pairs> {
-        self.0.copies.read().list().rows.pairs(Map::Entries, first, limit)
+    fn entries(&self, first: &[u8], limit: usize) -> io::Result<KeyValuePage> {
+        self.0.copies.read().list().rows.pairs(RowRange::Entries, first, limit)
     }
 
     fn set_entry(&self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()> {
@@ -191,7 +191,7 @@ impl<S: CidStore> Access for CidBlocks<S> {
         Ok(is_listed || self.is_inline(cid))
     }
 
-    fn change_block(&self, cid: &Cid, effect: Effect<(Cid, Bytes)>) -> io::Result<bool> {
+    fn change_block(&self, cid: &Cid, effect: BlockEffect<(Cid, Bytes)>) -> io::Result<bool> {
         self.0.copies.write().apply_as(Holder::Logic, &key(cid), effect)
     }
 }

@@ -11,20 +11,20 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use crate::suite::factory::StoreFactory;
-use crate::suite::probe::{Block, Checked, Presence, Probe, small};
+use crate::suite::probe::{Block, CheckResult, Presence, StoreUnderTest, small};
 
 /// One task overlaps the calls of a store that awaits, and threads overlap those of a store that blocks.
-pub(super) async fn check(factory: &mut impl StoreFactory) -> Checked {
-    let (store, kept) = (Arc::new(Probe::create(factory).await?), [0, 1].map(small));
+pub(super) async fn check(factory: &mut impl StoreFactory) -> CheckResult {
+    let (store, kept) = (Arc::new(StoreUnderTest::create(factory).await?), [0, 1].map(small));
     store.put(&kept).await?;
     let (written, read, flushed) = join3(write(&store), read(&store, &kept), flush(&store)).await;
     written.and(read).and(flushed)?;
     on_threads(store, kept).await
 }
 
-async fn on_threads<S: CidStore>(store: Arc<Probe<S>>, kept: [Block; 2]) -> Checked {
+async fn on_threads<S: CidStore>(store: Arc<StoreUnderTest<S>>, kept: [Block; 2]) -> CheckResult {
     let is_done = Arc::new(AtomicBool::new(false));
-    let stop = Stop(Arc::clone(&is_done));
+    let stop = StopOnDrop(Arc::clone(&is_done));
     let reader = spawn(&store, move |store| {
         while !is_done.load(Ordering::Relaxed) {
             block_on(store.expect(Presence::Present, &kept))?;
@@ -40,21 +40,21 @@ async fn on_threads<S: CidStore>(store: Arc<Probe<S>>, kept: [Block; 2]) -> Chec
     written.and(read).and(flushed)
 }
 
-async fn write(store: &Probe<impl CidStore>) -> Checked {
+async fn write(store: &StoreUnderTest<impl CidStore>) -> CheckResult {
     for round in 1..=ROUNDS {
         store.cycle(&[small(2 * round), small(2 * round + 1)]).await?;
     }
     Ok(())
 }
 
-async fn read(store: &Probe<impl CidStore>, kept: &[Block]) -> Checked {
+async fn read(store: &StoreUnderTest<impl CidStore>, kept: &[Block]) -> CheckResult {
     for _ in 0..4 * ROUNDS {
         store.expect(Presence::Present, kept).await?;
     }
     Ok(())
 }
 
-async fn flush(store: &Probe<impl CidStore>) -> Checked {
+async fn flush(store: &StoreUnderTest<impl CidStore>) -> CheckResult {
     for _ in 0..ROUNDS {
         store.flush().await?;
     }
@@ -62,9 +62,9 @@ async fn flush(store: &Probe<impl CidStore>) -> Checked {
 }
 
 fn spawn<S: CidStore>(
-    store: &Arc<Probe<S>>,
-    work: impl FnOnce(&Probe<S>) -> Checked + Send + 'static,
-) -> Checked<oneshot::Receiver<Checked>> {
+    store: &Arc<StoreUnderTest<S>>,
+    work: impl FnOnce(&StoreUnderTest<S>) -> CheckResult + Send + 'static,
+) -> CheckResult<oneshot::Receiver<CheckResult>> {
     let (store, runtime, (sender, receiver)) = (Arc::clone(store), Handle::try_current().ok(), oneshot::channel());
     let thread = thread::Builder::new().spawn(move || {
         let _entered = runtime.as_ref().map(Handle::enter);
@@ -77,9 +77,9 @@ fn spawn<S: CidStore>(
 }
 
 /// Stops the reader, also if the store panics or the suite is cancelled.
-struct Stop(Arc<AtomicBool>);
+struct StopOnDrop(Arc<AtomicBool>);
 
-impl Drop for Stop {
+impl Drop for StopOnDrop {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }

@@ -11,15 +11,15 @@ use cid::Cid;
 use crate::suite::factory::StoreFactory;
 
 /// The error is the observed behaviour.
-pub(super) type Checked<T = ()> = Result<T, String>;
+pub(super) type CheckResult<T = ()> = Result<T, String>;
 
 pub(super) type Block = (Cid, Bytes);
 
 /// A store under test.
-pub(super) struct Probe<S>(pub(super) S);
+pub(super) struct StoreUnderTest<S>(pub(super) S);
 
-impl<S: CidStore> Probe<S> {
-    pub(super) async fn create(factory: &mut impl StoreFactory<Store = S>) -> Checked<Self> {
+impl<S: CidStore> StoreUnderTest<S> {
+    pub(super) async fn create(factory: &mut impl StoreFactory<Store = S>) -> CheckResult<Self> {
         called("create", factory.create().await).map(Self)
     }
 
@@ -27,24 +27,24 @@ impl<S: CidStore> Probe<S> {
         self.0.check_block(cid, bytes).is_ok()
     }
 
-    pub(super) async fn put(&self, blocks: &[Block]) -> Checked {
+    pub(super) async fn put(&self, blocks: &[Block]) -> CheckResult {
         called("put_many", self.0.put_many(blocks).await)
     }
 
-    pub(super) async fn delete(&self, blocks: &[Block]) -> Checked {
+    pub(super) async fn delete(&self, blocks: &[Block]) -> CheckResult {
         let cids: Vec<Cid> = blocks.iter().map(|(cid, _)| *cid).collect();
         called("delete_many", self.0.delete_many(&cids).await)
     }
 
-    pub(super) async fn flush(&self) -> Checked {
+    pub(super) async fn flush(&self) -> CheckResult {
         called("flush", self.0.flush().await)
     }
 
-    pub(super) async fn has(&self, cid: &Cid) -> Checked<bool> {
+    pub(super) async fn has(&self, cid: &Cid) -> CheckResult<bool> {
         self.0.has(cid).await.map_err(|error| format!("`has` failed for {cid}: {}", describe(&*error)))
     }
 
-    pub(super) async fn expect(&self, expected: Presence, blocks: &[Block]) -> Checked {
+    pub(super) async fn expect(&self, expected: Presence, blocks: &[Block]) -> CheckResult {
         let (is_present, state) = match expected {
             Presence::Present => (true, "present"),
             Presence::Absent => (false, "absent"),
@@ -63,7 +63,7 @@ impl<S: CidStore> Probe<S> {
         Ok(())
     }
 
-    pub(super) async fn expect_label(&self, expected: Option<&str>) -> Checked {
+    pub(super) async fn expect_label(&self, expected: Option<&str>) -> CheckResult {
         let label = called("owner", self.0.owner().await)?;
         if label.as_deref() != expected {
             return Err(format!("the label should be {expected:?}, but `owner` returned {label:?}"));
@@ -72,7 +72,7 @@ impl<S: CidStore> Probe<S> {
     }
 
     /// Puts absent blocks, and deletes them again.
-    pub(super) async fn cycle(&self, blocks: &[Block]) -> Checked {
+    pub(super) async fn cycle(&self, blocks: &[Block]) -> CheckResult {
         self.expect(Presence::Absent, blocks).await?;
         self.put(blocks).await?;
         self.expect(Presence::Present, blocks).await?;
@@ -87,7 +87,7 @@ pub(super) enum Presence {
     Absent,
 }
 
-pub(super) fn called<T>(method: &str, result: StoreResult<T>) -> Checked<T> {
+pub(super) fn called<T>(method: &str, result: StoreResult<T>) -> CheckResult<T> {
     result.map_err(|error| format!("`{method}` failed: {}", describe(&*error)))
 }
 

@@ -12,32 +12,32 @@ use cid::Cid;
 
 use crate::suite::factory::StoreFactory;
 use crate::suite::probe::Presence::{Absent, Present};
-use crate::suite::probe::{Block, Checked, Probe, RAW, called, chain, describe, identity, noise, raw, small};
+use crate::suite::probe::{Block, CheckResult, StoreUnderTest, RAW, called, chain, describe, identity, noise, raw, small};
 
-pub(super) async fn round_trip(factory: &mut impl StoreFactory) -> Checked {
-    let store = Probe::create(factory).await?;
+pub(super) async fn round_trip(factory: &mut impl StoreFactory) -> CheckResult {
+    let store = StoreUnderTest::create(factory).await?;
     store.cycle(&[small(0)]).await?;
     store.cycle(&[small(0)]).await
 }
 
-pub(super) async fn batches(factory: &mut impl StoreFactory) -> Checked {
-    let store = Probe::create(factory).await?;
+pub(super) async fn batches(factory: &mut impl StoreFactory) -> CheckResult {
+    let store = StoreUnderTest::create(factory).await?;
     let (kept, batch) = ([small(0)], Vec::from_iter((1..=150).map(small)));
     store.put(&kept).await?;
     store.cycle(&batch).await?;
     store.expect(Present, &kept).await
 }
 
-pub(super) async fn empty_batches(factory: &mut impl StoreFactory) -> Checked {
-    let (store, kept) = (Probe::create(factory).await?, [small(0)]);
+pub(super) async fn empty_batches(factory: &mut impl StoreFactory) -> CheckResult {
+    let (store, kept) = (StoreUnderTest::create(factory).await?, [small(0)]);
     store.flush().await?;
     store.put(&kept).await?;
     store.cycle(&[]).await?;
     store.expect(Present, &kept).await
 }
 
-pub(super) async fn present_puts(factory: &mut impl StoreFactory) -> Checked {
-    let (store, blocks) = (Probe::create(factory).await?, [0, 1, 2].map(small));
+pub(super) async fn present_puts(factory: &mut impl StoreFactory) -> CheckResult {
+    let (store, blocks) = (StoreUnderTest::create(factory).await?, [0, 1, 2].map(small));
     store.put(&[small(1)]).await?;
     store.put(&blocks).await?;
     store.expect(Present, &blocks).await?;
@@ -46,28 +46,28 @@ pub(super) async fn present_puts(factory: &mut impl StoreFactory) -> Checked {
     store.expect(Absent, &blocks).await
 }
 
-pub(super) async fn absent_deletes(factory: &mut impl StoreFactory) -> Checked {
-    let (store, blocks) = (Probe::create(factory).await?, [0, 1, 2].map(small));
+pub(super) async fn absent_deletes(factory: &mut impl StoreFactory) -> CheckResult {
+    let (store, blocks) = (StoreUnderTest::create(factory).await?, [0, 1, 2].map(small));
     store.delete(&blocks).await?;
     store.put(&[small(1)]).await?;
     store.delete(&blocks).await?;
     store.cycle(&blocks).await
 }
 
-pub(super) async fn duplicates(factory: &mut impl StoreFactory) -> Checked {
-    let (store, blocks) = (Probe::create(factory).await?, [0, 0, 1, 0, 2].map(small));
+pub(super) async fn duplicates(factory: &mut impl StoreFactory) -> CheckResult {
+    let (store, blocks) = (StoreUnderTest::create(factory).await?, [0, 0, 1, 0, 2].map(small));
     store.cycle(&blocks).await?;
     store.put(&blocks).await?;
     store.delete(&[small(0)]).await?;
     store.expect(Absent, &[small(0)]).await
 }
 
-pub(super) async fn empty_blocks(factory: &mut impl StoreFactory) -> Checked {
-    Probe::create(factory).await?.cycle(&[raw(HashCode::Sha2_256, Bytes::new())]).await
+pub(super) async fn empty_blocks(factory: &mut impl StoreFactory) -> CheckResult {
+    StoreUnderTest::create(factory).await?.cycle(&[raw(HashCode::Sha2_256, Bytes::new())]).await
 }
 
-pub(super) async fn large_blocks(factory: &mut impl StoreFactory) -> Checked {
-    let store = Probe::create(factory).await?;
+pub(super) async fn large_blocks(factory: &mut impl StoreFactory) -> CheckResult {
+    let store = StoreUnderTest::create(factory).await?;
     let bytes = noise(0, COMMAND_BYTES_MAX);
     let block = |length| raw(HashCode::Sha2_256, bytes.slice(..length));
     // A binary search for the largest accepted block, which begins with the largest of all.
@@ -85,18 +85,18 @@ pub(super) async fn large_blocks(factory: &mut impl StoreFactory) -> Checked {
     store.cycle(&[block(accepted)]).await
 }
 
-pub(super) async fn cid_kinds(factory: &mut impl StoreFactory) -> Checked {
+pub(super) async fn cid_kinds(factory: &mut impl StoreFactory) -> CheckResult {
     let hashes = [HashCode::Sha2_512, HashCode::Sha3_256, HashCode::Blake3, HashCode::Blake2b256];
     let mut blocks = Vec::from(hashes.map(|hash| raw(hash, noise(1, 100))));
     blocks.extend([0, 1, 64].map(|length| identity(&noise(2, length))));
     blocks.extend(version_0(&small(0)));
-    let store = Probe::create(factory).await?;
+    let store = StoreUnderTest::create(factory).await?;
     blocks.retain(|block| store.accepts(block));
     store.cycle(&blocks).await
 }
 
-pub(super) async fn any_codec(factory: &mut impl StoreFactory) -> Checked {
-    let (store, block) = (Probe::create(factory).await?, small(0));
+pub(super) async fn any_codec(factory: &mut impl StoreFactory) -> CheckResult {
+    let (store, block) = (StoreUnderTest::create(factory).await?, small(0));
     store.put(from_ref(&block)).await?;
     for codec in UNUSED_CODECS {
         store.has(&with_codec(codec, &block).0).await?;
@@ -104,8 +104,8 @@ pub(super) async fn any_codec(factory: &mut impl StoreFactory) -> Checked {
     Ok(())
 }
 
-pub(super) async fn keys(factory: &mut impl StoreFactory) -> Checked {
-    let (store, block) = (Probe::create(factory).await?, small(0));
+pub(super) async fn keys(factory: &mut impl StoreFactory) -> CheckResult {
+    let (store, block) = (StoreUnderTest::create(factory).await?, small(0));
     store.put(from_ref(&block)).await?;
     let by_multihash = store.has(&with_codec(PRIVATE_CODEC, &block).0).await?;
     store.delete(from_ref(&block)).await?;
@@ -148,8 +148,8 @@ pub(super) async fn keys(factory: &mut impl StoreFactory) -> Checked {
     Ok(())
 }
 
-pub(super) async fn damage(factory: &mut impl StoreFactory) -> Checked {
-    let store = Probe::create(factory).await?;
+pub(super) async fn damage(factory: &mut impl StoreFactory) -> CheckResult {
+    let store = StoreUnderTest::create(factory).await?;
     for (block, length) in [(small(0), 0), (small(1), 100), (small(2), 200)] {
         // A store that verifies hashes may refuse the damage.
         let _refusal = store.put(&[(block.0, noise(3, length))]).await;
@@ -163,8 +163,8 @@ pub(super) async fn damage(factory: &mut impl StoreFactory) -> Checked {
     Ok(())
 }
 
-pub(super) async fn durability(factory: &mut impl StoreFactory) -> Checked {
-    let mut store = Probe::create(factory).await?;
+pub(super) async fn durability(factory: &mut impl StoreFactory) -> CheckResult {
+    let mut store = StoreUnderTest::create(factory).await?;
     let (kept, deleted) = ([small(0), raw(HashCode::Sha2_256, Bytes::new())], [small(1)]);
     store.put(&kept).await?;
     // The second flush follows nothing but a delete.
@@ -177,15 +177,15 @@ pub(super) async fn durability(factory: &mut impl StoreFactory) -> Checked {
         // This put may be lost or torn, but must not harm other blocks.
         store.put(&[unflushed]).await?;
         let Some(reopened) = called("reopen", factory.reopen(store.0).await)? else { return Ok(()) };
-        store = Probe(reopened);
+        store = StoreUnderTest(reopened);
         store.expect(Present, &kept).await?;
         store.expect(expected, &deleted).await?;
     }
     Ok(())
 }
 
-pub(super) async fn labels(factory: &mut impl StoreFactory) -> Checked {
-    let mut store = Probe::create(factory).await?;
+pub(super) async fn labels(factory: &mut impl StoreFactory) -> CheckResult {
+    let mut store = StoreUnderTest::create(factory).await?;
     let kept = [small(0)];
     store.expect_label(None).await?;
     store.put(&kept).await?;
@@ -199,13 +199,13 @@ pub(super) async fn labels(factory: &mut impl StoreFactory) -> Checked {
     store.expect(Present, &kept).await?;
     let label = called("owner", store.0.owner().await)?;
     let Some(reopened) = called("reopen", factory.reopen(store.0).await)? else { return Ok(()) };
-    store = Probe(reopened);
+    store = StoreUnderTest(reopened);
     store.expect_label(label.as_deref()).await?;
     store.expect(Present, &kept).await
 }
 
-pub(super) async fn any_block(factory: &mut impl StoreFactory) -> Checked {
-    let store = Probe::create(factory).await?;
+pub(super) async fn any_block(factory: &mut impl StoreFactory) -> CheckResult {
+    let store = StoreUnderTest::create(factory).await?;
     if store.0.has_any().await == Some(true) {
         return Err("a new store claims to have a block".to_owned());
     }
@@ -216,8 +216,8 @@ pub(super) async fn any_block(factory: &mut impl StoreFactory) -> Checked {
     Ok(())
 }
 
-pub(super) async fn full_error(factory: &mut impl StoreFactory) -> Checked {
-    let Some(Full { error, .. }) = fill(factory).await? else { return Ok(()) };
+pub(super) async fn full_error(factory: &mut impl StoreFactory) -> CheckResult {
+    let Some(FilledStore { error, .. }) = fill(factory).await? else { return Ok(()) };
     let mut kinds = chain(&*error).filter_map(|error| error.downcast_ref::<io::Error>()).map(io::Error::kind);
     if kinds.any(|kind| matches!(kind, io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)) {
         return Ok(());
@@ -225,8 +225,8 @@ pub(super) async fn full_error(factory: &mut impl StoreFactory) -> Checked {
     Err(format!("neither the error of `put_many` nor a source is such an `io::Error`: {}", describe(&*error)))
 }
 
-pub(super) async fn full_recovery(factory: &mut impl StoreFactory) -> Checked {
-    let Some(Full { store, stored, refused, .. }) = fill(factory).await? else { return Ok(()) };
+pub(super) async fn full_recovery(factory: &mut impl StoreFactory) -> CheckResult {
+    let Some(FilledStore { store, stored, refused, .. }) = fill(factory).await? else { return Ok(()) };
     store.expect(Present, &stored).await?;
     store.flush().await?;
     store.delete(&stored).await?;
@@ -238,14 +238,14 @@ pub(super) async fn full_recovery(factory: &mut impl StoreFactory) -> Checked {
     store.expect(Present, &refused).await
 }
 
-struct Full<S> {
-    store: Probe<S>,
+struct FilledStore<S> {
+    store: StoreUnderTest<S>,
     stored: Vec<Block>,
     refused: [Block; 1],
     error: Box<dyn Error + Send + Sync>,
 }
 
-async fn fill<F: StoreFactory>(factory: &mut F) -> Checked<Option<Full<F::Store>>> {
+async fn fill<F: StoreFactory>(factory: &mut F) -> CheckResult<Option<FilledStore<F::Store>>> {
     let Some(store) = called("create_small", factory.create_small().await)? else { return Ok(None) };
     let mut stored = Vec::new();
     for seed in 0..1024 {
@@ -253,7 +253,7 @@ async fn fill<F: StoreFactory>(factory: &mut F) -> Checked<Option<Full<F::Store>
         match store.put_many(&block).await {
             Ok(()) => stored.extend(block),
             Err(error) if stored.is_empty() => return called("put_many", Err(error)),
-            Err(error) => return Ok(Some(Full { store: Probe(store), stored, refused: block, error })),
+            Err(error) => return Ok(Some(FilledStore { store: StoreUnderTest(store), stored, refused: block, error })),
         }
     }
     Err("the store of `create_small` accepted 64 MiB".to_owned())

@@ -6,7 +6,7 @@ use cid::Cid;
 
 use crate::adoption::check_multihash_support;
 use crate::calls::BlockNode;
-use crate::list::Rules;
+use crate::list::ListRules;
 use crate::tests::group::{Group, assert_says, soon};
 use crate::tests::holds::{Shared, logic_delete, logic_put, raw, version_0};
 use crate::tests::store::{RAW, Store, cid, cid_with, data};
@@ -85,5 +85,5 @@ pub(super) async fn an_adopted_file_outlasts_the_hold_of_the_logic() {
 
 #[test]
 fn an_adoption_by_multihash_is_refused_before_protocol_2() {
-    assert_says(&check_multihash_support(&Rules::default()).unwrap_err(), "upgrade and start all members");
+    assert_says(&check_multihash_support(&ListRules::default()).unwrap_err(), "upgrade and start all members");
 }

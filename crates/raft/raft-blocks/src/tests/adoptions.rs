@@ -11,7 +11,7 @@ use crate::calls::BlockNode;
 use crate::error::BlockError;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, soon};
-use crate::tests::store::{Change, Cids, Fate, RAW, cid, cid_with, data, delete};
+use crate::tests::store::{Change, Cids, WriteOutcome, RAW, cid, cid_with, data, delete};
 
 fn cids(numbers: core::ops::Range<u32>) -> impl Iterator<Item = io::Result<Cid>> {
     numbers.map(cid).map(Ok)
@@ -43,7 +43,7 @@ pub(super) async fn an_adoption_returns_once_a_majority_has_the_blocks() {
     group.traffic.lock().transfer_time = 2_000;
     soon(group[2].adopt(cids(0..9))).await.unwrap();
     let stores = [1, 3].map(|id| group.store(id));
-    stores.iter().for_each(|store| store.cut_power(|| Fate::Lost));
+    stores.iter().for_each(|store| store.cut_power(|| WriteOutcome::Lost));
     assert!(stores.iter().any(|store| store.blocks().len() == 9));
 }
 
@@ -146,7 +146,7 @@ async fn blocks_that_cannot_be_adopted_are_reported_and_all_others_are_replicate
     assert_says(&error, &format!("block {unknown}: can't verify"));
     assert_says(&error, &format!("lacks block {}", cid(5_000)));
     assert_says(&error, &format!("block {}: the block store failed: bad sector", cid(0)));
-    group.store(2).cut_power(|| Fate::Lost);
+    group.store(2).cut_power(|| WriteOutcome::Lost);
     group.store(2).assert_holds(1..1_100);
     assert_eq!(store.blocks().len(), 1_101);
 

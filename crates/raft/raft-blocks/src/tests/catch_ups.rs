@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::calls::BlockNode;
 use crate::cid_command::cid_of;
 use crate::tests::group::{Group, assert_says, pass, soon, until};
-use crate::tests::store::{Cids, Fate, RAW, cid, data, delete, put};
+use crate::tests::store::{Cids, WriteOutcome, RAW, cid, data, delete, put};
 
 fn received_bytes(group: &Group) -> usize {
     core::mem::take(&mut group.traffic.lock().transfers).iter().map(Bytes::len).sum()
@@ -64,7 +64,7 @@ pub(super) async fn a_seeded_member_verifies_its_copy_and_fetches_the_rest() {
         group.start_new(4).await;
         group.add(1, 4).await.unwrap();
         assert_eq!(store.take_calls().put_blocks, 4);
-        store.cut_power(|| Fate::Lost);
+        store.cut_power(|| WriteOutcome::Lost);
         store.assert_holds(0..53);
     }
 }
@@ -82,7 +82,7 @@ pub(super) async fn a_catch_up_resumes_after_a_power_cut_and_trusts_no_torn_copy
         group.traffic.lock().transfer_time = 100;
         group.start(3).await;
         until(async || 1_000 < store.blocks().len()).await;
-        group.cut_power(3, Fate::Torn).await;
+        group.cut_power(3, WriteOutcome::Torn).await;
         let (kept, _) = (store.blocks().len(), store.take_calls());
         assert!(kept < 2_000, "{kept}");
         group.start(3).await;
@@ -100,7 +100,7 @@ pub(super) async fn a_member_keeps_the_blocks_of_the_log_that_a_list_replaces() 
             let mut group = Group { tables: group.tables.clone(), ..Group::planned(3) }.started(3).await;
             group.compact().await;
             group.put(1, [8, 9]).await;
-            group.cut_power(3, Fate::Torn).await;
+            group.cut_power(3, WriteOutcome::Torn).await;
             group[1].append_entry(delete(8)).await.unwrap();
             group.catch_up().await;
             group.compact().await;
@@ -109,7 +109,7 @@ pub(super) async fn a_member_keeps_the_blocks_of_the_log_that_a_list_replaces() 
             if power_cut.is_some() {
                 group.storages[&3].cut_power_after(power_cut);
                 pass(3_000).await;
-                group.cut_power(3, Fate::Lost).await;
+                group.cut_power(3, WriteOutcome::Lost).await;
                 group.storages[&3].cut_power_after(None);
                 group.start(3).await;
             }

@@ -8,7 +8,7 @@ use futures::future::join_all;
 
 use crate::tests::cids::with;
 use crate::tests::group::Group;
-use crate::tests::store::{Calls, Change, Fate, RAW, cid_with, put};
+use crate::tests::store::{Calls, Change, WriteOutcome, RAW, cid_with, put};
 
 /// The fewest puts per write of any member's store, when each caller awaits one put after the other.
 async fn puts_per_write(callers: u32, each: u32, member_of: impl Fn(u32) -> u64) -> usize {
@@ -53,7 +53,7 @@ async fn a_clean_restart_reads_and_puts_no_block() {
     let mut group = Group::of(3, 300).await;
     for id in 1..=3 {
         group.shut_down(id).await;
-        group.store(id).cut_power(|| Fate::Lost);
+        group.store(id).cut_power(|| WriteOutcome::Lost);
         group.store(id).take_calls();
         group.start(id).await;
         group.until_missing(id, 0).await;

@@ -7,7 +7,7 @@ use crate::key::Key;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says};
 use crate::tests::state::{bytes, restore};
-use crate::tests::store::{Cids, Fate, Store, cid, put};
+use crate::tests::store::{Cids, WriteOutcome, Store, cid, put};
 
 /// A member that has received the list of block 1.
 fn with_list() -> (Cids, Store) {
@@ -21,7 +21,7 @@ pub(super) fn salvaged_blocks_survive_a_power_cut() {
     let (blocks, store) = with_list();
     blocks.0.salvage(&put(1)).unwrap();
     blocks.0.finish_salvage().unwrap();
-    store.cut_power(|| Fate::Lost);
+    store.cut_power(|| WriteOutcome::Lost);
     store.assert_holds([1]);
 }
 

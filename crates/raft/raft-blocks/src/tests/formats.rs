@@ -9,7 +9,7 @@ use blockraft_table::{KeyRange, MemoryTable, Table};
 
 use crate::blocks::Blocks;
 use crate::command::Command::{Delete, Put};
-use crate::copies::Record;
+use crate::copies::OwnershipRecord;
 use crate::holds::{HoldRules, Holds};
 use crate::key::Key;
 use crate::snapshot::entries::Buffer;
@@ -148,13 +148,13 @@ fn a_command_with_state_and_the_record_of_a_store_keep_their_bytes() {
     let command = StateCommand::<u8, Store>::with_blocks(9, [(cid(7), "7")]).unwrap();
     let golden = [&[68, 0, 0, 9, 1, 64][..], &key(7), &[1, 1, b'7']].concat();
     assert_eq!(bytes(Snapshot::of_items([command])).split_off(4), golden);
-    let record = Record { label: Some("l".into()), claims: 3, is_joining: true, ..Record::default() };
+    let record = OwnershipRecord { label: Some("l".into()), claims: 3, is_joining: true, ..OwnershipRecord::default() };
     assert_eq!(record.encode().unwrap(), [1, 1, 1, b'l', 3, 0, 1, 0, 0]);
     let of_release_0_7 = [1, 1, 1, b'l', 3, 0, 1, 0];
-    assert_eq!(Record::decode(Some(&of_release_0_7)).unwrap().as_ref(), Some(&record));
-    let record = Record { may_delete_untracked: true, ..record };
+    assert_eq!(OwnershipRecord::decode(Some(&of_release_0_7)).unwrap().as_ref(), Some(&record));
+    let record = OwnershipRecord { may_delete_untracked: true, ..record };
     assert_eq!(record.encode().unwrap(), [1, 1, 1, b'l', 3, 0, 1, 0, 1]);
-    assert_eq!(Record::decode(Some(&[1, 1, 1, b'l', 3, 0, 1, 0, 1, 99])).unwrap(), Some(record));
+    assert_eq!(OwnershipRecord::decode(Some(&[1, 1, 1, b'l', 3, 0, 1, 0, 1, 99])).unwrap(), Some(record));
 }
 
 #[test]

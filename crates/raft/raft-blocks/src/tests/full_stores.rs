@@ -14,7 +14,7 @@ use tokio::sync::{Notify, Semaphore};
 use crate::calls::BlockNode;
 use crate::cid_blocks::CidBlocks;
 use crate::tests::group::{Group, PATIENCE, assert_says, pass, soon, until};
-use crate::tests::store::{Fate, Store, cid, data, delete, put};
+use crate::tests::store::{WriteOutcome, Store, cid, data, delete, put};
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn full_stores_refuse_puts_and_still_read_and_delete_also_after_a_restart() {
@@ -28,7 +28,7 @@ pub(super) async fn full_stores_refuse_puts_and_still_read_and_delete_also_after
             }
             pass(2_000).await;
             for id in 1..=3 {
-                if is_clean { group.shut_down(id).await } else { group.cut_power(id, Fate::Lost).await }
+                if is_clean { group.shut_down(id).await } else { group.cut_power(id, WriteOutcome::Lost).await }
             }
             for id in 1..=3 {
                 group.start(id).await;
@@ -109,7 +109,7 @@ pub(super) async fn puts_that_wait_for_space_neither_fill_the_log_nor_stop_delet
         let stored = Vec::from_iter(puts.into_iter().zip(&blocks).filter_map(|(cid, bytes)| Some((cid.ok()?, bytes))));
         assert!((1..12).contains(&stored.len()), "the queued puts are refused, but {} passed", stored.len());
         group.compact().await;
-        group.cut_power(1, Fate::Lost).await;
+        group.cut_power(1, WriteOutcome::Lost).await;
         group.start(1).await;
         for (cid, bytes) in &stored {
             assert_eq!(group[1].get(cid).await.unwrap().as_ref(), Some(*bytes));

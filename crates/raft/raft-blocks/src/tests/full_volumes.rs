@@ -6,13 +6,13 @@ use std::sync::Arc;
 use blockraft_raft::{Deduplicated, ErrorKind, Request};
 use blockraft_table::memory::Fault;
 use blockraft_table::table::{FlushError, WriteError};
-use blockraft_table::{KeyRange, MemoryTable, Space, Table, View, WriteBatch};
+use blockraft_table::{KeyRange, MemoryTable, TableSpace, Table, View, WriteBatch};
 use blockraft_table_redb::RedbTable;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::rows::Rows;
-use crate::rows::map::Map;
+use crate::rows::map::RowRange;
 use crate::tests::group::{Group, until};
 use crate::tests::scans::{entries, save};
 use crate::tests::store::{Cids, Store, delete, put};
@@ -53,8 +53,8 @@ impl Table for Small {
         self.table.write(batch)
     }
 
-    fn space(&self) -> Option<Space> {
-        let mut space = Space::default();
+    fn space(&self) -> Option<TableSpace> {
+        let mut space = TableSpace::default();
         space.volume_bytes = 256 << 20;
         space.free_bytes = self.disk.lock().free_mib << 20;
         space.page_bytes = 100 << 20;
@@ -147,15 +147,15 @@ pub(super) fn a_save_on_a_full_volume_takes_small_steps_and_survives_any_crash()
     for crash in 0..6 {
         let table = Small::with_free_mib(200);
         let mut rows = Rows::open(Arc::new(table.clone()), 0).unwrap();
-        (0..2_000_u16).for_each(|key| rows.insert(Map::Entries, &key.to_be_bytes(), vec![1]));
+        (0..2_000_u16).for_each(|key| rows.insert(RowRange::Entries, &key.to_be_bytes(), vec![1]));
         rows.commit(b"before");
         save(&mut rows).unwrap();
         // The newer layer removes a key that the older one sets, and the reverse.
-        rows.insert(Map::Entries, &[0, 0], vec![2]);
-        rows.remove(Map::Entries, &[0, 1]).unwrap();
+        rows.insert(RowRange::Entries, &[0, 0], vec![2]);
+        rows.remove(RowRange::Entries, &[0, 1]).unwrap();
         rows.seal(true);
-        (0..2_000_u16).for_each(|key| rows.remove(Map::Entries, &key.to_be_bytes()).unwrap());
-        rows.insert(Map::Entries, &[0, 1], vec![3]);
+        (0..2_000_u16).for_each(|key| rows.remove(RowRange::Entries, &key.to_be_bytes()).unwrap());
+        rows.insert(RowRange::Entries, &[0, 1], vec![3]);
         rows.commit(b"after");
         *table.disk.lock() = Disk { free_mib: 4, batches: Vec::new(), failing_batch: Some(crash) };
         assert_eq!(save(&mut rows).is_ok(), crash == 5);
@@ -202,6 +202,6 @@ fn removals_free_pages_within_the_file_of_a_table() {
         table.count_reusable_space();
         table.space().unwrap().reusable_bytes >> 20
     };
-    assert_eq!(reusable_mib(|rows, key| rows.insert(Map::Entries, &[key], vec![key; 65_000])), 0);
-    assert!((3..=5).contains(&reusable_mib(|rows, key| rows.remove(Map::Entries, &[key / 2]).unwrap())));
+    assert_eq!(reusable_mib(|rows, key| rows.insert(RowRange::Entries, &[key], vec![key; 65_000])), 0);
+    assert!((3..=5).contains(&reusable_mib(|rows, key| rows.remove(RowRange::Entries, &[key / 2]).unwrap())));
 }

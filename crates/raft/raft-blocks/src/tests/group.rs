@@ -26,7 +26,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::block_app::BlockApp;
 use crate::state::{BlocksWithState, StateLogic};
 use crate::tests::group::volume::{OnVolume, Volume};
-use crate::tests::store::{Cids, Fate, Store, cid, put};
+use crate::tests::store::{Cids, WriteOutcome, Store, cid, put};
 
 pub(super) struct Group<A: App = Cids> {
     pub(super) network: Network,
@@ -197,7 +197,7 @@ impl Group {
     }
 
     /// Crashes the member. Its table keeps all that it was given, and its store loses the unflushed writes.
-    pub(super) async fn cut_power(&mut self, id: u64, fate: Fate) {
+    pub(super) async fn cut_power(&mut self, id: u64, fate: WriteOutcome) {
         self.crash(id).await;
         self.store(id).cut_power(|| fate);
     }

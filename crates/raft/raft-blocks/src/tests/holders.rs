@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use blockraft_raft::{ErrorKind, NodeId};
 
 use crate::tests::group::{Group, assert_says, pass, soon, until};
-use crate::tests::store::{Fate, cid};
+use crate::tests::store::{WriteOutcome, cid};
 
 /// Only member 1 has the blocks, and the others can't fetch them.
 async fn with_one_copy() -> Group {
@@ -39,7 +39,7 @@ pub(super) async fn no_call_takes_the_last_copy_out_of_the_voters() {
     group.traffic.lock().loses_transfers = false;
     until(async || group[2].remove_member(NodeId(1)).await.is_ok()).await;
     for id in [2, 3] {
-        group.cut_power(id, Fate::Lost).await;
+        group.cut_power(id, WriteOutcome::Lost).await;
         group.store(id).assert_holds(0..20);
     }
 }

@@ -17,7 +17,7 @@ use crate::copies::backpressure;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, pass, soon};
 use crate::tests::state::bytes;
-use crate::tests::store::{Cids, Fate, Store, cid, delete, put};
+use crate::tests::store::{Cids, WriteOutcome, Store, cid, delete, put};
 
 fn on_disk(size: u64) -> Group {
     Group { tables: Some(BTreeMap::new()), ..Group::planned(size) }
@@ -25,7 +25,7 @@ fn on_disk(size: u64) -> Group {
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn the_table_is_never_ahead_of_the_store() {
-    for fate in [Fate::Lost, Fate::Torn] {
+    for fate in [WriteOutcome::Lost, WriteOutcome::Torn] {
         let mut group = on_disk(1).started(0).await;
         for number in 0..40 {
             group.put(1, [number]).await;
@@ -136,7 +136,7 @@ async fn a_member_moves_its_list_to_disk_at_a_restart() {
         group.until_missing(1, 0).await;
         assert_eq!(group[1].read(Cids::count).await.unwrap(), 51);
         assert!(group.store(1).take_calls().gets <= 1, "only the replayed put is read");
-        group.cut_power(1, Fate::Lost).await;
+        group.cut_power(1, WriteOutcome::Lost).await;
     }
     let without_table = Cids::durable(group.store(1));
     assert_eq!(group.start_app(1, without_table).await.unwrap_err().kind(), ErrorKind::DataLost);

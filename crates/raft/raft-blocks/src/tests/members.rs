@@ -1,7 +1,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use blockraft_blocks::internal::{Hooked, Hooks};
+use blockraft_blocks::internal::{HookedStore, StoreHooks};
 use blockraft_blocks::{BlockStore, MemoryStore};
 use blockraft_log_redb::RedbLog;
 use blockraft_raft::{Builder, ErrorKind, MemoryStorage, Network, NodeId, RaftConfig, RaftNode};
@@ -27,7 +27,7 @@ async fn readable(node: &RaftNode<Blocks>) -> Vec<u32> {
 
 #[tokio::test]
 async fn a_restart_gives_the_same_blocks_with_a_durable_or_a_volatile_store() {
-    let (directory, durable) = (tempfile::tempdir().unwrap(), Arc::new(Hooked(NeedsTokio::default())));
+    let (directory, durable) = (tempfile::tempdir().unwrap(), Arc::new(HookedStore(NeedsTokio::default())));
     let node = on_disk(single(durable.clone()).bootstrap(), directory.path()).await;
     node.append_entries([1, 2, 3].map(block).map(Put)).await.unwrap();
     node.snapshot().await.unwrap();
@@ -42,7 +42,7 @@ async fn a_restart_gives_the_same_blocks_with_a_durable_or_a_volatile_store() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_member_in_memory_lets_its_store_use_the_only_worker() {
-    let builder = single(Arc::new(Hooked(NeedsTokio::default()))).bootstrap();
+    let builder = single(Arc::new(HookedStore(NeedsTokio::default()))).bootstrap();
     let node = builder.in_memory(&MemoryStorage::new()).start().await.unwrap();
     assert_eq!(node.append_entries([1, 1].map(block).map(Put)).await.unwrap(), [true, false]);
     assert_eq!(readable(&node).await, [1]);
@@ -64,9 +64,9 @@ async fn a_full_store_refuses_puts_and_the_log_keeps_the_last_one_for_the_next_s
 #[tokio::test]
 async fn a_new_member_gets_the_groups_blocks_and_keeps_its_own() {
     let (directory, network, store) =
-        (tempfile::tempdir().unwrap(), Network::new(), Arc::new(Hooked(NeedsTokio::default())));
+        (tempfile::tempdir().unwrap(), Network::new(), Arc::new(HookedStore(NeedsTokio::default())));
     let config = RaftConfig::default().with_max_log_entries(2).with_request_timeout(PATIENCE);
-    let first = single(Arc::new(Hooked(NeedsTokio::default()))).bootstrap().transport(network.clone()).config(config);
+    let first = single(Arc::new(HookedStore(NeedsTokio::default()))).bootstrap().transport(network.clone()).config(config);
     let first = on_disk(first, &directory.path().join("1")).await;
     for command in (1..9).map(block).map(Put).chain((3..9).map(hash).map(Delete)) {
         first.append_entry(command).await.unwrap();
@@ -85,7 +85,7 @@ async fn a_new_member_gets_the_groups_blocks_and_keeps_its_own() {
 #[derive(Debug, Default)]
 struct NeedsTokio(MemoryStore);
 
-impl Hooks for NeedsTokio {
+impl StoreHooks for NeedsTokio {
     async fn inner(&self) -> &dyn BlockStore {
         tokio::spawn(async {}).await.unwrap();
         &self.0

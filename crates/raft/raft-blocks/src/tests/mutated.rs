@@ -7,7 +7,7 @@ use blockraft_raft::{App, LogIndex, Snapshot, SnapshotReader};
 use blockraft_test_inputs::check_parser;
 
 use crate::command::Command;
-use crate::exchange::Outcome;
+use crate::exchange::FetchOutcome;
 use crate::key::Key;
 use crate::replica::Replica;
 use crate::tests::cids::{decode, encode, kinds, with};
@@ -87,7 +87,7 @@ fn mutated_repair_responses_store_only_intact_blocks() {
     let (replica, keys) = replica([1, 2]);
     check_parser(&[[2, 1, 1, b'1', 1, 1, b'2']], |response| {
         keys.iter().for_each(|key| replica.copies.write().set_missing(key).unwrap());
-        let Outcome { covered, stored: repaired, .. } =
+        let FetchOutcome { covered, stored: repaired, .. } =
             replica.store_response(&keys, &response.to_vec().into()).unwrap();
         assert!(repaired <= covered && covered <= 2 && replica.count() == 2);
         assert!(repaired <= b"12".iter().filter(|byte| response.contains(byte)).count());

@@ -17,7 +17,7 @@ use crate::tests::cids::encode;
 use crate::tests::group::{Group, assert_says, soon, until};
 use crate::tests::lists::CountingTable;
 use crate::tests::state::{bytes, restore};
-use crate::tests::store::{Cids, Fate, RAW, Store, cid, cid_with, data, put};
+use crate::tests::store::{Cids, WriteOutcome, RAW, Store, cid, cid_with, data, put};
 use crate::{
     AttachedBlock, BlockNode, BlocksWithState, ByMultihash, CidBlocks, StateCommand, StateLogic, StateNode,
     Transaction, cid_of,
@@ -112,7 +112,7 @@ pub(super) async fn names_and_blocks_survive_restarts_and_reach_a_member_that_wa
         group[1].append_entry(link(21)).await.unwrap();
         for id in [1, 2] {
             group.crash(id).await;
-            group.store(id).cut_power(|| Fate::Lost);
+            group.store(id).cut_power(|| WriteOutcome::Lost);
         }
         for id in 1..=3 {
             start(&mut group, id).await;
@@ -135,7 +135,7 @@ pub(super) async fn a_member_keeps_the_attached_blocks_of_the_log_that_a_list_re
         group[1].append_entry(link(0)).await.unwrap();
         group[3].read(|_| ()).await.unwrap();
         group.crash(3).await;
-        group.store(3).cut_power(|| Fate::Lost);
+        group.store(3).cut_power(|| WriteOutcome::Lost);
         group[1].append_entry(link(1)).await.unwrap();
         compact(&group).await;
         [1, 2].into_iter().for_each(|id| group.store(id).damage(&cid(0)));

@@ -4,7 +4,7 @@ use core::sync::atomic::{AtomicBool, Ordering};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use blockraft_blocks::internal::{Hooked, Hooks};
+use blockraft_blocks::internal::{HookedStore, StoreHooks};
 use blockraft_blocks::store::ReadError;
 use blockraft_blocks::{BlockStore, MemoryStore, Multihash};
 use blockraft_blocks::{CidStore, StoreResult};
@@ -122,7 +122,7 @@ fn a_write_buffer_does_not_hide_a_torn_copy_from_a_put() {
 
 #[test]
 fn a_store_by_multihash_counts_a_fetched_block_that_it_had_only_after_reading_it() {
-    let hooked = Arc::new(Hooked(FailingReads::default()));
+    let hooked = Arc::new(HookedStore(FailingReads::default()));
     let store: Arc<dyn BlockStore> = hooked.clone();
     let unreadable = || block_on(store.put_fetched(&[block(1)])).unwrap().len();
     hooked.0.is_failing.store(true, Ordering::Relaxed);
@@ -172,7 +172,7 @@ struct FailingReads {
     is_failing: AtomicBool,
 }
 
-impl Hooks for FailingReads {
+impl StoreHooks for FailingReads {
     async fn inner(&self) -> &dyn BlockStore {
         &self.inner
     }

@@ -14,7 +14,7 @@ use crate::blocks::Blocks;
 use crate::command::Command::Put;
 use crate::tests::group::{Group, assert_says, pass, soon, until};
 use crate::tests::state::{block, hash};
-use crate::tests::store::{Change, Cids, Fate, RAW, cid, cid_with, data, delete, put};
+use crate::tests::store::{Change, Cids, WriteOutcome, RAW, cid, cid_with, data, delete, put};
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn an_emptied_or_rolled_back_store_is_refilled_without_a_read() {
@@ -65,7 +65,7 @@ pub(super) async fn a_damaged_block_is_served_and_repaired_durably() {
     group.compact().await;
     [1, 2].into_iter().for_each(|id| group.store(id).damage(&cid(1)));
     assert_eq!(group.get(1, 1).await.unwrap(), Some(data(1)));
-    group.store(1).cut_power(|| Fate::Lost);
+    group.store(1).cut_power(|| WriteOutcome::Lost);
     group.store(1).assert_holds(0..3);
     // A member that was asked for its damaged copy repairs it too.
     group.until_missing(2, 0).await;

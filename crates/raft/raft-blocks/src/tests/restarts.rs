@@ -10,11 +10,11 @@ use crate::blocks::Blocks;
 use crate::command::Command::Put;
 use crate::tests::group::{Group, assert_says, pass, soon};
 use crate::tests::state::block;
-use crate::tests::store::{Cids, Fate, cid, delete, put};
+use crate::tests::store::{Cids, WriteOutcome, cid, delete, put};
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn a_power_cut_of_the_only_member_loses_no_put() {
-    for fate in [Fate::Kept, Fate::Lost, Fate::Torn] {
+    for fate in [WriteOutcome::Kept, WriteOutcome::Lost, WriteOutcome::Torn] {
         for has_snapshot in [false, true] {
             let mut group = Group::of(1, 20).await;
             if has_snapshot {
@@ -38,7 +38,7 @@ async fn a_snapshot_that_replaces_the_replay_also_replaces_torn_blocks() {
     group[3].append_entry(delete(1)).await.unwrap();
     group.put(3, [1]).await;
     group.crash(3).await;
-    group.store(3).cut_power(|| Fate::Torn);
+    group.store(3).cut_power(|| WriteOutcome::Torn);
     group.put(1, [3]).await;
     group.compact().await;
     group.start(3).await;
@@ -56,7 +56,7 @@ pub(super) async fn a_failed_flush_is_never_retried_and_the_log_is_kept() {
     store.fail(Some("flush"));
     assert_says(&group[1].snapshot().await.unwrap_err(), "flush is out of order");
     // As after a failed fsync, the writes are gone, and the next call would succeed.
-    store.cut_power(|| Fate::Lost);
+    store.cut_power(|| WriteOutcome::Lost);
     store.fail(None);
     assert_says(&group[1].snapshot().await.unwrap_err(), "flush is out of order");
     assert_says(&soon(group[1].stopped()).await, "fix the store");
@@ -111,7 +111,7 @@ pub(super) async fn a_volatile_member_can_become_durable_but_not_the_reverse() {
         store.assert_holds(0..21);
     }
     group.crash(1).await;
-    store.cut_power(|| Fate::Lost);
+    store.cut_power(|| WriteOutcome::Lost);
     store.take_calls();
     group.start(1).await;
     group.until_missing(1, 0).await;
@@ -127,7 +127,7 @@ async fn a_put_replaces_a_torn_copy_that_is_no_longer_replicated() {
     group.compact().await;
     group.put(3, [3]).await;
     group.crash(3).await;
-    group.store(3).cut_power(|| Fate::Torn);
+    group.store(3).cut_power(|| WriteOutcome::Torn);
     group.put(1, [4]).await;
     group[1].append_entry(delete(3)).await.unwrap();
     group.catch_up().await;
@@ -144,7 +144,7 @@ async fn a_start_replaces_the_torn_blocks_of_a_volatile_store() {
     group.start_app(1, Cids::volatile(store.clone())).await.unwrap();
     group.put(1, 0..3).await;
     group.crash(1).await;
-    store.cut_power(|| Fate::Torn);
+    store.cut_power(|| WriteOutcome::Torn);
     group.start_app(1, Cids::volatile(store.clone())).await.unwrap();
     group.catch_up().await;
     store.assert_holds(0..3);

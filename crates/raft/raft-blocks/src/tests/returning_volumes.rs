@@ -1,7 +1,7 @@
 //! A volume that returns after its member has run on the empty mount point.
 
 use crate::tests::group::{Group, pass};
-use crate::tests::store::{Fate, Store, cid, delete};
+use crate::tests::store::{WriteOutcome, Store, cid, delete};
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn a_returning_volume_gets_the_deletes_that_it_has_missed() {
@@ -21,7 +21,7 @@ async fn a_returning_volume_is_verified_since_it_has_missed_the_replay_of_the_lo
         let mut group = with_labels(group).await;
         group.put(1, 4..6).await;
         pass(100).await;
-        group.cut_power(3, Fate::Torn).await;
+        group.cut_power(3, WriteOutcome::Torn).await;
         let volume = unmount(&mut group).await;
         remount(&mut group, &volume).await;
         volume.assert_holds(0..6);

@@ -10,9 +10,9 @@ use blockraft_testkit::rand::{RngExt, SeedableRng};
 
 use crate::key::Key;
 use crate::replica::paged;
-use crate::rows::map::Map;
-use crate::rows::records::{Pair, scan};
-use crate::rows::{Rows, Set};
+use crate::rows::map::RowRange;
+use crate::rows::records::{KeyValue, scan};
+use crate::rows::{Rows, KeySet};
 use crate::tests::lists::CountingTable;
 use crate::tests::store::{Cids, Store};
 
@@ -22,21 +22,21 @@ pub(super) fn save(rows: &mut Rows) -> std::io::Result<()> {
     rows.writer()(&sealed).map(|()| rows.forget(&sealed))
 }
 
-pub(super) fn entries(rows: &Rows, first: &[u8]) -> impl Iterator<Item = Pair> {
-    scan(first.to_vec(), |first, limit| rows.pairs(Map::Entries, first, limit)).map(Result::unwrap)
+pub(super) fn entries(rows: &Rows, first: &[u8]) -> impl Iterator<Item = KeyValue> {
+    scan(first.to_vec(), |first, limit| rows.pairs(RowRange::Entries, first, limit)).map(Result::unwrap)
 }
 
 fn keys(rows: &Rows, after: &[u8]) -> impl Iterator<Item = Vec<u8>> {
-    paged(Some(Key::new(after)), |after| rows.page(Set::Listed, after, 4)).map(|key| key.unwrap().as_bytes().to_vec())
+    paged(Some(Key::new(after)), |after| rows.page(KeySet::Listed, after, 4)).map(|key| key.unwrap().as_bytes().to_vec())
 }
 
 /// Changes an entry and a block of the same name.
 fn change(rows: &mut Rows, key: &[u8], is_present: bool) {
-    rows.set(Set::Listed, &Key::new(key), is_present).unwrap();
+    rows.set(KeySet::Listed, &Key::new(key), is_present).unwrap();
     if is_present {
-        rows.insert(Map::Entries, key, key.to_vec());
+        rows.insert(RowRange::Entries, key, key.to_vec());
     } else {
-        rows.remove(Map::Entries, key).unwrap();
+        rows.remove(RowRange::Entries, key).unwrap();
     }
 }
 
@@ -47,11 +47,11 @@ pub(super) fn every_reader_of_a_closed_list_fails() {
     save(&mut rows).unwrap();
     change(&mut rows, b"recent", true);
     rows.close();
-    for set in [Set::Listed, Set::Missing] {
+    for set in [KeySet::Listed, KeySet::Missing] {
         assert!(rows.page(set, None, 10).is_err() && rows.contains(set, &Key::new(b"saved")).is_err());
     }
-    assert!(rows.get(Map::Entries, b"saved").is_err() && rows.get(Map::Entries, b"recent").is_err());
-    assert!(rows.pairs(Map::Entries, &[], 10).is_err() && rows.all_pairs(Map::Requests).is_err());
+    assert!(rows.get(RowRange::Entries, b"saved").is_err() && rows.get(RowRange::Entries, b"recent").is_err());
+    assert!(rows.pairs(RowRange::Entries, &[], 10).is_err() && rows.all_pairs(RowRange::Requests).is_err());
 }
 
 #[test]
@@ -120,10 +120,10 @@ pub(super) fn a_page_of_large_values_is_short() {
     let mut rows = Rows::open(Arc::new(CountingTable::default()), 0).unwrap();
     let expected = BTreeMap::from_iter((0..12).map(|key| (vec![key], vec![key; 600 << 10])));
     for (key, value) in &expected {
-        rows.insert(Map::Entries, key, value.clone());
+        rows.insert(RowRange::Entries, key, value.clone());
     }
     for _in_a_layer_and_in_the_table in 0..2 {
-        assert_eq!(rows.pairs(Map::Entries, &[], 256).unwrap().pairs.len(), 2);
+        assert_eq!(rows.pairs(RowRange::Entries, &[], 256).unwrap().pairs.len(), 2);
         assert!(entries(&rows, &[]).eq(expected.clone()));
         save(&mut rows).unwrap();
     }

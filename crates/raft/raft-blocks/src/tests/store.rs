@@ -84,7 +84,7 @@ pub(super) struct Calls {
 
 /// What a power cut does to an unflushed write.
 #[derive(Clone, Copy)]
-pub(super) enum Fate {
+pub(super) enum WriteOutcome {
     Kept,
     Lost,
     /// The key stays, with half of its bytes.
@@ -101,14 +101,14 @@ impl Store {
         self.0.lock().failing = method;
     }
 
-    pub(super) fn cut_power(&self, mut fate: impl FnMut() -> Fate) {
+    pub(super) fn cut_power(&self, mut fate: impl FnMut() -> WriteOutcome) {
         self.evict_cache(&mut fate);
         let unflushed = core::mem::take(&mut self.0.lock().unflushed);
         self.undo(unflushed, fate);
     }
 
     /// Shows what the disk has of the writes of a failed sync.
-    pub(super) fn evict_cache(&self, fate: impl FnMut() -> Fate) {
+    pub(super) fn evict_cache(&self, fate: impl FnMut() -> WriteOutcome) {
         let only_cached = core::mem::take(&mut self.0.lock().only_cached);
         self.undo(only_cached, fate);
     }
@@ -124,14 +124,14 @@ impl Store {
         Self(Arc::new(Mutex::new(Content { replaces_copies, is_by_multihash, keeps_label, ..Content::default() })))
     }
 
-    fn undo(&self, writes: BTreeMap<Cid, Option<Bytes>>, mut fate: impl FnMut() -> Fate) {
+    fn undo(&self, writes: BTreeMap<Cid, Option<Bytes>>, mut fate: impl FnMut() -> WriteOutcome) {
         let blocks = &mut self.0.lock().blocks;
         for (cid, flushed) in writes {
             let written = blocks.remove(&cid);
             let left = match fate() {
-                Fate::Kept => written,
-                Fate::Lost => flushed,
-                Fate::Torn => written.map(|bytes| bytes.slice(..bytes.len() / 2)),
+                WriteOutcome::Kept => written,
+                WriteOutcome::Lost => flushed,
+                WriteOutcome::Torn => written.map(|bytes| bytes.slice(..bytes.len() / 2)),
             };
             blocks.extend(left.map(|bytes| (cid, bytes)));
         }

@@ -11,7 +11,7 @@ use blockraft_types::{LogIndex, Membership, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use crate::admission::cost::Cost;
+use crate::admission::cost::ApplyCost;
 
 #[derive(Debug)]
 pub(crate) struct Backlog {
@@ -19,7 +19,7 @@ pub(crate) struct Backlog {
     /// Commit indexes that this member hasn't applied, each with the time at which it was first seen.
     unapplied: VecDeque<(LogIndex, Instant)>,
     own: Duration,
-    own_cost: Cost,
+    own_cost: ApplyCost,
     /// The seconds that this member needs for what the majority has applied since this member was last idle, less the
     /// time that has passed since then.
     lag_seconds: f64,
@@ -29,7 +29,7 @@ pub(crate) struct Backlog {
     voters: usize,
     /// The last report of each other voter, with its arrival.
     reports: BTreeMap<NodeId, (BacklogReport, Instant)>,
-    majority: Majority,
+    majority: MajorityBacklog,
 }
 
 /// What a busy voter tells the other members.
@@ -38,12 +38,12 @@ pub(crate) struct BacklogReport {
     pub(crate) applied: LogIndex,
     /// For how long its oldest committed entry has waited.
     pub(crate) delay: Duration,
-    pub(crate) cost: Cost,
+    pub(crate) cost: ApplyCost,
 }
 
 /// This member's state at a sample.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Progress<'a> {
+pub(crate) struct BacklogSample<'a> {
     pub(crate) committed: LogIndex,
     pub(crate) applied: LogIndex,
     pub(crate) membership: &'a Membership,
@@ -51,10 +51,10 @@ pub(crate) struct Progress<'a> {
 
 /// A majority of the voters has reported these values, or worse ones.
 #[derive(Debug, Default)]
-struct Majority {
+struct MajorityBacklog {
     applied: Option<LogIndex>,
     delay: Duration,
-    cost: Cost,
+    cost: ApplyCost,
     /// As `delay`, but this member counts too, as it does for `cost`.
     delay_with_own: Duration,
     /// Whether a majority, including this member, has entries to apply.
@@ -67,20 +67,20 @@ impl Backlog {
             request_timeout,
             unapplied: VecDeque::new(),
             own: Duration::ZERO,
-            own_cost: Cost::default(),
+            own_cost: ApplyCost::default(),
             lag_seconds: 0.0,
             sampled: None,
             applied: LogIndex::ZERO,
             members: 1,
             voters: 1,
             reports: BTreeMap::new(),
-            majority: Majority::default(),
+            majority: MajorityBacklog::default(),
         }
     }
 
     /// Returns whether this member has applied entries since the last sample, or has any to apply.
-    pub(crate) fn sample(&mut self, progress: Progress<'_>, cost: Cost, now: Instant) -> bool {
-        let Progress { committed, applied, membership } = progress;
+    pub(crate) fn sample(&mut self, progress: BacklogSample<'_>, cost: ApplyCost, now: Instant) -> bool {
+        let BacklogSample { committed, applied, membership } = progress;
         self.own_cost = cost;
         while self.unapplied.pop_front_if(|(index, _)| *index <= applied).is_some() {}
         if self.unapplied.back().map_or(applied, |(index, _)| *index) < committed {
@@ -144,7 +144,7 @@ impl Backlog {
         self.majority.delay
     }
 
-    pub(crate) const fn majority_cost(&self) -> Cost {
+    pub(crate) const fn majority_cost(&self) -> ApplyCost {
         self.majority.cost
     }
 
@@ -158,12 +158,12 @@ impl Backlog {
         let committed = self.unapplied.back().map_or(self.applied, |(index, _)| *index);
         let delays = recent().map(|report| report.delay).chain([self.own]);
         let busy = recent().map(|report| report.applied < committed).chain([!self.unapplied.is_empty()]);
-        self.majority = Majority {
+        self.majority = MajorityBacklog {
             delay_with_own: self.reached_by_majority(delays).unwrap_or_default(),
             is_busy: self.reached_by_majority(busy).unwrap_or_default(),
             applied: self.reached_by_majority(recent().map(|report| Reverse(report.applied))).map(|index| index.0),
             delay: self.reached_by_majority(recent().map(|report| report.delay)).unwrap_or_default(),
-            cost: Cost {
+            cost: ApplyCost {
                 fixed: self.reached_by_majority(costs().map(|cost| cost.fixed)).unwrap_or_default(),
                 per_command: self.reached_by_majority(costs().map(|cost| cost.per_command)).unwrap_or_default(),
             },

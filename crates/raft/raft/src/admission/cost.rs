@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 /// One call of the state machine.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Apply {
+pub(crate) struct ApplySample {
     pub(crate) time: Duration,
     pub(crate) commands: usize,
     /// Those of the commands that this member sent.
@@ -17,7 +17,7 @@ pub(crate) struct Apply {
 }
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Cost {
+pub(crate) struct ApplyCost {
     /// The time of an apply, whatever its size.
     pub(crate) fixed: Duration,
     /// The mean time of a command, including its part of the fixed cost.
@@ -25,11 +25,11 @@ pub(crate) struct Cost {
 }
 
 #[derive(Debug)]
-pub(crate) struct Meter {
+pub(crate) struct ApplyCostEstimator {
     /// The time constant with which measurements lose their weight.
     memory: Duration,
     updated: Option<Instant>,
-    sums: Sums,
+    sums: RegressionSums,
     /// In seconds. `None` until applies have differed in size.
     fixed: Option<f64>,
     was_surprised: bool,
@@ -37,7 +37,7 @@ pub(crate) struct Meter {
 
 /// Weighted sums over the applies, for a least-squares line through their sizes and times.
 #[derive(Debug, Default)]
-struct Sums {
+struct RegressionSums {
     applies: f64,
     commands: f64,
     own_commands: f64,
@@ -46,18 +46,18 @@ struct Sums {
     commands_by_seconds: f64,
 }
 
-impl Cost {
+impl ApplyCost {
     pub(crate) fn max(self, other: Self) -> Self {
         Self { fixed: self.fixed.max(other.fixed), per_command: self.per_command.max(other.per_command) }
     }
 }
 
-impl Meter {
+impl ApplyCostEstimator {
     pub(crate) fn new(memory: Duration) -> Self {
-        Self { memory, updated: None, sums: Sums::default(), fixed: None, was_surprised: false }
+        Self { memory, updated: None, sums: RegressionSums::default(), fixed: None, was_surprised: false }
     }
 
-    pub(crate) fn record(&mut self, apply: Apply, now: Instant) {
+    pub(crate) fn record(&mut self, apply: ApplySample, now: Instant) {
         if apply.commands == 0 {
             return;
         }
@@ -76,9 +76,9 @@ impl Meter {
     }
 
     /// `None` before the first command.
-    pub(crate) fn cost(&self) -> Option<Cost> {
+    pub(crate) fn cost(&self) -> Option<ApplyCost> {
         let per_command = Duration::try_from_secs_f64(self.sums.seconds / self.sums.commands).ok()?;
-        Some(Cost { fixed: Duration::try_from_secs_f64(self.fixed.unwrap_or(0.0)).ok()?, per_command })
+        Some(ApplyCost { fixed: Duration::try_from_secs_f64(self.fixed.unwrap_or(0.0)).ok()?, per_command })
     }
 
     pub(crate) const fn knows_fixed_cost(&self) -> bool {
@@ -119,7 +119,7 @@ impl Meter {
     }
 }
 
-impl Sums {
+impl RegressionSums {
     /// The time of an apply without commands, if the sizes differ enough to tell.
     fn intercept(&self) -> Option<f64> {
         let commands = self.commands / self.applies;
@@ -141,15 +141,15 @@ const SPREAD_MIN: f64 = 1.0 / 8.0;
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use super::{Apply, Duration, Instant, LogIndex, Meter};
+    use super::{ApplySample, Duration, Instant, LogIndex, ApplyCostEstimator};
 
     /// Records applies that follow each other, each with its commands and milliseconds.
-    fn meter(applies: &[(usize, u64)]) -> (Meter, Instant) {
-        let (mut meter, mut now) = (Meter::new(Duration::from_secs(5)), Instant::now());
+    fn meter(applies: &[(usize, u64)]) -> (ApplyCostEstimator, Instant) {
+        let (mut meter, mut now) = (ApplyCostEstimator::new(Duration::from_secs(5)), Instant::now());
         for &(commands, milliseconds) in applies {
             let time = Duration::from_millis(milliseconds);
             now += time;
-            meter.record(Apply { time, commands, own_commands: commands, last: LogIndex(1) }, now);
+            meter.record(ApplySample { time, commands, own_commands: commands, last: LogIndex(1) }, now);
         }
         (meter, now)
     }

@@ -11,11 +11,11 @@ use std::collections::BTreeMap;
 use tokio::time::Instant;
 
 /// A digest of a command's outermost enum variants.
-pub(crate) type Kind = u64;
+pub(crate) type CommandKind = u64;
 
 /// A number of commands for each kind.
 #[derive(Debug, Default)]
-pub(crate) struct KindCounts(BTreeMap<Kind, usize>);
+pub(crate) struct KindCounts(BTreeMap<CommandKind, usize>);
 
 /// What recent applies prove about the cost of each kind.
 #[derive(Debug)]
@@ -26,15 +26,15 @@ pub(crate) struct KindCosts {
     /// The time of all members' commands.
     seconds: f64,
     /// This member's commands.
-    applied: BTreeMap<Kind, f64>,
+    applied: BTreeMap<CommandKind, f64>,
 }
 
 impl KindCounts {
-    pub(crate) fn add(&mut self, kinds: impl Iterator<Item = Kind>) {
+    pub(crate) fn add(&mut self, kinds: impl Iterator<Item = CommandKind>) {
         kinds.for_each(|kind| *self.0.entry(kind).or_default() += 1);
     }
 
-    pub(crate) fn of(&self, kind: Kind) -> usize {
+    pub(crate) fn of(&self, kind: CommandKind) -> usize {
         self.0.get(&kind).copied().unwrap_or(0)
     }
 }
@@ -74,7 +74,7 @@ impl KindCosts {
     /// Whether a call of `commands` and the `under_way` commands of `kind` fit into `time`.
     ///
     /// One call is always admitted, since it measures the kind.
-    pub(crate) fn admits(&self, kind: Kind, under_way: usize, commands: usize, time: Duration) -> bool {
+    pub(crate) fn admits(&self, kind: CommandKind, under_way: usize, commands: usize, time: Duration) -> bool {
         let fits = |applied: &f64| (under_way + commands) as f64 * self.seconds <= time.as_secs_f64() * applied;
         under_way == 0 || self.applied.get(&kind).is_some_and(fits)
     }

@@ -5,9 +5,9 @@ use core::time::Duration;
 use blockraft_types::{Incarnation, LogIndex, Membership, NodeId};
 use tokio::time::Instant;
 
-use crate::admission::backlog::{BacklogReport, Progress};
-use crate::admission::cost::{Apply, Cost};
-use crate::admission::{Admission, Pending};
+use crate::admission::backlog::{BacklogReport, BacklogSample};
+use crate::admission::cost::{ApplySample, ApplyCost};
+use crate::admission::{Admission, PendingCommands};
 
 #[test]
 pub(crate) fn batches_grow_whatever_the_fixed_cost_of_an_apply() {
@@ -16,7 +16,7 @@ pub(crate) fn batches_grow_whatever_the_fixed_cost_of_an_apply() {
         let (time, mut commands) = (Duration::from_millis(milliseconds), 1);
         for _ in 0..100 {
             now += time;
-            admission.applied(Apply { time, commands, own_commands: commands, last: LogIndex(1) }, now);
+            admission.applied(ApplySample { time, commands, own_commands: commands, last: LogIndex(1) }, now);
             let window = admission.window(IDLE, now);
             commands = (1..5_000).find(|commands| !window.takes(*commands, *commands, 1)).unwrap_or(5_000);
         }
@@ -41,9 +41,9 @@ fn a_small_window_of_any_size_has_space_for_two_batches() {
     for milliseconds in 30..100 {
         let now = Instant::now();
         let mut admission = Admission::new(TIMEOUT);
-        admission.applied(Apply { time: Duration::from_millis(10 * milliseconds), ..apply(10, 1) }, now);
+        admission.applied(ApplySample { time: Duration::from_millis(10 * milliseconds), ..apply(10, 1) }, now);
         let sent = admission.window(IDLE, now).batch;
-        let window = admission.window(Pending { batches: 1, sent, bytes: 0, queued: 100 }, now);
+        let window = admission.window(PendingCommands { batches: 1, sent, bytes: 0, queued: 100 }, now);
         assert!(window.admits(1), "{window:?}");
     }
 }
@@ -55,7 +55,7 @@ pub(crate) fn only_a_distant_member_starts_a_third_batch() {
         let mut admission = Admission::new(TIMEOUT);
         admission.applied(apply(10, 1), began);
         (0..3).for_each(|_| admission.answered(began, began + latency));
-        admission.window(Pending { batches: 2, sent: 2, bytes: 0, queued: 1 }, began + latency).admits(1)
+        admission.window(PendingCommands { batches: 2, sent: 2, bytes: 0, queued: 1 }, began + latency).admits(1)
     };
     assert!(admits_third(TIMEOUT / 4));
     assert!(!admits_third(TIMEOUT / 100));
@@ -84,7 +84,7 @@ fn the_larger_of_two_writers_expects_a_slow_batch_again() {
 fn time_needed_after_slow_batch(own_commands: usize) -> Duration {
     let mut now = Instant::now();
     let mut admission = Admission::new(TIMEOUT);
-    admission.applied(Apply { own_commands, ..apply(900, 1) }, now);
+    admission.applied(ApplySample { own_commands, ..apply(900, 1) }, now);
     for milliseconds in [200, 200, 400] {
         let began = now;
         now += Duration::from_millis(milliseconds);
@@ -108,11 +108,11 @@ fn a_slower_member_keeps_sending_after_a_burst_that_the_majority_has_finished() 
 /// Whether a member sends when the entries up to 9 have waited for a quarter of the timeout, and the others say `report`.
 fn admits_behind_backlog(slowness: u32, report: BacklogReport) -> bool {
     let (mut admission, now) = with_stuck_majority();
-    admission.applied(Apply { time: COMMAND * slowness, own_commands: 0, ..apply(1, 1) }, now);
+    admission.applied(ApplySample { time: COMMAND * slowness, own_commands: 0, ..apply(1, 1) }, now);
     for at in [now, now + TIMEOUT / 4] {
         admission.take_report(NodeId(2), report, at);
         admission.take_report(NodeId(3), report, at);
-        admission.sample(Progress { committed: LogIndex(9), applied: LogIndex(1), membership: &trio() }, at);
+        admission.sample(BacklogSample { committed: LogIndex(9), applied: LogIndex(1), membership: &trio() }, at);
     }
     admission.window(IDLE, now + TIMEOUT / 4).admits(1)
 }
@@ -121,7 +121,7 @@ fn admits_behind_backlog(slowness: u32, report: BacklogReport) -> bool {
 pub(crate) fn the_windows_of_all_members_add_up_to_half_the_timeout() {
     let window = |own_commands| {
         let (mut admission, now) = with_stuck_majority();
-        admission.applied(Apply { own_commands, ..apply(900, 1) }, now);
+        admission.applied(ApplySample { own_commands, ..apply(900, 1) }, now);
         admission.window(IDLE, now).commands
     };
     for shares in [[300, 300, 300], [900, 0, 0], [100, 200, 600]] {
@@ -137,7 +137,7 @@ pub(crate) fn a_long_batch_delays_the_next_until_a_sample() {
         admission.applied(apply(900, 0), now);
         admission.began(&admission.window(IDLE, now), commands, now);
         assert_eq!(admission.window(IDLE, now).admits(1), is_admitted, "{commands}");
-        admission.sample(Progress { committed: LogIndex::ZERO, applied: LogIndex::ZERO, membership: &trio() }, now);
+        admission.sample(BacklogSample { committed: LogIndex::ZERO, applied: LogIndex::ZERO, membership: &trio() }, now);
         assert!(admission.window(IDLE, now).admits(1));
     }
 }
@@ -145,7 +145,7 @@ pub(crate) fn a_long_batch_delays_the_next_until_a_sample() {
 /// Member 1 of three, whose peers report that they have applied nothing.
 fn with_stuck_majority() -> (Admission, Instant) {
     let (mut admission, now) = (Admission::new(TIMEOUT), Instant::now());
-    admission.sample(Progress { committed: LogIndex::ZERO, applied: LogIndex::ZERO, membership: &trio() }, now);
+    admission.sample(BacklogSample { committed: LogIndex::ZERO, applied: LogIndex::ZERO, membership: &trio() }, now);
     (2..=3).for_each(|id| admission.take_report(NodeId(id), stuck(), now));
     (admission, now)
 }
@@ -161,14 +161,14 @@ const fn stuck() -> BacklogReport {
     BacklogReport {
         applied: LogIndex::ZERO,
         delay: TIMEOUT,
-        cost: Cost { fixed: Duration::ZERO, per_command: COMMAND },
+        cost: ApplyCost { fixed: Duration::ZERO, per_command: COMMAND },
     }
 }
 
-fn apply(commands: usize, index: u64) -> Apply {
-    Apply { time: COMMAND * commands as u32, commands, own_commands: commands, last: LogIndex(index) }
+fn apply(commands: usize, index: u64) -> ApplySample {
+    ApplySample { time: COMMAND * commands as u32, commands, own_commands: commands, last: LogIndex(index) }
 }
 
 const TIMEOUT: Duration = Duration::from_secs(1);
 const COMMAND: Duration = Duration::from_millis(1);
-const IDLE: Pending = Pending { batches: 0, sent: 0, bytes: 0, queued: 1 };
+const IDLE: PendingCommands = PendingCommands { batches: 0, sent: 0, bytes: 0, queued: 1 };

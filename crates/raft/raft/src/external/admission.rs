@@ -6,9 +6,9 @@ use tokio::time::{Instant, sleep};
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
 use crate::external::report::StoreReport;
-use crate::running::{RETRY_PAUSE, Running};
+use crate::running::{RETRY_PAUSE, RunningMember};
 
-impl<A: App> Running<A> {
+impl<A: App> RunningMember<A> {
     /// Fails unless the voters can store more blocks. Returns whether the caller must still await
     /// [`until_a_store_is_recognised`](Self::until_a_store_is_recognised).
     pub(crate) fn admit_blocks(&self) -> Result<bool, Error> {

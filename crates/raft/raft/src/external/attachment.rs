@@ -9,7 +9,7 @@ use blockraft_types::NodeId;
 
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
-use crate::storage::files::{Files, if_found};
+use crate::storage::files::{FileStore, if_found};
 
 /// The member to which an [`ExternalStore`](crate::ExternalStore) is attached.
 #[derive(Debug)]
@@ -51,10 +51,10 @@ pub struct NewMember {
 }
 
 /// A small record in the member's directory, which belongs to its store and isn't replicated.
-pub struct StoreRecord(Weak<dyn Files>);
+pub struct StoreRecord(Weak<dyn FileStore>);
 
 impl StoreRecord {
-    pub(crate) fn new(files: &Arc<dyn Files>) -> Self {
+    pub(crate) fn new(files: &Arc<dyn FileStore>) -> Self {
         Self(Arc::downgrade(files))
     }
 
@@ -75,15 +75,15 @@ impl fmt::Debug for StoreRecord {
 }
 
 /// Writes the empty record. This must precede the recording of the group, since a group without a record is a released one.
-pub(crate) fn mark_new(files: &dyn Files) -> io::Result<()> {
+pub(crate) fn mark_new(files: &dyn FileStore) -> io::Result<()> {
     write(files, &[])
 }
 
-pub(crate) fn read_record(files: &dyn Files) -> io::Result<Option<Vec<u8>>> {
+pub(crate) fn read_record(files: &dyn FileStore) -> io::Result<Option<Vec<u8>>> {
     if_found(checked_file::verify(files, NAME).and_then(|()| Ok(checked_file::open(files, NAME)?.0)))
 }
 
-fn write(files: &dyn Files, record: &[u8]) -> io::Result<()> {
+fn write(files: &dyn FileStore, record: &[u8]) -> io::Result<()> {
     checked_file::write(files, NAME, &record.to_vec(), Snapshot::of_bytes(|_| Ok(()))).map(drop)
 }
 

@@ -11,14 +11,14 @@ use crate::external::store::{ExternalCommands, ExternalStore, SnapshotPurpose};
 use crate::snapshot::Snapshot;
 
 /// The block store within the application `A`, whose commands are `C`. See [`App::external_data`](crate::App::external_data).
-pub struct ExternalData<A, C>(Box<dyn Layer<A, C>>, GrowthCheck<A, C>);
+pub struct ExternalData<A, C>(Box<dyn WrappedStore<A, C>>, GrowthCheck<A, C>);
 
 type GrowthCheck<A, C> = Arc<dyn Fn(&A, &C, LogIndex) -> bool + Send + Sync>;
 
 impl<A: 'static, C: 'static> ExternalData<A, C> {
     /// For an application whose commands and snapshots are those of `store`.
     pub fn new(store: Arc<dyn ExternalCommands<C>>) -> Self {
-        Self(Box::new(Innermost(store)), Arc::new(|_, _, _| false))
+        Self(Box::new(InnermostStore(store)), Arc::new(|_, _, _| false))
     }
 
     /// For an application `W` that contains `A`, and whose commands are `D`.
@@ -38,7 +38,7 @@ impl<A: 'static, C: 'static> ExternalData<A, C> {
         let inner_grows = Arc::clone(&self.1);
         let grows =
             move |app: &W, command: &D, index| commands(command).iter().any(|it| inner_grows(inner(app), it, index));
-        ExternalData(Box::new(Wrapper { data: self, inner, commands, snapshot }), Arc::new(grows))
+        ExternalData(Box::new(WrapperAdapter { data: self, inner, commands, snapshot }), Arc::new(grows))
     }
 
     /// For an application that stores more than blocks. `grows` says whether a command would enlarge that state at a log index, and
@@ -90,7 +90,7 @@ impl<A, C> fmt::Debug for ExternalData<A, C> {
 }
 
 /// The store, as one application in a chain of wrappers sees it.
-trait Layer<A, C>: Send + Sync {
+trait WrappedStore<A, C>: Send + Sync {
     fn store(&self) -> Arc<dyn ExternalStore>;
     fn snapshot_for(&self, app: &A, purpose: SnapshotPurpose) -> Option<Snapshot>;
     fn adds_blocks(&self, command: &C) -> bool;
@@ -101,9 +101,9 @@ trait Layer<A, C>: Send + Sync {
     fn unwrapped(&self) -> Option<&dyn ExternalCommands<C>>;
 }
 
-struct Innermost<C>(Arc<dyn ExternalCommands<C>>);
+struct InnermostStore<C>(Arc<dyn ExternalCommands<C>>);
 
-impl<A, C: 'static> Layer<A, C> for Innermost<C> {
+impl<A, C: 'static> WrappedStore<A, C> for InnermostStore<C> {
     fn store(&self) -> Arc<dyn ExternalStore> {
         Arc::<dyn ExternalCommands<C>>::clone(&self.0)
     }
@@ -133,14 +133,14 @@ impl<A, C: 'static> Layer<A, C> for Innermost<C> {
     }
 }
 
-struct Wrapper<W, D, A, C> {
+struct WrapperAdapter<W, D, A, C> {
     data: ExternalData<A, C>,
     inner: fn(&W) -> &A,
     commands: fn(&D) -> &[C],
     snapshot: fn(&W, Snapshot) -> Snapshot,
 }
 
-impl<W, D, A: 'static, C: 'static> Layer<W, D> for Wrapper<W, D, A, C> {
+impl<W, D, A: 'static, C: 'static> WrappedStore<W, D> for WrapperAdapter<W, D, A, C> {
     fn store(&self) -> Arc<dyn ExternalStore> {
         self.data.store()
     }

@@ -5,12 +5,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use blockraft_types::{LogIndex, NodeId};
 
 use crate::app::App;
-use crate::batch::Call;
+use crate::batch::EncodedCall;
 use crate::error::{Error, ErrorKind};
-use crate::running::Running;
+use crate::running::RunningMember;
 use crate::snapshot::decode;
 
-impl<A: App> Running<A> {
+impl<A: App> RunningMember<A> {
     /// This member or a connected voter, if its volume has no space for a larger state.
     pub(crate) fn member_with_full_volume(&self) -> Option<NodeId> {
         if self.store.as_ref()?.is_volume_full() {
@@ -40,7 +40,7 @@ impl<A: App> Running<A> {
     /// Tries each command of `call` on the latest state, and fails if one would enlarge it. The member `full` has no space for that.
     pub(crate) fn refuse_growth(
         &self,
-        call: &Call,
+        call: &EncodedCall,
         full: NodeId,
     ) -> impl Future<Output = Result<(), Error>> + use<'_, A> {
         let commands = (!call.adds_blocks).then(|| Vec::from_iter(call.commands().map(<[u8]>::to_vec)));

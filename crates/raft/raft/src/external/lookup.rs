@@ -11,7 +11,7 @@ use crate::app::App;
 use crate::external::attachment::{Attachment, StoreRecord, read_record};
 use crate::external::store::{ExternalStore, SnapshotPurpose};
 use crate::snapshot::{Snapshot, encode};
-use crate::storage::files::Files;
+use crate::storage::files::FileStore;
 use crate::storage::identity::{Identity, birth};
 
 /// The application's store, through whichever method it forwards.
@@ -39,7 +39,7 @@ pub(crate) fn group_name(genesis: &Membership) -> io::Result<String> {
 pub(crate) fn attach<A: App>(
     store: &dyn ExternalStore,
     app: &mut A,
-    files: &Arc<dyn Files>,
+    files: &Arc<dyn FileStore>,
     identity: &Identity,
     genesis: &Membership,
     limits: StoreLimits,

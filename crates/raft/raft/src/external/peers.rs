@@ -18,28 +18,28 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
 use crate::message::Message;
-use crate::storage::delays::Work;
-use crate::storage::files::{Files, with_files};
+use crate::storage::delays::StorageWork;
+use crate::storage::files::{FileStore, with_files};
 
-pub(crate) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub(crate) type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The member and its peers, as the task of an [`ExternalStore`](crate::ExternalStore) sees them.
 pub struct Peers {
-    group: Arc<dyn Group>,
-    files: Arc<dyn Files>,
+    group: Arc<dyn ErasedMember>,
+    files: Arc<dyn FileStore>,
     next_token: AtomicU64,
-    responses: Arc<Responses>,
+    responses: Arc<PendingResponses>,
     /// A peer serves one request of this member at a time.
     turns: Mutex<BTreeMap<NodeId, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 /// The open request to each peer, with its token.
 #[derive(Default)]
-pub(crate) struct Responses(Mutex<BTreeMap<NodeId, (u64, ResponseSender)>>);
+pub(crate) struct PendingResponses(Mutex<BTreeMap<NodeId, (u64, ResponseSender)>>);
 
 type ResponseSender = mpsc::Sender<Option<Bytes>>;
 
-impl Responses {
+impl PendingResponses {
     /// `body` is `None` while the peer is still sending it. The request is repeated if this drops the response.
     pub(crate) fn deliver(&self, from: NodeId, token: u64, body: Option<Bytes>) {
         if let Some((_, sender)) = self.0.lock().get(&from).filter(|(open, _)| *open == token) {
@@ -57,7 +57,7 @@ impl Responses {
 
 impl Peers {
     /// The tokens of the requests follow the random number `token`.
-    pub(crate) fn new(group: Arc<dyn Group>, files: Arc<dyn Files>, token: u64, responses: Arc<Responses>) -> Self {
+    pub(crate) fn new(group: Arc<dyn ErasedMember>, files: Arc<dyn FileStore>, token: u64, responses: Arc<PendingResponses>) -> Self {
         Self { group, files, next_token: token.into(), responses, turns: Mutex::default() }
     }
 
@@ -102,7 +102,7 @@ impl Peers {
     #[doc(hidden)]
     pub async fn simulated_delay(&self) {
         if let Some(delays) = self.files.delays() {
-            delays.wait(Work::Store).await;
+            delays.wait(StorageWork::Store).await;
         }
     }
 
@@ -136,13 +136,13 @@ impl Peers {
 }
 
 /// A running member without the type of its application.
-pub(crate) trait Group: Send + Sync {
+pub(crate) trait ErasedMember: Send + Sync {
     fn transport(&self) -> &dyn Transport;
     fn request_timeout(&self) -> Duration;
     fn connected(&self) -> Vec<NodeId>;
     fn others(&self) -> Vec<NodeId>;
     fn has_recognised_peer(&self) -> bool;
-    fn caught_up(&self) -> Boxed<'_, ()>;
+    fn caught_up(&self) -> BoxFuture<'_, ()>;
     fn announce(&self, is_urgent: bool);
     /// Blocks.
     fn save_state(&self) -> io::Result<bool>;

@@ -14,14 +14,14 @@ use crate::external::store::ExternalStore;
 use crate::message::Message;
 
 /// Serves the requests of the other members, one at a time for each.
-pub(crate) struct Responder {
+pub(crate) struct PeerResponder {
     store: Option<Arc<dyn ExternalStore>>,
     transport: Arc<dyn Transport>,
     /// Each peer's newest request, with its token.
     wanted: BTreeMap<NodeId, watch::Sender<(u64, Vec<u8>)>>,
 }
 
-impl Responder {
+impl PeerResponder {
     /// A member without a store sends empty responses.
     pub(crate) fn new(store: Option<Arc<dyn ExternalStore>>, transport: Arc<dyn Transport>) -> Self {
         Self { store, transport, wanted: BTreeMap::new() }

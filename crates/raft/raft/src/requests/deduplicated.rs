@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use crate::app::{App, BackgroundSync, Database, RequestTable, incomplete_batch};
 use crate::external::data::ExternalData;
 use crate::external::store::Repairer;
-use crate::requests::history::{History, Record};
+use crate::requests::history::{RequestHistory, Record};
 use crate::requests::request::{Key, Request, RequestError};
 use crate::schema::notes::note_bytes;
 use crate::schema::types::StoredType;
@@ -29,7 +29,7 @@ use crate::snapshot::{Snapshot, SnapshotReader, decode, encode, encode_readable,
 #[doc(alias = "Session", alias = "IdempotencyKey", alias = "ExactlyOnce")]
 pub struct Deduplicated<A> {
     app: A,
-    history: History,
+    history: RequestHistory,
     /// The keys of the request table that the next commit must write or delete.
     unsaved: BTreeSet<u64>,
 }
@@ -37,7 +37,7 @@ pub struct Deduplicated<A> {
 impl<A> Deduplicated<A> {
     /// Wraps `app`.
     pub fn new(app: A) -> Self {
-        Self { app, history: History::default(), unsaved: BTreeSet::new() }
+        Self { app, history: RequestHistory::default(), unsaved: BTreeSet::new() }
     }
 
     /// The application, which is also available through [`Deref`].
@@ -171,12 +171,12 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
     fn restore(&mut self, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
         let mut start = Vec::new();
         snapshot.by_ref().take(MAGIC.len() as u64).read_to_end(&mut start)?;
-        self.history = History::default();
+        self.history = RequestHistory::default();
         if start == MAGIC {
             start.clear();
             let (format, first, count) = snapshot.own_item::<(u8, u64, usize)>()?;
             let is_timed = is_timed(format)?;
-            self.history = History::starting_at(first);
+            self.history = RequestHistory::starting_at(first);
             for _ in 0..count {
                 let record = if is_timed { Record::of_timed(snapshot.own_item()?) } else { snapshot.own_item()? };
                 self.history.append(record);
@@ -226,7 +226,7 @@ impl<A: App> Database for Deduplicated<A> {
                  transaction of `Database::commit`; fix it and replace this member",
             ));
         }
-        self.history = History::starting_at(first);
+        self.history = RequestHistory::starting_at(first);
         for (_, row) in rows {
             self.history.append(Record::of_row(&row, is_timed)?);
         }
@@ -279,7 +279,7 @@ fn table(app: &mut impl App) -> io::Result<&mut dyn RequestTable> {
     database(app)?.request_table().ok_or_else(missing)
 }
 
-fn format_of(history: &History) -> u8 {
+fn format_of(history: &RequestHistory) -> u8 {
     if history.is_timed() { TIMED } else { UNTIMED }
 }
 

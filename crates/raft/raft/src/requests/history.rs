@@ -18,7 +18,7 @@ use crate::snapshot::{decode, encode};
 ///
 /// Whether a command is executed never depends on the size of a reply, which may differ between two releases of an application.
 #[derive(Default)]
-pub(super) struct History<const MIN: usize = RECORDS_MIN, const MAX: usize = RECORDS_MAX> {
+pub(super) struct RequestHistory<const MIN: usize = RECORDS_MIN, const MAX: usize = RECORDS_MAX> {
     /// The number of the oldest record.
     pub(super) first: u64,
     pub(super) records: VecDeque<Arc<Record>>,
@@ -38,7 +38,7 @@ pub(super) struct Record {
     pub(super) index: LogIndex,
 }
 
-impl<const MIN: usize, const MAX: usize> History<MIN, MAX> {
+impl<const MIN: usize, const MAX: usize> RequestHistory<MIN, MAX> {
     pub(super) fn starting_at(first: u64) -> Self {
         Self { first, ..Self::default() }
     }

@@ -10,14 +10,14 @@ use blockraft_types::LogIndex;
 use tokio::time::Instant;
 
 /// The highest index that this process had applied at least the retention time ago.
-pub(crate) struct Horizon {
+pub(crate) struct RetentionHorizon {
     index: LogIndex,
     retention: Duration,
     /// Later indexes, each with a time at which it had been applied.
     recent: VecDeque<(Instant, LogIndex)>,
 }
 
-impl Horizon {
+impl RetentionHorizon {
     pub(crate) fn new(request_timeout: Duration) -> Self {
         let retention = request_timeout.saturating_mul(RETENTION_TIMEOUTS).max(RETENTION_MIN);
         Self { index: LogIndex::ZERO, retention, recent: VecDeque::new() }

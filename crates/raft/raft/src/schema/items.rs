@@ -8,27 +8,27 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::applied::Applied;
-use crate::schema::notes::{Items, Notes, SnapshotTypes, with_notes};
+use crate::applied::AppliedState;
+use crate::schema::notes::{ItemTypes, SnapshotNotes, SnapshotTypes, with_notes};
 use crate::schema::types::unless_accepted;
 use crate::schema::{Schema, TypeCheck, load, not_kept, store};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file::{self, CHECKSUM_BYTES};
-use crate::storage::files::{Files, RECEIVED, SNAPSHOT, if_found};
+use crate::storage::files::{FileStore, RECEIVED, SNAPSHOT, if_found};
 
-impl Items {
+impl ItemTypes {
     /// These items as the description of the file `name`.
-    pub(crate) fn of_file(self, files: &dyn Files, name: &str) -> io::Result<SnapshotTypes> {
+    pub(crate) fn of_file(self, files: &dyn FileStore, name: &str) -> io::Result<SnapshotTypes> {
         Ok(SnapshotTypes { checksum: checksum(files, name)?, items: self })
     }
 }
 
-struct Counted<'a> {
+struct CountingWriter<'a> {
     out: &'a mut dyn Write,
     bytes: usize,
 }
 
-impl Write for Counted<'_> {
+impl Write for CountingWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.out.write(bytes).inspect(|written| self.bytes = self.bytes.wrapping_add(*written))
     }
@@ -39,19 +39,19 @@ impl Write for Counted<'_> {
 }
 
 /// Records the description of the next snapshot. A crash may leave the present snapshot, so its description stays too.
-pub(crate) fn record(files: &dyn Files, next: SnapshotTypes) -> io::Result<()> {
+pub(crate) fn record(files: &dyn FileStore, next: SnapshotTypes) -> io::Result<()> {
     let present = stored(files)?.filter(|present| present.checksum != next.checksum);
     store(files, SNAPSHOT_TYPES, &present.into_iter().chain([next]).collect::<Vec<_>>())
 }
 
 /// The description of the present snapshot.
-fn stored(files: &dyn Files) -> io::Result<Option<SnapshotTypes>> {
+fn stored(files: &dyn FileStore) -> io::Result<Option<SnapshotTypes>> {
     let Some(checksum) = if_found(checksum(files, SNAPSHOT))? else { return Ok(None) };
     let all: Vec<SnapshotTypes> = load(files, SNAPSHOT_TYPES).unwrap_or_default();
     Ok(all.into_iter().find(|types| types.checksum == checksum))
 }
 
-pub(crate) fn checksum(files: &dyn Files, name: &str) -> io::Result<u128> {
+pub(crate) fn checksum(files: &dyn FileStore, name: &str) -> io::Result<u128> {
     let mut bytes = [0; CHECKSUM_BYTES];
     files.read_at(name, files.length(name)?.saturating_sub(CHECKSUM_BYTES as u64), &mut bytes)?;
     Ok(u128::from_le_bytes(bytes))
@@ -59,15 +59,15 @@ pub(crate) fn checksum(files: &dyn Files, name: &str) -> io::Result<u128> {
 
 impl Schema {
     /// The same snapshot, and a function that returns its items once it is written.
-    pub(crate) fn observe(&self, snapshot: Snapshot) -> (Snapshot, impl FnOnce() -> Items + use<>) {
-        let items = Arc::new(Mutex::new(Items::default()));
+    pub(crate) fn observe(&self, snapshot: Snapshot) -> (Snapshot, impl FnOnce() -> ItemTypes + use<>) {
+        let items = Arc::new(Mutex::new(ItemTypes::default()));
         let result = Arc::clone(&items);
         let observed = match self.check {
             TypeCheck::Off => snapshot,
             TypeCheck::On => Snapshot::of_bytes(move |out| {
-                let mut counted = Counted { out, bytes: 0 };
-                let (written, notes) = with_notes(Notes::default(), || snapshot.write_to(&mut counted));
-                *items.lock() = Items { types: notes.types, is_complete: notes.item_bytes == counted.bytes };
+                let mut counted = CountingWriter { out, bytes: 0 };
+                let (written, notes) = with_notes(SnapshotNotes::default(), || snapshot.write_to(&mut counted));
+                *items.lock() = ItemTypes { types: notes.types, is_complete: notes.item_bytes == counted.bytes };
                 written
             }),
         };
@@ -75,7 +75,7 @@ impl Schema {
     }
 
     /// Replaces the member's snapshot, after recording its types.
-    pub(crate) fn write_snapshot(&self, files: &dyn Files, header: &Applied, snapshot: Snapshot) -> io::Result<u64> {
+    pub(crate) fn write_snapshot(&self, files: &dyn FileStore, header: &AppliedState, snapshot: Snapshot) -> io::Result<u64> {
         let (body, items) = self.observe(snapshot);
         checked_file::write_with(files, SNAPSHOT, header, body, |name| record(files, items().of_file(files, name)?))
     }
@@ -83,20 +83,20 @@ impl Schema {
     /// Runs `restore`, which reads the member's snapshot, and refuses the first item whose type has changed.
     ///
     /// The types that were read become the description, since a snapshot of an earlier release has none.
-    pub(crate) fn restoring(&self, files: &dyn Files, restore: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    pub(crate) fn restoring(&self, files: &dyn FileStore, restore: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         if self.check == TypeCheck::Off {
             return restore();
         }
         let old = stored(files)?.map(|types| types.items).unwrap_or_default();
         let expected = Some((old.clone(), self.accepted.clone()));
-        let (restored, notes) = with_notes(Notes { expected, ..Notes::default() }, restore);
+        let (restored, notes) = with_notes(SnapshotNotes { expected, ..SnapshotNotes::default() }, restore);
         notes.refusal.map_or(restored, |change| Err(io::Error::other(change)))?;
         unless_accepted(&self.accepted, old.admit_replacements(&notes.types)).map_err(io::Error::other)?;
         if !old.covers(&notes.types) {
             self.log_unchecked("snapshot items", files);
         }
         if old.types != notes.types {
-            let read = Items { types: notes.types, is_complete: true }.of_file(files, SNAPSHOT);
+            let read = ItemTypes { types: notes.types, is_complete: true }.of_file(files, SNAPSHOT);
             read.and_then(|types| record(files, types)).unwrap_or_else(|error| not_kept(&error));
         }
         Ok(())
@@ -115,7 +115,7 @@ impl Schema {
     }
 
     /// Records the description of the received snapshot, if its sender gave one.
-    pub(crate) fn record_received(&self, files: &dyn Files) -> io::Result<()> {
+    pub(crate) fn record_received(&self, files: &dyn FileStore) -> io::Result<()> {
         let checksum = checksum(files, RECEIVED)?;
         let received = self.received.lock().matched.take_if(|types| types.checksum == checksum);
         received.map_or(Ok(()), |types| record(files, types))

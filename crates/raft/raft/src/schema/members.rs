@@ -16,7 +16,7 @@ use crate::schema::shape::Shape;
 
 #[derive(Default)]
 pub(crate) struct MemberTypes {
-    table: Mutex<Table>,
+    table: Mutex<MemberTypesTable>,
     /// False until the member has a group.
     accepts_all: AtomicBool,
     /// Notified when a member has told its type.
@@ -24,16 +24,16 @@ pub(crate) struct MemberTypes {
 }
 
 #[derive(Default)]
-struct Table {
+struct MemberTypesTable {
     own: Shape,
-    record: Record,
+    record: MemberTypesRecord,
     /// The process from which each member's type came, since this process has started.
     sources: BTreeMap<NodeId, Peer>,
 }
 
 /// A stored format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Record {
+pub(crate) struct MemberTypesRecord {
     /// The types that a member without an entry in `known` may have, instead of this program's.
     presumed: Vec<Shape>,
     known: BTreeMap<NodeId, Shape>,
@@ -46,7 +46,7 @@ impl MemberTypes {
     }
 
     /// Continues from the stored record, in which a missing entry stands for the `previous` program.
-    pub(super) fn resume(&self, stored: Option<Record>, previous: Option<Shape>) {
+    pub(super) fn resume(&self, stored: Option<MemberTypesRecord>, previous: Option<Shape>) {
         self.table.lock().record = stored.unwrap_or_default();
         self.presume(previous);
     }
@@ -108,7 +108,7 @@ impl MemberTypes {
 
     /// What `member` lacks of `command`. For `None`, what any member might lack, also one that this member doesn't know yet.
     pub(crate) fn lacking(&self, member: Option<NodeId>, command: &[u8]) -> Option<String> {
-        let Table { own, record, .. } = &*self.table.lock();
+        let MemberTypesTable { own, record, .. } = &*self.table.lock();
         let lacks = |shape: &Shape| shape.lacks(own, command);
         match member.map(|member| record.known.get(&member)) {
             Some(Some(known)) => lacks(known),
@@ -130,14 +130,14 @@ impl MemberTypes {
     }
 
     /// What the file must contain; `None` if it isn't needed.
-    pub(crate) fn record(&self) -> Option<Record> {
-        Some(self.table.lock().record.clone()).filter(|record| *record != Record::default())
+    pub(crate) fn record(&self) -> Option<MemberTypesRecord> {
+        Some(self.table.lock().record.clone()).filter(|record| *record != MemberTypesRecord::default())
     }
 
-    fn change(&self, change: impl FnOnce(&mut Table)) {
+    fn change(&self, change: impl FnOnce(&mut MemberTypesTable)) {
         let mut table = self.table.lock();
         change(&mut table);
-        let Table { own, record, .. } = &mut *table;
+        let MemberTypesTable { own, record, .. } = &mut *table;
         record.presumed.retain(|shape| shape != own);
         if record.presumed.is_empty() {
             record.known.retain(|_, shape| shape != own);
@@ -146,7 +146,7 @@ impl MemberTypes {
     }
 }
 
-impl Record {
+impl MemberTypesRecord {
     fn shapes(&self) -> impl Iterator<Item = &Shape> {
         self.presumed.iter().chain(self.known.values())
     }

@@ -9,11 +9,11 @@ use std::io;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::schema::types::{Change, StoredType, unless_accepted};
+use crate::schema::types::{TypeChange, StoredType, unless_accepted};
 
 /// The types of the items in one snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Items {
+pub(crate) struct ItemTypes {
     pub(super) types: Vec<StoredType>,
     /// Whether the snapshot has no other bytes. Otherwise it may contain items that another thread encoded.
     pub(super) is_complete: bool,
@@ -22,12 +22,12 @@ pub(crate) struct Items {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SnapshotTypes {
     pub(super) checksum: u128,
-    pub(super) items: Items,
+    pub(super) items: ItemTypes,
 }
 
-impl Items {
+impl ItemTypes {
     /// A type is compared with the one of the same name. A renamed type must match any of the types.
-    fn admit(&self, new: &StoredType) -> Result<(), Change> {
+    fn admit(&self, new: &StoredType) -> Result<(), TypeChange> {
         let is_known = self.types.iter().any(|old| old.name == new.name);
         let candidates = self.types.iter().filter(|old| if is_known { old.name == new.name } else { self.is_complete });
         candidates.map(|old| compare(old, new)).reduce(Result::or).unwrap_or(Ok(()))
@@ -36,7 +36,7 @@ impl Items {
     /// Compares the types that `restore` no longer reads with the new ones among `read`. Only the end of a restore shows these.
     ///
     /// A new type without a match is a change if an old type has none either.
-    pub(super) fn admit_replacements(&self, read: &[StoredType]) -> Result<(), Change> {
+    pub(super) fn admit_replacements(&self, read: &[StoredType]) -> Result<(), TypeChange> {
         let vanished = || self.types.iter().filter(|old| read.iter().all(|new| new.name != old.name));
         let is_replaced = |old: &&StoredType| self.appeared(read).any(|new| compare(old, new).is_ok());
         let Some(old) = vanished().find(|old| !is_replaced(old)) else { return Ok(()) };
@@ -56,39 +56,39 @@ impl Items {
     }
 }
 
-fn compare(old: &StoredType, new: &StoredType) -> Result<(), Change> {
+fn compare(old: &StoredType, new: &StoredType) -> Result<(), TypeChange> {
     new.clone().succeed(old, "snapshot item")
 }
 
 /// What this thread has seen of the snapshot that it is writing or restoring.
 #[derive(Default)]
-pub(super) struct Notes {
+pub(super) struct SnapshotNotes {
     pub(super) types: Vec<StoredType>,
     pub(super) item_bytes: usize,
     /// During a restore: the description of the snapshot, and the ids of the accepted changes.
-    pub(super) expected: Option<(Items, Vec<String>)>,
-    pub(super) refusal: Option<Change>,
+    pub(super) expected: Option<(ItemTypes, Vec<String>)>,
+    pub(super) refusal: Option<TypeChange>,
 }
 
-thread_local!(static NOTES: RefCell<Option<Notes>> = const { RefCell::new(None) });
+thread_local!(static NOTES: RefCell<Option<SnapshotNotes>> = const { RefCell::new(None) });
 
-pub(super) fn with_notes<T>(notes: Notes, work: impl FnOnce() -> T) -> (T, Notes) {
+pub(super) fn with_notes<T>(notes: SnapshotNotes, work: impl FnOnce() -> T) -> (T, SnapshotNotes) {
     /// Also ends the notes after a panic.
-    struct Outer(Option<Notes>);
+    struct NotesGuard(Option<SnapshotNotes>);
 
-    impl Drop for Outer {
+    impl Drop for NotesGuard {
         fn drop(&mut self) {
             NOTES.set(self.0.take());
         }
     }
 
-    let _outer = Outer(NOTES.replace(Some(notes)));
+    let _outer = NotesGuard(NOTES.replace(Some(notes)));
     (work(), NOTES.take().unwrap_or_default())
 }
 
 /// Notes that an item of the type `T` is about to be written or read. Fails if it would be misread.
 pub(crate) fn note<T: DeserializeOwned>() -> io::Result<()> {
-    let is_new = |notes: &Notes| notes.types.iter().all(|seen| seen.name != type_name::<T>());
+    let is_new = |notes: &SnapshotNotes| notes.types.iter().all(|seen| seen.name != type_name::<T>());
     let new = NOTES.with_borrow(|notes| notes.as_ref().is_some_and(is_new)).then(StoredType::of::<T>);
     NOTES.with_borrow_mut(|notes| {
         let Some(notes) = notes else { return Ok(()) };
@@ -111,7 +111,7 @@ pub(crate) fn note_bytes(bytes: usize) {
 
 /// The descriptions of snapshots that peers send.
 #[derive(Default)]
-pub(super) struct Received {
+pub(super) struct ReceivedTypes {
     pub(super) newest: Option<SnapshotTypes>,
     /// That of the snapshot which is about to be installed. A late message of another transfer doesn't replace it.
     pub(super) matched: Option<SnapshotTypes>,

@@ -1,6 +1,6 @@
 //! Finds out from the shape of another program's command type whether that program can decode a command.
 
-use crate::schema::shape::{Kind, Shape};
+use crate::schema::shape::{ShapeKind, Shape};
 
 impl Shape {
     /// Whether this type has everything that values of the type `own` may contain, as far as both could be traced.
@@ -11,7 +11,7 @@ impl Shape {
         };
         match (self.kind, own.kind) {
             _ if self.is_untraced() || own.is_untraced() => true,
-            (Kind::Enum, Kind::Enum) => covers_parts(),
+            (ShapeKind::Enum, ShapeKind::Enum) => covers_parts(),
             (kind, own_kind) => {
                 (kind, self.ancestor, self.parts.len()) == (own_kind, own.ancestor, own.parts.len()) && covers_parts()
             }
@@ -21,19 +21,19 @@ impl Shape {
     /// Names the part of `command`, a value of the type `own`, that this type lacks.
     pub(super) fn lacks(&self, own: &Self, command: &[u8]) -> Option<String> {
         match read_all(self, command, None) {
-            Err(Stop::NoVariant { rest }) => match read_all(own, command, Some(rest)) {
-                Err(Stop::Wanted(name)) => Some(format!("the variant `{name}`")),
+            Err(ReadStop::NoVariant { rest }) => match read_all(own, command, Some(rest)) {
+                Err(ReadStop::Wanted(name)) => Some(format!("the variant `{name}`")),
                 // A hand-written `Deserialize` may read other parts than its shape shows.
-                Err(Stop::NoVariant { .. }) => None,
+                Err(ReadStop::NoVariant { .. }) => None,
                 _ => Some("a variant".to_owned()),
             },
-            Err(Stop::BytesLeft) => read_all(own, command, None).is_ok().then(|| "a field".to_owned()),
-            Ok(()) | Err(Stop::Unclear | Stop::Wanted(_)) => None,
+            Err(ReadStop::BytesLeft) => read_all(own, command, None).is_ok().then(|| "a field".to_owned()),
+            Ok(()) | Err(ReadStop::Unclear | ReadStop::Wanted(_)) => None,
         }
     }
 
     const fn is_untraced(&self) -> bool {
-        matches!((self.kind, self.ancestor), (Kind::Unknown, None))
+        matches!((self.kind, self.ancestor), (ShapeKind::Unknown, None))
     }
 
     fn variant(&self, position: usize) -> Option<&Self> {
@@ -41,7 +41,7 @@ impl Shape {
     }
 }
 
-enum Stop<'a> {
+enum ReadStop<'a> {
     /// The enum that begins `rest` bytes before the end doesn't have the variant.
     NoVariant {
         rest: usize,
@@ -53,14 +53,14 @@ enum Stop<'a> {
     Unclear,
 }
 
-fn read_all<'a>(shape: &'a Shape, bytes: &'a [u8], wanted: Option<usize>) -> Result<(), Stop<'a>> {
-    let mut reader = Reader { bytes, wanted };
+fn read_all<'a>(shape: &'a Shape, bytes: &'a [u8], wanted: Option<usize>) -> Result<(), ReadStop<'a>> {
+    let mut reader = ShapeReader { bytes, wanted };
     reader.read(shape, None, DEPTH_MAX)?;
-    if reader.bytes.is_empty() { Ok(()) } else { Err(Stop::BytesLeft) }
+    if reader.bytes.is_empty() { Ok(()) } else { Err(ReadStop::BytesLeft) }
 }
 
 /// Skips over postcard's encoding of a value.
-struct Reader<'a> {
+struct ShapeReader<'a> {
     bytes: &'a [u8],
     /// Stops at the variant that begins so many bytes before the end.
     wanted: Option<usize>,
@@ -68,32 +68,32 @@ struct Reader<'a> {
 
 /// A shape that is being read, and those that enclose it.
 #[derive(Clone, Copy)]
-struct Scope<'a, 'b> {
+struct ShapeScope<'a, 'b> {
     shape: &'a Shape,
     outer: Option<&'b Self>,
 }
 
-impl<'a> Reader<'a> {
-    fn read(&mut self, shape: &'a Shape, outer: Option<&Scope<'a, '_>>, depth_left: u16) -> Result<(), Stop<'a>> {
-        let depth_left = depth_left.checked_sub(1).ok_or(Stop::Unclear)?;
-        let scope = Scope { shape, outer };
+impl<'a> ShapeReader<'a> {
+    fn read(&mut self, shape: &'a Shape, outer: Option<&ShapeScope<'a, '_>>, depth_left: u16) -> Result<(), ReadStop<'a>> {
+        let depth_left = depth_left.checked_sub(1).ok_or(ReadStop::Unclear)?;
+        let scope = ShapeScope { shape, outer };
         match shape.kind {
-            Kind::Unknown => {
+            ShapeKind::Unknown => {
                 let mut ancestors = core::iter::successors(outer, |scope| scope.outer);
-                let repeated = shape.ancestor.and_then(|ancestor| ancestors.nth(ancestor)).ok_or(Stop::Unclear)?;
+                let repeated = shape.ancestor.and_then(|ancestor| ancestors.nth(ancestor)).ok_or(ReadStop::Unclear)?;
                 self.read(repeated.shape, repeated.outer, depth_left)
             }
-            Kind::Bool | Kind::U8 | Kind::I8 => self.skip(1),
-            Kind::F32 => self.skip(4),
-            Kind::F64 => self.skip(8),
-            Kind::Unsigned | Kind::Signed => {
+            ShapeKind::Bool | ShapeKind::U8 | ShapeKind::I8 => self.skip(1),
+            ShapeKind::F32 => self.skip(4),
+            ShapeKind::F64 => self.skip(8),
+            ShapeKind::Unsigned | ShapeKind::Signed => {
                 self.skip(1 + self.bytes.iter().take_while(|byte| **byte & 0x80 != 0).count())
             }
-            Kind::Fields => shape.parts.iter().try_for_each(|field| self.read(field, Some(&scope), depth_left)),
-            Kind::List => {
+            ShapeKind::Fields => shape.parts.iter().try_for_each(|field| self.read(field, Some(&scope), depth_left)),
+            ShapeKind::List => {
                 let count = self.number()?;
-                let element = shape.parts.first().ok_or(Stop::Unclear)?;
-                if element.kind == Kind::U8 {
+                let element = shape.parts.first().ok_or(ReadStop::Unclear)?;
+                if element.kind == ShapeKind::U8 {
                     return self.skip(count);
                 }
                 for _ in 0..count {
@@ -106,25 +106,25 @@ impl<'a> Reader<'a> {
                 }
                 Ok(())
             }
-            Kind::Enum => {
+            ShapeKind::Enum => {
                 let rest = self.bytes.len();
-                let variant = shape.variant(self.number()?).ok_or(Stop::NoVariant { rest })?;
+                let variant = shape.variant(self.number()?).ok_or(ReadStop::NoVariant { rest })?;
                 if self.wanted == Some(rest) {
-                    return Err(Stop::Wanted(variant.names.first().map_or("", String::as_str)));
+                    return Err(ReadStop::Wanted(variant.names.first().map_or("", String::as_str)));
                 }
                 self.read(variant, Some(&scope), depth_left)
             }
         }
     }
 
-    fn number(&mut self) -> Result<usize, Stop<'a>> {
-        let (number, rest) = postcard::take_from_bytes::<u64>(self.bytes).map_err(|_| Stop::Unclear)?;
+    fn number(&mut self) -> Result<usize, ReadStop<'a>> {
+        let (number, rest) = postcard::take_from_bytes::<u64>(self.bytes).map_err(|_| ReadStop::Unclear)?;
         self.bytes = rest;
-        usize::try_from(number).map_err(|_| Stop::Unclear)
+        usize::try_from(number).map_err(|_| ReadStop::Unclear)
     }
 
-    fn skip(&mut self, count: usize) -> Result<(), Stop<'a>> {
-        self.bytes = self.bytes.get(count..).ok_or(Stop::Unclear)?;
+    fn skip(&mut self, count: usize) -> Result<(), ReadStop<'a>> {
+        self.bytes = self.bytes.get(count..).ok_or(ReadStop::Unclear)?;
         Ok(())
     }
 }

@@ -10,21 +10,21 @@ use serde::de::Visitor;
 
 /// A type that is asked for a sample value.
 #[derive(Clone, Copy)]
-pub(super) enum Sampled {
+pub(super) enum SampledType {
     /// Its `Deserialize` is known to return an error for a value that it rejects.
-    Known(Sample),
+    Known(SampleValue),
     /// It gets a sample only if its visitor shows that serde wrote the whole implementation.
     Other(&'static str),
 }
 
 /// What a type gets if it asks for a string or for bytes.
 #[derive(Clone, Copy)]
-pub(super) struct Sample {
+pub(super) struct SampleValue {
     pub(super) text: &'static str,
     pub(super) bytes: &'static [u8],
 }
 
-impl Sampled {
+impl SampledType {
     pub(super) fn of<T>() -> Self {
         let name = without_pointers(type_name::<T>());
         let without_arguments = name.split('<').next().unwrap_or(name);
@@ -38,7 +38,7 @@ impl Sampled {
     /// The sample for the visitor `V`, unless hand-written code would see it.
     ///
     /// With `from`, `try_from` or `deserialize_with`, the visitor builds another type, which a function then converts.
-    pub(super) fn sample_for<'de, V: Visitor<'de>>(self) -> Option<Sample> {
+    pub(super) fn sample_for<'de, V: Visitor<'de>>(self) -> Option<SampleValue> {
         match self {
             Self::Known(sample) => Some(sample),
             Self::Other(name) => (is_from_serde::<V>() && type_name::<V::Value>() == name).then_some(ANY),
@@ -73,19 +73,19 @@ fn without_pointers(name: &str) -> &str {
         .map_or(name, without_pointers)
 }
 
-const ANY: Sample = Sample { text: "1", bytes: &[1; 16] };
+const ANY: SampleValue = SampleValue { text: "1", bytes: &[1; 16] };
 
 /// Types with a hand-written `Deserialize` that are common in commands.
-const KNOWN_TYPES: [(&str, Sample); 11] = [
-    ("blockraft_blocks::multihash::Multihash", Sample { bytes: b"\x12\x20an arbitrary digest of 32 bytes.", ..ANY }),
+const KNOWN_TYPES: [(&str, SampleValue); 11] = [
+    ("blockraft_blocks::multihash::Multihash", SampleValue { bytes: b"\x12\x20an arbitrary digest of 32 bytes.", ..ANY }),
     ("blockraft_raft_blocks::key::Key", ANY),
     ("blockraft_raft_blocks::snapshot::entries::Buffer", ANY),
     ("bytes::bytes::Bytes", ANY),
-    ("chrono::datetime::DateTime", Sample { text: "2000-01-01T00:00:00Z", ..ANY }),
-    ("chrono::naive::date::NaiveDate", Sample { text: "2000-01-01", ..ANY }),
-    ("jiff::timestamp::Timestamp", Sample { text: "2000-01-01T00:00:00Z", ..ANY }),
+    ("chrono::datetime::DateTime", SampleValue { text: "2000-01-01T00:00:00Z", ..ANY }),
+    ("chrono::naive::date::NaiveDate", SampleValue { text: "2000-01-01", ..ANY }),
+    ("jiff::timestamp::Timestamp", SampleValue { text: "2000-01-01T00:00:00Z", ..ANY }),
     ("serde_bytes::bytebuf::ByteBuf", ANY),
     ("time::offset_date_time::OffsetDateTime", ANY),
-    ("url::Url", Sample { text: "a://a", ..ANY }),
+    ("url::Url", SampleValue { text: "a://a", ..ANY }),
     ("uuid::Uuid", ANY),
 ];

@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 
 /// A type, a field or a variant. Types with the same encoding, such as a newtype and its content, have the same shape.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(into = "Vec<Node>", try_from = "Vec<Node>")]
+#[serde(into = "Vec<ShapeNode>", try_from = "Vec<ShapeNode>")]
 pub(crate) struct Shape {
-    pub(super) kind: Kind,
+    pub(super) kind: ShapeKind,
     /// The name and the aliases of a field or variant. A tuple field may have the name of its type.
     pub(super) names: Vec<String>,
     /// Whether this is a variant that only an earlier program had. The log may still contain it.
@@ -20,7 +20,7 @@ pub(crate) struct Shape {
 
 /// Part of a stored format: only append variants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Kind {
+pub(super) enum ShapeKind {
     /// Couldn't be traced, and matches everything.
     #[default]
     Unknown,
@@ -46,7 +46,7 @@ impl Shape {
     /// The error describes the first change. `path` names the place of this shape in its type.
     pub(super) fn succeed(&mut self, old: &Self, path: &str) -> Result<(), String> {
         match (old.kind, self.kind) {
-            (_, Kind::Unknown) if self.ancestor.is_none() => {
+            (_, ShapeKind::Unknown) if self.ancestor.is_none() => {
                 self.kind = old.kind;
                 self.ancestor = old.ancestor;
                 self.parts.clone_from(&old.parts);
@@ -55,14 +55,14 @@ impl Shape {
                 }
                 Ok(())
             }
-            (Kind::Unknown, _) | (_, Kind::Unknown) => Ok(()),
-            (Kind::Enum, Kind::Enum) => self.succeed_enum(old, path),
-            (Kind::Fields, Kind::Fields) if old.parts.len() == self.parts.len() => {
+            (ShapeKind::Unknown, _) | (_, ShapeKind::Unknown) => Ok(()),
+            (ShapeKind::Enum, ShapeKind::Enum) => self.succeed_enum(old, path),
+            (ShapeKind::Fields, ShapeKind::Fields) if old.parts.len() == self.parts.len() => {
                 refuse_moves("field", &old.positions(), &self.positions(), path)?;
                 self.succeed_parts(old, path)
             }
-            (Kind::Fields, Kind::Fields) if self.extends(old) || old.extends(self) => self.succeed_parts(old, path),
-            (Kind::Fields, _) | (_, Kind::Fields) => self.succeed_regrouped(old, path),
+            (ShapeKind::Fields, ShapeKind::Fields) if self.extends(old) || old.extends(self) => self.succeed_parts(old, path),
+            (ShapeKind::Fields, _) | (_, ShapeKind::Fields) => self.succeed_regrouped(old, path),
             (before, now) if before == now => self.succeed_parts(old, path),
             (before, now) => Err(format!("{} has become {}{}", before.phrase(), now.phrase(), at(path))),
         }
@@ -97,12 +97,12 @@ impl Shape {
 
     /// The encoding doesn't show how fields are nested, so this compares the innermost fields.
     fn succeed_regrouped(&mut self, old: &Self, path: &str) -> Result<(), String> {
-        let (mut old, mut before, mut now) = (old.clone(), Flat::default(), Flat::default());
+        let (mut old, mut before, mut now) = (old.clone(), FlatFields::default(), FlatFields::default());
         before.add(&mut old, path.to_owned());
         now.add(self, path.to_owned());
         let (had, has) = (before.values.len(), now.values.len());
         if had != has {
-            let only_in = |one: &Flat<'_>, other: &Flat<'_>, verb| {
+            let only_in = |one: &FlatFields<'_>, other: &FlatFields<'_>, verb| {
                 let name = one.positions.keys().find(|name| !other.positions.contains_key(*name))?;
                 Some(format!("the field `{name}` was {verb}{}", at(path)))
             };
@@ -143,28 +143,28 @@ impl Shape {
 
     /// The paths of the parts that couldn't be traced.
     pub(super) fn unknown_parts(&self, path: &str) -> Vec<String> {
-        if self.kind == Kind::Unknown && self.ancestor.is_none() {
+        if self.kind == ShapeKind::Unknown && self.ancestor.is_none() {
             return vec![path.trim_start_matches('.').to_owned()];
         }
         let parts = self.parts.iter().enumerate();
         parts.flat_map(|(position, part)| part.unknown_parts(&part.path_in(self.kind, path, position))).collect()
     }
 
-    fn positions(&self) -> Positions {
-        let mut positions = Positions::new();
+    fn positions(&self) -> NamePositions {
+        let mut positions = NamePositions::new();
         self.parts.iter().enumerate().for_each(|(position, part)| part.enter(&mut positions, position));
         positions
     }
 
-    fn enter(&self, positions: &mut Positions, position: usize) {
+    fn enter(&self, positions: &mut NamePositions, position: usize) {
         for name in &self.names {
             positions.entry(name.clone()).or_default().insert(position);
         }
     }
 
-    fn path_in(&self, parent: Kind, path: &str, position: usize) -> String {
+    fn path_in(&self, parent: ShapeKind, path: &str, position: usize) -> String {
         match self.names.first().filter(|name| !is_type(name)) {
-            _ if parent == Kind::List => format!("{path}[]"),
+            _ if parent == ShapeKind::List => format!("{path}[]"),
             Some(name) => format!("{path}.{name}"),
             None => format!("{path}.{position}"),
         }
@@ -176,9 +176,9 @@ fn is_type(name: &str) -> bool {
 }
 
 /// Where each name occurs.
-type Positions = BTreeMap<String, BTreeSet<usize>>;
+type NamePositions = BTreeMap<String, BTreeSet<usize>>;
 
-fn refuse_moves(noun: &str, old: &Positions, new: &Positions, path: &str) -> Result<(), String> {
+fn refuse_moves(noun: &str, old: &NamePositions, new: &NamePositions, path: &str) -> Result<(), String> {
     let moved = old.iter().find_map(|(name, before)| {
         let now = new.get(name)?;
         Some((before.difference(now).next()?, now.difference(before).next()?, name))
@@ -194,25 +194,25 @@ fn at(path: &str) -> String {
 
 /// The innermost fields of a shape, with their paths.
 #[derive(Default)]
-struct Flat<'a> {
+struct FlatFields<'a> {
     values: Vec<(String, &'a mut Shape)>,
-    positions: Positions,
+    positions: NamePositions,
 }
 
-impl<'a> Flat<'a> {
+impl<'a> FlatFields<'a> {
     fn add(&mut self, shape: &'a mut Shape, path: String) {
-        if shape.kind != Kind::Fields {
+        if shape.kind != ShapeKind::Fields {
             return self.values.push((path, shape));
         }
         for (position, part) in shape.parts.iter_mut().enumerate() {
             part.enter(&mut self.positions, self.values.len());
-            let path = part.path_in(Kind::Fields, &path, position);
+            let path = part.path_in(ShapeKind::Fields, &path, position);
             self.add(part, path);
         }
     }
 }
 
-impl Kind {
+impl ShapeKind {
     const fn phrase(self) -> &'static str {
         match self {
             Self::Unknown => "an unknown type",
@@ -233,9 +233,9 @@ impl Kind {
 /// A shape with the number of its parts, which follow it. A flat list lets the decoder limit the nesting.
 ///
 /// An ancestor is stored as a last name, such as `^1`. Release 0.6.0 takes that for an alias.
-type Node = (Kind, Vec<String>, bool, usize);
+type ShapeNode = (ShapeKind, Vec<String>, bool, usize);
 
-impl From<Shape> for Vec<Node> {
+impl From<Shape> for Vec<ShapeNode> {
     fn from(shape: Shape) -> Self {
         let (mut nodes, mut stack) = (Self::new(), vec![shape]);
         while let Some(Shape { kind, mut names, is_retired, ancestor, parts }) = stack.pop() {
@@ -247,14 +247,14 @@ impl From<Shape> for Vec<Node> {
     }
 }
 
-impl TryFrom<Vec<Node>> for Shape {
+impl TryFrom<Vec<ShapeNode>> for Shape {
     type Error = &'static str;
 
-    fn try_from(nodes: Vec<Node>) -> Result<Self, Self::Error> {
-        fn take(nodes: &mut impl Iterator<Item = Node>, depth_left: u8) -> Option<Shape> {
+    fn try_from(nodes: Vec<ShapeNode>) -> Result<Self, Self::Error> {
+        fn take(nodes: &mut impl Iterator<Item = ShapeNode>, depth_left: u8) -> Option<Shape> {
             let ((kind, mut names, is_retired, count), depth_left) = (nodes.next()?, depth_left.checked_sub(1)?);
             let parts = (0..count).map(|_| take(nodes, depth_left)).collect::<Option<_>>()?;
-            let mark = names.pop_if(|name| kind == Kind::Unknown && name.starts_with('^'));
+            let mark = names.pop_if(|name| kind == ShapeKind::Unknown && name.starts_with('^'));
             let ancestor = mark.and_then(|mark| mark.strip_prefix('^')?.parse().ok());
             Some(Shape { kind, names, is_retired, ancestor, parts })
         }

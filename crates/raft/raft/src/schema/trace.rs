@@ -17,24 +17,24 @@ use serde::de::{
 };
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::schema::samples::{Sample, Sampled, is_standard, takes_samples};
-use crate::schema::shape::{Kind, Shape};
+use crate::schema::samples::{SampleValue, SampledType, is_standard, takes_samples};
+use crate::schema::shape::{ShapeKind, Shape};
 
 pub(super) fn shape_of<T: DeserializeOwned>() -> Shape {
-    let deserialize = |probe: Probe<'_>| drop(T::deserialize(probe));
-    Tracer { deserialize, path: Vec::new(), ancestors: Vec::new(), parts_left: PARTS_MAX }.shape()
+    let deserialize = |probe: ProbeDeserializer<'_>| drop(T::deserialize(probe));
+    ShapeTracer { deserialize, path: Vec::new(), ancestors: Vec::new(), parts_left: PARTS_MAX }.shape()
 }
 
-struct Tracer {
-    deserialize: fn(Probe<'_>),
-    path: Vec<Step>,
+struct ShapeTracer {
+    deserialize: fn(ProbeDeserializer<'_>),
+    path: Vec<PathStep>,
     /// The visitors along the path. One that repeats belongs to a recursive type, which is described once.
     ancestors: Vec<&'static str>,
     parts_left: usize,
 }
 
 #[derive(Clone, Copy)]
-enum Step {
+enum PathStep {
     Position(usize),
     /// A field by its name, which needs no samples for the fields before it.
     Field(&'static str),
@@ -45,26 +45,26 @@ enum Step {
 }
 
 #[derive(Clone, Copy)]
-enum Found {
-    Leaf(Kind),
+enum TraceResult {
+    Leaf(ShapeKind),
     Bytes,
-    Unnamed(Kind, &'static str, usize),
-    Named(Kind, &'static str, &'static [&'static str]),
+    Unnamed(ShapeKind, &'static str, usize),
+    Named(ShapeKind, &'static str, &'static [&'static str]),
     Identity(u64),
     Type(&'static str),
 }
 
-impl Tracer {
-    fn run(&self) -> Option<Found> {
+impl ShapeTracer {
+    fn run(&self) -> Option<TraceResult> {
         SAMPLE_VARIANTS.into_iter().find_map(|variant| {
             let found = Cell::new(None);
-            let probe = Probe { path: Some(&self.path), found: &found, sampled: Sampled::Other(""), variant, depth: 0 };
+            let probe = ProbeDeserializer { path: Some(&self.path), found: &found, sampled: SampledType::Other(""), variant, depth: 0 };
             let _unknown_after_a_panic = catch_unwind(AssertUnwindSafe(|| (self.deserialize)(probe)));
             found.get()
         })
     }
 
-    fn below<T>(&mut self, step: Step, work: impl FnOnce(&mut Self) -> T) -> T {
+    fn below<T>(&mut self, step: PathStep, work: impl FnOnce(&mut Self) -> T) -> T {
         self.path.push(step);
         let result = work(self);
         self.path.pop();
@@ -74,12 +74,12 @@ impl Tracer {
     fn shape(&mut self) -> Shape {
         let of = |kind, parts| Shape { kind, parts, ..Shape::default() };
         let (kind, visitor, names) = match self.run() {
-            Some(Found::Leaf(kind)) => return of(kind, Vec::new()),
-            Some(Found::Bytes) => return of(Kind::List, vec![of(Kind::U8, Vec::new())]),
-            Some(Found::Unnamed(kind, visitor, count)) if count <= self.parts_left => {
+            Some(TraceResult::Leaf(kind)) => return of(kind, Vec::new()),
+            Some(TraceResult::Bytes) => return of(ShapeKind::List, vec![of(ShapeKind::U8, Vec::new())]),
+            Some(TraceResult::Unnamed(kind, visitor, count)) if count <= self.parts_left => {
                 (kind, visitor, vec![Vec::new(); count])
             }
-            Some(Found::Named(kind, visitor, names)) => (kind, visitor, self.by_position(names)),
+            Some(TraceResult::Named(kind, visitor, names)) => (kind, visitor, self.by_position(names)),
             _ => return Shape::default(),
         };
         if let Some(ancestor) = self.ancestors.iter().rev().position(|ancestor| *ancestor == visitor) {
@@ -95,24 +95,24 @@ impl Tracer {
         of(kind, parts)
     }
 
-    fn part(&mut self, parent: Kind, position: usize, names: &[&'static str]) -> Shape {
-        let by_name = names.first().filter(|_| parent == Kind::Fields).map(|name| Step::Field(name));
+    fn part(&mut self, parent: ShapeKind, position: usize, names: &[&'static str]) -> Shape {
+        let by_name = names.first().filter(|_| parent == ShapeKind::Fields).map(|name| PathStep::Field(name));
         let step = by_name.filter(|step| self.below(*step, |tracer| tracer.run()).is_some());
-        let shape = self.below(step.unwrap_or(Step::Position(position)), Self::shape);
-        let own_type = if parent == Kind::Fields && names.is_empty() { self.type_at(position) } else { None };
+        let shape = self.below(step.unwrap_or(PathStep::Position(position)), Self::shape);
+        let own_type = if parent == ShapeKind::Fields && names.is_empty() { self.type_at(position) } else { None };
         Shape { names: names.iter().copied().chain(own_type).map(str::to_owned).collect(), ..shape }
     }
 
     /// The type of a tuple field serves as its name. A standard type says nothing about the meaning, nor does serde's wrapper.
     fn type_at(&mut self, position: usize) -> Option<&'static str> {
-        let Found::Type(name) = self.below(Step::TypeAt(position), |tracer| tracer.run())? else { return None };
+        let TraceResult::Type(name) = self.below(PathStep::TypeAt(position), |tracer| tracer.run())? else { return None };
         (!is_standard(name) && !name.contains("::__DeserializeWith")).then_some(name)
     }
 
     /// Serde lists aliases next to their names, as if they had positions of their own.
     fn by_position(&mut self, names: &[&'static str]) -> Vec<Vec<&'static str>> {
-        let identify = |name: &&'static str| match self.below(Step::Identify(name), |tracer| tracer.run()) {
-            Some(Found::Identity(identity)) => (*name, Some(identity)),
+        let identify = |name: &&'static str| match self.below(PathStep::Identify(name), |tracer| tracer.run()) {
+            Some(TraceResult::Identity(identity)) => (*name, Some(identity)),
             _ => (*name, None),
         };
         let identified: Vec<_> = names.iter().map(identify).collect();
@@ -122,30 +122,30 @@ impl Tracer {
 }
 
 #[derive(Clone, Copy)]
-struct Probe<'a> {
+struct ProbeDeserializer<'a> {
     /// The remaining steps; `None` if this part should yield a sample.
-    path: Option<&'a [Step]>,
-    found: &'a Cell<Option<Found>>,
+    path: Option<&'a [PathStep]>,
+    found: &'a Cell<Option<TraceResult>>,
     /// The type that should yield a sample.
-    sampled: Sampled,
+    sampled: SampledType,
     /// The variant for samples of enums.
     variant: u32,
     depth: u8,
 }
 
-impl<'a> Probe<'a> {
-    fn report<T>(self, found: Found) -> Result<T, Error> {
+impl<'a> ProbeDeserializer<'a> {
+    fn report<T>(self, found: TraceResult) -> Result<T, Error> {
         self.found.set(Some(found));
         Err(stop())
     }
 
     /// The probe for a value of the type `T`, within the one that this probe is for.
     fn for_value<T>(self) -> Self {
-        if self.path.is_none() { Self { sampled: Sampled::of::<T>(), ..self } } else { self }
+        if self.path.is_none() { Self { sampled: SampledType::of::<T>(), ..self } } else { self }
     }
 
     /// Reports `found` at the end of the path. Otherwise returns the sample for the visitor `V`.
-    fn leaf<'de, V: Visitor<'de>>(self, found: Found) -> Result<Sample, Error> {
+    fn leaf<'de, V: Visitor<'de>>(self, found: TraceResult) -> Result<SampleValue, Error> {
         match self.path {
             None => self.sampled.sample_for::<V>().ok_or_else(stop),
             Some([]) => self.report(found),
@@ -154,14 +154,14 @@ impl<'a> Probe<'a> {
     }
 
     /// Reports `found` at the end of the path. Otherwise returns the next step, if any, and the probe for that part.
-    fn enter<'de, V: Visitor<'de>>(self, found: Found) -> Result<(Option<Step>, Self), Error> {
+    fn enter<'de, V: Visitor<'de>>(self, found: TraceResult) -> Result<(Option<PathStep>, Self), Error> {
         match self.path {
             Some([step, rest @ ..]) => Ok((Some(*step), self.deeper(Some(rest))?)),
             _ => self.leaf::<V>(found).and_then(|_| Ok((None, self.deeper(None)?))),
         }
     }
 
-    fn deeper(self, path: Option<&'a [Step]>) -> Result<Self, Error> {
+    fn deeper(self, path: Option<&'a [PathStep]>) -> Result<Self, Error> {
         if self.depth < DEPTH_MAX { Ok(Self { path, depth: self.depth + 1, ..self }) } else { Err(stop()) }
     }
 
@@ -169,7 +169,7 @@ impl<'a> Probe<'a> {
     fn identify<'de, S: DeserializeSeed<'de>, T>(self, seed: S, name: &'static str) -> Result<T, Error> {
         let (identifier, mut hasher) = (seed.deserialize(BorrowedStrDeserializer::<Error>::new(name))?, Xxh3::new());
         core::mem::discriminant(&identifier).hash(&mut hasher);
-        if size_of::<S::Value>() <= 2 { self.report(Found::Identity(hasher.finish())) } else { Err(stop()) }
+        if size_of::<S::Value>() <= 2 { self.report(TraceResult::Identity(hasher.finish())) } else { Err(stop()) }
     }
 }
 
@@ -181,25 +181,25 @@ macro_rules! leaves {
     )*};
 }
 
-impl<'de> Deserializer<'de> for Probe<'_> {
+impl<'de> Deserializer<'de> for ProbeDeserializer<'_> {
     type Error = Error;
 
     leaves! {
-        deserialize_bool: Found::Leaf(Kind::Bool) => visit_bool(false);
-        deserialize_u8: Found::Leaf(Kind::U8) => visit_u8(1);
-        deserialize_u16: Found::Leaf(Kind::Unsigned) => visit_u16(1);
-        deserialize_u32: Found::Leaf(Kind::Unsigned) => visit_u32(1);
-        deserialize_u64: Found::Leaf(Kind::Unsigned) => visit_u64(1);
-        deserialize_u128: Found::Leaf(Kind::Unsigned) => visit_u128(1);
-        deserialize_i8: Found::Leaf(Kind::I8) => visit_i8(1);
-        deserialize_i16: Found::Leaf(Kind::Signed) => visit_i16(1);
-        deserialize_i32: Found::Leaf(Kind::Signed) => visit_i32(1);
-        deserialize_i64: Found::Leaf(Kind::Signed) => visit_i64(1);
-        deserialize_i128: Found::Leaf(Kind::Signed) => visit_i128(1);
-        deserialize_f32: Found::Leaf(Kind::F32) => visit_f32(1.0);
-        deserialize_f64: Found::Leaf(Kind::F64) => visit_f64(1.0);
-        deserialize_char: Found::Bytes => visit_char('1');
-        deserialize_unit: Found::Leaf(Kind::Fields) => visit_unit();
+        deserialize_bool: TraceResult::Leaf(ShapeKind::Bool) => visit_bool(false);
+        deserialize_u8: TraceResult::Leaf(ShapeKind::U8) => visit_u8(1);
+        deserialize_u16: TraceResult::Leaf(ShapeKind::Unsigned) => visit_u16(1);
+        deserialize_u32: TraceResult::Leaf(ShapeKind::Unsigned) => visit_u32(1);
+        deserialize_u64: TraceResult::Leaf(ShapeKind::Unsigned) => visit_u64(1);
+        deserialize_u128: TraceResult::Leaf(ShapeKind::Unsigned) => visit_u128(1);
+        deserialize_i8: TraceResult::Leaf(ShapeKind::I8) => visit_i8(1);
+        deserialize_i16: TraceResult::Leaf(ShapeKind::Signed) => visit_i16(1);
+        deserialize_i32: TraceResult::Leaf(ShapeKind::Signed) => visit_i32(1);
+        deserialize_i64: TraceResult::Leaf(ShapeKind::Signed) => visit_i64(1);
+        deserialize_i128: TraceResult::Leaf(ShapeKind::Signed) => visit_i128(1);
+        deserialize_f32: TraceResult::Leaf(ShapeKind::F32) => visit_f32(1.0);
+        deserialize_f64: TraceResult::Leaf(ShapeKind::F64) => visit_f64(1.0);
+        deserialize_char: TraceResult::Bytes => visit_char('1');
+        deserialize_unit: TraceResult::Leaf(ShapeKind::Fields) => visit_unit();
     }
 
     fn is_human_readable(&self) -> bool {
@@ -213,7 +213,7 @@ impl<'de> Deserializer<'de> for Probe<'_> {
     serde::forward_to_deserialize_any!(identifier ignored_any);
 
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_borrowed_str(self.leaf::<V>(Found::Bytes)?.text)
+        visitor.visit_borrowed_str(self.leaf::<V>(TraceResult::Bytes)?.text)
     }
 
     fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -221,7 +221,7 @@ impl<'de> Deserializer<'de> for Probe<'_> {
     }
 
     fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_borrowed_bytes(self.leaf::<V>(Found::Bytes)?.bytes)
+        visitor.visit_borrowed_bytes(self.leaf::<V>(TraceResult::Bytes)?.bytes)
     }
 
     fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -235,35 +235,35 @@ impl<'de> Deserializer<'de> for Probe<'_> {
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, Error> {
         match (self.path, self.sampled) {
             // Only as a tuple does a derived newtype show whether its field has `deserialize_with`.
-            (None, Sampled::Other(_)) => self.deserialize_tuple(1, visitor),
+            (None, SampledType::Other(_)) => self.deserialize_tuple(1, visitor),
             _ => visitor.visit_newtype_struct(self.deeper(self.path)?),
         }
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        match self.enter::<V>(Found::Named(Kind::Enum, type_name::<V>(), &["None", "Some"]))? {
+        match self.enter::<V>(TraceResult::Named(ShapeKind::Enum, type_name::<V>(), &["None", "Some"]))? {
             (None, _) => visitor.visit_none(),
-            (Some(Step::Position(0)), _) => self.report(Found::Leaf(Kind::Fields)),
-            (Some(Step::Position(_)), probe) => visitor.visit_some(probe),
+            (Some(PathStep::Position(0)), _) => self.report(TraceResult::Leaf(ShapeKind::Fields)),
+            (Some(PathStep::Position(_)), probe) => visitor.visit_some(probe),
             _ => Err(stop()),
         }
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let (step, probe) = self.enter::<V>(Found::Unnamed(Kind::List, type_name::<V>(), 1))?;
-        visitor.visit_seq(Parts::new::<V>(step, probe, step.map_or(0, |_| 1)))
+        let (step, probe) = self.enter::<V>(TraceResult::Unnamed(ShapeKind::List, type_name::<V>(), 1))?;
+        visitor.visit_seq(PartsAccess::new::<V>(step, probe, step.map_or(0, |_| 1)))
     }
 
     /// A map is a list of pairs.
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let (_, pair) = self.enter::<V>(Found::Unnamed(Kind::List, type_name::<V>(), 1))?;
-        let (step, probe) = pair.enter::<V>(Found::Unnamed(Kind::Fields, type_name::<(V,)>(), 2))?;
-        visitor.visit_map(Parts::new::<V>(step, probe, step.map_or(0, |_| 2)))
+        let (_, pair) = self.enter::<V>(TraceResult::Unnamed(ShapeKind::List, type_name::<V>(), 1))?;
+        let (step, probe) = pair.enter::<V>(TraceResult::Unnamed(ShapeKind::Fields, type_name::<(V,)>(), 2))?;
+        visitor.visit_map(PartsAccess::new::<V>(step, probe, step.map_or(0, |_| 2)))
     }
 
     fn deserialize_tuple<V: Visitor<'de>>(self, count: usize, visitor: V) -> Result<V::Value, Error> {
-        let (step, probe) = self.enter::<V>(Found::Unnamed(Kind::Fields, type_name::<V>(), count))?;
-        visitor.visit_seq(Parts::new::<V>(step, probe, count))
+        let (step, probe) = self.enter::<V>(TraceResult::Unnamed(ShapeKind::Fields, type_name::<V>(), count))?;
+        visitor.visit_seq(PartsAccess::new::<V>(step, probe, count))
     }
 
     fn deserialize_tuple_struct<V: Visitor<'de>>(
@@ -281,9 +281,9 @@ impl<'de> Deserializer<'de> for Probe<'_> {
         names: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
-        let (step, probe) = self.enter::<V>(Found::Named(Kind::Fields, type_name::<V>(), names))?;
-        let parts = Parts::new::<V>(step, probe, names.len());
-        if matches!(step, None | Some(Step::Position(_))) { visitor.visit_seq(parts) } else { visitor.visit_map(parts) }
+        let (step, probe) = self.enter::<V>(TraceResult::Named(ShapeKind::Fields, type_name::<V>(), names))?;
+        let parts = PartsAccess::new::<V>(step, probe, names.len());
+        if matches!(step, None | Some(PathStep::Position(_))) { visitor.visit_seq(parts) } else { visitor.visit_map(parts) }
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
@@ -292,60 +292,60 @@ impl<'de> Deserializer<'de> for Probe<'_> {
         names: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
-        let (step, probe) = self.enter::<V>(Found::Named(Kind::Enum, type_name::<V>(), names))?;
-        visitor.visit_enum(Parts::new::<V>(step, probe, names.len()))
+        let (step, probe) = self.enter::<V>(TraceResult::Named(ShapeKind::Enum, type_name::<V>(), names))?;
+        visitor.visit_enum(PartsAccess::new::<V>(step, probe, names.len()))
     }
 }
 
 /// Gives `probe` to the part that `step` names, and samples to the parts before it.
-struct Parts<'a> {
-    step: Option<Step>,
-    probe: Probe<'a>,
+struct PartsAccess<'a> {
+    step: Option<PathStep>,
+    probe: ProbeDeserializer<'a>,
     count: usize,
     taken: usize,
     /// Whether the visitor of these parts may see samples.
     takes_samples: bool,
 }
 
-impl<'a> Parts<'a> {
-    fn new<V>(step: Option<Step>, probe: Probe<'a>, count: usize) -> Self {
+impl<'a> PartsAccess<'a> {
+    fn new<V>(step: Option<PathStep>, probe: ProbeDeserializer<'a>, count: usize) -> Self {
         Self { step, probe, count, taken: 0, takes_samples: step.is_none() || takes_samples::<V>() }
     }
 
     /// Follows the path into a part. It always fails, so that no enclosing type gets a value.
     fn follow<'de, S: DeserializeSeed<'de>, T>(&self, seed: S) -> Result<T, Error> {
-        if let Some(Step::TypeAt(_)) = self.step {
-            return self.probe.report(Found::Type(type_name::<S::Value>()));
+        if let Some(PathStep::TypeAt(_)) = self.step {
+            return self.probe.report(TraceResult::Type(type_name::<S::Value>()));
         }
         seed.deserialize(self.probe).and_then(|_| Err(stop()))
     }
 }
 
-impl<'de> SeqAccess<'de> for Parts<'_> {
+impl<'de> SeqAccess<'de> for PartsAccess<'_> {
     type Error = Error;
 
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
         if self.count <= self.taken {
             return Ok(None);
         }
-        if matches!(self.step, Some(Step::Position(position) | Step::TypeAt(position)) if position == self.taken) {
+        if matches!(self.step, Some(PathStep::Position(position) | PathStep::TypeAt(position)) if position == self.taken) {
             return self.follow(seed);
         }
         if !self.takes_samples {
             return Err(stop());
         }
         self.taken += 1;
-        seed.deserialize(Probe { path: None, ..self.probe }.for_value::<S::Value>()).map(Some)
+        seed.deserialize(ProbeDeserializer { path: None, ..self.probe }.for_value::<S::Value>()).map(Some)
     }
 }
 
-impl<'de> MapAccess<'de> for Parts<'_> {
+impl<'de> MapAccess<'de> for PartsAccess<'_> {
     type Error = Error;
 
     fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
         match self.step {
-            Some(Step::Identify(name)) => self.probe.identify(seed, name),
-            Some(Step::Field(name)) if self.taken == 0 => {
+            Some(PathStep::Identify(name)) => self.probe.identify(seed, name),
+            Some(PathStep::Field(name)) if self.taken == 0 => {
                 self.taken = self.count;
                 seed.deserialize(BorrowedStrDeserializer::new(name)).map(Some)
             }
@@ -363,35 +363,35 @@ impl<'de> MapAccess<'de> for Parts<'_> {
         key: K,
         value: S,
     ) -> Result<Option<(K::Value, S::Value)>, Error> {
-        if matches!(self.step, Some(Step::Position(1) | Step::TypeAt(1))) {
+        if matches!(self.step, Some(PathStep::Position(1) | PathStep::TypeAt(1))) {
             return self.follow(value);
         }
         self.next_key_seed(key)?.map(|key| Ok((key, self.next_value_seed(value)?))).transpose()
     }
 }
 
-impl<'de, 'a> EnumAccess<'de> for Parts<'a> {
+impl<'de, 'a> EnumAccess<'de> for PartsAccess<'a> {
     type Error = Error;
-    type Variant = Probe<'a>;
+    type Variant = ProbeDeserializer<'a>;
 
-    fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Probe<'a>), Error> {
+    fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, ProbeDeserializer<'a>), Error> {
         let position = match self.step {
             None => self.probe.variant.min(u32::try_from(self.count.saturating_sub(1)).map_err(|_| stop())?),
-            Some(Step::Position(position)) => u32::try_from(position).map_err(|_| stop())?,
-            Some(Step::Identify(name) | Step::Field(name)) => return self.probe.identify(seed, name),
-            Some(Step::TypeAt(_)) => return Err(stop()),
+            Some(PathStep::Position(position)) => u32::try_from(position).map_err(|_| stop())?,
+            Some(PathStep::Identify(name) | PathStep::Field(name)) => return self.probe.identify(seed, name),
+            Some(PathStep::TypeAt(_)) => return Err(stop()),
         };
         Ok((seed.deserialize(U32Deserializer::<Error>::new(position))?, self.probe))
     }
 }
 
-impl<'de> VariantAccess<'de> for Probe<'_> {
+impl<'de> VariantAccess<'de> for ProbeDeserializer<'_> {
     type Error = Error;
 
     fn unit_variant(self) -> Result<(), Error> {
         match self.path {
             None => Ok(()),
-            Some([]) => self.report(Found::Leaf(Kind::Fields)),
+            Some([]) => self.report(TraceResult::Leaf(ShapeKind::Fields)),
             Some(_) => Err(stop()),
         }
     }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::schema::shape::{Kind, Shape};
+use crate::schema::shape::{ShapeKind, Shape};
 use crate::schema::trace::shape_of;
 
 /// The description of a type whose values are stored.
@@ -46,16 +46,16 @@ impl StoredType {
     }
 
     pub(super) fn is_untraced(&self) -> bool {
-        self.shape.kind == Kind::Unknown
+        self.shape.kind == ShapeKind::Unknown
     }
 
     /// Checks that this type reads values of the type `old`, and keeps what only `old` knows.
-    pub(crate) fn succeed(&mut self, old: &Self, role: &str) -> Result<(), Change> {
+    pub(crate) fn succeed(&mut self, old: &Self, role: &str) -> Result<(), TypeChange> {
         let compare = |old: &Shape, new: &Shape| {
             let mut merged = new.clone();
             merged.succeed(old, "").map(|()| merged).map_err(|change| {
                 let digest = xxh3_64(&postcard::to_vec(&(role, old, new)).unwrap_or_default());
-                Change {
+                TypeChange {
                     text: format!("the {role} type `{}` has changed: {change}", self.name),
                     id: format!("{digest:016x}"),
                 }
@@ -75,7 +75,7 @@ impl StoredType {
     "{text}. Existing data would be misread: undo the edit, and add new variants only at the end. If no existing data is \
      affected, start with `Builder::accept_type_change(\"{id}\")`"
 )]
-pub(crate) struct Change {
+pub(crate) struct TypeChange {
     pub(super) text: String,
     /// Depends on the whole type before and after the edit, so it accepts no other edit.
     id: String,
@@ -83,14 +83,14 @@ pub(crate) struct Change {
 
 /// The types of a program that are known at its start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Types {
+pub(crate) struct ProgramTypes {
     pub(super) command: StoredType,
     pub(super) reply: Option<StoredType>,
 }
 
-pub(super) fn unless_accepted(accepted: &[String], outcome: Result<(), Change>) -> Result<(), Change> {
+pub(super) fn unless_accepted(accepted: &[String], outcome: Result<(), TypeChange>) -> Result<(), TypeChange> {
     match outcome {
-        Err(Change { text, id }) if accepted.contains(&id) => {
+        Err(TypeChange { text, id }) if accepted.contains(&id) => {
             warn!(change = text, id, "type_change_accepted");
             Ok(())
         }

@@ -12,12 +12,12 @@ use serde::ser::{
 };
 
 pub(crate) fn have_same_variants<T: Serialize>(sent: &T, decoded: &T) -> bool {
-    let mut expected = Variants { count: 0, sum: 0, count_max: u64::MAX };
+    let mut expected = VariantHasher { count: 0, sum: 0, count_max: u64::MAX };
     if sent.serialize(&mut expected).is_err() || expected.count == 0 {
         return true;
     }
     // Stops at the last variant, since `Serialize` may do costly work for a decoded value, such as verifying a block.
-    let mut found = Variants { count: 0, sum: 0, count_max: expected.count };
+    let mut found = VariantHasher { count: 0, sum: 0, count_max: expected.count };
     let _stopped = decoded.serialize(&mut found);
     (found.count, found.sum) == (expected.count, expected.sum)
 }
@@ -25,7 +25,7 @@ pub(crate) fn have_same_variants<T: Serialize>(sent: &T, decoded: &T) -> bool {
 /// A digest of the first two variants in `value`, which tells the kinds of commands apart, also in a nested enum.
 pub(crate) fn kind_of<T: Serialize>(value: &T) -> u64 {
     let first = |count_max| {
-        let mut variants = Variants { count: 0, sum: 0, count_max };
+        let mut variants = VariantHasher { count: 0, sum: 0, count_max };
         let _stopped = value.serialize(&mut variants);
         variants.sum
     };
@@ -33,7 +33,7 @@ pub(crate) fn kind_of<T: Serialize>(value: &T) -> u64 {
 }
 
 /// A serializer that writes nothing, and digests the variant indexes regardless of their order.
-struct Variants {
+struct VariantHasher {
     count: u64,
     sum: u64,
     count_max: u64,
@@ -42,28 +42,28 @@ struct Variants {
 /// Ends the serialization, without an allocation.
 #[derive(Debug, thiserror::Error)]
 #[error("stopped")]
-struct Stop;
+struct StopSerializing;
 
-impl serde::ser::Error for Stop {
+impl serde::ser::Error for StopSerializing {
     fn custom<T: Display>(_: T) -> Self {
         Self
     }
 }
 
-impl Variants {
+impl VariantHasher {
     #[inline]
-    const fn add(&mut self, index: u32) -> Result<&mut Self, Stop> {
+    const fn add(&mut self, index: u32) -> Result<&mut Self, StopSerializing> {
         let spread = (index as u64 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         self.sum = self.sum.wrapping_add(spread ^ (spread >> 32));
         self.count += 1;
-        if self.count < self.count_max { Ok(self) } else { Err(Stop) }
+        if self.count < self.count_max { Ok(self) } else { Err(StopSerializing) }
     }
 }
 
 macro_rules! ignored {
     ($($method:ident($($value:ty)?);)*) => {$(
         #[inline]
-        fn $method(self $(, _: $value)?) -> Result<(), Stop> {
+        fn $method(self $(, _: $value)?) -> Result<(), StopSerializing> {
             Ok(())
         }
     )*};
@@ -72,15 +72,15 @@ macro_rules! ignored {
 macro_rules! entered {
     ($($method:ident($($argument:ty),*);)*) => {$(
         #[inline]
-        fn $method(self $(, _: $argument)*) -> Result<Self, Stop> {
+        fn $method(self $(, _: $argument)*) -> Result<Self, StopSerializing> {
             Ok(self)
         }
     )*};
 }
 
-impl Serializer for &mut Variants {
+impl Serializer for &mut VariantHasher {
     type Ok = ();
-    type Error = Stop;
+    type Error = StopSerializing;
     type SerializeSeq = Self;
     type SerializeTuple = Self;
     type SerializeTupleStruct = Self;
@@ -105,28 +105,28 @@ impl Serializer for &mut Variants {
         false
     }
 
-    fn collect_str<T: Display + ?Sized>(self, _: &T) -> Result<(), Stop> {
+    fn collect_str<T: Display + ?Sized>(self, _: &T) -> Result<(), StopSerializing> {
         Ok(())
     }
 
     /// Skips a `Vec<u8>` at once, also in an unoptimised build.
-    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Result<(), Stop> {
+    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Result<(), StopSerializing> {
         if type_name::<I::Item>() == type_name::<&u8>() {
             return Ok(());
         }
         items.into_iter().try_for_each(|item| item.serialize(&mut *self))
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<(), Stop> {
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<(), StopSerializing> {
         value.serialize(self)
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> Result<(), Stop> {
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> Result<(), StopSerializing> {
         value.serialize(self)
     }
 
     #[inline]
-    fn serialize_unit_variant(self, _: &'static str, index: u32, _: &'static str) -> Result<(), Stop> {
+    fn serialize_unit_variant(self, _: &'static str, index: u32, _: &'static str) -> Result<(), StopSerializing> {
         self.add(index).map(drop)
     }
 
@@ -136,33 +136,33 @@ impl Serializer for &mut Variants {
         index: u32,
         _: &'static str,
         value: &T,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), StopSerializing> {
         value.serialize(self.add(index)?)
     }
 
     #[inline]
-    fn serialize_tuple_variant(self, _: &'static str, index: u32, _: &'static str, _: usize) -> Result<Self, Stop> {
+    fn serialize_tuple_variant(self, _: &'static str, index: u32, _: &'static str, _: usize) -> Result<Self, StopSerializing> {
         self.add(index)
     }
 
     #[inline]
-    fn serialize_struct_variant(self, _: &'static str, index: u32, _: &'static str, _: usize) -> Result<Self, Stop> {
+    fn serialize_struct_variant(self, _: &'static str, index: u32, _: &'static str, _: usize) -> Result<Self, StopSerializing> {
         self.add(index)
     }
 }
 
 macro_rules! compounds {
     ($($compound:ident: $($method:ident($($name:ty)?)),+;)*) => {$(
-        impl $compound for &mut Variants {
+        impl $compound for &mut VariantHasher {
             type Ok = ();
-            type Error = Stop;
+            type Error = StopSerializing;
 
-            $(fn $method<T: Serialize + ?Sized>(&mut self, $(_: $name,)? value: &T) -> Result<(), Stop> {
+            $(fn $method<T: Serialize + ?Sized>(&mut self, $(_: $name,)? value: &T) -> Result<(), StopSerializing> {
                 value.serialize(&mut **self)
             })+
 
             #[inline]
-            fn end(self) -> Result<(), Stop> {
+            fn end(self) -> Result<(), StopSerializing> {
                 Ok(())
             }
         }

@@ -8,24 +8,24 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_128;
 
-use crate::storage::files::Files;
+use crate::storage::files::FileStore;
 
 /// Presents one read-only file under every name.
 ///
 /// The open file is unaffected if its path is replaced or removed. If it is overwritten in place, reading a chunk again
-/// fails with [`Changed`]. So once the whole file has been verified, all reads return verified bytes.
+/// fails with [`FileChangedError`]. So once the whole file has been verified, all reads return verified bytes.
 pub(crate) struct BackupFile {
     length: u64,
-    chunks: Mutex<Chunks>,
+    chunks: Mutex<FileChunks>,
 }
 
 impl BackupFile {
     pub(crate) fn new(file: File, length: u64) -> Self {
-        Self { length, chunks: Mutex::new(Chunks { file, checksums: BTreeMap::new(), latest: None }) }
+        Self { length, chunks: Mutex::new(FileChunks { file, checksums: BTreeMap::new(), latest: None }) }
     }
 }
 
-impl Files for BackupFile {
+impl FileStore for BackupFile {
     fn blocks(&self) -> bool {
         true
     }
@@ -69,17 +69,17 @@ impl fmt::Display for BackupFile {
 
 #[derive(Debug, thiserror::Error)]
 #[error("it changed while it was read")]
-pub(crate) struct Changed;
+pub(crate) struct FileChangedError;
 
 /// Chunks are identified by their offset.
-struct Chunks {
+struct FileChunks {
     file: File,
     /// From the first read of each chunk.
     checksums: BTreeMap<u64, u128>,
     latest: Option<(u64, Vec<u8>)>,
 }
 
-impl Chunks {
+impl FileChunks {
     fn read(&mut self, start: u64, length: u64) -> io::Result<&[u8]> {
         let chunk = match self.latest.take() {
             Some((offset, chunk)) if offset == start => chunk,
@@ -94,7 +94,7 @@ impl Chunks {
         (&self.file).take(length).read_to_end(&mut chunk)?;
         let checksum = xxh3_128(&chunk);
         if chunk.len() as u64 != length || *self.checksums.entry(start).or_insert(checksum) != checksum {
-            return Err(io::Error::other(Changed));
+            return Err(io::Error::other(FileChangedError));
         }
         Ok(chunk)
     }

@@ -8,11 +8,11 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::error::{Error, failed, lost};
 use crate::snapshot::{Snapshot, SnapshotReader, write_item};
-use crate::storage::files::{Files, temporary};
+use crate::storage::files::{FileStore, temporary};
 
 /// Replaces the file `name` atomically, and returns its length.
 pub(crate) fn write(
-    files: &dyn Files,
+    files: &dyn FileStore,
     name: &str,
     header: &(impl Serialize + DeserializeOwned),
     body: Snapshot,
@@ -22,7 +22,7 @@ pub(crate) fn write(
 
 /// As [`write`](fn@write). `prepare` gets the temporary name of the complete file, before it replaces the old one.
 pub(crate) fn write_with(
-    files: &dyn Files,
+    files: &dyn FileStore,
     name: &str,
     header: &(impl Serialize + DeserializeOwned),
     body: Snapshot,
@@ -39,23 +39,23 @@ pub(crate) fn write_with(
 
 /// Passes the bytes of a file to `append`, in large pieces.
 pub(crate) fn encode(
-    append: Append<'_>,
+    append: AppendFn<'_>,
     format: u8,
     header: &(impl Serialize + DeserializeOwned),
     body: Snapshot,
 ) -> io::Result<()> {
-    let mut out = BufWriter::with_capacity(WRITE_BYTES, Sink { append, hash: Xxh3::new() });
+    let mut out = BufWriter::with_capacity(WRITE_BYTES, ChecksumWriter { append, hash: Xxh3::new() });
     out.write_all(&start(format))?;
     write_item(&mut out, header)?;
     body.write_to(&mut out)?;
     append(&out.into_inner()?.hash.digest128().to_le_bytes())
 }
 
-pub(crate) type Append<'a> = &'a dyn Fn(&[u8]) -> io::Result<()>;
+pub(crate) type AppendFn<'a> = &'a dyn Fn(&[u8]) -> io::Result<()>;
 
 /// Reads the whole file, and compares its checksum.
-pub(crate) fn verify(files: &dyn Files, name: &str) -> io::Result<()> {
-    let (mut source, mut hash, mut stored) = (Source::open(files, name)?, Xxh3::new(), [0; CHECKSUM_BYTES]);
+pub(crate) fn verify(files: &dyn FileStore, name: &str) -> io::Result<()> {
+    let (mut source, mut hash, mut stored) = (ChecksumReader::open(files, name)?, Xxh3::new(), [0; CHECKSUM_BYTES]);
     while let bytes @ [_, ..] = source.fill_buf()? {
         hash.update(bytes);
         source.consume(source.buffer().len());
@@ -65,17 +65,17 @@ pub(crate) fn verify(files: &dyn Files, name: &str) -> io::Result<()> {
 }
 
 /// The header and the body of a [verified](verify) file.
-pub(crate) fn open<'a, H: DeserializeOwned>(files: &'a dyn Files, name: &'a str) -> io::Result<(H, impl BufRead)> {
+pub(crate) fn open<'a, H: DeserializeOwned>(files: &'a dyn FileStore, name: &'a str) -> io::Result<(H, impl BufRead)> {
     open_up_to(FIRST_FORMAT, files, name).map(|(_, header, body)| (header, body))
 }
 
 /// As [`open`], for a file of any format up to `newest`. Also returns the format. The limit of the body is its length.
 pub(crate) fn open_up_to<'a, H: DeserializeOwned>(
     newest: u8,
-    files: &'a dyn Files,
+    files: &'a dyn FileStore,
     name: &'a str,
 ) -> io::Result<(u8, H, Take<impl BufRead>)> {
-    let source = Source::open(files, name)?;
+    let source = ChecksumReader::open(files, name)?;
     let length = source.get_ref().end;
     let (mut source, mut start) = (source.take(length), [0; MAGIC.len() + 1]);
     source.read_exact(&mut start)?;
@@ -92,24 +92,24 @@ pub(crate) fn start(format: u8) -> Vec<u8> {
 }
 
 /// The error of a start that can't read the member's own files. No further start mends a damaged file.
-pub(crate) fn unreadable(files: &dyn Files, error: io::Error) -> Error {
-    error.downcast::<Damaged>().map_or_else(failed(format!("loading {files}")), |damaged| lost(files, damaged))
+pub(crate) fn unreadable(files: &dyn FileStore, error: io::Error) -> Error {
+    error.downcast::<DamagedFileError>().map_or_else(failed(format!("loading {files}")), |damaged| lost(files, damaged))
 }
 
 fn damaged(name: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, Damaged(name.to_owned()))
+    io::Error::new(io::ErrorKind::InvalidData, DamagedFileError(name.to_owned()))
 }
 
 #[derive(Debug, thiserror::Error)]
 #[error("the file `{0}` is damaged")]
-struct Damaged(String);
+struct DamagedFileError(String);
 
-struct Sink<'a> {
-    append: Append<'a>,
+struct ChecksumWriter<'a> {
+    append: AppendFn<'a>,
     hash: Xxh3,
 }
 
-impl Write for Sink<'_> {
+impl Write for ChecksumWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let bytes = bytes.get(..WRITE_BYTES).unwrap_or(bytes);
         self.hash.update(bytes);
@@ -122,21 +122,21 @@ impl Write for Sink<'_> {
 }
 
 /// The bytes before the checksum.
-struct Source<'a> {
-    files: &'a dyn Files,
+struct ChecksumReader<'a> {
+    files: &'a dyn FileStore,
     name: &'a str,
     offset: u64,
     end: u64,
 }
 
-impl<'a> Source<'a> {
-    fn open(files: &'a dyn Files, name: &'a str) -> io::Result<BufReader<Self>> {
+impl<'a> ChecksumReader<'a> {
+    fn open(files: &'a dyn FileStore, name: &'a str) -> io::Result<BufReader<Self>> {
         let end = files.length(name)?.checked_sub(CHECKSUM_BYTES as u64).ok_or_else(|| damaged(name))?;
         Ok(BufReader::with_capacity(end.min(READ_BYTES) as usize, Self { files, name, offset: 0, end }))
     }
 }
 
-impl Read for Source<'_> {
+impl Read for ChecksumReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = (self.end - self.offset).min(buffer.len() as u64);
         self.files.read_at(self.name, self.offset, buffer.split_at_mut(length as usize).0)?;

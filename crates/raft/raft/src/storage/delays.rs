@@ -14,7 +14,7 @@ use crate::batch;
 /// A piece of work that a member on disk does on a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Work {
+pub enum StorageWork {
     /// Applying entries with so many commands, perhaps behind a long read.
     Apply(usize),
     /// Freezing the state or syncing the database, before a compaction.
@@ -29,12 +29,12 @@ pub enum Work {
 
 /// Returns a future that is awaited before each piece of work.
 #[derive(Clone)]
-pub(crate) struct Delays(pub(crate) Arc<dyn Fn(Work) -> Delay + Send + Sync>);
+pub(crate) struct DelayFn(pub(crate) Arc<dyn Fn(StorageWork) -> DelayFuture + Send + Sync>);
 
-pub(crate) type Delay = Pin<Box<dyn Future<Output = ()> + Send>>;
+pub(crate) type DelayFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-impl Delays {
-    pub(crate) fn wait(&self, work: Work) -> Delay {
+impl DelayFn {
+    pub(crate) fn wait(&self, work: StorageWork) -> DelayFuture {
         (self.0)(work)
     }
 }
@@ -48,25 +48,25 @@ pub(crate) struct WorkCounter {
 
 impl WorkCounter {
     /// An entry that isn't in memory counts as one command.
-    pub(crate) fn work_of(&mut self, job: ApplyJob<'_>) -> Work {
+    pub(crate) fn work_of(&mut self, job: ApplyJob<'_>) -> StorageWork {
         match job {
             ApplyJob::Apply(ApplyRange { entries: Some(entries), .. }) => {
-                Work::Apply(entries.iter().map(|entry| self.new_commands(entry)).sum())
+                StorageWork::Apply(entries.iter().map(|entry| self.new_commands(entry)).sum())
             }
-            ApplyJob::Apply(ApplyRange { first, last, .. }) => Work::Apply(last.index.next().since(*first) as usize),
-            ApplyJob::Install => Work::Restore,
-            _ => Work::Flush,
+            ApplyJob::Apply(ApplyRange { first, last, .. }) => StorageWork::Apply(last.index.next().since(*first) as usize),
+            ApplyJob::Install => StorageWork::Restore,
+            _ => StorageWork::Flush,
         }
     }
 
     fn new_commands(&mut self, entry: &Entry) -> usize {
-        let Ok((batch::Header { id, .. }, commands)) = batch::decode(&entry.body) else { return 0 };
+        let Ok((batch::BatchHeader { id, .. }, commands)) = batch::decode(&entry.body) else { return 0 };
         let newest = self.newest.entry(id.node).or_default();
         if core::mem::replace(newest, id.sequence.max(*newest)) < id.sequence { commands.count() } else { 0 }
     }
 }
 
-impl fmt::Debug for Delays {
+impl fmt::Debug for DelayFn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Delays").finish_non_exhaustive()
     }

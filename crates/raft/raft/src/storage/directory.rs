@@ -5,13 +5,13 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{self, Path, PathBuf};
 
-use blockraft_platform::{DataPath, Volume, durable_file, open_lock_file, sync_directory};
+use blockraft_platform::{DataPath, VolumeSpace, durable_file, open_lock_file, sync_directory};
 use tokio::sync::oneshot;
 
-use crate::storage::files::{Files, TEMPORARY};
+use crate::storage::files::{FileStore, TEMPORARY};
 use crate::storage::volume;
 
-pub(crate) struct Directory {
+pub(crate) struct StorageDirectory {
     path: PathBuf,
     _lock: File,
     _data: DataPath,
@@ -19,7 +19,7 @@ pub(crate) struct Directory {
     _in_use: oneshot::Sender<()>,
 }
 
-impl Directory {
+impl StorageDirectory {
     /// Creates the directory if necessary, locks it, and removes temporary files.
     pub(crate) fn open(path: &Path, in_use: oneshot::Sender<()>) -> io::Result<Self> {
         let path = path::absolute(path)?;
@@ -43,7 +43,7 @@ impl Directory {
     }
 }
 
-impl Files for Directory {
+impl FileStore for StorageDirectory {
     fn blocks(&self) -> bool {
         true
     }
@@ -97,7 +97,7 @@ const LOCK: &str = "lock";
 const RESERVE: &str = "reserve";
 
 /// A stop may interrupt a transfer, whose file can be as large as the state.
-impl Drop for Directory {
+impl Drop for StorageDirectory {
     fn drop(&mut self) {
         let _repeated_at_the_next_start = remove_temporary_files(&self.path);
     }
@@ -113,7 +113,7 @@ fn remove_temporary_files(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-impl fmt::Display for Directory {
+impl fmt::Display for StorageDirectory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.path.display().fmt(f)
     }
@@ -121,7 +121,7 @@ impl fmt::Display for Directory {
 
 /// Writes and syncs `bytes`. A large write leaves some free space, because a failed write to the log stops the member.
 pub(crate) fn append_synced(mut file: &File, path: &Path, bytes: &[u8]) -> io::Result<()> {
-    if let Ok(volume) = Volume::at(path) {
+    if let Ok(volume) = VolumeSpace::at(path) {
         check_reserve(file.metadata()?.len(), bytes.len() as u64, volume.free_bytes, volume.bytes)?;
     }
     file.write_all(bytes)?;

@@ -4,10 +4,10 @@ use core::fmt::Display;
 use std::io;
 use std::sync::Arc;
 
-use crate::storage::delays::Delays;
+use crate::storage::delays::DelayFn;
 
 /// Named files. Every change is durable on return. A missing file is [`io::ErrorKind::NotFound`].
-pub(crate) trait Files: Display + Send + Sync {
+pub(crate) trait FileStore: Display + Send + Sync {
     /// Whether calls wait for a disk.
     fn blocks(&self) -> bool;
 
@@ -30,7 +30,7 @@ pub(crate) trait Files: Display + Send + Sync {
     }
 
     /// The delays that a simulation has set.
-    fn delays(&self) -> Option<Delays> {
+    fn delays(&self) -> Option<DelayFn> {
         None
     }
 
@@ -51,8 +51,8 @@ pub(crate) trait Files: Display + Send + Sync {
 
 /// Does `work` on a thread that may block, or at once for files in memory.
 pub(crate) async fn with_files<T: Send + 'static>(
-    files: &Arc<dyn Files>,
-    work: impl FnOnce(&dyn Files) -> io::Result<T> + Send + 'static,
+    files: &Arc<dyn FileStore>,
+    work: impl FnOnce(&dyn FileStore) -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     if !files.blocks() {
         return work(files.as_ref());

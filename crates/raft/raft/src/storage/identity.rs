@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::{Error, ErrorKind, failed, lost};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file::{self, FIRST_FORMAT};
-use crate::storage::files::{Files, ROLLED_BACK, SNAPSHOT, if_found, temporary};
+use crate::storage::files::{FileStore, ROLLED_BACK, SNAPSHOT, if_found, temporary};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Identity {
@@ -24,7 +24,7 @@ pub(crate) struct Identity {
 
 impl Identity {
     /// Reads the identity, or stores `new` in an empty storage. Refuses a storage that has lost a part.
-    pub(crate) fn open(files: &dyn Files, log: &dyn LogStore, new: Self) -> Result<Self, Error> {
+    pub(crate) fn open(files: &dyn FileStore, log: &dyn LogStore, new: Self) -> Result<Self, Error> {
         let (unreadable, lost) = (|error| checked_file::unreadable(files, error), |what: &str| lost(files, what));
         if let Some(report) = if_found(files.read(ROLLED_BACK)).map_err(unreadable)? {
             return Err(lost(&String::from_utf8_lossy(&report)));
@@ -52,7 +52,7 @@ impl Identity {
         &mut self,
         genesis: Membership,
         protocol: u32,
-        files: &dyn Files,
+        files: &dyn FileStore,
         log: &mut dyn LogStore,
     ) -> io::Result<()> {
         if log.groups().contains(&GROUP) {
@@ -65,13 +65,13 @@ impl Identity {
     }
 
     /// The identity, and the protocol version of its group.
-    pub(crate) fn load(files: &dyn Files) -> io::Result<(Self, u32)> {
+    pub(crate) fn load(files: &dyn FileStore) -> io::Result<(Self, u32)> {
         checked_file::verify(files, NAME)?;
         checked_file::open_up_to(PROTOCOL, files, NAME).map(|(format, identity, _)| (identity, format.into()))
     }
 
     /// Records that the group has reached `protocol`.
-    pub(crate) fn raise_protocol(files: &dyn Files, protocol: u32) -> io::Result<()> {
+    pub(crate) fn raise_protocol(files: &dyn FileStore, protocol: u32) -> io::Result<()> {
         // The state machine and the statuses may tell at the same time, and the writes would share a temporary file.
         static RAISING: Mutex<()> = Mutex::new(());
         if Self::load(files)?.1 >= protocol {
@@ -82,7 +82,7 @@ impl Identity {
         identity.store(protocol.max(stored), files)
     }
 
-    fn store(&self, protocol: u32, files: &dyn Files) -> io::Result<()> {
+    fn store(&self, protocol: u32, files: &dyn FileStore) -> io::Result<()> {
         let format = u8::try_from(protocol).map_err(io::Error::other)?;
         let unfinished = temporary(NAME);
         files.remove(&unfinished)?;

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use blockraft_log::{MemoryDisk, MemoryLog};
 use parking_lot::Mutex;
 
-use crate::storage::delays::{Delays, Work};
-use crate::storage::files::Files;
+use crate::storage::delays::{DelayFn, StorageWork};
+use crate::storage::files::FileStore;
 
 /// The storage of one member in memory, for tests. Keep the value to start the member again.
 ///
@@ -17,19 +17,19 @@ use crate::storage::files::Files;
 #[derive(Clone, Debug, Default)]
 pub struct MemoryStorage {
     log: MemoryDisk,
-    content: Arc<Mutex<Content>>,
+    content: Arc<Mutex<MemoryContents>>,
 }
 
 #[derive(Debug, Default)]
-struct Content {
-    files: Named,
+struct MemoryContents {
+    files: NamedFiles,
     /// Counts starts and power cuts.
     opening: u64,
     changes_until_power_cut: Option<u32>,
-    delays: Option<Delays>,
+    delays: Option<DelayFn>,
 }
 
-type Named = BTreeMap<String, Vec<u8>>;
+type NamedFiles = BTreeMap<String, Vec<u8>>;
 
 impl MemoryStorage {
     /// An empty storage.
@@ -42,7 +42,7 @@ impl MemoryStorage {
     #[must_use]
     pub fn copy(&self) -> Self {
         let content = self.content.lock();
-        let copied = Content { files: content.files.clone(), ..Content::default() };
+        let copied = MemoryContents { files: content.files.clone(), ..MemoryContents::default() };
         Self { log: self.log.copy(), content: Arc::new(Mutex::new(copied)) }
     }
 
@@ -68,27 +68,27 @@ impl MemoryStorage {
 
     /// From the next start on, the member awaits `delay` before each piece of work, as if a thread did it.
     #[doc(hidden)]
-    pub fn delay_work<F>(&self, delay: impl Fn(Work) -> F + Send + Sync + 'static)
+    pub fn delay_work<F>(&self, delay: impl Fn(StorageWork) -> F + Send + Sync + 'static)
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.content.lock().delays = Some(Delays(Arc::new(move |work| Box::pin(delay(work)))));
+        self.content.lock().delays = Some(DelayFn(Arc::new(move |work| Box::pin(delay(work)))));
     }
 
-    pub(crate) fn open(&self) -> (Arc<dyn Files>, MemoryLog) {
+    pub(crate) fn open(&self) -> (Arc<dyn FileStore>, MemoryLog) {
         let mut content = self.content.lock();
         content.opening += 1;
-        (Arc::new(Opened { storage: self.clone(), opening: content.opening }), self.log.open())
+        (Arc::new(MemoryFiles { storage: self.clone(), opening: content.opening }), self.log.open())
     }
 }
 
-struct Opened {
+struct MemoryFiles {
     storage: MemoryStorage,
     opening: u64,
 }
 
-impl Opened {
-    fn with<T>(&self, work: impl FnOnce(&mut Content) -> Option<T>) -> io::Result<T> {
+impl MemoryFiles {
+    fn with<T>(&self, work: impl FnOnce(&mut MemoryContents) -> Option<T>) -> io::Result<T> {
         let mut content = self.storage.content.lock();
         if content.opening != self.opening {
             return Err(io::Error::other("the power was cut, or another member has started on this storage"));
@@ -96,7 +96,7 @@ impl Opened {
         work(&mut content).ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
-    fn change<T>(&self, change: impl FnOnce(&mut Named) -> Option<T>) -> io::Result<()> {
+    fn change<T>(&self, change: impl FnOnce(&mut NamedFiles) -> Option<T>) -> io::Result<()> {
         self.with(|content| {
             if content.changes_until_power_cut == Some(0) {
                 content.opening += 1;
@@ -109,12 +109,12 @@ impl Opened {
     }
 }
 
-impl Files for Opened {
+impl FileStore for MemoryFiles {
     fn blocks(&self) -> bool {
         false
     }
 
-    fn delays(&self) -> Option<Delays> {
+    fn delays(&self) -> Option<DelayFn> {
         self.storage.content.lock().delays.clone()
     }
 
@@ -142,7 +142,7 @@ impl Files for Opened {
     }
 }
 
-impl fmt::Display for Opened {
+impl fmt::Display for MemoryFiles {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("memory")
     }

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::path::Path;
 
-use blockraft_platform::{Volume, allocate, allocated_bytes, is_allocated};
+use blockraft_platform::{VolumeSpace, allocate, allocated_bytes, is_allocated};
 use tracing::warn;
 
 /// The free space of the volume, together with the space that the log in the directory `log` takes.
@@ -34,7 +34,7 @@ pub(crate) fn release_reserve_if_full(reserve: &Path) {
 
 /// `None` on a file system that doesn't know its size.
 fn free_bytes(path: &Path) -> Option<u64> {
-    Volume::at(path).ok().filter(|volume| volume.bytes != 0).map(|volume| volume.free_bytes)
+    VolumeSpace::at(path).ok().filter(|volume| volume.bytes != 0).map(|volume| volume.free_bytes)
 }
 
 const RESERVE_BYTES: u64 = 8 << 20;

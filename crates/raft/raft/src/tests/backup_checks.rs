@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 
-use crate::applied::Applied;
+use crate::applied::AppliedState;
 use crate::backup::{self, Content};
 use crate::error::ErrorKind;
 use crate::schema::{Schema, TypeCheck};
@@ -146,7 +146,7 @@ fn a_reserve_that_takes_no_space_is_refilled() {
 fn a_backup_without_blocks_differs_from_a_full_one_only_in_its_format_number() {
     let (files, _) = MemoryStorage::new().open();
     let schema = Schema::new(&Scripted::default(), TypeCheck::On, Vec::new());
-    let applied = Applied::new(Membership::default());
+    let applied = AppliedState::new(Membership::default());
     let [full, without_blocks] = [Content::All, Content::WithoutBlocks].map(|content| {
         files.remove(RECEIVED).unwrap();
         let append = |bytes: &[u8]| files.append(RECEIVED, bytes);

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use crate::app::App;
 use crate::applied_protocol::applied_protocol;
-use crate::batch::{self, BatchId, Header};
+use crate::batch::{self, BatchId, BatchHeader};
 use crate::node::RaftNode;
 use crate::snapshot::{Snapshot, SnapshotReader};
 use crate::storage::memory::MemoryStorage;
@@ -18,7 +18,7 @@ use crate::tests::group::soon;
 #[test]
 fn a_batch_of_format_2_keeps_its_bytes() {
     let id = BatchId { node: NodeId(2), boot: BootNonce(300), sequence: Sequence(3) };
-    let header = Header { id, horizon: Some(LogIndex(400)) };
+    let header = BatchHeader { id, horizon: Some(LogIndex(400)) };
     let body = batch::encode(header, [b"ab".as_slice(), b""].into_iter());
     assert_eq!(format!("{body:x}"), "0202ac0203900302000000616200000000");
     assert_eq!(batch::decode(&body).unwrap().0, header);
@@ -32,7 +32,7 @@ async fn each_command_is_applied_with_the_protocol_of_its_batch_also_in_a_replay
     let running = soon(node.caught_up()).await.unwrap();
     for (number, horizon) in [(1, None), (2, None), (3, Some(LogIndex::ZERO)), (4, None), (5, Some(LogIndex::ZERO))] {
         let id = BatchId { node: NodeId(1), boot: BootNonce(0), sequence: Sequence(100 + u64::from(number)) };
-        let body = batch::encode(Header { id, horizon }, [[number].as_slice()].into_iter());
+        let body = batch::encode(BatchHeader { id, horizon }, [[number].as_slice()].into_iter());
         running.driver.propose_in(node.current_term(), body).await.unwrap();
     }
     assert_eq!(*events.0.lock(), [(1, 1), (2, 1), (3, 2), (4, 1), (5, 2)]);

@@ -5,7 +5,7 @@ use std::sync::{Arc, mpsc};
 
 use blockraft_driver::RaftConfig;
 use blockraft_log::MemoryDisk;
-use blockraft_peers::Work;
+use blockraft_peers::IncomingWork;
 use blockraft_transport::{Incoming, Network};
 use blockraft_types::frames::node::{self, Forward, NodeMessage};
 use blockraft_types::{NodeId, RemoteTicket};
@@ -30,7 +30,7 @@ async fn forwards_that_wait_at_the_leader_starve_no_other_request_and_are_awaite
         let frame = node::encode(&NodeMessage::Forward(forward)).unwrap();
         running.requests.take(Incoming::Message { from, frame }, |_, _, _| {})
     };
-    let waiting: Vec<Work> = (1_000_000..1_010_000).map_while(forward).collect();
+    let waiting: Vec<IncomingWork> = (1_000_000..1_010_000).map_while(forward).collect();
     assert!((1..10_000).contains(&waiting.len()), "the limit is reached");
 
     group[follower].read(|_| ()).await.unwrap();

@@ -9,9 +9,9 @@ use blockraft_log::{LogStore, MemoryDisk};
 use blockraft_types::{Membership, NodeId};
 use tempfile::TempDir;
 
-use crate::applied::Applied;
+use crate::applied::AppliedState;
 use crate::error::{Error, ErrorKind};
-use crate::state::{Replica, State};
+use crate::state::{AppReplica, AppState};
 use crate::storage::identity::GROUP;
 use crate::tests::group::{Group, PATIENCE, assert_error, pass, soon, until};
 use crate::tests::list::{Command, List};
@@ -150,8 +150,8 @@ async fn a_log_that_is_missing_or_has_lost_its_end_is_refused() {
 fn a_read_that_nobody_polls_does_not_stop_the_apply_thread() {
     let (done, ended) = mpsc::channel();
     std::thread::spawn(move || {
-        let state = State::new(true, None);
-        state.set(Some(Replica { app: List::default(), applied: Applied::new(Membership::default()) }));
+        let state = AppState::new(true, None);
+        state.set(Some(AppReplica { app: List::default(), applied: AppliedState::new(Membership::default()) }));
         let mut read = pin!(state.read(|_| ()));
         let mut is_ready = || read.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready();
         let during = state.change(|_| Ok(is_ready())).unwrap();

@@ -8,15 +8,15 @@ use blockraft_log::LogStore;
 use blockraft_types::{BootNonce, ChangeRefusal, Incarnation, LogIndex, Membership, NodeId, Sequence, Term};
 
 use crate::admission::backlog::BacklogReport;
-use crate::admission::cost::Cost;
+use crate::admission::cost::ApplyCost;
 use crate::app::App;
-use crate::applied::Applied;
-use crate::batch::{self, BatchId, Header};
-use crate::digest::{Digest, Progress};
+use crate::applied::AppliedState;
+use crate::batch::{self, BatchId, BatchHeader};
+use crate::digest::{Digest, DigestProgress};
 use crate::error::ErrorKind;
 use crate::external::report::StoreCondition;
 use crate::machine::load;
-use crate::message::{Answer, Failure, Fetch, Message, Status};
+use crate::message::{InquiryResponse, TransferFailure, ChunkRequest, Message, StatusMessage};
 use crate::node::RaftNode;
 use crate::schema::items::SNAPSHOT_TYPES;
 use crate::schema::{Schema, TYPES, TypeCheck};
@@ -36,15 +36,15 @@ fn all_formats_have_their_golden_bytes() {
     let genesis = Membership { voters, addresses, ..Membership::default() };
     let (files, mut log) = MemoryStorage::new().open();
     Identity { node, incarnation, genesis: None }.join(genesis.clone(), 1, files.as_ref(), &mut log).unwrap();
-    let mut applied = Applied::new(genesis.clone());
+    let mut applied = AppliedState::new(genesis.clone());
     assert!(applied.admit(BATCH));
     (applied.position.term.0, applied.position.index.0, applied.membership_index.0) = (4, 9, 6);
     let schema = Schema::new(&Older, TypeCheck::On, Vec::new());
     schema.write_snapshot(files.as_ref(), &applied, Snapshot::of_items([1_u64, 300])).unwrap();
-    let fetch = Fetch { transfer: 5, offset: 300 };
+    let fetch = ChunkRequest { transfer: 5, offset: 300 };
     let answer = |answer| Message::Answer { round: 9, answer }.encode();
-    let failures = vec![Failure { receiver: node, number: 6, text: "full".to_owned() }];
-    let status = Status { applied: LogIndex(9), app_version: 4, group_version: 3, failures };
+    let failures = vec![TransferFailure { receiver: node, number: 6, text: "full".to_owned() }];
+    let status = StatusMessage { applied: LogIndex(9), app_version: 4, group_version: 3, failures };
     let compared = |progress| Message::Compared { token: 5, progress }.encode();
     let (index, voters) = (LogIndex(300), [node, NodeId(4)].into());
     let voters_set = |refusal| Message::SetVotersResponse { token: 5, refusal }.encode();
@@ -60,17 +60,17 @@ fn all_formats_have_their_golden_bytes() {
     observed.write_to(&mut io::sink()).unwrap();
     let described = described().of_file(files.as_ref(), "snapshot").unwrap();
     let mut text = String::new();
-    let cost = Cost { fixed: Duration::from_millis(2), per_command: Duration::from_micros(3) };
+    let cost = ApplyCost { fixed: Duration::from_millis(2), per_command: Duration::from_micros(3) };
     for (name, bytes) in [
         ("identity", files.read("identity").unwrap().into()),
         ("snapshot", files.read("snapshot").unwrap().into()),
         ("record", applied.to_record().unwrap().into()),
-        ("batch", batch::encode(Header { id: BATCH, horizon: None }, COMMANDS.into_iter())),
+        ("batch", batch::encode(BatchHeader { id: BATCH, horizon: None }, COMMANDS.into_iter())),
         ("inquiry", Message::Inquiry { round: 9 }.encode()),
-        ("empty", answer(Answer::Empty { listed: vec![node] })),
-        ("member", answer(Answer::Member { genesis: genesis.encode() })),
-        ("stranger", answer(Answer::Stranger)),
-        ("id-used", answer(Answer::IdUsed { next: node })),
+        ("empty", answer(InquiryResponse::Empty { listed: vec![node] })),
+        ("member", answer(InquiryResponse::Member { genesis: genesis.encode() })),
+        ("stranger", answer(InquiryResponse::Stranger)),
+        ("id-used", answer(InquiryResponse::IdUsed { next: node })),
         ("fetch", Message::Fetch(fetch).encode()),
         ("chunk", Message::Chunk { fetch, total: 400 }.encode()),
         ("group-version", files.read("group-version").unwrap().into()),
@@ -79,10 +79,10 @@ fn all_formats_have_their_golden_bytes() {
         ("hand-over", Message::HandOver { term: Term(4), to: node }.encode()),
         ("marker", batch::marker(node, 5)),
         ("compare", Message::Compare { token: 5 }.encode()),
-        ("compared-ready", compared(Progress::Ready)),
-        ("compared-hashing", compared(Progress::Hashing)),
-        ("compared-done", compared(Progress::Done(LogIndex(9), Digest { bytes: 300, items: 7 }))),
-        ("compared-failed", compared(Progress::Failed("full".to_owned()))),
+        ("compared-ready", compared(DigestProgress::Ready)),
+        ("compared-hashing", compared(DigestProgress::Hashing)),
+        ("compared-done", compared(DigestProgress::Done(LogIndex(9), Digest { bytes: 300, items: 7 }))),
+        ("compared-failed", compared(DigestProgress::Failed("full".to_owned()))),
         ("repair", Message::Repair { token: 5, request: vec![1, 2] }.encode()),
         ("repairing", Message::Repairing { token: 5 }.encode()),
         ("compare-fingerprints", Message::CompareFingerprints { token: 5 }.encode()),
@@ -117,9 +117,9 @@ fn all_formats_have_their_golden_bytes() {
         record
     );
     assert_eq!(list.numbers, [1, 300]);
-    assert_eq!(Applied::of_record(&record).unwrap().executed(node), BATCH.sequence);
+    assert_eq!(AppliedState::of_record(&record).unwrap().executed(node), BATCH.sequence);
     record[0] += 1;
-    assert!(Applied::of_record(&record).is_err());
+    assert!(AppliedState::of_record(&record).is_err());
 
     for (name, expected) in [("snapshot", 0), ("backup", 300), ("backup-3", 300)] {
         files.replace(RECEIVED, &files.read(name).unwrap()).unwrap();
@@ -132,7 +132,7 @@ fn all_formats_have_their_golden_bytes() {
 #[test]
 fn a_backup_whose_term_would_overflow_is_an_error() {
     for (term, expected) in [(4, Some(Term(1_000_000_000_004))), (u64::MAX - 1, None)] {
-        let (files, mut applied) = (MemoryStorage::new().open().0, Applied::new(Membership::default()));
+        let (files, mut applied) = (MemoryStorage::new().open().0, AppliedState::new(Membership::default()));
         applied.position.term = Term(term);
         let schema = Schema::new(&Older, TypeCheck::On, Vec::new());
         backup::encode(
@@ -151,7 +151,7 @@ fn a_backup_whose_term_would_overflow_is_an_error() {
 #[test]
 fn a_cut_or_newer_batch_is_an_error() {
     let count = |body: &[u8]| Some(batch::decode(body).ok()?.1.collect::<io::Result<Vec<_>>>().ok()?.len());
-    let mut body = batch::encode(Header { id: BATCH, horizon: None }, COMMANDS.into_iter()).to_vec();
+    let mut body = batch::encode(BatchHeader { id: BATCH, horizon: None }, COMMANDS.into_iter()).to_vec();
     assert_eq!((0..=body.len()).filter_map(|end| count(&body[..end])).collect::<Vec<_>>(), [0, 1, 2]);
     body[0] = 3;
     assert_eq!(count(&body), None);

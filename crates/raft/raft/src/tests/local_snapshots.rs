@@ -6,7 +6,7 @@ use blockraft_transport::Network;
 use blockraft_types::{LogIndex, NodeId};
 
 use crate::app::App;
-use crate::applied::Applied;
+use crate::applied::AppliedState;
 use crate::requests::deduplicated::Deduplicated;
 use crate::requests::request::Request;
 use crate::snapshot::SnapshotReader;
@@ -90,7 +90,7 @@ fn each_injected_bug_of_local_snapshots_is_caught() {
 /// The kind of the snapshot that the next start would restore.
 fn stored(storage: &MemoryStorage) -> Kind {
     let (files, _) = storage.copy().open();
-    let (_, mut body) = checked_file::open::<Applied>(files.as_ref(), SNAPSHOT).unwrap();
+    let (_, mut body) = checked_file::open::<AppliedState>(files.as_ref(), SNAPSHOT).unwrap();
     let (kind, _): (Kind, Vec<LogIndex>) = SnapshotReader::new(&mut body).item().unwrap();
     kind
 }

@@ -8,7 +8,7 @@ use blockraft_types::membership::{ADDRESS_BYTES_MAX, MEMBERS_MAX};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::app::App;
-use crate::applied::Applied;
+use crate::applied::AppliedState;
 use crate::machine::load;
 use crate::message::Message;
 use crate::requests::deduplicated::Deduplicated;
@@ -36,7 +36,7 @@ fn mutated_member_lists_round_trip_within_their_limits() {
 
 #[test]
 fn mutated_batches_round_trip() {
-    fn read(body: &[u8]) -> Option<(batch::Header, Vec<&[u8]>)> {
+    fn read(body: &[u8]) -> Option<(batch::BatchHeader, Vec<&[u8]>)> {
         let (id, commands) = batch::decode(body).ok()?;
         Some((id, commands.collect::<io::Result<_>>().ok()?))
     }
@@ -80,8 +80,8 @@ fn mutated_messages_round_trip() {
 #[test]
 fn mutated_positions_in_a_database_round_trip() {
     check_parser(&[golden("record")], |record| {
-        let Ok(written) = Applied::of_record(record).and_then(|applied| applied.to_record()) else { return false };
-        assert_eq!(Applied::of_record(&written).unwrap().to_record().unwrap(), written);
+        let Ok(written) = AppliedState::of_record(record).and_then(|applied| applied.to_record()) else { return false };
+        assert_eq!(AppliedState::of_record(&written).unwrap().to_record().unwrap(), written);
         true
     });
 }
@@ -92,7 +92,7 @@ fn mutated_backups_start_in_a_later_term() {
     check_parser(&["snapshot", "backup", "backup-3"].map(golden), |file| {
         files.replace(RECEIVED, file).unwrap();
         let Ok((position, ..)) = backup::open(files.as_ref()) else { return false };
-        let (_, stored, _) = checked_file::open_up_to::<Applied>(4, files.as_ref(), RECEIVED).unwrap();
+        let (_, stored, _) = checked_file::open_up_to::<AppliedState>(4, files.as_ref(), RECEIVED).unwrap();
         assert!(stored.position.term < position.term && stored.position.index == position.index);
         true
     });

@@ -12,21 +12,21 @@ use tokio::sync::oneshot::error::TryRecvError;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::batch::Call;
+use crate::batch::EncodedCall;
 use crate::error::ErrorKind;
 use crate::node::RaftNode;
 use crate::observer::Measurement;
-use crate::storage::delays::Work;
+use crate::storage::delays::StorageWork;
 use crate::tests::group::{Group, assert_error, pass};
 use crate::tests::list::{Command, List};
-use crate::writes::Writes;
+use crate::writes::WriteQueue;
 
 /// Three members that need `fixed` for each call of the application, and `each` more for each command.
 async fn group(fixed: Duration, each: Duration) -> Group {
     let mut group = Group::planned(3);
     group.config = RaftConfig::default();
     for id in 1..=3 {
-        let time = move |work| if let Work::Apply(count) = work { fixed + each * count as u32 } else { fixed };
+        let time = move |work| if let StorageWork::Apply(count) = work { fixed + each * count as u32 } else { fixed };
         group.storages.entry(id).or_default().delay_work(move |work| sleep(time(work)));
     }
     group.started().await
@@ -80,9 +80,9 @@ async fn the_work_of_callers_that_gave_up_keeps_its_place() {
 pub(super) async fn a_batch_keeps_its_place_until_its_fate_is_known() {
     let own = Peer { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
     let request_timeout = Duration::from_secs(10);
-    let writes = Writes::<()>::new(own, request_timeout);
+    let writes = WriteQueue::<()>::new(own, request_timeout);
     let deadline = Instant::now() + request_timeout;
-    let mut call = Box::pin(writes.write(Call::new(), deadline));
+    let mut call = Box::pin(writes.write(EncodedCall::new(), deadline));
     assert!(timeout(COST, &mut call).await.is_err());
     let mut batch = writes.begin(Instant::now(), None).unwrap();
 
@@ -113,7 +113,7 @@ pub(super) async fn a_burst_of_costly_commands_after_cheap_ones_causes_no_outage
         for id in 1..=3 {
             let cost = Arc::clone(&cost);
             let time =
-                move |work| if let Work::Apply(count) = work { *cost.lock() * count as u32 } else { Duration::ZERO };
+                move |work| if let StorageWork::Apply(count) = work { *cost.lock() * count as u32 } else { Duration::ZERO };
             group.storages.entry(id).or_default().delay_work(move |work| sleep(time(work)));
         }
         let group = group.started().await;

@@ -3,7 +3,7 @@
 use blockraft_types::{Incarnation, Membership, NodeId};
 use tempfile::TempDir;
 
-use crate::announcement::Announcement;
+use crate::announcement::VersionAnnouncement;
 use crate::builder::Builder;
 use crate::error::ErrorKind;
 use crate::message::Message;
@@ -183,21 +183,21 @@ fn the_formats_of_protocol_2_have_their_golden_bytes() {
     schema.check_peer(&other.types(), NodeId(3)).unwrap_err();
     schema.record(files.as_ref());
     let announcement =
-        Announcement { own: Version { app: 300, protocol: 2 }, group: Version { app: 4, protocol: 1 }, commands };
+        VersionAnnouncement { own: Version { app: 300, protocol: 2 }, group: Version { app: 4, protocol: 1 }, commands };
     let frame = Message::Inquiry { round: 9 }.encode_with(&announcement);
     let [identity, members] = ["identity", MEMBER_TYPES].map(|name| bytes::Bytes::from(files.read(name).unwrap()));
     assert_eq!([&frame, &identity, &members].map(|bytes| format!("{bytes:x}")), GOLDEN);
     assert_eq!(Message::decode_announced(frame).unwrap().1.as_ref(), Some(&announcement));
-    assert_eq!(Announcement::decode(&[announcement.encode(), vec![1, 2]].concat()), Some(announcement));
+    assert_eq!(VersionAnnouncement::decode(&[announcement.encode(), vec![1, 2]].concat()), Some(announcement));
 }
 
 #[test]
 fn mutated_announcements_round_trip() {
     let version = Version { app: 300, protocol: 2 };
     let commands = Schema::new(&List::default(), TypeCheck::On, Vec::new()).command_shapes();
-    blockraft_test_inputs::check_parser(&[Announcement { own: version, group: version, commands }.encode()], |body| {
-        let Some(read) = Announcement::decode(body).filter(|read| read.own.announces()) else { return false };
-        assert_eq!(Announcement::decode(&read.encode()), Some(read));
+    blockraft_test_inputs::check_parser(&[VersionAnnouncement { own: version, group: version, commands }.encode()], |body| {
+        let Some(read) = VersionAnnouncement::decode(body).filter(|read| read.own.announces()) else { return false };
+        assert_eq!(VersionAnnouncement::decode(&read.encode()), Some(read));
         true
     });
 }

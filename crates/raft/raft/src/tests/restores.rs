@@ -11,13 +11,13 @@ use blockraft_types::Membership;
 use parking_lot::Mutex;
 use tempfile::TempDir;
 
-use crate::applied::Applied;
+use crate::applied::AppliedState;
 use crate::backup::{self, Imported};
 use crate::error::{Error, ErrorKind};
 use crate::schema::{Schema, TypeCheck};
 use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
-use crate::storage::files::{Files, RESTORING, temporary};
+use crate::storage::files::{FileStore, RESTORING, temporary};
 use crate::storage::memory::MemoryStorage;
 use crate::tests::group::assert_error;
 use crate::tests::list::List;
@@ -28,7 +28,7 @@ fn a_restore_writes_the_backup_once() {
     let path = directory.path().join("backup");
     fs::write(&path, backup_of(&state)).unwrap();
     let counted = Arc::new(Counted(MemoryStorage::new().open().0, AtomicUsize::new(0)));
-    let files: Arc<dyn Files> = counted.clone();
+    let files: Arc<dyn FileStore> = counted.clone();
     assert!(adopt(import(&path, &files), &files).unwrap() == state);
     let written = counted.1.load(Ordering::Relaxed);
     assert!((state.len()..state.len() + 4096).contains(&written), "{written} bytes for {}", state.len());
@@ -91,7 +91,7 @@ fn state(length: usize) -> Vec<u8> {
 fn backup_of(state: &[u8]) -> Vec<u8> {
     let (file, state) = (Mutex::new(Vec::new()), state.to_vec());
     let (applied, snapshot) =
-        (Applied::new(Membership::default()), Snapshot::of_bytes(move |out| out.write_all(&state)));
+        (AppliedState::new(Membership::default()), Snapshot::of_bytes(move |out| out.write_all(&state)));
     backup::encode(
         &|bytes| io::Write::write_all(&mut *file.lock(), bytes),
         backup::Content::All,
@@ -108,23 +108,23 @@ fn schema() -> Schema {
     Schema::new(&List::default(), TypeCheck::On, Vec::new())
 }
 
-fn import(path: &Path, files: &Arc<dyn Files>) -> Imported {
+fn import(path: &Path, files: &Arc<dyn FileStore>) -> Imported {
     backup::import(path, files, 0, &schema()).unwrap()
 }
 
 /// Returns the state in the new group's snapshot.
-fn adopt(imported: Imported, files: &Arc<dyn Files>) -> Result<Vec<u8>, Error> {
+fn adopt(imported: Imported, files: &Arc<dyn FileStore>) -> Result<Vec<u8>, Error> {
     backup::adopt(imported, files, Membership::default())?;
     checked_file::verify(files.as_ref(), RESTORING).unwrap();
     let mut state = Vec::new();
-    checked_file::open::<Applied>(files.as_ref(), RESTORING).unwrap().1.read_to_end(&mut state).unwrap();
+    checked_file::open::<AppliedState>(files.as_ref(), RESTORING).unwrap().1.read_to_end(&mut state).unwrap();
     Ok(state)
 }
 
 /// Counts the bytes that are written.
-struct Counted(Arc<dyn Files>, AtomicUsize);
+struct Counted(Arc<dyn FileStore>, AtomicUsize);
 
-impl Files for Counted {
+impl FileStore for Counted {
     fn blocks(&self) -> bool {
         self.0.blocks()
     }

@@ -10,7 +10,7 @@ use tokio::time::advance;
 use crate::app::App;
 use crate::node::RaftNode;
 use crate::requests::deduplicated::Deduplicated;
-use crate::requests::horizon::Horizon;
+use crate::requests::horizon::RetentionHorizon;
 use crate::requests::request::{Request, RequestError};
 use crate::snapshot::{Snapshot, SnapshotReader};
 use crate::storage::memory::MemoryStorage;
@@ -41,7 +41,7 @@ async fn an_id_outlasts_any_number_of_others_for_a_minute_also_in_a_wrapper_and_
 #[tokio::test(start_paused = true)]
 async fn the_retention_time_is_a_minute_or_six_request_timeouts() {
     for (timeout, retention) in [(1, 60), (20, 120)] {
-        let mut horizon = Horizon::new(Duration::from_secs(timeout));
+        let mut horizon = RetentionHorizon::new(Duration::from_secs(timeout));
         for second in 0..200 {
             horizon.advance(LogIndex(second + 1));
             assert_eq!(horizon.index(), LogIndex((second + 1).saturating_sub(retention)));

@@ -15,12 +15,12 @@ use tokio::sync::oneshot;
 use tokio::time;
 
 use crate::app::App;
-use crate::applied::Applied;
+use crate::applied::AppliedState;
 use crate::builder::Builder;
 use crate::error::ErrorKind;
 use crate::node::RaftNode;
 use crate::snapshot::{Snapshot, SnapshotReader};
-use crate::state::{Replica, State};
+use crate::state::{AppReplica, AppState};
 use crate::storage::memory::MemoryStorage;
 use crate::tests::group::{MANY, PATIENCE, assert_error, pass, soon, until};
 
@@ -132,10 +132,10 @@ async fn a_blocking_read_leaves_the_runtime_free_and_is_named_when_commands_time
 /// A backlog makes one slow change follow another without a pause.
 #[test]
 fn blocking_readers_get_a_turn_between_changes() {
-    let state = State::new(true, None);
-    state.set(Some(Replica { app: Sum(0, Arc::default()), applied: Applied::new(Membership::default()) }));
+    let state = AppState::new(true, None);
+    state.set(Some(AppReplica { app: Sum(0, Arc::default()), applied: AppliedState::new(Membership::default()) }));
     let (begun, changes) = mpsc::channel();
-    let slow_change = |replica: &mut Replica<Sum>| {
+    let slow_change = |replica: &mut AppReplica<Sum>| {
         replica.app.0 += 1;
         let has_reader = begun.send(replica.app.0).is_ok();
         let started = std::time::Instant::now();

@@ -17,28 +17,28 @@ use crate::app::App;
 use crate::cancellable::cancellable;
 use crate::external::lookup::snapshot_for;
 use crate::external::store::SnapshotPurpose;
-use crate::message::{Fetch, Message};
-use crate::running::Running;
+use crate::message::{ChunkRequest, Message};
+use crate::running::RunningMember;
 use crate::schema::Schema;
 use crate::schema::notes::SnapshotTypes;
 use crate::storage::checked_file;
-use crate::storage::delays::Work;
-use crate::storage::files::{Files, temporary, with_files};
+use crate::storage::delays::StorageWork;
+use crate::storage::files::{FileStore, temporary, with_files};
 
-pub(crate) struct Export<A: App> {
-    pub(crate) running: Arc<Running<A>>,
-    pub(crate) files: Arc<dyn Files>,
+pub(crate) struct SnapshotExport<A: App> {
+    pub(crate) running: Arc<RunningMember<A>>,
+    pub(crate) files: Arc<dyn FileStore>,
     pub(crate) schema: Arc<Schema>,
     pub(crate) peer: NodeId,
     pub(crate) accepts_list: bool,
     /// The peer's newest request. The peer repeats it while waiting.
-    pub(crate) requests: watch::Receiver<Fetch>,
+    pub(crate) requests: watch::Receiver<ChunkRequest>,
 }
 
-impl<A: App> Export<A> {
+impl<A: App> SnapshotExport<A> {
     /// Serves one transfer, until the peer has caught up, begins another transfer or falls silent.
     pub(crate) async fn run(mut self) {
-        let (running, peer, progress) = (Arc::clone(&self.running), self.peer, Arc::<Progress>::default());
+        let (running, peer, progress) = (Arc::clone(&self.running), self.peer, Arc::<ExportProgress>::default());
         let served = tokio::select! {
             biased;
             served = self.serve(&progress) => served,
@@ -59,7 +59,7 @@ impl<A: App> Export<A> {
         }
     }
 
-    async fn serve(&mut self, progress: &Arc<Progress>) -> io::Result<()> {
+    async fn serve(&mut self, progress: &Arc<ExportProgress>) -> io::Result<()> {
         let first = *self.requests.borrow();
         if first.offset != 0 {
             self.send(first, 0, Vec::new()).await;
@@ -101,8 +101,8 @@ impl<A: App> Export<A> {
     /// Writes the present state to a file. Returns its last entry, length and types, unless the peer gives up meanwhile.
     async fn write(
         &mut self,
-        first: Fetch,
-        progress: &Arc<Progress>,
+        first: ChunkRequest,
+        progress: &Arc<ExportProgress>,
     ) -> io::Result<Option<(LogIndex, u64, SnapshotTypes)>> {
         self.running.transfers.holds.lock().insert(self.peer, self.running.driver.applied_index());
         let (state, name) = (Arc::clone(&self.running.state), self.name());
@@ -113,7 +113,7 @@ impl<A: App> Export<A> {
         };
         let is_list = self.accepts_list;
         let schema = Arc::clone(&self.schema);
-        let write = move |files: &dyn Files| {
+        let write = move |files: &dyn FileStore| {
             let list =
                 state.freeze_with(|app| is_list.then(|| snapshot_for(app, SnapshotPurpose::CatchUp)).flatten())?;
             let (mut header, snapshot) = list.map_or_else(|| state.freeze(), Ok)?;
@@ -125,7 +125,7 @@ impl<A: App> Export<A> {
         let files = Arc::clone(&self.files);
         let mut written = pin!(async {
             if let Some(delays) = files.delays() {
-                delays.wait(Work::Export).await;
+                delays.wait(StorageWork::Export).await;
             }
             let written = with_files(&files, write).await;
             progress.is_written.store(true, Ordering::Relaxed);
@@ -149,7 +149,7 @@ impl<A: App> Export<A> {
     }
 
     /// Sends a chunk for as long as the peer asks for it, however slow the link is.
-    async fn send(&mut self, fetch: Fetch, total: u64, chunk: Vec<u8>) {
+    async fn send(&mut self, fetch: ChunkRequest, total: u64, chunk: Vec<u8>) {
         let transfer = Bulk { header: Message::Chunk { fetch, total }.encode(), body: chunk.into() };
         tokio::select! {
             biased;
@@ -164,7 +164,7 @@ impl<A: App> Export<A> {
 }
 
 /// Waits until the peer asks for something else, or falls silent.
-async fn until_unwanted(requests: &mut watch::Receiver<Fetch>, fetch: Fetch) {
+async fn until_unwanted(requests: &mut watch::Receiver<ChunkRequest>, fetch: ChunkRequest) {
     while let Ok(Ok(())) = timeout(SILENCE_MAX, requests.changed()).await {
         if *requests.borrow() != fetch {
             return requests.mark_changed();
@@ -174,7 +174,7 @@ async fn until_unwanted(requests: &mut watch::Receiver<Fetch>, fetch: Fetch) {
 
 /// What the writer of a snapshot shares with [`supervise`].
 #[derive(Default)]
-struct Progress {
+struct ExportProgress {
     bytes: AtomicU64,
     is_written: AtomicBool,
     /// Whether the log has had to drop entries that follow the snapshot.
@@ -183,7 +183,7 @@ struct Progress {
 
 /// Lets the log grow with the snapshot, and gives the transfer up before the log that it holds makes writes wait.
 /// Also reports a snapshot that has stopped growing, so that another member takes over.
-async fn supervise<A: App>(running: &Running<A>, peer: NodeId, progress: &Progress) -> Infallible {
+async fn supervise<A: App>(running: &RunningMember<A>, peer: NodeId, progress: &ExportProgress) -> Infallible {
     let applied_bytes = || running.machine.flusher.upgrade().map_or(0, |it| it.applied_bytes.load(Ordering::Relaxed));
     let (transfers, first, mut grown) = (&running.transfers, applied_bytes(), (0, Instant::now()));
     loop {

@@ -18,7 +18,7 @@ use crate::lag::LagRule;
 use crate::log_limit::LogLimit;
 
 #[derive(Debug)]
-pub(crate) struct Transfers {
+pub(crate) struct TransferState {
     /// The leader's offer, until the end of the import.
     pub(crate) offer: watch::Sender<Option<SnapshotOffer>>,
     /// Notified when the received snapshot is installed or not needed.
@@ -32,7 +32,7 @@ pub(crate) struct Transfers {
     pub(crate) export_trouble: Mutex<Option<Instant>>,
 }
 
-impl Transfers {
+impl TransferState {
     pub(crate) fn new(log_limit: Arc<LogLimit>) -> Self {
         let (offer, judged, holds, compaction_wanted, export_trouble) = Default::default();
         Self { offer, judged, holds, compaction_wanted, log_limit, export_trouble }
@@ -40,9 +40,9 @@ impl Transfers {
 }
 
 #[derive(Debug)]
-pub(crate) struct Gate(pub(crate) Arc<Transfers>, pub(crate) NodeId, pub(crate) LagRule);
+pub(crate) struct TransferGate(pub(crate) Arc<TransferState>, pub(crate) NodeId, pub(crate) LagRule);
 
-impl AppendGate for Gate {
+impl AppendGate for TransferGate {
     type Event = Box<Snapshot>;
 
     fn admit(&mut self, entries: &[Entry]) -> usize {

@@ -13,30 +13,30 @@ use tokio::time::{sleep, timeout};
 use tracing::warn;
 
 use crate::app::App;
-use crate::applied::Applied;
-use crate::message::{Fetch, Message};
-use crate::running::Running;
+use crate::applied::AppliedState;
+use crate::message::{ChunkRequest, Message};
+use crate::running::RunningMember;
 use crate::schema::Schema;
 use crate::schema::items::checksum;
 use crate::storage::checked_file;
-use crate::storage::files::{Files, RECEIVED, with_files};
+use crate::storage::files::{FileStore, RECEIVED, with_files};
 
-pub(crate) struct Import<A: App> {
-    pub(crate) running: Arc<Running<A>>,
-    pub(crate) files: Arc<dyn Files>,
+pub(crate) struct SnapshotImport<A: App> {
+    pub(crate) running: Arc<RunningMember<A>>,
+    pub(crate) files: Arc<dyn FileStore>,
     pub(crate) schema: Arc<Schema>,
-    pub(crate) chunks: mpsc::Receiver<Chunk>,
+    pub(crate) chunks: mpsc::Receiver<SnapshotChunk>,
 }
 
 /// A part of a snapshot of `total` bytes.
-pub(crate) struct Chunk {
+pub(crate) struct SnapshotChunk {
     pub(crate) from: NodeId,
-    pub(crate) fetch: Fetch,
+    pub(crate) fetch: ChunkRequest,
     pub(crate) total: u64,
     pub(crate) body: Bytes,
 }
 
-impl<A: App> Import<A> {
+impl<A: App> SnapshotImport<A> {
     /// Imports one snapshot at a time. The numbers of the transfers follow the random number `transfer`.
     pub(crate) async fn run(mut self, mut transfer: u64) {
         let running = Arc::clone(&self.running);
@@ -68,7 +68,7 @@ impl<A: App> Import<A> {
     /// Also succeeds if the transfer is given up for another one.
     async fn import(&mut self, source: NodeId, transfer: u64) -> io::Result<()> {
         self.clear().await?;
-        let (mut fetch, last) = (Fetch { transfer, offset: 0 }, self.running.driver.status().last());
+        let (mut fetch, last) = (ChunkRequest { transfer, offset: 0 }, self.running.driver.status().last());
         let mut first_response = None;
         loop {
             let Some((total, chunk)) = self.fetch(source, fetch, last).await else { return Ok(()) };
@@ -87,7 +87,7 @@ impl<A: App> Import<A> {
                 return Err(io::Error::other("the description of the snapshot's types hasn't arrived"));
             }
             // A source that has dropped the snapshot responds with a new one, and will never describe the old one.
-            if self.fetch(source, Fetch { transfer, offset: 0 }, last).await != first_response {
+            if self.fetch(source, ChunkRequest { transfer, offset: 0 }, last).await != first_response {
                 return Ok(());
             }
             requests += 1;
@@ -98,7 +98,7 @@ impl<A: App> Import<A> {
     }
 
     /// Repeats the request for the `end` of the snapshot during `work`, so that the source keeps the log that follows it.
-    async fn holding_log<T>(&self, source: NodeId, end: Fetch, work: impl Future<Output = T>) -> T {
+    async fn holding_log<T>(&self, source: NodeId, end: ChunkRequest, work: impl Future<Output = T>) -> T {
         let mut work = core::pin::pin!(work);
         loop {
             self.request(source, end);
@@ -111,7 +111,7 @@ impl<A: App> Import<A> {
     /// The length of the snapshot and a chunk. `None` if the source has dropped the snapshot, or is silent and deposed.
     ///
     /// Also `None` once the log has grown beyond `last`: another leader had the entries, so no snapshot is needed.
-    async fn fetch(&mut self, source: NodeId, wanted: Fetch, last: Position) -> Option<(u64, Bytes)> {
+    async fn fetch(&mut self, source: NodeId, wanted: ChunkRequest, last: Position) -> Option<(u64, Bytes)> {
         let mut silences = 0;
         while silences < SILENCES_MAX || self.running.role().leader.is_none_or(|leader| leader == source) {
             if last < self.running.driver.status().last() {
@@ -120,7 +120,7 @@ impl<A: App> Import<A> {
             self.request(source, wanted);
             let answer = async {
                 loop {
-                    let Chunk { from, fetch, total, body } = self.chunks.recv().await?;
+                    let SnapshotChunk { from, fetch, total, body } = self.chunks.recv().await?;
                     if (from, fetch) == (source, wanted) {
                         return (total != 0).then_some((total, body));
                     }
@@ -134,13 +134,13 @@ impl<A: App> Import<A> {
         None
     }
 
-    fn request(&self, source: NodeId, fetch: Fetch) {
-        let Running { transport, accepts_lists, .. } = self.running.as_ref();
+    fn request(&self, source: NodeId, fetch: ChunkRequest) {
+        let RunningMember { transport, accepts_lists, .. } = self.running.as_ref();
         let message = if *accepts_lists { Message::FetchList(fetch) } else { Message::Fetch(fetch) };
         message.send_with(&self.running.announcement(), source, transport.as_ref());
     }
 
-    async fn install(&self, Applied { position, chain, membership, membership_index, .. }: Applied) {
+    async fn install(&self, AppliedState { position, chain, membership, membership_index, .. }: AppliedState) {
         let snapshot = Snapshot { point: LogPoint { position, chain }, membership, membership_index };
         if self.running.driver.gate(Box::new(snapshot)).is_ok() {
             self.running.transfers.judged.notified().await;
@@ -149,7 +149,7 @@ impl<A: App> Import<A> {
 }
 
 /// The header and the checksum of the received snapshot.
-fn verify(files: &dyn Files) -> io::Result<(Applied, u128)> {
+fn verify(files: &dyn FileStore) -> io::Result<(AppliedState, u128)> {
     checked_file::verify(files, RECEIVED)?;
     Ok((checked_file::open(files, RECEIVED)?.0, checksum(files, RECEIVED)?))
 }

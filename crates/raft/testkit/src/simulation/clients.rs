@@ -5,13 +5,13 @@ use std::sync::Arc;
 use blockraft_raft::{Error, ErrorKind, NodeId, Request, RequestError};
 use tokio::sync::mpsc;
 
-use crate::simulation::failure::Law;
+use crate::simulation::failure::Invariant;
 use crate::simulation::maintenance::maintain;
-use crate::simulation::watcher::Node;
-use crate::simulation::world::World;
+use crate::simulation::watcher::SimulatedNode;
+use crate::simulation::world::RunState;
 
 /// Begins requests in bursts, without waiting for answers. Each request holds a clone of `open`.
-pub(crate) async fn make_requests(world: Arc<World>, open: mpsc::Sender<()>) {
+pub(crate) async fn make_requests(world: Arc<RunState>, open: mpsc::Sender<()>) {
     while world.has_faults() {
         world.wait(0..100).await;
         let Some((id, node)) = world.any_node_but(None) else { continue };
@@ -34,16 +34,16 @@ pub(crate) async fn make_requests(world: Arc<World>, open: mpsc::Sender<()>) {
     }
 }
 
-pub(crate) async fn write(world: &World, node: &Node) -> Result<(), Error> {
+pub(crate) async fn write(world: &RunState, node: &SimulatedNode) -> Result<(), Error> {
     write_padded(world, node, 0).await
 }
 
-pub(crate) async fn write_padded(world: &World, node: &Node, bytes: usize) -> Result<(), Error> {
+pub(crate) async fn write_padded(world: &RunState, node: &SimulatedNode, bytes: usize) -> Result<(), Error> {
     let Some((ticket, version, _)) = generate(world) else { return Ok(()) };
     record(world, ticket, node.append_entry((ticket, version, "x".repeat(bytes)).into()).await)
 }
 
-async fn write_many(world: &World, node: &Node) -> Result<(), Error> {
+async fn write_many(world: &RunState, node: &SimulatedNode) -> Result<(), Error> {
     let commands = Vec::from_iter((0..world.draw(2..5)).filter_map(|_| generate(world)));
     world.judge.ledger.lock().join(commands.iter().map(|(ticket, ..)| *ticket));
     let replies = node.append_entries(commands.iter().cloned().map(Request::from)).await;
@@ -55,7 +55,7 @@ async fn write_many(world: &World, node: &Node) -> Result<(), Error> {
 }
 
 /// Repeats a command at other members while its outcome is unknown.
-async fn write_with_id(world: &World, mut id: NodeId, mut node: Node) -> Result<(), Error> {
+async fn write_with_id(world: &RunState, mut id: NodeId, mut node: SimulatedNode) -> Result<(), Error> {
     let Some(command @ (ticket, ..)) = generate(world) else { return Ok(()) };
     let request =
         if world.judge.model.omits_request_ids { command.into() } else { Request::new(ticket.to_le_bytes(), command) };
@@ -73,21 +73,21 @@ async fn write_with_id(world: &World, mut id: NodeId, mut node: Node) -> Result<
     record(world, ticket, outcome)
 }
 
-fn generate(world: &World) -> Option<(usize, u32, String)> {
+fn generate(world: &RunState) -> Option<(usize, u32, String)> {
     world
         .judge
         .check(|| world.judge.generate(&mut world.fork()))
         .map(|(ticket, version)| (ticket, version, String::new()))
 }
 
-fn record(world: &World, ticket: usize, outcome: Result<Result<usize, RequestError>, Error>) -> Result<(), Error> {
+fn record(world: &RunState, ticket: usize, outcome: Result<Result<usize, RequestError>, Error>) -> Result<(), Error> {
     let judge = &world.judge;
     match &outcome {
         Ok(Ok(count)) => {
             world.report().acknowledged_commands += 1;
             judge.check(|| judge.ledger.lock().acknowledged(ticket, *count));
         }
-        Ok(Err(error)) => judge.fail(Law::Once.broken(format_args!("a valid request id was rejected: {error}"))),
+        Ok(Err(error)) => judge.fail(Invariant::Once.broken(format_args!("a valid request id was rejected: {error}"))),
         Err(error) if error.kind() == ErrorKind::Unknown => world.report().unknown_outcomes += 1,
         Err(_) => {
             world.report().refused_commands += 1;
@@ -97,7 +97,7 @@ fn record(world: &World, ticket: usize, outcome: Result<Result<usize, RequestErr
     outcome.map(drop)
 }
 
-pub(crate) async fn read(world: &World, node: &Node) -> Result<(), Error> {
+pub(crate) async fn read(world: &RunState, node: &SimulatedNode) -> Result<(), Error> {
     let before = world.judge.ledger.lock().answered;
     let count = node.read(|watcher| watcher.count).await?;
     world.report().reads += 1;

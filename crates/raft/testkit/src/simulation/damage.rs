@@ -9,11 +9,11 @@ use blockraft_raft::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 
 use crate::simulation::clients::{read, write};
-use crate::simulation::failure::{Breach, Law};
-use crate::simulation::world::{Fault, World};
+use crate::simulation::failure::{Violation, Invariant};
+use crate::simulation::world::{ProcessFault, RunState};
 
 /// Damages an entry now and then, among the other faults.
-pub(crate) async fn damage_entries(world: Arc<World>) {
+pub(crate) async fn damage_entries(world: Arc<RunState>) {
     let disks = &world.disks;
     while world.has_faults() {
         let running = Vec::from_iter(world.running.lock().keys().copied());
@@ -26,7 +26,7 @@ pub(crate) async fn damage_entries(world: Arc<World>) {
 }
 
 /// Damages entries that one of three or more healthy voters lacks, and checks that it catches up.
-pub(crate) async fn strand_a_follower(world: &World) -> Result<(), Breach> {
+pub(crate) async fn strand_a_follower(world: &RunState) -> Result<(), Violation> {
     let mut others = Vec::from_iter(world.members.lock().iter().copied());
     others.sort_by_key(|id| !world.leads(*id));
     let Some(late) = others.pop().filter(|_| others.len() >= 2) else { return Ok(()) };
@@ -36,7 +36,7 @@ pub(crate) async fn strand_a_follower(world: &World) -> Result<(), Breach> {
         serve(world, others[0], "without a member").await?;
     }
     // After a start, a member has no entries in memory.
-    others.iter().for_each(|id| world.strike(*id, Fault::Restart));
+    others.iter().for_each(|id| world.strike(*id, ProcessFault::Restart));
     sleep(POLL_INTERVAL).await;
     for id in &others {
         serve(world, *id, "after a restart").await?;
@@ -60,7 +60,7 @@ pub(crate) async fn strand_a_follower(world: &World) -> Result<(), Breach> {
 }
 
 /// Damages the entry that is `distance` entries before the last applied one, if the log has it.
-fn damage_applied_entry(world: &World, id: NodeId, distance: u64) {
+fn damage_applied_entry(world: &RunState, id: NodeId, distance: u64) {
     let Some(applied) = world.node(id).map(|node| node.stats().last_applied) else { return };
     if let Some(storage) = world.disks.storages.lock().get(&id) {
         storage.log_disk().damage(LogIndex(applied.0.saturating_sub(distance)));
@@ -69,7 +69,7 @@ fn damage_applied_entry(world: &World, id: NodeId, distance: u64) {
 }
 
 /// A write and a read at the member `id` must succeed in time.
-async fn serve(world: &World, id: NodeId, situation: &str) -> Result<(), Breach> {
+async fn serve(world: &RunState, id: NodeId, situation: &str) -> Result<(), Violation> {
     let began = Instant::now();
     loop {
         let outcome = match world.node(id) {
@@ -79,7 +79,7 @@ async fn serve(world: &World, id: NodeId, situation: &str) -> Result<(), Breach>
         match outcome {
             Ok(()) => return Ok(()),
             Err(error) if began.elapsed() > OUTAGE_MAX => {
-                return Err(Law::Recovers.broken(format_args!("{situation}, member {id} fails: {error}")));
+                return Err(Invariant::Recovers.broken(format_args!("{situation}, member {id} fails: {error}")));
             }
             Err(_) => sleep(POLL_INTERVAL).await,
         }

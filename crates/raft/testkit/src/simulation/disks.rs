@@ -8,14 +8,14 @@ use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-pub(crate) struct Disks {
+pub(crate) struct SimulatedDisks {
     /// Whether this run damages log entries.
     pub(crate) get_damaged: bool,
     pub(crate) storages: Mutex<BTreeMap<NodeId, MemoryStorage>>,
     chance: Mutex<StdRng>,
 }
 
-impl Disks {
+impl SimulatedDisks {
     /// Has a random stream of its own, so that it doesn't change the seed's other choices.
     pub(crate) fn new(seed: u64) -> Self {
         let mut chance = StdRng::seed_from_u64(seed ^ u64::from_be_bytes(*b"damaging"));

@@ -9,17 +9,17 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use rand::RngExt;
 use rand::rngs::StdRng;
 
-use crate::simulation::failure::{Breach, Law};
-use crate::simulation::model::{Instance, write_snapshot};
-use crate::simulation::watcher::Judge;
+use crate::simulation::failure::{Violation, Invariant};
+use crate::simulation::model::{AppInstance, write_snapshot};
+use crate::simulation::watcher::Checker;
 
-pub(crate) fn run_drills(judge: &Judge, chance: &mut StdRng) -> Result<(), Breach> {
+pub(crate) fn run_drills(judge: &Checker, chance: &mut StdRng) -> Result<(), Violation> {
     let (model, total) = (&judge.model, judge.replies.lock().len());
     let mut drills = Drills { judge, reference: model.create()?, count: 0 };
     let mut batched = model.create()?;
     let mut restarted = Vec::new();
     if model.can_reopen {
-        restarted = vec![(model.create()?, Law::Loads), (model.create()?, Law::Atomic)];
+        restarted = vec![(model.create()?, Invariant::Loads), (model.create()?, Invariant::Atomic)];
     }
     // A group's first entry holds no command.
     batched.commit_nothing()?;
@@ -32,7 +32,7 @@ pub(crate) fn run_drills(judge: &Judge, chance: &mut StdRng) -> Result<(), Breac
             drills.advance(batch.clone())?;
         }
         let what = format!("with commands {} to {} in one transaction", batch.start(), batch.end());
-        let law = if batched.has_database() { Law::SeesOwnWrites } else { Law::Deterministic };
+        let law = if batched.has_database() { Invariant::SeesOwnWrites } else { Invariant::Deterministic };
         law.blamed(&what, || drills.catch_up(&mut batched))?;
         judge.report.lock().shared_transactions += u64::from(batched.has_database() && batch.start() < batch.end());
         if syncs {
@@ -45,7 +45,7 @@ pub(crate) fn run_drills(judge: &Judge, chance: &mut StdRng) -> Result<(), Breac
                 copy.sync()?;
             }
             if restarts {
-                let uncommitted = if law == Law::Atomic { BATCH_MAX.min(total - drills.count) } else { 0 };
+                let uncommitted = if law == Invariant::Atomic { BATCH_MAX.min(total - drills.count) } else { 0 };
                 copy = drills.restart(copy, uncommitted, law)?;
             }
             restarted.push((copy, law));
@@ -56,21 +56,21 @@ pub(crate) fn run_drills(judge: &Judge, chance: &mut StdRng) -> Result<(), Breac
 }
 
 struct Drills<'a> {
-    judge: &'a Judge,
+    judge: &'a Checker,
     /// Commits after every command, and never restores or restarts.
-    reference: Instance,
+    reference: AppInstance,
     /// The commands that `reference` has applied.
     count: usize,
 }
 
 impl Drills<'_> {
-    fn advance(&mut self, mut batch: RangeInclusive<usize>) -> Result<(), Breach> {
+    fn advance(&mut self, mut batch: RangeInclusive<usize>) -> Result<(), Violation> {
         self.count = *batch.end();
-        batch.try_for_each(|count| self.judge.step(&mut self.reference, count, Law::Deterministic))
+        batch.try_for_each(|count| self.judge.step(&mut self.reference, count, Invariant::Deterministic))
     }
 
     /// Takes a snapshot before `batch`, and writes it afterwards. `before` has the state that it must contain.
-    fn advance_during_snapshot(&mut self, batch: RangeInclusive<usize>, before: &Instance) -> Result<(), Breach> {
+    fn advance_during_snapshot(&mut self, batch: RangeInclusive<usize>, before: &AppInstance) -> Result<(), Violation> {
         let what = format!("with a snapshot taken after command {} and written after {}", self.count, batch.end());
         let (snapshot, timeout) = (self.reference.app.freeze(), &self.judge.model.blocked_timeout);
         // A snapshot may freeze the state with a lock. `apply` then blocks until another thread has written it.
@@ -81,7 +81,7 @@ impl Drills<'_> {
                 if applied.recv_timeout(*timeout) == Err(RecvTimeoutError::Timeout) {
                     *timeout /= 2;
                 }
-                Law::Frozen.catching(|| write_snapshot(snapshot))
+                Invariant::Frozen.catching(|| write_snapshot(snapshot))
             });
             self.advance(batch)?;
             drop(applying);
@@ -94,14 +94,14 @@ impl Drills<'_> {
             copy.commit(before.committed)?;
             self.compare(&copy, before)
         };
-        Law::Frozen.blamed(&what, || check(written?)).or_else(|breach| {
-            Law::Restores.blamed("after restoring a snapshot", || check(write_snapshot(before.app.freeze())?))?;
+        Invariant::Frozen.blamed(&what, || check(written?)).or_else(|breach| {
+            Invariant::Restores.blamed("after restoring a snapshot", || check(write_snapshot(before.app.freeze())?))?;
             Err(breach)
         })
     }
 
     /// Applies the commands that `copy` lacks in one transaction.
-    fn catch_up(&self, copy: &mut Instance) -> Result<(), Breach> {
+    fn catch_up(&self, copy: &mut AppInstance) -> Result<(), Violation> {
         if copy.committed < self.count {
             self.apply(copy, self.count)?;
             copy.commit(self.count)?;
@@ -109,11 +109,11 @@ impl Drills<'_> {
         self.compare(copy, &self.reference)
     }
 
-    fn apply(&self, copy: &mut Instance, last: usize) -> Result<(), Breach> {
-        (copy.committed + 1..=last).try_for_each(|count| self.judge.apply(copy, count..=count, Law::Deterministic))
+    fn apply(&self, copy: &mut AppInstance, last: usize) -> Result<(), Violation> {
+        (copy.committed + 1..=last).try_for_each(|count| self.judge.apply(copy, count..=count, Invariant::Deterministic))
     }
 
-    fn restart(&self, mut copy: Instance, uncommitted: usize, law: Law) -> Result<Instance, Breach> {
+    fn restart(&self, mut copy: AppInstance, uncommitted: usize, law: Invariant) -> Result<AppInstance, Violation> {
         let what = format!("after a restart with {} committed and {uncommitted} uncommitted commands", self.count);
         // Wrong replies are left to the copies that commit these commands, which can name the cause.
         let _checked_later = law.catching(|| self.apply(&mut copy, self.count + uncommitted));
@@ -127,11 +127,11 @@ impl Drills<'_> {
     }
 
     /// A local snapshot is valid only on its own storage, so the copy that wrote it restores it.
-    fn restore_local_snapshot(&self, mut copy: Instance) -> Result<(), Breach> {
+    fn restore_local_snapshot(&self, mut copy: AppInstance) -> Result<(), Violation> {
         if copy.has_database() {
             return Ok(());
         }
-        Law::RestoresLocal.blamed("with a local snapshot", || {
+        Invariant::RestoresLocal.blamed("with a local snapshot", || {
             let Some(snapshot) = copy.app.freeze_local() else { return Ok(()) };
             copy.app.replace(&write_snapshot(snapshot)?)?;
             self.compare(&copy, &self.reference)
@@ -139,21 +139,21 @@ impl Drills<'_> {
     }
 
     /// Installs a snapshot like a member that crashes before the commit, and again after the sync.
-    fn restart_around_restore(&self) -> Result<(), Breach> {
-        Law::StoresRestored.blamed("after restoring a snapshot", || {
+    fn restart_around_restore(&self) -> Result<(), Violation> {
+        Invariant::StoresRestored.blamed("after restoring a snapshot", || {
             let (mut copy, bytes) = (self.judge.model.create()?, write_snapshot(self.reference.app.freeze())?);
             copy.app.replace(&bytes)?;
             copy = copy.reopen();
             copy.app.replace(&bytes)?;
             copy.commit(self.count)?;
             copy.sync()?;
-            self.restart(copy, 0, Law::StoresRestored).map(drop)
+            self.restart(copy, 0, Invariant::StoresRestored).map(drop)
         })
     }
 
-    fn compare(&self, found: &Instance, expected: &Instance) -> Result<(), Breach> {
+    fn compare(&self, found: &AppInstance, expected: &AppInstance) -> Result<(), Violation> {
         let both = (self.judge.model.compare_states)(&*found.app, &*expected.app);
-        both.map_or(Ok(()), |both| Err(Law::Deterministic.broken(format_args!("the state is wrong{both}"))))
+        both.map_or(Ok(()), |both| Err(Invariant::Deterministic.broken(format_args!("the state is wrong{both}"))))
     }
 }
 

@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 #[derive(Clone)]
 pub struct Failure {
     pub(crate) seed: u64,
-    pub(crate) breach: Breach,
+    pub(crate) breach: Violation,
 }
 
 impl Failure {
@@ -20,7 +20,7 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { seed, breach: Breach { law, finding } } = self;
+        let Self { seed, breach: Violation { law, finding } } = self;
         write!(f, "seed {seed}: {finding}\nProbable cause: {}.\nRepeat the run with `.seeds([{seed}])`.", law.cause())
     }
 }
@@ -34,13 +34,13 @@ impl fmt::Debug for Failure {
 impl core::error::Error for Failure {}
 
 #[derive(Clone, Debug)]
-pub(crate) struct Breach {
-    pub(crate) law: Law,
+pub(crate) struct Violation {
+    pub(crate) law: Invariant,
     pub(crate) finding: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Law {
+pub(crate) enum Invariant {
     Deterministic,
     Batches,
     Completes,
@@ -65,13 +65,13 @@ pub(crate) enum Law {
     Prefers,
 }
 
-impl Law {
-    pub(crate) fn broken(self, finding: impl fmt::Display) -> Breach {
-        Breach { law: self, finding: finding.to_string() }
+impl Invariant {
+    pub(crate) fn broken(self, finding: impl fmt::Display) -> Violation {
+        Violation { law: self, finding: finding.to_string() }
     }
 
     /// A panic in `work` breaks this law.
-    pub(crate) fn catching<T>(self, work: impl FnOnce() -> Result<T, Breach>) -> Result<T, Breach> {
+    pub(crate) fn catching<T>(self, work: impl FnOnce() -> Result<T, Violation>) -> Result<T, Violation> {
         catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
             let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref().copied());
             Err(self.broken(format_args!("panic: {}", text.unwrap_or("no message"))))
@@ -79,7 +79,7 @@ impl Law {
     }
 
     /// Any failure of `work` breaks this law, since the same work succeeds outside of `situation`.
-    pub(crate) fn blamed<T>(self, situation: &str, work: impl FnOnce() -> Result<T, Breach>) -> Result<T, Breach> {
+    pub(crate) fn blamed<T>(self, situation: &str, work: impl FnOnce() -> Result<T, Violation>) -> Result<T, Violation> {
         self.catching(work).map_err(|breach| self.broken(format_args!("{situation}, {}", breach.finding)))
     }
 

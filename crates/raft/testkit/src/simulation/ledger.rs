@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 
 use blockraft_raft::LogIndex;
 
-use crate::simulation::failure::{Breach, Law};
+use crate::simulation::failure::{Violation, Invariant};
 
 #[derive(Default)]
-pub(crate) struct Ledger {
+pub(crate) struct CommandLedger {
     /// By ticket.
-    commands: Vec<(Vec<u8>, Fate)>,
+    commands: Vec<(Vec<u8>, CommandOutcome)>,
     /// Tickets, as first applied.
     order: Vec<usize>,
     /// The log index of each command in `order`.
@@ -24,16 +24,16 @@ pub(crate) struct Ledger {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Fate {
+enum CommandOutcome {
     Open,
     Refused,
     Applied { count: usize },
 }
 
-impl Ledger {
+impl CommandLedger {
     /// Returns the command's ticket.
     pub(crate) fn submit(&mut self, command: Vec<u8>) -> usize {
-        self.commands.push((command, Fate::Open));
+        self.commands.push((command, CommandOutcome::Open));
         self.commands.len() - 1
     }
 
@@ -43,7 +43,7 @@ impl Ledger {
     }
 
     pub(crate) fn is_applied(&self, ticket: usize) -> bool {
-        matches!(self.commands[ticket].1, Fate::Applied { .. })
+        matches!(self.commands[ticket].1, CommandOutcome::Applied { .. })
     }
 
     /// The ticket that continues an unfinished call in the state `count`.
@@ -57,59 +57,59 @@ impl Ledger {
     }
 
     /// Records the log index that a member gave to the command `count`, after [`applied`](Self::applied).
-    pub(crate) fn indexed(&mut self, count: usize, index: LogIndex) -> Result<(), Breach> {
+    pub(crate) fn indexed(&mut self, count: usize, index: LogIndex) -> Result<(), Violation> {
         match self.indexes.get(count - 1) {
             Some(first) if *first == index => {}
             None if self.indexes.last() <= Some(&index) => self.indexes.push(index),
-            _ => return Err(Law::SameOrder.broken(format_args!("command {count} has the wrong log index {index}"))),
+            _ => return Err(Invariant::SameOrder.broken(format_args!("command {count} has the wrong log index {index}"))),
         }
         Ok(())
     }
 
-    pub(crate) fn applied(&mut self, ticket: usize, count: usize) -> Result<(), Breach> {
+    pub(crate) fn applied(&mut self, ticket: usize, count: usize) -> Result<(), Violation> {
         match self.commands[ticket].1 {
-            Fate::Applied { count: first } if first == count => Ok(()),
+            CommandOutcome::Applied { count: first } if first == count => Ok(()),
             _ if count != self.order.len() + 1 => {
-                Err(Law::SameOrder.broken(format_args!("members disagree on command {count}")))
+                Err(Invariant::SameOrder.broken(format_args!("members disagree on command {count}")))
             }
-            Fate::Applied { count: first } => {
-                Err(Law::Once.broken(format_args!("command {count} repeats command {first}")))
+            CommandOutcome::Applied { count: first } => {
+                Err(Invariant::Once.broken(format_args!("command {count} repeats command {first}")))
             }
-            Fate::Refused => Err(refused_and_applied(count)),
-            Fate::Open if self.due(count - 1) != self.joined.get(&ticket) => {
-                Err(Law::SameOrder.broken(format_args!("command {count} splits a call of `append_entries`")))
+            CommandOutcome::Refused => Err(refused_and_applied(count)),
+            CommandOutcome::Open if self.due(count - 1) != self.joined.get(&ticket) => {
+                Err(Invariant::SameOrder.broken(format_args!("command {count} splits a call of `append_entries`")))
             }
-            Fate::Open => {
-                self.commands[ticket].1 = Fate::Applied { count };
+            CommandOutcome::Open => {
+                self.commands[ticket].1 = CommandOutcome::Applied { count };
                 self.order.push(ticket);
                 Ok(())
             }
         }
     }
 
-    pub(crate) fn acknowledged(&mut self, ticket: usize, count: usize) -> Result<(), Breach> {
-        if self.commands[ticket].1 != (Fate::Applied { count }) {
-            return Err(Law::Once.broken(format_args!("the reply to command {count} went to another caller")));
+    pub(crate) fn acknowledged(&mut self, ticket: usize, count: usize) -> Result<(), Violation> {
+        if self.commands[ticket].1 != (CommandOutcome::Applied { count }) {
+            return Err(Invariant::Once.broken(format_args!("the reply to command {count} went to another caller")));
         }
         self.answered = self.answered.max(count);
         Ok(())
     }
 
-    pub(crate) fn refused(&mut self, ticket: usize) -> Result<(), Breach> {
-        match core::mem::replace(&mut self.commands[ticket].1, Fate::Refused) {
-            Fate::Applied { count } => Err(refused_and_applied(count)),
-            Fate::Open | Fate::Refused => Ok(()),
+    pub(crate) fn refused(&mut self, ticket: usize) -> Result<(), Violation> {
+        match core::mem::replace(&mut self.commands[ticket].1, CommandOutcome::Refused) {
+            CommandOutcome::Applied { count } => Err(refused_and_applied(count)),
+            CommandOutcome::Open | CommandOutcome::Refused => Ok(()),
         }
     }
 
     /// `before` is the value of `answered` when the read began.
-    pub(crate) fn read(&mut self, before: usize, count: usize) -> Result<(), Breach> {
+    pub(crate) fn read(&mut self, before: usize, count: usize) -> Result<(), Violation> {
         if self.due(count).is_some() {
-            return Err(Law::Linearizable.broken("a read saw a part of a call of `append_entries`"));
+            return Err(Invariant::Linearizable.broken("a read saw a part of a call of `append_entries`"));
         }
         if count < before {
             return Err(
-                Law::Linearizable.broken(format_args!("a read saw {count} commands after an answer with {before}"))
+                Invariant::Linearizable.broken(format_args!("a read saw {count} commands after an answer with {before}"))
             );
         }
         self.answered = self.answered.max(count);
@@ -117,6 +117,6 @@ impl Ledger {
     }
 }
 
-fn refused_and_applied(count: usize) -> Breach {
-    Law::Once.broken(format_args!("command {count} took effect, although it was refused"))
+fn refused_and_applied(count: usize) -> Violation {
+    Invariant::Once.broken(format_args!("command {count} took effect, although it was refused"))
 }

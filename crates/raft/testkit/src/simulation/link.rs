@@ -14,11 +14,11 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
-use crate::simulation::world::{Fault, World};
+use crate::simulation::world::{ProcessFault, RunState};
 
-pub(crate) struct Link {
+pub(crate) struct SimulatedLink {
     /// Gone at a crash, so that no destructor sends a frame.
-    life: Weak<Arc<World>>,
+    life: Weak<Arc<RunState>>,
     node: NodeId,
     sound: Arc<dyn Transport>,
     faulty: Arc<dyn Transport>,
@@ -27,8 +27,8 @@ pub(crate) struct Link {
     chunks: AtomicU32,
 }
 
-impl Link {
-    pub(crate) fn new(world: &World, life: Weak<Arc<World>>, node: NodeId, sound: Arc<dyn Transport>) -> Self {
+impl SimulatedLink {
+    pub(crate) fn new(world: &RunState, life: Weak<Arc<RunState>>, node: NodeId, sound: Arc<dyn Transport>) -> Self {
         let faulty = Arc::new(Faulty::new(Arc::clone(&sound), world.faults, world.draw(0..u64::MAX)));
         Self { life, node, sound, faulty, arrivals: Mutex::default(), chunks: AtomicU32::new(0) }
     }
@@ -38,7 +38,7 @@ impl Link {
     }
 }
 
-impl Hooks for Link {
+impl Hooks for SimulatedLink {
     fn inner(&self) -> &dyn Transport {
         self.current().as_ref()
     }
@@ -67,7 +67,7 @@ impl Hooks for Link {
         let is_last = self.chunks.fetch_add(1, Ordering::Relaxed) % 3 == 2;
         if world.one_in(if is_last { 2 } else { 16 }) {
             let after_changes = if world.one_in(3) { world.draw(1..7) as u32 } else { 5 };
-            world.strike(to, Fault::PowerCut { after_changes });
+            world.strike(to, ProcessFault::PowerCut { after_changes });
         }
         world.wait(1..40).await;
         true

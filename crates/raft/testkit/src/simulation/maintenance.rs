@@ -2,11 +2,11 @@
 
 use blockraft_raft::{Agreement, Comparison, Error, NodeId};
 
-use crate::simulation::failure::Law;
-use crate::simulation::watcher::Node;
-use crate::simulation::world::World;
+use crate::simulation::failure::Invariant;
+use crate::simulation::watcher::SimulatedNode;
+use crate::simulation::world::RunState;
 
-pub(crate) async fn maintain(world: &World, node: &Node) -> Result<(), Error> {
+pub(crate) async fn maintain(world: &RunState, node: &SimulatedNode) -> Result<(), Error> {
     match world.draw(0..3) {
         0 => transfer(world, node, world.victim()).await,
         1 => snapshot(world, node).await,
@@ -14,27 +14,27 @@ pub(crate) async fn maintain(world: &World, node: &Node) -> Result<(), Error> {
     }
 }
 
-pub(crate) async fn transfer(world: &World, node: &Node, target: NodeId) -> Result<(), Error> {
+pub(crate) async fn transfer(world: &RunState, node: &SimulatedNode, target: NodeId) -> Result<(), Error> {
     let was_leader = world.leads(target);
     let outcome = node.transfer_leadership(target).await;
     // Even a call that has failed may decide the next term.
-    let newest = world.running.lock().values().map(Node::current_term).fold(node.current_term(), Ord::max);
+    let newest = world.running.lock().values().map(SimulatedNode::current_term).fold(node.current_term(), Ord::max);
     world.priorities.overrides.lock().insert(target, newest.next());
     outcome?;
     world.report().leadership_transfers += u64::from(!was_leader);
     Ok(())
 }
 
-pub(crate) async fn snapshot(world: &World, node: &Node) -> Result<(), Error> {
+pub(crate) async fn snapshot(world: &RunState, node: &SimulatedNode) -> Result<(), Error> {
     node.snapshot().await?;
     world.report().requested_snapshots += 1;
     Ok(())
 }
 
-pub(crate) async fn compare(world: &World, node: &Node) -> Result<Comparison, Error> {
+pub(crate) async fn compare(world: &RunState, node: &SimulatedNode) -> Result<Comparison, Error> {
     let comparison = node.compare_replicas().await?;
     if !comparison.members.values().all(|member| matches!(member, Agreement::Equal | Agreement::Unknown(_))) {
-        world.judge.fail(Law::SameOrder.broken(format_args!("`compare_replicas` found a difference: {comparison:?}")));
+        world.judge.fail(Invariant::SameOrder.broken(format_args!("`compare_replicas` found a difference: {comparison:?}")));
     }
     world.report().replica_comparisons += u64::from(comparison.all_equal() && comparison.members.len() > 1);
     Ok(comparison)

@@ -11,10 +11,10 @@ use blockraft_raft::{App, COMMAND_BYTES_MAX, Database, LogIndex, Snapshot, Snaps
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 
-use crate::simulation::failure::{Breach, Law};
+use crate::simulation::failure::{Violation, Invariant};
 
 pub(crate) struct Model {
-    new_storage: Box<dyn Fn() -> Box<Open> + Send + Sync>,
+    new_storage: Box<dyn Fn() -> Box<OpenAppFn> + Send + Sync>,
     /// Whether a storage outlasts its application.
     pub(crate) can_reopen: bool,
     /// Makes clients repeat commands without an id, as a negative control.
@@ -23,19 +23,19 @@ pub(crate) struct Model {
     pub(crate) omits_priorities: bool,
     /// The real time after which `apply` is assumed to wait for a snapshot. It is halved each time that it expires.
     pub(crate) blocked_timeout: Mutex<Duration>,
-    pub(crate) command: Box<Draw>,
-    pub(crate) compare_states: Box<Compare>,
-    pub(crate) compare_replies: Box<Compare>,
+    pub(crate) command: Box<GenerateCommandFn>,
+    pub(crate) compare_states: Box<CompareFn>,
+    pub(crate) compare_replies: Box<CompareFn>,
 }
 
 /// Opens the application on the storage that the function owns.
-type Open = dyn Fn() -> Box<dyn Replica> + Send + Sync;
+type OpenAppFn = dyn Fn() -> Box<dyn ErasedApp> + Send + Sync;
 
 /// Generates a command for a state. Returns its encoding and its version.
-type Draw = dyn Fn(&mut StdRng, &dyn Any) -> Result<(Vec<u8>, u32), Breach> + Send + Sync;
+type GenerateCommandFn = dyn Fn(&mut StdRng, &dyn Any) -> Result<(Vec<u8>, u32), Violation> + Send + Sync;
 
 /// Describes a found and an expected value if they differ.
-type Compare = dyn Fn(&dyn Any, &dyn Any) -> Option<String> + Send + Sync;
+type CompareFn = dyn Fn(&dyn Any, &dyn Any) -> Option<String> + Send + Sync;
 
 pub(crate) type Reply = Box<dyn Any + Send>;
 
@@ -63,26 +63,26 @@ impl Model {
     }
 
     /// Starts the application on an empty storage. Like a member, it first asks for the position.
-    pub(crate) fn create(&self) -> Result<Instance, Breach> {
+    pub(crate) fn create(&self) -> Result<AppInstance, Violation> {
         let open = (self.new_storage)();
-        let mut instance = Instance { app: open(), open, committed: 0, synced: 0 };
+        let mut instance = AppInstance { app: open(), open, committed: 0, synced: 0 };
         if self.can_reopen && !instance.has_database() {
-            return Err(Law::Commits.broken("`with_database` needs a database, but `App::database` returns `None`"));
+            return Err(Invariant::Commits.broken("`with_database` needs a database, but `App::database` returns `None`"));
         }
         instance.position()?;
         Ok(instance)
     }
 }
 
-fn encode<A: App>(app: &A, command: &A::Command) -> Result<(Vec<u8>, u32), Breach> {
+fn encode<A: App>(app: &A, command: &A::Command) -> Result<(Vec<u8>, u32), Violation> {
     let (needed, version) = (A::command_version(command), app.app_version());
     if version < needed {
-        return Err(Law::Versions.broken(format_args!("a command needs version {needed}, but members run {version}")));
+        return Err(Invariant::Versions.broken(format_args!("a command needs version {needed}, but members run {version}")));
     }
     match postcard::to_vec(command) {
         Ok(bytes) if bytes.len() <= COMMAND_BYTES_MAX => Ok((bytes, needed)),
-        Ok(bytes) => Err(Law::Encodes.broken(format_args!("a command has {} bytes", bytes.len()))),
-        Err(error) => Err(Law::Encodes.broken(format_args!("postcard can't encode a command: {error}"))),
+        Ok(bytes) => Err(Invariant::Encodes.broken(format_args!("a command has {} bytes", bytes.len()))),
+        Err(error) => Err(Invariant::Encodes.broken(format_args!("postcard can't encode a command: {error}"))),
     }
 }
 
@@ -91,47 +91,47 @@ fn typed<T: Any>(value: &dyn Any) -> &T {
 }
 
 /// A copy of the application, with its storage.
-pub(crate) struct Instance {
+pub(crate) struct AppInstance {
     /// Dropped before the storage.
-    pub(crate) app: Box<dyn Replica>,
-    open: Box<Open>,
+    pub(crate) app: Box<dyn ErasedApp>,
+    open: Box<OpenAppFn>,
     /// The count of commands at the last commit.
     pub(crate) committed: usize,
     synced: usize,
 }
 
-impl Instance {
+impl AppInstance {
     pub(crate) fn has_database(&mut self) -> bool {
         self.app.as_database().is_some()
     }
 
-    pub(crate) fn commit(&mut self, count: usize) -> Result<(), Breach> {
+    pub(crate) fn commit(&mut self, count: usize) -> Result<(), Violation> {
         self.committed = count;
         self.store(count.to_le_bytes().to_vec())
     }
 
     /// Commits a new position for an entry without commands.
-    pub(crate) fn commit_nothing(&mut self) -> Result<(), Breach> {
-        Law::Commits.catching(|| self.store([&self.committed.to_le_bytes()[..], &[0xff]].concat()))?;
+    pub(crate) fn commit_nothing(&mut self) -> Result<(), Violation> {
+        Invariant::Commits.catching(|| self.store([&self.committed.to_le_bytes()[..], &[0xff]].concat()))?;
         // The position may be a part of the compared state.
         self.commit(self.committed)
     }
 
-    fn store(&mut self, position: Vec<u8>) -> Result<(), Breach> {
+    fn store(&mut self, position: Vec<u8>) -> Result<(), Violation> {
         let Some(database) = self.app.as_database() else { return Ok(()) };
         database.commit(&position).map_err(database_failed)?;
         difference(&self.position()?, &Some(position))
-            .map_or(Ok(()), |both| Err(Law::Commits.broken(format_args!("the position differs after a commit{both}"))))
+            .map_or(Ok(()), |both| Err(Invariant::Commits.broken(format_args!("the position differs after a commit{both}"))))
     }
 
-    fn position(&mut self) -> Result<Option<Vec<u8>>, Breach> {
+    fn position(&mut self) -> Result<Option<Vec<u8>>, Violation> {
         self.app.as_database().map_or(Ok(None), |database| database.position()).map_err(database_failed)
     }
 
-    pub(crate) fn sync(&mut self) -> Result<(), Breach> {
+    pub(crate) fn sync(&mut self) -> Result<(), Violation> {
         self.synced = self.committed;
         let Some(database) = self.app.as_database() else { return Ok(()) };
-        Law::Syncs.blamed("in `sync`", || database.sync().map_err(database_failed))
+        Invariant::Syncs.blamed("in `sync`", || database.sync().map_err(database_failed))
     }
 
     pub(crate) fn reopen(mut self) -> Self {
@@ -141,11 +141,11 @@ impl Instance {
     }
 
     /// Continues from the stored position, which may be that of any commit since the last sync.
-    pub(crate) fn resume(&mut self) -> Result<(), Breach> {
+    pub(crate) fn resume(&mut self) -> Result<(), Violation> {
         let (position, Self { committed, synced, .. }) = (self.position()?, self);
         let count = position.and_then(|bytes| bytes.first_chunk().copied()).map_or(0, usize::from_le_bytes);
         if !(*synced..=*committed).contains(&count) {
-            return Err(Law::Syncs.broken(format_args!(
+            return Err(Invariant::Syncs.broken(format_args!(
                 "a reopened database is at command {count}, although {synced} was synced and {committed} committed"
             )));
         }
@@ -154,33 +154,33 @@ impl Instance {
     }
 }
 
-fn database_failed(error: io::Error) -> Breach {
-    Law::Commits.broken(format_args!("the database failed: {error}"))
+fn database_failed(error: io::Error) -> Violation {
+    Invariant::Commits.broken(format_args!("the database failed: {error}"))
 }
 
-pub(crate) fn write_snapshot(snapshot: Snapshot) -> Result<Vec<u8>, Breach> {
+pub(crate) fn write_snapshot(snapshot: Snapshot) -> Result<Vec<u8>, Violation> {
     let mut bytes = Vec::new();
-    let failed = |error| Law::Restores.broken(format_args!("writing a snapshot failed: {error}"));
+    let failed = |error| Invariant::Restores.broken(format_args!("writing a snapshot failed: {error}"));
     snapshot.write_to(&mut bytes).map_err(failed)?;
     Ok(bytes)
 }
 
 /// An [`App`] with encoded commands.
-pub(crate) trait Replica: Any + Send + Sync {
+pub(crate) trait ErasedApp: Any + Send + Sync {
     /// Applies one batch, and returns a reply for each command.
-    fn execute(&mut self, batch: &[(LogIndex, Vec<u8>)]) -> Result<Vec<Reply>, Breach>;
+    fn execute(&mut self, batch: &[(LogIndex, Vec<u8>)]) -> Result<Vec<Reply>, Violation>;
     fn freeze(&self) -> Snapshot;
     fn freeze_local(&self) -> Option<Snapshot>;
-    fn replace(&mut self, snapshot: &[u8]) -> Result<(), Breach>;
+    fn replace(&mut self, snapshot: &[u8]) -> Result<(), Violation>;
     fn version(&self) -> u32;
     fn as_database(&mut self) -> Option<&mut dyn Database>;
 }
 
-impl<A: App> Replica for A {
-    fn execute(&mut self, batch: &[(LogIndex, Vec<u8>)]) -> Result<Vec<Reply>, Breach> {
+impl<A: App> ErasedApp for A {
+    fn execute(&mut self, batch: &[(LogIndex, Vec<u8>)]) -> Result<Vec<Reply>, Violation> {
         let decoded = batch.iter().map(|(index, bytes)| match postcard::from_bytes_exact(bytes) {
             Ok(command) => Ok((*index, command)),
-            Err(_) => Err(Law::Encodes.broken("postcard can't decode a command that it has encoded")),
+            Err(_) => Err(Invariant::Encodes.broken("postcard can't decode a command that it has encoded")),
         });
         let (mut commands, count) = (decoded.collect::<Result<Vec<_>, _>>()?.into_iter(), batch.len());
         // The model's copies have no member, but must follow the rules of a new group too.
@@ -190,7 +190,7 @@ impl<A: App> Replica for A {
             Ok(replies) if replies.len() != count => format!("returned {} replies for {count} commands", replies.len()),
             Ok(replies) => return Ok(replies.into_iter().map(|reply| Box::new(reply) as Reply).collect()),
         };
-        Err(Law::Completes.broken(format_args!("`apply_batch` {finding}")))
+        Err(Invariant::Completes.broken(format_args!("`apply_batch` {finding}")))
     }
 
     fn freeze(&self) -> Snapshot {
@@ -201,11 +201,11 @@ impl<A: App> Replica for A {
         self.local_snapshot()
     }
 
-    fn replace(&mut self, mut snapshot: &[u8]) -> Result<(), Breach> {
+    fn replace(&mut self, mut snapshot: &[u8]) -> Result<(), Violation> {
         match self.restore(SnapshotReader::new(&mut snapshot)) {
             Ok(()) if snapshot.is_empty() => Ok(()),
-            Ok(()) => Err(Law::Restores.broken(format_args!("`restore` left {} bytes unread", snapshot.len()))),
-            Err(error) => Err(Law::Restores.broken(format_args!("`restore` failed: {error}"))),
+            Ok(()) => Err(Invariant::Restores.broken(format_args!("`restore` left {} bytes unread", snapshot.len()))),
+            Err(error) => Err(Invariant::Restores.broken(format_args!("`restore` failed: {error}"))),
         }
     }
 

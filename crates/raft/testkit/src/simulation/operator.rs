@@ -8,13 +8,13 @@ use blockraft_raft::{Error, ErrorKind, NodeId};
 use tokio::time::timeout_at;
 
 use crate::addresses::placeholder;
-use crate::simulation::failure::{Breach, Law};
+use crate::simulation::failure::{Violation, Invariant};
 use crate::simulation::process::Process;
-use crate::simulation::watcher::Node;
-use crate::simulation::world::{FAULT_TIME, World};
+use crate::simulation::watcher::SimulatedNode;
+use crate::simulation::world::{FAULT_TIME, RunState};
 
 pub(crate) struct Operator<'a> {
-    world: &'a Arc<World>,
+    world: &'a Arc<RunState>,
     /// The members that are asked for changes.
     voters: BTreeSet<NodeId>,
     newest: NodeId,
@@ -22,7 +22,7 @@ pub(crate) struct Operator<'a> {
 
 impl<'a> Operator<'a> {
     /// Founds the group. Returns after the faults, once the last change is finished.
-    pub(crate) async fn run(world: &'a Arc<World>) -> Result<(), Breach> {
+    pub(crate) async fn run(world: &'a Arc<RunState>) -> Result<(), Violation> {
         let size = [1, 1, 2, 3, 3, 3, 3, 5][world.draw(0..8) as usize];
         let mut operator = Self { world, voters: (1..=size).map(NodeId).collect(), newest: NodeId(size) };
         world.members.lock().clone_from(&operator.voters);
@@ -46,7 +46,7 @@ impl<'a> Operator<'a> {
     }
 
     /// Adds a voter, or a learner that is later promoted or removed.
-    async fn add(&mut self) -> Result<(), Breach> {
+    async fn add(&mut self) -> Result<(), Violation> {
         self.newest.0 += 1;
         let Self { world, newest: id, .. } = *self;
         world.members.lock().insert(id);
@@ -58,7 +58,7 @@ impl<'a> Operator<'a> {
             world.outage().await;
             let members = self.insist("listing the members", async |node| node.members().await).await?;
             if members.voters.contains_key(&id) || members.incarnation(id).is_none() {
-                return Err(Law::Runs.broken(format_args!("member {id} didn't remain a learner: {members:?}")));
+                return Err(Invariant::Runs.broken(format_args!("member {id} didn't remain a learner: {members:?}")));
             }
             if world.one_in(4) {
                 world.members.lock().remove(&id);
@@ -75,7 +75,7 @@ impl<'a> Operator<'a> {
     }
 
     /// If the others are a majority, the member may first lose its data and get a successor.
-    async fn remove(&mut self, id: NodeId) -> Result<(), Breach> {
+    async fn remove(&mut self, id: NodeId) -> Result<(), Violation> {
         let world = self.world;
         world.members.lock().remove(&id);
         world.report().removed_leaders += u64::from(world.leads(id));
@@ -95,14 +95,14 @@ impl<'a> Operator<'a> {
     }
 
     /// Demotes a member, perhaps chooses any other voters, and makes all members voters again.
-    async fn change_roles(&self) -> Result<(), Breach> {
+    async fn change_roles(&self) -> Result<(), Violation> {
         let (world, id) = (self.world, self.world.victim());
         self.insist(&format!("demoting member {id}"), async |node| node.demote_member(id).await).await?;
         world.report().demoted_members += 1;
         let others = &self.voters - &[id].into();
         self.expect_voters(&others).await?;
         if world.one_in(3) {
-            let promote = async |node: Node| node.add_member(id, placeholder(id)).await;
+            let promote = async |node: SimulatedNode| node.add_member(id, placeholder(id)).await;
             return self.insist(&format!("promoting member {id} again"), promote).await;
         }
         let chosen = others.iter().copied().filter(|_| world.one_in(2)).chain([id]).collect();
@@ -111,7 +111,7 @@ impl<'a> Operator<'a> {
         self.set_voters(&chosen, &self.voters).await
     }
 
-    async fn set_voters(&self, old: &BTreeSet<NodeId>, new: &BTreeSet<NodeId>) -> Result<(), Breach> {
+    async fn set_voters(&self, old: &BTreeSet<NodeId>, new: &BTreeSet<NodeId>) -> Result<(), Violation> {
         self.insist(&format!("setting the voters {new:?}"), async |node| node.set_voters(new.clone()).await).await?;
         let mut report = self.world.report();
         report.demoted_members += old.difference(new).count() as u64;
@@ -120,17 +120,17 @@ impl<'a> Operator<'a> {
     }
 
     /// Checks after a while that no late request has undone a change, and that no member was removed.
-    async fn expect_voters(&self, voters: &BTreeSet<NodeId>) -> Result<(), Breach> {
+    async fn expect_voters(&self, voters: &BTreeSet<NodeId>) -> Result<(), Violation> {
         self.world.outage().await;
         let members = self.insist("listing the members", async |node| node.members().await).await?;
         if members.voters.keys().eq(voters) && members.learners.keys().eq(self.voters.difference(voters)) {
             return Ok(());
         }
-        Err(Law::Runs.broken(format_args!("the voters aren't {voters:?}: {members:?}")))
+        Err(Invariant::Runs.broken(format_args!("the voters aren't {voters:?}: {members:?}")))
     }
 
     /// Repeats a request after the errors that faults explain.
-    async fn insist<T>(&self, what: &str, request: impl AsyncFn(Node) -> Result<T, Error>) -> Result<T, Breach> {
+    async fn insist<T>(&self, what: &str, request: impl AsyncFn(SimulatedNode) -> Result<T, Error>) -> Result<T, Violation> {
         let (world, mut last) = (self.world, "no answer".to_owned());
         let attempts = async {
             loop {
@@ -148,7 +148,7 @@ impl<'a> Operator<'a> {
             }
         };
         let value = timeout_at(world.began + FAULT_TIME + PATIENCE, attempts).await.ok().flatten();
-        value.ok_or_else(|| Law::Recovers.broken(format_args!("{what} failed: {last}")))
+        value.ok_or_else(|| Invariant::Recovers.broken(format_args!("{what} failed: {last}")))
     }
 }
 

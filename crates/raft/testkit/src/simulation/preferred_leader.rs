@@ -5,11 +5,11 @@ use core::time::Duration;
 use blockraft_raft::{NodeId, Term};
 use tokio::time::{Instant, sleep};
 
-use crate::simulation::failure::{Breach, Law};
-use crate::simulation::world::World;
+use crate::simulation::failure::{Violation, Invariant};
+use crate::simulation::world::RunState;
 
 /// After the faults, a member of the highest priority must get the leadership and keep it.
-pub(crate) async fn check_preferred_leader(world: &World) -> Result<(), Breach> {
+pub(crate) async fn check_preferred_leader(world: &RunState) -> Result<(), Violation> {
     let priorities = &world.priorities;
     let Some(highest) = highest_of_unequal(world) else { return Ok(()) };
     let may_lead = |(id, term): &(NodeId, Term)| {
@@ -19,7 +19,7 @@ pub(crate) async fn check_preferred_leader(world: &World) -> Result<(), Breach> 
     while !leader(world).as_ref().is_some_and(may_lead) {
         if MOVE_TIME_MAX < began.elapsed() {
             let found = leader(world);
-            return Err(Law::Prefers.broken(format_args!("the leader {found:?} doesn't have priority {highest}")));
+            return Err(Invariant::Prefers.broken(format_args!("the leader {found:?} doesn't have priority {highest}")));
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -31,7 +31,7 @@ pub(crate) async fn check_preferred_leader(world: &World) -> Result<(), Breach> 
 }
 
 /// The leader has the highest priority, or was chosen by an explicit transfer.
-pub(crate) async fn check_leader_stays(world: &World) -> Result<(), Breach> {
+pub(crate) async fn check_leader_stays(world: &RunState) -> Result<(), Violation> {
     if highest_of_unequal(world).is_none() {
         return Ok(());
     }
@@ -41,16 +41,16 @@ pub(crate) async fn check_leader_stays(world: &World) -> Result<(), Breach> {
     if before == after {
         return Ok(());
     }
-    Err(Law::Prefers.broken(format_args!("without a fault, leadership moved from {before:?} to {after:?}")))
+    Err(Invariant::Prefers.broken(format_args!("without a fault, leadership moved from {before:?} to {after:?}")))
 }
 
 /// The highest priority of a member, unless all have the same.
-fn highest_of_unequal(world: &World) -> Option<i32> {
+fn highest_of_unequal(world: &RunState) -> Option<i32> {
     let all = Vec::from_iter(world.members.lock().iter().map(|id| world.priorities.of(*id)));
     all.iter().max().copied().filter(|highest| all.iter().any(|other| other != highest))
 }
 
-fn leader(world: &World) -> Option<(NodeId, Term)> {
+fn leader(world: &RunState) -> Option<(NodeId, Term)> {
     let running = world.running.lock();
     let leaders = running.iter().filter(|(_, node)| node.is_leader()).map(|(id, node)| (*id, node.current_term()));
     leaders.max_by_key(|(_, term)| *term)

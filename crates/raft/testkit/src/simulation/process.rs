@@ -13,23 +13,23 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use crate::addresses::member_list;
-use crate::simulation::failure::Law;
-use crate::simulation::link::Link;
+use crate::simulation::failure::Invariant;
+use crate::simulation::link::SimulatedLink;
 use crate::simulation::strain::delay;
-use crate::simulation::watcher::{INJECTED_FAILURE, Remains, Watcher};
-use crate::simulation::world::{FAULT_TIME, Fault, World};
+use crate::simulation::watcher::{INJECTED_FAILURE, PersistedState, CheckedApp};
+use crate::simulation::world::{FAULT_TIME, ProcessFault, RunState};
 
 pub(crate) struct Process {
-    world: Arc<World>,
+    world: Arc<RunState>,
     id: NodeId,
     storage: MemoryStorage,
-    remains: Arc<Mutex<Remains>>,
+    remains: Arc<Mutex<PersistedState>>,
     was_wiped: bool,
 }
 
 impl Process {
     /// Starts the member `id` on an empty storage, in the place of an earlier process.
-    pub(crate) fn spawn(world: &Arc<World>, id: NodeId) {
+    pub(crate) fn spawn(world: &Arc<RunState>, id: NodeId) {
         let (sender, mut faults) = mpsc::channel(1);
         let was_wiped = world.processes.lock().insert(id, sender).is_some();
         let process =
@@ -49,9 +49,9 @@ impl Process {
     }
 
     /// One start and its end. `None` if no other start follows.
-    async fn live(&self, faults: &mut mpsc::Receiver<Fault>) -> Option<()> {
+    async fn live(&self, faults: &mut mpsc::Receiver<ProcessFault>) -> Option<()> {
         let Self { world, id, storage, remains, .. } = self;
-        let watcher = world.judge.check(|| Watcher::new(*id, Arc::clone(&world.judge), Arc::clone(remains)))?;
+        let watcher = world.judge.check(|| CheckedApp::new(*id, Arc::clone(&world.judge), Arc::clone(remains)))?;
         let life = Arc::new(Arc::clone(world));
         let member = pin!(self.run(watcher, Arc::downgrade(&life)));
         let end = self.suffer(member, faults).await;
@@ -60,7 +60,7 @@ impl Process {
         storage.cut_power_after(None);
         storage.log_disk().repair();
         if world.one_in(2) {
-            let Remains { committed, synced, .. } = &mut *remains.lock();
+            let PersistedState { committed, synced, .. } = &mut *remains.lock();
             committed.clone_from(synced);
         }
         end
@@ -70,7 +70,7 @@ impl Process {
     async fn suffer(
         &self,
         mut member: Pin<&mut impl Future<Output = Error>>,
-        faults: &mut mpsc::Receiver<Fault>,
+        faults: &mut mpsc::Receiver<ProcessFault>,
     ) -> Option<()> {
         let Self { world, id, storage, .. } = self;
         let (mut is_armed, mut is_stopping, mut polls) = (false, false, (Instant::now(), 0));
@@ -107,23 +107,23 @@ impl Process {
                 }
             };
             match fault {
-                Fault::Restart => return Some(()),
+                ProcessFault::Restart => return Some(()),
                 _ if !world.has_faults() || is_armed && !storage.awaits_power_cut() => {}
-                Fault::Crash => {
+                ProcessFault::Crash => {
                     world.report().crashes += 1;
                     return Some(());
                 }
-                Fault::PowerCut { after_changes } => {
+                ProcessFault::PowerCut { after_changes } => {
                     is_armed = true;
                     storage.cut_power_after(Some(after_changes));
                 }
-                Fault::Shutdown => {
+                ProcessFault::Shutdown => {
                     let Some(node) = world.node(*id) else { continue };
                     is_stopping = true;
                     world.tasks.spawn(async move { node.shutdown().await });
                 }
-                Fault::ApplicationFailure => self.remains.lock().fails_before = Some(world.began + FAULT_TIME),
-                Fault::Pause => {
+                ProcessFault::ApplicationFailure => self.remains.lock().fails_before = Some(world.began + FAULT_TIME),
+                ProcessFault::Pause => {
                     world.report().pauses += 1;
                     let mut pause = pin!(world.outage());
                     loop {
@@ -139,7 +139,7 @@ impl Process {
     }
 
     /// Runs the member, and returns the reason of its stop.
-    async fn run(&self, watcher: Watcher, life: Weak<Arc<World>>) -> Error {
+    async fn run(&self, watcher: CheckedApp, life: Weak<Arc<RunState>>) -> Error {
         let (world, id, remains) = (Arc::clone(&self.world), self.id, Arc::clone(&self.remains));
         let list = member_list(world.members.lock().iter().copied().filter(|other| *other != id).chain([id]));
         let builder = RaftNode::builder(id, Deduplicated::new(watcher))
@@ -150,7 +150,7 @@ impl Process {
         let builder = builder.transport(move |binding: Binding| async move {
             remains.lock().is_loaded = true;
             let endpoint = world.network.clone().open(binding).await?;
-            Ok(Arc::new(Hooked(Link::new(&world, life, id, endpoint))))
+            Ok(Arc::new(Hooked(SimulatedLink::new(&world, life, id, endpoint))))
         });
         let (spawn, spawned) = oneshot::channel();
         let owner = async {
@@ -175,7 +175,7 @@ impl Process {
             _ => false,
         };
         if !is_expected {
-            self.world.judge.fail(Law::Runs.broken(format_args!("member {} stopped: {reason:?}", self.id)));
+            self.world.judge.fail(Invariant::Runs.broken(format_args!("member {} stopped: {reason:?}", self.id)));
         }
     }
 }

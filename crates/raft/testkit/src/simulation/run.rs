@@ -11,7 +11,7 @@ use tokio::time::{sleep_until, timeout};
 use crate::simulation::clients::{make_requests, read, write};
 use crate::simulation::damage::{damage_entries, strand_a_follower};
 use crate::simulation::drills::run_drills;
-use crate::simulation::failure::{Breach, Law};
+use crate::simulation::failure::{Violation, Invariant};
 use crate::simulation::maintenance::{compare, snapshot, transfer};
 use crate::simulation::model::Model;
 use crate::simulation::nemesis::make_faults;
@@ -19,14 +19,14 @@ use crate::simulation::operator::Operator;
 use crate::simulation::preferred_leader::{MOVE_TIME_MAX, check_leader_stays, check_preferred_leader};
 use crate::simulation::report::Report;
 use crate::simulation::strain::strain_one_member;
-use crate::simulation::watcher::Judge;
-use crate::simulation::world::{FAULT_TIME, World};
+use crate::simulation::watcher::Checker;
+use crate::simulation::world::{FAULT_TIME, RunState};
 
 /// Adds the run to `report`.
-pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<Report, Breach> {
+pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<Report, Violation> {
     report.seeds += 1;
     let ((breaches, mut found), (ledger, replies, latest, snapshots, strains)) = (mpsc::channel(1), Default::default());
-    let judge = Arc::new(Judge {
+    let judge = Arc::new(Checker {
         model: Arc::clone(model),
         ledger,
         replies,
@@ -38,22 +38,22 @@ pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<R
     });
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     runtime.expect("a runtime without I/O needs no resources").block_on(Tasks::run(|tasks| async move {
-        let world = Arc::new(World::new(judge, tasks, seed));
+        let world = Arc::new(RunState::new(judge, tasks, seed));
         let played = tokio::select! {
             biased;
             Some(breach) = found.recv() => return Err(breach),
             played = timeout(RUN_TIME_MAX + MOVE_TIME_MAX, play(&world)) => played,
         };
         found.try_recv().map_or(Ok(()), Err)?;
-        played.unwrap_or_else(|_| Err(Law::Recovers.broken("a request never ended"))).map_err(|breach| {
+        played.unwrap_or_else(|_| Err(Invariant::Recovers.broken("a request never ended"))).map_err(|breach| {
             breach.law.broken(format_args!("{}\n  members: {:?}", breach.finding, world.running.lock().values()))
         })?;
-        Law::NeverPanics.catching(|| run_drills(&world.judge, &mut world.fork()))?;
+        Invariant::NeverPanics.catching(|| run_drills(&world.judge, &mut world.fork()))?;
         Ok(world.report().clone())
     }))
 }
 
-async fn play(world: &Arc<World>) -> Result<(), Breach> {
+async fn play(world: &Arc<RunState>) -> Result<(), Violation> {
     let (open, mut requests) = mpsc::channel(1);
     world.tasks.spawn(make_requests(Arc::clone(world), open));
     world.tasks.spawn(make_faults(Arc::clone(world)));
@@ -67,7 +67,7 @@ async fn play(world: &Arc<World>) -> Result<(), Breach> {
     sleep_until(last_failure.map_or(world.began, |failed| failed + TRANSFER_PAUSE + REST)).await;
     let members = world.members.lock().clone();
     for id in &members {
-        let broken = |what: &str| Law::Recovers.broken(format_args!("after the faults, member {id} {what}"));
+        let broken = |what: &str| Invariant::Recovers.broken(format_args!("after the faults, member {id} {what}"));
         let failed = |error| broken(&format!("fails: {error:?}"));
         let node = world.node(*id).ok_or_else(|| broken("doesn't start"))?;
         read(world, &node).await.map_err(failed)?;

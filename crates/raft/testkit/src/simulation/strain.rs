@@ -3,66 +3,66 @@
 use core::time::Duration;
 use std::sync::{Arc, Weak};
 
-use blockraft_raft::internal::Work;
+use blockraft_raft::internal::StorageWork;
 use blockraft_raft::{Error, NodeId};
 use tokio::time::{Instant, sleep};
 
 use crate::addresses::placeholder;
 use crate::simulation::clients::{read, write, write_padded};
-use crate::simulation::failure::{Breach, Law};
+use crate::simulation::failure::{Violation, Invariant};
 use crate::simulation::maintenance::transfer;
-use crate::simulation::watcher::{Node, Strain};
-use crate::simulation::world::World;
+use crate::simulation::watcher::{SimulatedNode, AppFault};
+use crate::simulation::world::RunState;
 
-impl Strain {
-    fn draw(world: &World) -> Self {
+impl AppFault {
+    fn draw(world: &RunState) -> Self {
         let all =
             [Self::SlowApply, Self::HangingApply, Self::HangingSnapshot, Self::HangingRestore, Self::FailingSnapshot];
         all[world.draw(0..5) as usize]
     }
 
-    const fn blocks(self, work: Work) -> bool {
+    const fn blocks(self, work: StorageWork) -> bool {
         matches!(
             (self, work),
-            (Self::HangingApply, Work::Apply(_))
-                | (Self::HangingSnapshot, Work::Flush | Work::Export)
-                | (Self::HangingRestore, Work::Restore)
+            (Self::HangingApply, StorageWork::Apply(_))
+                | (Self::HangingSnapshot, StorageWork::Flush | StorageWork::Export)
+                | (Self::HangingRestore, StorageWork::Restore)
         )
     }
 }
 
 /// Waits for as long as `work` takes at the member `id`.
-pub(crate) async fn delay(world: Weak<World>, id: NodeId, work: Work) {
+pub(crate) async fn delay(world: Weak<RunState>, id: NodeId, work: StorageWork) {
     let Some(world) = world.upgrade() else { return };
     let (began, strain) = (Instant::now(), || world.judge.strains.lock().get(&id).copied());
-    let slow_time = if let Work::Apply(commands) = work { SLOW_COMMAND * commands as u32 } else { Duration::ZERO };
+    let slow_time = if let StorageWork::Apply(commands) = work { SLOW_COMMAND * commands as u32 } else { Duration::ZERO };
     if world.one_in(4) {
         world.wait(1..4).await;
     }
-    while strain().is_some_and(|now| now.blocks(work) || now == Strain::SlowApply && began.elapsed() < slow_time) {
+    while strain().is_some_and(|now| now.blocks(work) || now == AppFault::SlowApply && began.elapsed() < slow_time) {
         sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Strains `victim` for a moment, among the other faults.
-pub(crate) async fn strain_briefly(world: Arc<World>, victim: NodeId) {
+pub(crate) async fn strain_briefly(world: Arc<RunState>, victim: NodeId) {
     begin(&world, victim);
     world.outage().await;
     world.judge.strains.lock().remove(&victim);
 }
 
 /// Strains one of three or more healthy voters, under enough writes to fill the logs several times.
-pub(crate) async fn strain_one_member(world: &World) -> Result<(), Breach> {
+pub(crate) async fn strain_one_member(world: &RunState) -> Result<(), Violation> {
     let victim = world.pick(world.members.lock().iter().copied()).filter(|_| world.one_in(3));
     let victim = victim.or_else(|| world.members.lock().iter().copied().find(|id| world.leads(*id)));
     let Some((victim, patient)) = victim.and_then(|id| Some((id, world.node(id)?))) else { return Ok(()) };
     world.report().strained_leaders += u64::from(world.leads(victim));
     let strain = begin(world, victim);
-    let broken = |what: String| Law::Isolates.broken(format_args!("with {strain:?} at member {victim}, {what}"));
+    let broken = |what: String| Invariant::Isolates.broken(format_args!("with {strain:?} at member {victim}, {what}"));
     let others = Vec::from_iter(world.running.lock().iter().map(|(id, node)| (*id, node.clone())));
     let others =
         Vec::from_iter(others.into_iter().filter(|(id, _)| *id != victim && world.members.lock().contains(id)));
-    if strain == Strain::HangingRestore {
+    if strain == AppFault::HangingRestore {
         others.iter().for_each(|(id, _)| world.network.disconnect(victim, *id));
     }
     keep_writing(world, victim, &others).await.map_err(broken)?;
@@ -85,15 +85,15 @@ pub(crate) async fn strain_one_member(world: &World) -> Result<(), Breach> {
     recovered.await.map_err(|error| broken(format!("it doesn't recover: {error:?}")))
 }
 
-fn begin(world: &World, victim: NodeId) -> Strain {
-    let strain = Strain::draw(world);
+fn begin(world: &RunState, victim: NodeId) -> AppFault {
+    let strain = AppFault::draw(world);
     world.judge.strains.lock().insert(victim, strain);
     world.report().strained_members += 1;
     strain
 }
 
 /// Writes at the `others`, and watches the length of every log.
-async fn keep_writing(world: &World, victim: NodeId, others: &[(NodeId, Node)]) -> Result<(), String> {
+async fn keep_writing(world: &RunState, victim: NodeId, others: &[(NodeId, SimulatedNode)]) -> Result<(), String> {
     let first = others[0].1.last_entry().unwrap_or_default().index;
     let (began, mut served, mut count) = (Instant::now(), Instant::now(), 0);
     while count < WRITES || began.elapsed() < OUTAGE_MAX {

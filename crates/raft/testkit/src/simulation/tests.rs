@@ -12,8 +12,8 @@ use tokio::sync::oneshot;
 use crate::addresses::{member_list, placeholder};
 use crate::simulation::Simulation;
 use crate::simulation::database_tests::queue_simulation;
-use crate::simulation::failure::{Breach, Failure, Law};
-use crate::simulation::ledger::Ledger;
+use crate::simulation::failure::{Violation, Failure, Invariant};
+use crate::simulation::ledger::CommandLedger;
 use crate::simulation::model::difference;
 
 /// A cache that evicts its lowest key. Its snapshot has the order of the hash map.
@@ -134,7 +134,7 @@ fn simulation(flaw: Option<Flaw>) -> Simulation {
 }
 
 /// The failure, and its repetition by the seed.
-fn flagged(flaw: Flaw, law: Law, words: &str) -> [Failure; 2] {
+fn flagged(flaw: Flaw, law: Invariant, words: &str) -> [Failure; 2] {
     let first = simulation(Some(flaw)).check().unwrap_err();
     let failures = [simulation(Some(flaw)).seeds([first.seed()]).check().unwrap_err(), first];
     for failure in &failures {
@@ -180,8 +180,8 @@ fn the_same_seeds_give_the_same_trace() {
 
 #[test]
 fn a_dependence_on_hash_order_is_flagged_and_repeated() {
-    flagged(Flaw::EvictsInHashOrder, Law::Deterministic, "order of a hash map");
-    flagged(Flaw::RepliesInHashOrder, Law::Deterministic, "the replies to command");
+    flagged(Flaw::EvictsInHashOrder, Invariant::Deterministic, "order of a hash map");
+    flagged(Flaw::RepliesInHashOrder, Invariant::Deterministic, "the replies to command");
 }
 
 #[test]
@@ -191,32 +191,32 @@ fn a_wrong_snapshot_or_restore_is_flagged_and_repeated() {
         (Flaw::KeepsOldPairs, "after restoring"),
         (Flaw::ReadsTooLittle, "unread"),
     ] {
-        let [first, again] = flagged(flaw, Law::Restores, words).map(|failure| failure.to_string());
+        let [first, again] = flagged(flaw, Invariant::Restores, words).map(|failure| failure.to_string());
         assert_eq!(first.lines().next(), again.lines().next());
     }
 }
 
 #[test]
 fn a_dependence_on_batch_boundaries_is_flagged_and_repeated() {
-    flagged(Flaw::CountsOneEvictionPerBatch, Law::Batches, "with several commands in one batch");
-    flagged(Flaw::RepliesWithFirstIndex, Law::Batches, "in one batch, the replies to command");
+    flagged(Flaw::CountsOneEvictionPerBatch, Invariant::Batches, "with several commands in one batch");
+    flagged(Flaw::RepliesWithFirstIndex, Invariant::Batches, "in one batch, the replies to command");
 }
 
 #[test]
 fn an_incomplete_or_failed_batch_is_flagged_and_repeated() {
-    flagged(Flaw::TakesOneCommand, Law::Completes, "`apply_batch` took 1 of ");
-    flagged(Flaw::RepliesOnce, Law::Completes, "`apply_batch` returned 1 replies for ");
-    flagged(Flaw::Fails, Law::Completes, "`apply_batch` failed: no such key");
+    flagged(Flaw::TakesOneCommand, Invariant::Completes, "`apply_batch` took 1 of ");
+    flagged(Flaw::RepliesOnce, Invariant::Completes, "`apply_batch` returned 1 replies for ");
+    flagged(Flaw::Fails, Invariant::Completes, "`apply_batch` failed: no such key");
 }
 
 #[test]
 fn a_wrong_local_snapshot_is_flagged_and_repeated() {
-    flagged(Flaw::LocalSnapshotForgetsField, Law::RestoresLocal, "index: 0");
+    flagged(Flaw::LocalSnapshotForgetsField, Invariant::RestoresLocal, "index: 0");
 }
 
 #[test]
 fn a_panic_is_reported_with_its_message() {
-    flagged(Flaw::Panics, Law::NeverPanics, "the cache is full");
+    flagged(Flaw::Panics, Invariant::NeverPanics, "the cache is full");
 }
 
 #[test]
@@ -227,33 +227,33 @@ fn a_database_is_judged_by_its_fingerprint_its_replies_and_its_position() {
         checked.err().map(|failure| failure.breach.law)
     };
     assert_eq!(law(None, 2), None);
-    assert_eq!(law(Some(Flaw::EvictsInHashOrder), 20), Some(Law::Deterministic));
-    assert_eq!(law(Some(Flaw::ForgetsField), 20), Some(Law::Restores));
-    assert_eq!(law(Some(Flaw::ForgetsPosition), 20), Some(Law::Commits));
+    assert_eq!(law(Some(Flaw::EvictsInHashOrder), 20), Some(Invariant::Deterministic));
+    assert_eq!(law(Some(Flaw::ForgetsField), 20), Some(Invariant::Restores));
+    assert_eq!(law(Some(Flaw::ForgetsPosition), 20), Some(Invariant::Commits));
 }
 
 #[test]
 fn the_ledger_notices_each_wrong_history() {
-    let law = |history: fn(&mut Ledger) -> Result<(), Breach>| {
-        let mut ledger = Ledger::default();
+    let law = |history: fn(&mut CommandLedger) -> Result<(), Violation>| {
+        let mut ledger = CommandLedger::default();
         assert_eq!([ledger.submit(Vec::new()), ledger.submit(Vec::new())], [0, 1]);
         ledger.applied(0, 1).unwrap();
         history(&mut ledger).err().map(|breach| breach.law)
     };
     assert_eq!(law(|ledger| ledger.applied(0, 1).and(ledger.read(ledger.answered, 0)).and(ledger.refused(1))), None);
-    assert_eq!(law(|ledger| ledger.applied(1, 1)), Some(Law::SameOrder));
-    assert_eq!(law(|ledger| ledger.applied(0, 2)), Some(Law::Once));
-    assert_eq!(law(|ledger| ledger.refused(0)), Some(Law::Once));
-    assert_eq!(law(|ledger| ledger.refused(1).and(ledger.applied(1, 2))), Some(Law::Once));
-    assert_eq!(law(|ledger| ledger.acknowledged(1, 1)), Some(Law::Once));
-    assert_eq!(law(|ledger| ledger.acknowledged(0, 1).and(ledger.read(ledger.answered, 0))), Some(Law::Linearizable));
-    assert_eq!(law(|ledger| ledger.read(0, 1).and(ledger.read(ledger.answered, 0))), Some(Law::Linearizable));
+    assert_eq!(law(|ledger| ledger.applied(1, 1)), Some(Invariant::SameOrder));
+    assert_eq!(law(|ledger| ledger.applied(0, 2)), Some(Invariant::Once));
+    assert_eq!(law(|ledger| ledger.refused(0)), Some(Invariant::Once));
+    assert_eq!(law(|ledger| ledger.refused(1).and(ledger.applied(1, 2))), Some(Invariant::Once));
+    assert_eq!(law(|ledger| ledger.acknowledged(1, 1)), Some(Invariant::Once));
+    assert_eq!(law(|ledger| ledger.acknowledged(0, 1).and(ledger.read(ledger.answered, 0))), Some(Invariant::Linearizable));
+    assert_eq!(law(|ledger| ledger.read(0, 1).and(ledger.read(ledger.answered, 0))), Some(Invariant::Linearizable));
 }
 
 #[test]
 fn the_ledger_notices_a_log_index_that_differs_or_falls() {
     let is_valid = |history: &[(usize, u64)]| {
-        let mut ledger = Ledger::default();
+        let mut ledger = CommandLedger::default();
         history.iter().all(|(count, index)| ledger.indexed(*count, LogIndex(*index)).is_ok())
     };
     assert!(is_valid(&[(1, 5), (2, 5), (3, 7), (1, 5)]));
@@ -263,7 +263,7 @@ fn the_ledger_notices_a_log_index_that_differs_or_falls() {
 #[test]
 fn the_ledger_notices_a_split_call() {
     let is_valid = |order: &[usize]| {
-        let mut ledger = Ledger::default();
+        let mut ledger = CommandLedger::default();
         let [_, call @ ..] = [(); 3].map(|()| ledger.submit(Vec::new()));
         ledger.join(call.into_iter());
         order.iter().zip(1..).all(|(ticket, count)| ledger.applied(*ticket, count).is_ok())
@@ -278,7 +278,7 @@ fn a_command_that_is_repeated_without_a_request_id_takes_effect_twice() {
     let mut simulation = simulation(None);
     Arc::get_mut(&mut simulation.model).unwrap().omits_request_ids = true;
     let failure = simulation.check().unwrap_err();
-    assert!(failure.breach.law == Law::Once && failure.breach.finding.contains("repeats command"), "{failure}");
+    assert!(failure.breach.law == Invariant::Once && failure.breach.finding.contains("repeats command"), "{failure}");
 }
 
 #[test]
@@ -286,7 +286,7 @@ fn members_that_ignore_their_priorities_are_flagged() {
     let mut simulation = simulation(None);
     Arc::get_mut(&mut simulation.model).unwrap().omits_priorities = true;
     let failure = simulation.check().unwrap_err();
-    assert!(failure.breach.law == Law::Prefers && failure.breach.finding.contains("have priority"), "{failure}");
+    assert!(failure.breach.law == Invariant::Prefers && failure.breach.finding.contains("have priority"), "{failure}");
 }
 
 #[test]
@@ -300,17 +300,17 @@ fn long_values_are_shown_around_their_difference() {
 #[test]
 fn the_simulation_notices_each_mistake_of_a_raft_node() {
     for (mistake, laws) in [
-        ("RepeatedBatchExecuted", &[Law::Once][..]),
-        ("BatchInDoubtWithdrawn", &[Law::Once]),
-        ("InstallationNotReconciled", &[Law::Runs]),
-        ("StartWithFirstMembers", &[Law::Runs, Law::Recovers, Law::SameOrder, Law::Linearizable]),
-        ("ReadWithoutCatchUp", &[Law::Linearizable]),
-        ("SnapshotOfferIgnored", &[Law::Recovers]),
-        ("FollowerLogUnlimited", &[Law::Isolates]),
-        ("FullLeaderStays", &[Law::Isolates]),
-        ("ExplicitTransferUndone", &[Law::Prefers]),
-        ("DamageIgnored", &[Law::Recovers, Law::Isolates]),
-        ("DamageStopsCompaction", &[Law::Runs]),
+        ("RepeatedBatchExecuted", &[Invariant::Once][..]),
+        ("BatchInDoubtWithdrawn", &[Invariant::Once]),
+        ("InstallationNotReconciled", &[Invariant::Runs]),
+        ("StartWithFirstMembers", &[Invariant::Runs, Invariant::Recovers, Invariant::SameOrder, Invariant::Linearizable]),
+        ("ReadWithoutCatchUp", &[Invariant::Linearizable]),
+        ("SnapshotOfferIgnored", &[Invariant::Recovers]),
+        ("FollowerLogUnlimited", &[Invariant::Isolates]),
+        ("FullLeaderStays", &[Invariant::Isolates]),
+        ("ExplicitTransferUndone", &[Invariant::Prefers]),
+        ("DamageIgnored", &[Invariant::Recovers, Invariant::Isolates]),
+        ("DamageStopsCompaction", &[Invariant::Runs]),
     ] {
         blockraft_raft::mutations::choose(Some(mistake));
         blockraft_driver::mutations::choose(Some(mistake));

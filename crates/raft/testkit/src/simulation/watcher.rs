@@ -11,58 +11,58 @@ use rand::rngs::StdRng;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::simulation::failure::{Breach, Law};
-use crate::simulation::ledger::Ledger;
-use crate::simulation::model::{Instance, Model, Reply, write_snapshot};
+use crate::simulation::failure::{Violation, Invariant};
+use crate::simulation::ledger::CommandLedger;
+use crate::simulation::model::{AppInstance, Model, Reply, write_snapshot};
 use crate::simulation::report::Report;
 
-pub(crate) type Node = RaftNode<Deduplicated<Watcher>>;
+pub(crate) type SimulatedNode = RaftNode<Deduplicated<CheckedApp>>;
 
 /// What the watchers and clients of a run share.
-pub(crate) struct Judge {
+pub(crate) struct Checker {
     pub(crate) model: Arc<Model>,
-    pub(crate) ledger: Mutex<Ledger>,
+    pub(crate) ledger: Mutex<CommandLedger>,
     /// The first reply to each command, in their order.
     pub(crate) replies: Mutex<Vec<Reply>>,
     /// The state that the command generator sees.
-    pub(crate) latest: Mutex<Option<Instance>>,
-    pub(crate) snapshots: Mutex<Snapshots>,
-    pub(crate) strains: Mutex<BTreeMap<NodeId, Strain>>,
+    pub(crate) latest: Mutex<Option<AppInstance>>,
+    pub(crate) snapshots: Mutex<SnapshotRecords>,
+    pub(crate) strains: Mutex<BTreeMap<NodeId, AppFault>>,
     pub(crate) report: Mutex<Report>,
-    pub(crate) breaches: mpsc::Sender<Breach>,
+    pub(crate) breaches: mpsc::Sender<Violation>,
 }
 
-impl Judge {
+impl Checker {
     /// Ends the run.
-    pub(crate) fn fail(&self, breach: Breach) {
+    pub(crate) fn fail(&self, breach: Violation) {
         let _only_the_first_counts = self.breaches.try_send(breach);
     }
 
     /// Runs `work` unless a law is broken already. An error or a panic ends the run.
-    pub(crate) fn check<T>(&self, work: impl FnOnce() -> Result<T, Breach>) -> Option<T> {
+    pub(crate) fn check<T>(&self, work: impl FnOnce() -> Result<T, Violation>) -> Option<T> {
         if self.breaches.capacity() == 0 {
             return None;
         }
-        Law::NeverPanics.catching(work).map_err(|breach| self.fail(breach)).ok()
+        Invariant::NeverPanics.catching(work).map_err(|breach| self.fail(breach)).ok()
     }
 
     /// Generates a command for the newest state of any member. Returns its ticket and its version.
-    pub(crate) fn generate(&self, chance: &mut StdRng) -> Result<(usize, u32), Breach> {
+    pub(crate) fn generate(&self, chance: &mut StdRng) -> Result<(usize, u32), Violation> {
         let (mut slot, count) = (self.latest.lock(), self.replies.lock().len());
         let latest = slot.take().map_or_else(|| self.model.create(), Ok)?;
         let latest = slot.insert(latest);
-        (latest.committed + 1..=count).try_for_each(|count| self.step(latest, count, Law::Deterministic))?;
+        (latest.committed + 1..=count).try_for_each(|count| self.step(latest, count, Invariant::Deterministic))?;
         let (command, version) = (self.model.command)(chance, &*latest.app)?;
         Ok((self.ledger.lock().submit(command), version))
     }
 
-    pub(crate) fn step(&self, replica: &mut Instance, count: usize, law: Law) -> Result<(), Breach> {
+    pub(crate) fn step(&self, replica: &mut AppInstance, count: usize, law: Invariant) -> Result<(), Violation> {
         self.apply(replica, count..=count, law)?;
         replica.commit(count)
     }
 
     /// Applies the commands `batch` in one call. Another reply than the first breaks `law`.
-    pub(crate) fn apply(&self, replica: &mut Instance, batch: RangeInclusive<usize>, law: Law) -> Result<(), Breach> {
+    pub(crate) fn apply(&self, replica: &mut AppInstance, batch: RangeInclusive<usize>, law: Invariant) -> Result<(), Violation> {
         let commands = Vec::from_iter(batch.clone().map(|count| self.ledger.lock().command(count)));
         for (count, reply) in batch.zip(replica.app.execute(&commands)?) {
             let mut replies = self.replies.lock();
@@ -75,16 +75,16 @@ impl Judge {
         Ok(())
     }
 
-    fn replay(&self, count: usize) -> Result<Instance, Breach> {
+    fn replay(&self, count: usize) -> Result<AppInstance, Violation> {
         let mut replica = self.model.create()?;
-        (1..=count).try_for_each(|count| self.step(&mut replica, count, Law::Deterministic))?;
+        (1..=count).try_for_each(|count| self.step(&mut replica, count, Invariant::Deterministic))?;
         Ok(replica)
     }
 }
 
 /// What is wrong with a member's application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Strain {
+pub(crate) enum AppFault {
     SlowApply,
     /// In `apply`, or in a read that keeps `apply` waiting.
     HangingApply,
@@ -94,7 +94,7 @@ pub(crate) enum Strain {
 }
 
 #[derive(Default)]
-pub(crate) struct Snapshots {
+pub(crate) struct SnapshotRecords {
     /// The application's snapshots by count. A member's snapshot holds only the count, so that the order of a hash map
     /// affects neither `compare_replicas` nor the run.
     bytes: BTreeMap<usize, Vec<u8>>,
@@ -104,21 +104,21 @@ pub(crate) struct Snapshots {
 
 /// The content of a watcher's database.
 #[derive(Clone, Default)]
-pub(crate) struct Stored {
+pub(crate) struct DatabaseContents {
     count: usize,
     position: Option<Vec<u8>>,
-    requests: Requests,
+    requests: EncodedRequests,
 }
 
-type Requests = Arc<BTreeMap<u64, Vec<u8>>>;
+type EncodedRequests = Arc<BTreeMap<u64, Vec<u8>>>;
 
 /// What outlasts a member's process, beside its storage.
 #[derive(Default)]
-pub(crate) struct Remains {
+pub(crate) struct PersistedState {
     /// Whether the watcher acts as a database.
     pub(crate) is_database: bool,
-    pub(crate) committed: Stored,
-    pub(crate) synced: Stored,
+    pub(crate) committed: DatabaseContents,
+    pub(crate) synced: DatabaseContents,
     /// Whether the process has loaded its stored state.
     pub(crate) is_loaded: bool,
     /// The next call of `apply_batch` or `restore` fails, if it comes before this time.
@@ -126,24 +126,24 @@ pub(crate) struct Remains {
     highest_count: usize,
 }
 
-pub(crate) struct Watcher {
+pub(crate) struct CheckedApp {
     node: NodeId,
-    judge: Arc<Judge>,
-    remains: Arc<Mutex<Remains>>,
-    replica: Instance,
-    twin: Instance,
+    judge: Arc<Checker>,
+    remains: Arc<Mutex<PersistedState>>,
+    replica: AppInstance,
+    twin: AppInstance,
     /// The batches that `replica` has applied since its start or its last restore.
     batches: Vec<RangeInclusive<usize>>,
-    requests: Requests,
+    requests: EncodedRequests,
     /// The law that a difference breaks.
-    suspect: Law,
+    suspect: Invariant,
     pub(crate) count: usize,
 }
 
-impl Watcher {
-    pub(crate) fn new(node: NodeId, judge: Arc<Judge>, remains: Arc<Mutex<Remains>>) -> Result<Self, Breach> {
+impl CheckedApp {
+    pub(crate) fn new(node: NodeId, judge: Arc<Checker>, remains: Arc<Mutex<PersistedState>>) -> Result<Self, Violation> {
         remains.lock().is_loaded = false;
-        let Stored { count, requests, .. } = remains.lock().committed.clone();
+        let DatabaseContents { count, requests, .. } = remains.lock().committed.clone();
         let (replica, twin) = (judge.replay(count)?, judge.replay(count)?);
         Ok(Self {
             node,
@@ -153,7 +153,7 @@ impl Watcher {
             twin,
             batches: Vec::new(),
             requests,
-            suspect: Law::Deterministic,
+            suspect: Invariant::Deterministic,
             count,
         })
     }
@@ -162,12 +162,12 @@ impl Watcher {
     fn change(
         &mut self,
         what: &str,
-        change_twin: impl FnOnce(&mut Self) -> Result<(), Breach>,
-        change_replica: impl FnOnce(&mut Self) -> Result<(), Breach>,
+        change_twin: impl FnOnce(&mut Self) -> Result<(), Violation>,
+        change_replica: impl FnOnce(&mut Self) -> Result<(), Violation>,
     ) {
         Arc::clone(&self.judge).check(|| {
             change_twin(self)?;
-            let changed = Law::NeverPanics.catching(|| {
+            let changed = Invariant::NeverPanics.catching(|| {
                 change_replica(self)?;
                 self.replica.commit(self.count)?;
                 self.compare(&self.replica, what)
@@ -179,18 +179,18 @@ impl Watcher {
     }
 
     /// Finds the cause by replays, each of which resembles the replica in one more respect than the previous one.
-    fn diagnose(&self, breach: Breach) -> Breach {
-        let fails = |replay: &dyn Fn() -> Result<Instance, Breach>| {
-            Law::NeverPanics.catching(|| self.compare(&replay()?, "")).is_err()
+    fn diagnose(&self, breach: Violation) -> Violation {
+        let fails = |replay: &dyn Fn() -> Result<AppInstance, Violation>| {
+            Invariant::NeverPanics.catching(|| self.compare(&replay()?, "")).is_err()
         };
-        let (law, situation) = if ![self.suspect, Law::NeverPanics].contains(&breach.law) {
+        let (law, situation) = if ![self.suspect, Invariant::NeverPanics].contains(&breach.law) {
             return breach;
         } else if (0..REPLAYS).any(|_| fails(&|| self.judge.replay(self.count))) {
-            (Law::Deterministic, "")
+            (Invariant::Deterministic, "")
         } else if fails(&|| self.replay_transactions(1)) {
-            (Law::SeesOwnWrites, "with several commands in one transaction, ")
+            (Invariant::SeesOwnWrites, "with several commands in one transaction, ")
         } else if fails(&|| self.replay_transactions(usize::MAX)) {
-            (Law::Batches, "with several commands in one batch, ")
+            (Invariant::Batches, "with several commands in one batch, ")
         } else {
             return breach;
         };
@@ -198,7 +198,7 @@ impl Watcher {
     }
 
     /// Commits where the replica did, and passes up to `batch_max` commands at once.
-    fn replay_transactions(&self, batch_max: usize) -> Result<Instance, Breach> {
+    fn replay_transactions(&self, batch_max: usize) -> Result<AppInstance, Violation> {
         let mut copy = self.judge.replay(self.batches.first().map_or(self.count, |batch| batch.start() - 1))?;
         for batch in &self.batches {
             for first in batch.clone().step_by(batch_max) {
@@ -210,7 +210,7 @@ impl Watcher {
         Ok(copy)
     }
 
-    fn compare(&self, replica: &Instance, what: &str) -> Result<(), Breach> {
+    fn compare(&self, replica: &AppInstance, what: &str) -> Result<(), Violation> {
         let Some(both) = (self.judge.model.compare_states)(&*replica.app, &*self.twin.app) else { return Ok(()) };
         let Self { node, count, suspect, .. } = self;
         Err(suspect.broken(format_args!(
@@ -234,14 +234,14 @@ impl Watcher {
     }
 }
 
-impl App for Watcher {
+impl App for CheckedApp {
     /// A ticket of the ledger, the version of its command, and padding that fills the log.
     type Command = (usize, u32, String);
     /// The count after the command.
     type Reply = usize;
 
     fn apply(&mut self, _: Self::Command) -> usize {
-        self.judge.fail(Law::Runs.broken("a member called `apply` instead of `apply_batch`"));
+        self.judge.fail(Invariant::Runs.broken("a member called `apply` instead of `apply_batch`"));
         self.count
     }
 
@@ -258,7 +258,7 @@ impl App for Watcher {
                 batch.clone().zip(commands).try_for_each(|(count, (index, (ticket, ..)))| {
                     judge.ledger.lock().applied(ticket, count)?;
                     judge.ledger.lock().indexed(count, index)?;
-                    judge.step(twin, count, Law::Deterministic)
+                    judge.step(twin, count, Invariant::Deterministic)
                 })
             },
             |Self { judge, replica, suspect, .. }| judge.apply(replica, batch.clone(), *suspect),
@@ -272,7 +272,7 @@ impl App for Watcher {
         judge.snapshots.lock().bytes.insert(count, bytes);
         Snapshot::of_bytes(move |out| {
             let mut snapshots = judge.snapshots.lock();
-            if !snapshots.are_failing && judge.strains.lock().get(&node) != Some(&Strain::FailingSnapshot) {
+            if !snapshots.are_failing && judge.strains.lock().get(&node) != Some(&AppFault::FailingSnapshot) {
                 return out.write_all(&count.to_le_bytes());
             }
             snapshots.last_failure = Some(Instant::now());
@@ -285,7 +285,7 @@ impl App for Watcher {
         self.fail_if_due()?;
         let mut count = [0; size_of::<usize>()];
         snapshot.read_exact(&mut count)?;
-        (self.count, self.suspect) = (usize::from_le_bytes(count), Law::Restores);
+        (self.count, self.suspect) = (usize::from_le_bytes(count), Invariant::Restores);
         self.count_restore();
         self.batches.clear();
         self.change(
@@ -310,19 +310,19 @@ impl App for Watcher {
     }
 }
 
-impl Database for Watcher {
+impl Database for CheckedApp {
     fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
         Ok(self.remains.lock().committed.position.clone())
     }
 
     fn commit(&mut self, position: &[u8]) -> io::Result<()> {
         self.remains.lock().committed =
-            Stored { count: self.count, position: Some(position.to_vec()), requests: Arc::clone(&self.requests) };
+            DatabaseContents { count: self.count, position: Some(position.to_vec()), requests: Arc::clone(&self.requests) };
         Ok(())
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        let Remains { committed, synced, .. } = &mut *self.remains.lock();
+        let PersistedState { committed, synced, .. } = &mut *self.remains.lock();
         synced.clone_from(committed);
         Ok(())
     }
@@ -332,7 +332,7 @@ impl Database for Watcher {
     }
 }
 
-impl RequestTable for Watcher {
+impl RequestTable for CheckedApp {
     fn load(&mut self) -> io::Result<Vec<(u64, Vec<u8>)>> {
         Ok(Vec::from_iter(BTreeMap::clone(&self.requests)))
     }

@@ -14,19 +14,19 @@ use rand::{RngExt, SeedableRng};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep, sleep};
 
-use crate::simulation::disks::Disks;
+use crate::simulation::disks::SimulatedDisks;
 use crate::simulation::priorities::Priorities;
 use crate::simulation::report::Report;
-use crate::simulation::watcher::{Judge, Node};
+use crate::simulation::watcher::{Checker, SimulatedNode};
 
-pub(crate) struct World {
-    pub(crate) judge: Arc<Judge>,
+pub(crate) struct RunState {
+    pub(crate) judge: Arc<Checker>,
     pub(crate) tasks: Tasks,
     pub(crate) network: Network,
     pub(crate) config: RaftConfig,
     pub(crate) faults: Faults,
     pub(crate) priorities: Priorities,
-    pub(crate) disks: Disks,
+    pub(crate) disks: SimulatedDisks,
     /// The delay of a frame, in milliseconds.
     pub(crate) delay: Range<u64>,
     pub(crate) began: Instant,
@@ -36,15 +36,15 @@ pub(crate) struct World {
     pub(crate) members: Mutex<BTreeSet<NodeId>>,
     /// Such a learner may never have heard of its admission, and then finds its id used up.
     pub(crate) removed_learners: Mutex<BTreeSet<NodeId>>,
-    pub(crate) running: Mutex<BTreeMap<NodeId, Node>>,
+    pub(crate) running: Mutex<BTreeMap<NodeId, SimulatedNode>>,
     /// Removing a sender ends its process for ever.
-    pub(crate) processes: Mutex<BTreeMap<NodeId, mpsc::Sender<Fault>>>,
+    pub(crate) processes: Mutex<BTreeMap<NodeId, mpsc::Sender<ProcessFault>>>,
     chance: Mutex<StdRng>,
 }
 
 /// A fault of a process, which ends by itself.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Fault {
+pub(crate) enum ProcessFault {
     Crash,
     /// A crash that also happens after the time of faults.
     Restart,
@@ -57,8 +57,8 @@ pub(crate) enum Fault {
     ApplicationFailure,
 }
 
-impl World {
-    pub(crate) fn new(judge: Arc<Judge>, tasks: Tasks, seed: u64) -> Self {
+impl RunState {
+    pub(crate) fn new(judge: Arc<Checker>, tasks: Tasks, seed: u64) -> Self {
         let mut chance = StdRng::seed_from_u64(seed);
         let config = RaftConfig::default()
             .with_max_log_entries(chance.random_range(2..40))
@@ -82,7 +82,7 @@ impl World {
             config,
             faults,
             priorities: Priorities::new(seed),
-            disks: Disks::new(seed),
+            disks: SimulatedDisks::new(seed),
             delay,
             began,
             has_delays: chance.random(),
@@ -128,11 +128,11 @@ impl World {
         all.nth(self.draw(0..all.len().max(1) as u64) as usize)
     }
 
-    pub(crate) fn node(&self, id: NodeId) -> Option<Node> {
+    pub(crate) fn node(&self, id: NodeId) -> Option<SimulatedNode> {
         self.running.lock().get(&id).cloned()
     }
 
-    pub(crate) fn any_node_but(&self, excluded: Option<NodeId>) -> Option<(NodeId, Node)> {
+    pub(crate) fn any_node_but(&self, excluded: Option<NodeId>) -> Option<(NodeId, SimulatedNode)> {
         let ids = Vec::from_iter(self.running.lock().keys().copied().filter(|id| Some(*id) != excluded));
         self.pick(ids.into_iter()).and_then(|id| Some((id, self.node(id)?)))
     }
@@ -148,7 +148,7 @@ impl World {
         *leader.or_else(|| self.pick(members.iter())).expect("the last member is never removed")
     }
 
-    pub(crate) fn strike(&self, id: NodeId, fault: Fault) {
+    pub(crate) fn strike(&self, id: NodeId, fault: ProcessFault) {
         if let Some(process) = self.processes.lock().get(&id) {
             let _one_fault_waits_already = process.try_send(fault);
         }

@@ -15,14 +15,14 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use crate::addresses::member_list;
-use crate::suite::wiring::{Wired, Wiring};
+use crate::suite::wiring::{WiredTransport, TestLinks};
 
 pub(crate) struct Cluster {
     fixture: Arc<dyn Fixture>,
     config: RaftConfig,
     storages: BTreeMap<NodeId, MemoryStorage>,
-    nodes: BTreeMap<NodeId, RaftNode<Texts>>,
-    pub(crate) wiring: Arc<Mutex<Wiring>>,
+    nodes: BTreeMap<NodeId, RaftNode<TextListApp>>,
+    pub(crate) wiring: Arc<Mutex<TestLinks>>,
     pub(crate) written: Vec<String>,
 }
 
@@ -42,14 +42,14 @@ impl Cluster {
 
     pub(crate) async fn start(&mut self, node: NodeId, size: u64) {
         let (fixture, wiring) = (Arc::clone(&self.fixture), Arc::clone(&self.wiring));
-        let builder = RaftNode::builder(node, Texts::default())
+        let builder = RaftNode::builder(node, TextListApp::default())
             .members(member_list((1..=size).map(NodeId)))
             .config(self.config)
             .in_memory(self.storages.entry(node).or_default())
             .transport(move |binding: Binding| async move {
                 let started = fixture.start(binding.peer()).await;
                 wiring.lock().set(node, Some(started.clone()));
-                Ok(Arc::new(Hooked(Wired { node, inner: started.transport, wiring })))
+                Ok(Arc::new(Hooked(WiredTransport { node, inner: started.transport, wiring })))
             });
         self.nodes.insert(node, builder.start().await.expect("the member starts"));
     }
@@ -59,7 +59,7 @@ impl Cluster {
         self.wiring.lock().set(id, None);
     }
 
-    pub(crate) fn node(&self, id: NodeId) -> &RaftNode<Texts> {
+    pub(crate) fn node(&self, id: NodeId) -> &RaftNode<TextListApp> {
         &self.nodes[&id]
     }
 
@@ -106,12 +106,12 @@ pub(crate) async fn until<T>(expected: &str, found: impl Fn() -> Option<T>) -> T
 }
 
 #[derive(Default)]
-pub(crate) struct Texts {
+pub(crate) struct TextListApp {
     pub(crate) all: Vec<String>,
     pub(crate) was_restored: bool,
 }
 
-impl App for Texts {
+impl App for TextListApp {
     type Command = String;
     type Reply = usize;
 

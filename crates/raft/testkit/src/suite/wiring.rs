@@ -12,13 +12,13 @@ use parking_lot::Mutex;
 
 /// Each pair is a source and a target.
 #[derive(Default)]
-pub(crate) struct Wiring {
+pub(crate) struct TestLinks {
     pub(crate) cut: Vec<(NodeId, NodeId)>,
     dialled: BTreeSet<(NodeId, NodeId)>,
     started: BTreeMap<NodeId, Started>,
 }
 
-impl Wiring {
+impl TestLinks {
     /// Records a start or a stop. Nobody dials a stopped member, since another test may get its port.
     pub(crate) fn set(&mut self, node: NodeId, started: Option<Started>) {
         self.started.remove(&node);
@@ -35,19 +35,19 @@ impl Wiring {
     }
 }
 
-pub(crate) struct Wired {
+pub(crate) struct WiredTransport {
     pub(crate) node: NodeId,
     pub(crate) inner: Arc<dyn Transport>,
-    pub(crate) wiring: Arc<Mutex<Wiring>>,
+    pub(crate) wiring: Arc<Mutex<TestLinks>>,
 }
 
-impl Wired {
+impl WiredTransport {
     fn reaches(&self, to: NodeId) -> bool {
         !self.wiring.lock().cut.contains(&(self.node, to))
     }
 }
 
-impl Hooks for Wired {
+impl Hooks for WiredTransport {
     fn inner(&self) -> &dyn Transport {
         &*self.inner
     }

@@ -4,15 +4,15 @@ use blockraft_node_core::tiering::ColdError;
 
 use crate::bucket::client::check_failure;
 use crate::catch_up::fair;
-use crate::law::Law;
-use crate::stage::Stage;
+use crate::law::Invariant;
+use crate::stage::Environment;
 use crate::trace::Lines;
 
 #[test]
 fn calling_an_intact_pack_damaged_is_a_violation() {
-    let mut stage = Stage::new(1, fair(), Lines::Dropped);
+    let mut stage = Environment::new(1, fair(), Lines::Dropped);
     check_failure(&mut stage, 0, "the bucket is unavailable");
     assert_eq!(stage.broken(), None);
     check_failure(&mut stage, 0, &ColdError::Damaged { key: "pack".to_owned() }.to_string());
-    assert_eq!(stage.broken().map(|breach| breach.law), Some(Law::SoundPacksAreRead));
+    assert_eq!(stage.broken().map(|breach| breach.law), Some(Invariant::SoundPacksAreRead));
 }

@@ -1,21 +1,21 @@
 //! Negative controls for the checks of responses.
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_catalog::{Outcome, Settled};
+use blockraft_catalog::{Outcome, RecordedOutcome};
 use blockraft_node::{Consistency, ReadError};
-use blockraft_node_core::member::write_course::Done;
+use blockraft_node_core::member::write_course::CompletedWrite;
 use blockraft_types::{LogIndex, Position};
 
-use crate::law::Law;
+use crate::law::Invariant;
 use crate::real::requests::Request;
 use crate::real::tests::in_task;
-use crate::wanted::Wanted;
+use crate::wanted::ClientOperation;
 
 #[test]
 fn a_storage_error_in_a_read_is_a_violation() {
     let fails = |error| after_put(|request, _| _ = request.served::<()>(Err(error)));
     assert_eq!(fails(ReadError::Stopping), None);
-    assert_eq!(fails(ReadError::Storage { what: "unreadable".to_owned() }), Some(Law::NoPanic));
+    assert_eq!(fails(ReadError::Storage { what: "unreadable".to_owned() }), Some(Invariant::NoPanic));
 }
 
 #[test]
@@ -26,7 +26,7 @@ fn a_read_of_other_bytes_is_a_violation() {
         })
     };
     assert_eq!(reads(PUT), None);
-    assert_eq!(reads("other"), Some(Law::RightBytes));
+    assert_eq!(reads("other"), Some(Invariant::RightBytes));
 }
 
 #[test]
@@ -34,13 +34,13 @@ fn a_put_without_an_entry_needs_a_present_block_at_a_fresh_position() {
     let found = |content, floor: fn(LogIndex) -> LogIndex| {
         after_put(move |request, position| {
             let request =
-                Request { wanted: Wanted::Put(block(content), None), floor: floor(position.index), ..request };
-            respond(&request, Settled { outcome: Outcome::AlreadyPresent, position });
+                Request { wanted: ClientOperation::Put(block(content), None), floor: floor(position.index), ..request };
+            respond(&request, RecordedOutcome { outcome: Outcome::AlreadyPresent, position });
         })
     };
     assert_eq!(found(PUT, |index| index), None);
-    assert_eq!(found(PUT, LogIndex::next), Some(Law::WritesAreTrue));
-    assert_eq!(found("other", |index| index), Some(Law::WritesAreTrue));
+    assert_eq!(found(PUT, LogIndex::next), Some(Invariant::WritesAreTrue));
+    assert_eq!(found("other", |index| index), Some(Invariant::WritesAreTrue));
 }
 
 #[test]
@@ -48,24 +48,24 @@ fn a_write_with_an_entry_from_before_its_request_is_a_violation() {
     let created = |floor: fn(LogIndex) -> LogIndex| {
         after_put(move |request, position| {
             let request = Request { floor: floor(position.index), ..request };
-            respond(&request, Settled { outcome: Outcome::Created, position });
+            respond(&request, RecordedOutcome { outcome: Outcome::Created, position });
         })
     };
     assert_eq!(created(LogIndex::previous), None);
-    assert_eq!(created(|index| index), Some(Law::WritesAreTrue));
+    assert_eq!(created(|index| index), Some(Invariant::WritesAreTrue));
 }
 
 /// The invariant that `act` violates. It gets a put that is committed, and the position of its entry.
-fn after_put(act: impl FnOnce(Request, Position) + 'static) -> Option<Law> {
+fn after_put(act: impl FnOnce(Request, Position) + 'static) -> Option<Invariant> {
     in_task(|host| async move {
         let position = host.node.put(block(PUT)).await.unwrap().position;
-        let wanted = Wanted::Put(block(PUT), None);
+        let wanted = ClientOperation::Put(block(PUT), None);
         act(Request { host, wanted, began: LogIndex::ZERO, floor: LogIndex::ZERO, page: None }, position);
     })
 }
 
-fn respond(request: &Request, settled: Settled) {
-    request.host.boot.stage(|stage| request.written(stage, Ok(Done { settled, graph: None, number: 0 })));
+fn respond(request: &Request, settled: RecordedOutcome) {
+    request.host.boot.stage(|stage| request.written(stage, Ok(CompletedWrite { settled, graph: None, number: 0 })));
 }
 
 fn block(content: &'static str) -> Block {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_core::ready::{Outgoing, Persist};
-use blockraft_core::{BodyHead, Config, Input, LogPoint, Options, ProposalTicket, Raft, Ready, Restored, Timeouts};
+use blockraft_core::ready::{OutgoingMessage, PersistBatch};
+use blockraft_core::{BodyHead, Config, Input, LogPoint, Options, ProposalTicket, Raft, Ready, RestoredState, TimeoutBasis};
 use blockraft_types::{
     ClusterId, EntryHead, EntryKind, GroupId, HardState, Incarnation, LogIndex, Membership, Message, NodeId, Position,
     Role,
@@ -49,7 +49,7 @@ impl Ours {
         self.boots = self.boots.wrapping_add(1);
         let mut terms: Vec<Position> = heads.iter().map(|head| head.position).collect();
         terms.dedup_by_key(|position| position.term);
-        let restored = Restored {
+        let restored = RestoredState {
             id: NodeId(id),
             group: GroupId(0),
             hard_state,
@@ -81,7 +81,7 @@ impl Ours {
                 return;
             }
             let Ready { messages, sealed, appends, persist, committed, .. } = ready;
-            for Outgoing { to, message } in messages {
+            for OutgoingMessage { to, message } in messages {
                 self.links.push(id, to.0, message);
             }
             if let Some(persist) = persist {
@@ -109,7 +109,7 @@ impl Ours {
 }
 
 impl Member {
-    fn write(&mut self, persist: Persist) -> blockraft_types::PersistReceipt {
+    fn write(&mut self, persist: PersistBatch) -> blockraft_types::PersistReceipt {
         self.hard_state = persist.hard_state.unwrap_or(self.hard_state);
         if let Some(from) = persist.truncate_from {
             self.heads.retain(|head| head.position.index < from);
@@ -191,5 +191,5 @@ fn config() -> Config {
         commit_stall_ticks: u32::MAX,
         ..Options::default()
     };
-    Config::new(options).expect("the times fit together").with_timeouts(Timeouts::Configured)
+    Config::new(options).expect("the times fit together").with_timeouts(TimeoutBasis::Configured)
 }

@@ -24,7 +24,7 @@ use crate::bench::compare::block_store::group::Group;
 use crate::bench::compare::block_store::load::{Load, Work};
 use crate::bench::compare::block_store::results::Results;
 use crate::bench::compare::block_store::system::System;
-use crate::bench::compare::contestant::Contestant;
+use crate::bench::compare::contestant::SystemUnderTest;
 use crate::bench::compare::etcd::Etcd;
 use crate::bench::compare::score::Compared;
 use crate::bench::stage::{FILL_BYTES, LOAD_TIME_MAX, Stage};
@@ -95,7 +95,7 @@ impl BlockStore {
         let mut results = Results::of(&entrants);
         let mut failed = Vec::new();
         let disk = FileSystems::prepare(stage.folder(), self.store_disk_gib, self.store_journal)?;
-        let etcd_name = etcd.as_ref().map_or("etcd", Contestant::name);
+        let etcd_name = etcd.as_ref().map_or("etcd", SystemUnderTest::name);
         println!("Medians of {repeats} rounds on {}, with {etcd_name}.\n{METHOD}", stage.network.words());
         println!("{}{}\n", disk.words(), self.words(older.as_deref()));
         for load in self.loads(seconds) {

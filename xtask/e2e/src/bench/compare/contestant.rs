@@ -10,7 +10,7 @@ use anyhow::Result;
 use xtask::live::network::Network;
 
 /// A system with servers that can be started again and again.
-pub(crate) trait Contestant: Debug {
+pub(crate) trait SystemUnderTest: Debug {
     /// The name in tables.
     fn name(&self) -> &str;
 

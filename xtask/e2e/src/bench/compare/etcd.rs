@@ -18,7 +18,7 @@ use xtask::live::reply::Reply;
 use xtask::live::wait;
 use xtask::process;
 
-use crate::bench::compare::contestant::{Contestant, Servers};
+use crate::bench::compare::contestant::{SystemUnderTest, Servers};
 use crate::bench::stage::START_TIME_MAX;
 
 /// A working etcd program.
@@ -56,7 +56,7 @@ impl Etcd {
     }
 }
 
-impl Contestant for Etcd {
+impl SystemUnderTest for Etcd {
     fn name(&self) -> &str {
         &self.name
     }

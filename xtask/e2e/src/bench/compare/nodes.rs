@@ -9,7 +9,7 @@ use xtask::live::members::{Lifetime, Members};
 use xtask::live::network::Network;
 use xtask::live::programs::Programs;
 
-use crate::bench::compare::contestant::{Contestant, Servers};
+use crate::bench::compare::contestant::{SystemUnderTest, Servers};
 use crate::bench::stage::START_TIME_MAX;
 
 /// Three nodes of the same program.
@@ -38,7 +38,7 @@ impl Nodes {
     }
 }
 
-impl Contestant for Nodes {
+impl SystemUnderTest for Nodes {
     fn name(&self) -> &str {
         &self.name
     }
@@ -84,7 +84,7 @@ mod tests {
     use std::fs;
 
     use super::{Nodes, Programs, with_first_member};
-    use crate::bench::compare::contestant::Contestant as _;
+    use crate::bench::compare::contestant::SystemUnderTest as _;
 
     #[test]
     fn the_first_member_does_not_depend_on_the_earlier_order() {

@@ -12,7 +12,7 @@ use xtask::live::network::Network;
 use xtask::live::wait;
 use xtask::process;
 
-use crate::bench::compare::contestant::{Contestant, Servers};
+use crate::bench::compare::contestant::{SystemUnderTest, Servers};
 use crate::bench::compare::plan::Cell;
 use crate::bench::compare::score::{Round, Score};
 use crate::bench::compare::spent::Counters;
@@ -38,7 +38,7 @@ impl<'a> Rounds<'a> {
     /// Starts all contestants and warms them up for a second.
     pub(crate) fn begin(
         stage: &'a mut Stage,
-        contestants: &[&dyn Contestant],
+        contestants: &[&dyn SystemUnderTest],
         cell: Cell,
         end: Instant,
     ) -> Result<Self> {

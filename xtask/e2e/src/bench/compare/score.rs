@@ -6,7 +6,7 @@ use anyhow::{Result, bail};
 use xtask::live::event::Event;
 
 use crate::bench::compare::plan::Cell;
-use crate::bench::compare::spent::{COSTS, Cost, Counters, Spent};
+use crate::bench::compare::spent::{COSTS, Cost, Counters, ResourceCost};
 use crate::bench::row::Row;
 use crate::bench::samples::{Samples, Spread};
 
@@ -25,7 +25,7 @@ pub(crate) struct Score {
     /// In blocks per second.
     throughput: Vec<f64>,
     latency_ms: Vec<f64>,
-    spent: Vec<Spent>,
+    spent: Vec<ResourceCost>,
     failed: f64,
 }
 
@@ -158,7 +158,7 @@ fn spread(samples: &Samples, digits: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Cell, Event, Round, Score, Spent, rows, table};
+    use super::{Cell, Event, Round, Score, ResourceCost, rows, table};
     use crate::bench::kind::Kind;
 
     const CELL: Cell = Cell { kind: Kind::Put, block_bytes: 1 << 10, clients: 16 };
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn processor_time_is_scaled_to_a_gib_of_payload() {
-        let spent = [9.0, 500.0, 250.0].map(|cpu_ms| Spent { cpu_ms, ..Spent::default() });
+        let spent = [9.0, 500.0, 250.0].map(|cpu_ms| ResourceCost { cpu_ms, ..ResourceCost::default() });
         let score = Score { spent: spent.to_vec(), ..Score::default() };
         let median = |cell| score.cpu_seconds_per_gib(cell).spread().map(|spread| spread.median);
         assert_eq!(median(Cell { block_bytes: 1 << 20, ..CELL }), Some(256.0));

@@ -26,7 +26,7 @@ pub(crate) struct Counters {
 
 /// The costs of an operation.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct Spent {
+pub(crate) struct ResourceCost {
     /// For all servers together.
     pub(crate) cpu_ms: f64,
     /// For each of the three copies, as charged to the processes. A small write may be charged a whole large folio.
@@ -42,7 +42,7 @@ pub(crate) struct Spent {
 pub(crate) struct Cost {
     pub(crate) name: &'static str,
     pub(crate) unit: &'static str,
-    pub(crate) of: fn(&Spent) -> Option<f64>,
+    pub(crate) of: fn(&ResourceCost) -> Option<f64>,
 }
 
 /// All costs.
@@ -90,10 +90,10 @@ impl Counters {
     }
 
     /// The costs of an operation since `self` was read, as an average over `operations`.
-    pub(crate) fn until(&self, later: &Self, operations: f64) -> Spent {
+    pub(crate) fn until(&self, later: &Self, operations: f64) -> ResourceCost {
         let each = |before: u64, after: u64| after.saturating_sub(before) as f64 / operations;
         let both = |before: Option<u64>, after: Option<u64>| Some(each(before?, after?));
-        Spent {
+        ResourceCost {
             cpu_ms: (later.cpu_seconds - self.cpu_seconds) * 1_000.0 / operations,
             disk_kib: each(self.written_bytes, later.written_bytes) / 1_024.0 / COPIES,
             device_kib: both(self.device_bytes, later.device_bytes).map(|bytes| bytes / 1_024.0 / COPIES),
@@ -146,7 +146,7 @@ const QUIET_BYTES: u64 = 1 << 20;
 
 #[cfg(test)]
 mod tests {
-    use super::{Counters, Spent, column, network_bytes};
+    use super::{Counters, ResourceCost, column, network_bytes};
 
     #[test]
     fn costs_are_told_for_each_operation() {
@@ -165,7 +165,7 @@ mod tests {
             network_bytes: None,
         };
         let expected =
-            Spent { cpu_ms: 50.0, disk_kib: 2.0, device_kib: Some(1.0), flushes: Some(2.0), network_kib: None };
+            ResourceCost { cpu_ms: 50.0, disk_kib: 2.0, device_kib: Some(1.0), flushes: Some(2.0), network_kib: None };
         assert_eq!(before.until(&after, 10.0), expected);
     }
 

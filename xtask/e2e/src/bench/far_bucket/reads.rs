@@ -12,9 +12,9 @@ use xtask::process;
 use crate::bench::far_bucket::rig::{Rig, checkpoint};
 use crate::bench::process_table::resident_mib_max;
 use crate::bench::row::Row;
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 use crate::s3::content::{BLOCK_BYTES, blocks, covering};
-use crate::s3::lone::Lone;
+use crate::s3::lone::SingleNode;
 use crate::s3::objects::curl;
 
 pub(crate) fn site(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
@@ -29,7 +29,7 @@ pub(crate) fn site(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
     fs::remove_dir_all(folder)?;
     let _node = rig.cool(node, mib)?;
 
-    let mut dice = Dice::new(0);
+    let mut dice = SeededRng::new(0);
     let reads: Vec<u64> = (0..READS_PER_FILE * files).map(|_| skewed(&mut dice, files)).collect();
     let (before, begun) = (rig.settled()?, Instant::now());
     at_once(|reader| {
@@ -56,7 +56,7 @@ pub(crate) fn ranges(rig: &Rig, count: u64, rows: &mut Vec<Row>) -> Result<()> {
     let (node, mib) = (rig.attached()?, count * SLOT_MIB);
     let root = rig.lone.tenant.add(&rig.content, 0..blocks(mib))?;
     let _node = rig.cool(node, mib)?;
-    let (mut dice, mut worst, mut before) = (Dice::new(0), [0.0_f64; RANGE_BYTES.len()], rig.settled()?);
+    let (mut dice, mut worst, mut before) = (SeededRng::new(0), [0.0_f64; RANGE_BYTES.len()], rig.settled()?);
     for (slot, kind) in (0..count).zip((0..RANGE_BYTES.len()).cycle()) {
         // The gateway may read the first block for the file's type.
         let start = ((slot * SLOT_MIB + 1) << 20) + dice.below(1 << 20);
@@ -74,7 +74,7 @@ pub(crate) fn ranges(rig: &Rig, count: u64, rows: &mut Vec<Row>) -> Result<()> {
 }
 
 pub(crate) fn memory(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {
-    let work = |lone: &Lone| {
+    let work = |lone: &SingleNode| {
         let (root, share) = (lone.tenant.add(&rig.content, 0..blocks(mib))?, (mib << 20) / READERS);
         at_once(|reader| {
             let mut download = curl(&format!("http://{}/ipfs/{root}", lone.gateway()));
@@ -107,7 +107,7 @@ fn offsets(file: u64) -> Range<u64> {
 }
 
 /// A file, about by Zipf's law. A prime scatters the popular files over the packs.
-fn skewed(dice: &mut Dice, files: u64) -> u64 {
+fn skewed(dice: &mut SeededRng, files: u64) -> u64 {
     let rank = ((files + 1) as f64).powf(dice.below(1 << 20) as f64 / MIB) as u64;
     rank * 1_000_003 % files
 }

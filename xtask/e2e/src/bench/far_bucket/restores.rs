@@ -15,7 +15,7 @@ use crate::bench::row::Row;
 use crate::bench::stage::{CAR, FILL_BYTES};
 use crate::bench::timed::seconds_and_mib;
 use crate::s3::content::blocks;
-use crate::s3::lone::{LOCAL_MIB_MIN, Lone};
+use crate::s3::lone::{LOCAL_MIB_MIN, SingleNode};
 use crate::s3::objects::{Listing, Objects};
 use crate::s3::tenant::target;
 
@@ -84,7 +84,7 @@ pub(crate) fn takeover(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<Large
 }
 
 /// Returns the ready node, and the seconds of the command without a wait for the original.
-fn take_over(heir: &Lone, title: &str, rows: &mut Vec<Row>) -> Result<(Daemon, f64)> {
+fn take_over(heir: &SingleNode, title: &str, rows: &mut Vec<Row>) -> Result<(Daemon, f64)> {
     let begun = Instant::now();
     let (seconds, mib) = seconds_and_mib(&mut heir.restore(&format!("{} --take-over --wait 0", target())))?;
     let node = heir.serve(Some(LOCAL_MIB_MIN))?;

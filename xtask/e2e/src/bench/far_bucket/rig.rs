@@ -14,14 +14,14 @@ use crate::bench::stage::Stage;
 use crate::bench::timed::seconds_and_mib;
 use crate::proxy::Counts;
 use crate::s3::content::{Content, blocks};
-use crate::s3::lone::{LOCAL_MIB_MIN, Lone};
+use crate::s3::lone::{LOCAL_MIB_MIN, SingleNode};
 use crate::s3::server::{Kind, Server};
 
 pub(crate) struct Rig {
     pub(crate) stage: Stage,
     pub(crate) server: Server,
     /// Formed, and not started.
-    pub(crate) lone: Lone,
+    pub(crate) lone: SingleNode,
     pub(crate) content: Content,
 }
 
@@ -29,14 +29,14 @@ impl Rig {
     pub(crate) fn new(programs: &Programs, server: Kind, folder: &Path) -> Result<Self> {
         fs::create_dir(folder).with_context(|| format!("can't create {}", folder.display()))?;
         let server = Server::start(server, &folder.join("server"))?;
-        let lone = Lone::at(&programs.blockraft, folder.join("first"), &server.proxy)?;
+        let lone = SingleNode::at(&programs.blockraft, folder.join("first"), &server.proxy)?;
         lone.init()?;
         Ok(Self { stage: Stage::new(programs.clone(), folder), server, lone, content: Content::new(0) })
     }
 
     /// A further node, not formed yet.
-    pub(crate) fn second(&self) -> Result<Lone> {
-        Lone::at(&self.stage.programs.blockraft, self.stage.folder().join("second"), &self.server.proxy)
+    pub(crate) fn second(&self) -> Result<SingleNode> {
+        SingleNode::at(&self.stage.programs.blockraft, self.stage.folder().join("second"), &self.server.proxy)
     }
 
     /// Starts the node with the smallest room, and attaches the bucket.
@@ -73,7 +73,7 @@ impl Rig {
 }
 
 /// Also packs all blocks, which may take long.
-pub(crate) fn checkpoint(lone: &Lone) -> Result<()> {
+pub(crate) fn checkpoint(lone: &SingleNode) -> Result<()> {
     seconds_and_mib(lone.tenant.command("bucket checkpoint").stdout(Stdio::null())).map(drop)
 }
 

@@ -18,7 +18,7 @@ use crate::bench::timed::seconds_and_mib;
 
 /// A graph, with the number of leaves.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Graph {
+pub(crate) enum Dag {
     /// A file in blocks of 256 KiB.
     Large(u64),
     /// Lists of blocks of 1 KiB.
@@ -26,10 +26,10 @@ pub(crate) enum Graph {
 }
 
 /// Runs each command once. Fails unless the restored node exports the same bytes as the original.
-pub(crate) fn measure(stage: &Stage, graph: Graph) -> Result<()> {
+pub(crate) fn measure(stage: &Stage, graph: Dag) -> Result<()> {
     let (blocks, block_bytes) = match graph {
-        Graph::Large(blocks) => (blocks, LARGE_BYTES),
-        Graph::Small(blocks) => (blocks, 1 << 10),
+        Dag::Large(blocks) => (blocks, LARGE_BYTES),
+        Dag::Small(blocks) => (blocks, 1 << 10),
     };
     println!(
         "\nbackup of {blocks} blocks of {} KiB: lone nodes, one disk, caches not dropped, one run each",
@@ -41,8 +41,8 @@ pub(crate) fn measure(stage: &Stage, graph: Graph) -> Result<()> {
     // To `add`, the CAR file is a file like any other.
     let add = || process::capture(client().args(["add", "--quiet", CAR]).stdout(Stdio::piped()));
     let root = match graph {
-        Graph::Large(_) => add()?.trim().to_owned(),
-        Graph::Small(_) => seconds_and_mib(client().args(["import", CAR])).map(|_| lists)?,
+        Dag::Large(_) => add()?.trim().to_owned(),
+        Dag::Small(_) => seconds_and_mib(client().args(["import", CAR])).map(|_| lists)?,
     };
 
     let file = File::create(stage.folder().join(EXPORT))?;
@@ -58,7 +58,7 @@ pub(crate) fn measure(stage: &Stage, graph: Graph) -> Result<()> {
 
     restore(stage, &root)?;
 
-    if let Graph::Large(_) = graph {
+    if let Dag::Large(_) = graph {
         let (target, changed) = (stage.folder().join(TARGET), blocks.div_ceil(100));
         let first = bytes_below(&target)? as f64;
         let file = File::options().write(true).open(stage.folder().join(CAR))?;

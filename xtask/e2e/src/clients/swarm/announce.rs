@@ -13,7 +13,7 @@ use crate::clients::kubo::VERSION;
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::bench::spread;
 use crate::clients::swarm::content;
-use crate::clients::swarm::lone::Lone;
+use crate::clients::swarm::lone::SingleNode;
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
 use crate::clients::swarm::records::{Records, UNWRITTEN_MAX};
@@ -74,7 +74,7 @@ fn one_run(plan: &Plan<'_>, folder: &Path, size: Size, side: Side, delay: Durati
     match side {
         Side::Node => {
             let settings = format!("{ANNOUNCING}swarm_bootstrap = {addresses:?}");
-            let node = Lone::start(plan, &folder.join("cluster"), &settings)?;
+            let node = SingleNode::start(plan, &folder.join("cluster"), &settings)?;
             dht.time(node.rpc, side, size.keys, delay)
         }
         Side::Kubo => {

@@ -13,11 +13,11 @@ use crate::clients::swarm::content;
 use crate::clients::swarm::orders::{order, status, until_pinned};
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
-use crate::clients::swarm::scene::{LOOPBACK, Scene};
+use crate::clients::swarm::scene::{LOOPBACK, SwarmFixture};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
-    let mut scene = Scene::open(plan, LOOPBACK, "")?;
+    let mut scene = SwarmFixture::open(plan, LOOPBACK, "")?;
     let origin = scene.peer(Role::Direct)?;
     if let Some(command) = plan.javascript("js-libp2p", "load.js")? {
         let leader = scene.members.cast()?.leader;
@@ -31,7 +31,7 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
 }
 
 /// The stuck pins name the good pin's origin too, and so compete for its wants.
-fn beside_stuck_pins(plan: &Plan<'_>, scene: &Scene, origin: &Peer) -> Result<()> {
+fn beside_stuck_pins(plan: &Plan<'_>, scene: &SwarmFixture, origin: &Peer) -> Result<()> {
     let (node, origins) = (scene.nodes[0], [origin.address()?]);
     let median = |delay: Duration| {
         let mut times = Vec::new();
@@ -67,7 +67,7 @@ fn beside_stuck_pins(plan: &Plan<'_>, scene: &Scene, origin: &Peer) -> Result<()
 }
 
 /// All of the load goes to the leader.
-fn under_load(plan: &Plan<'_>, mut command: Command, scene: &mut Scene, origin: &Peer) -> Result<()> {
+fn under_load(plan: &Plan<'_>, mut command: Command, scene: &mut SwarmFixture, origin: &Peer) -> Result<()> {
     let options = ["--raw-leaves", "--chunker=size-1048576"];
     let cid = content::file(origin, &plan.folder, plan.sizes.file_mib.clamp(8, READ_MIB_MAX), &options)?;
     order(scene.nodes[0], &cid, &[origin.address()?])?;
@@ -80,7 +80,7 @@ fn under_load(plan: &Plan<'_>, mut command: Command, scene: &mut Scene, origin: 
     (0..scene.nodes.len()).for_each(|place| scene.members.kill(place));
     scene.members.recover()?;
     let leader = scene.members.cast()?.leader;
-    let term = |scene: &Scene| anyhow::Ok(scene.members.status()?.iter().map(|node| node.term).max());
+    let term = |scene: &SwarmFixture| anyhow::Ok(scene.members.status()?.iter().map(|node| node.term).max());
     let (first_term, ids) = (term(scene)?, Vec::from_iter(scene.members.ids().into_iter().flatten()));
     ids.iter().try_for_each(|id| forget_resident_bytes_max(*id))?;
     let before = ids.iter().map(|id| resident_mib_max(*id)).collect::<Result<Vec<_>>>()?;

@@ -11,14 +11,14 @@ use crate::clients::swarm::plan::Plan;
 use crate::clients::swarm::scene::LOOPBACK;
 
 #[derive(Debug)]
-pub(crate) struct Lone {
+pub(crate) struct SingleNode {
     pub(crate) members: Members,
     pub(crate) rpc: Rpc,
     /// The address for peers, with the peer id.
     pub(crate) address: String,
 }
 
-impl Lone {
+impl SingleNode {
     pub(crate) fn start(plan: &Plan<'_>, folder: &Path, settings: &str) -> Result<Self> {
         let members = Members::open_each(plan.programs, folder, 1, |listen| {
             format!("swarm_listen = \"{listen}\"\nswarm_allow = \"{LOOPBACK}\"\n{settings}")

@@ -16,11 +16,11 @@ use crate::clients::swarm::names::until_resolved;
 use crate::clients::swarm::orders::{request, status};
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
-use crate::clients::swarm::scene::{LOOPBACK, Scene};
+use crate::clients::swarm::scene::{LOOPBACK, SwarmFixture};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, pins: usize, steps: &mut Steps<'_>) -> Result<()> {
-    let mut scene = Scene::open(plan, LOOPBACK, "")?;
+    let mut scene = SwarmFixture::open(plan, LOOPBACK, "")?;
     let first = Peer::start(&plan.folder.join(REPOSITORY), Role::Seeker)?;
     first.join(&scene.bootstrap)?;
     let kubos = [first, scene.peer(Role::Hidden)?, scene.peer(Role::Hidden)?];
@@ -68,7 +68,7 @@ fn file(number: usize) -> Vec<u8> {
 }
 
 /// The last Kubo is frozen until the kill, so even a fast move can't end before.
-fn through_a_kill(plan: &Plan<'_>, scene: &Scene, kubos: &[Peer; 3], pins: usize) -> Result<()> {
+fn through_a_kill(plan: &Plan<'_>, scene: &SwarmFixture, kubos: &[Peer; 3], pins: usize) -> Result<()> {
     let import = || {
         let mut command = Command::new(&plan.programs.blockraft);
         command.env("BLOCKRAFT_CLIENT", scene.members.folder().join("client"));
@@ -101,7 +101,7 @@ fn through_a_kill(plan: &Plan<'_>, scene: &Scene, kubos: &[Peer; 3], pins: usize
     Ok(())
 }
 
-fn remove(scene: &Scene, cid: &str) -> Result<()> {
+fn remove(scene: &SwarmFixture, cid: &str) -> Result<()> {
     let (node, members) = (scene.nodes[1], &scene.members);
     let collect = || anyhow::Ok(serde_json::from_str::<Value>(&members.blockraft(["gc", "--remove", "--json"])?)?);
     // The killed command has left its import open.
@@ -118,7 +118,7 @@ fn remove(scene: &Scene, cid: &str) -> Result<()> {
     Ok(())
 }
 
-fn identity(plan: &Plan<'_>, scene: &mut Scene, kubo: Peer, [old, new]: [&str; 2]) -> Result<()> {
+fn identity(plan: &Plan<'_>, scene: &mut SwarmFixture, kubo: Peer, [old, new]: [&str; 2]) -> Result<()> {
     let names = [("self", kubo.id.clone()), ("site", kubo.new_id("site")?)];
     for (key, name) in &names {
         kubo.rpc.call(&format!("name/publish?arg={old}&key={key}&resolve=false&sequence=7"), &[])?;

@@ -10,11 +10,11 @@ use crate::clients::kubo::output;
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
-use crate::clients::swarm::scene::{LOOPBACK, Scene};
+use crate::clients::swarm::scene::{LOOPBACK, SwarmFixture};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
-    let mut scene = Scene::open(plan, LOOPBACK, "")?;
+    let mut scene = SwarmFixture::open(plan, LOOPBACK, "")?;
     let reader = scene.peer(Role::Seeker)?;
     steps.run("id, swarm and ping", ("Kubo", 0), || peers(&scene, &reader));
     steps.run("key and name commands", ("Kubo", 1), || commands(&scene, &reader));
@@ -48,7 +48,7 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     scene.close()
 }
 
-fn peers(scene: &Scene, reader: &Peer) -> Result<()> {
+fn peers(scene: &SwarmFixture, reader: &Peer) -> Result<()> {
     let (node, id) = (scene.nodes[0], scene.id(0));
     ensure!(reader.ipfs_at(node, &["id", "--format=<id>"])? == id, "`id` differs from the id in its addresses");
     ensure!(id != scene.id(1) && id != scene.id(2), "two nodes have one peer id");
@@ -65,7 +65,7 @@ fn peers(scene: &Scene, reader: &Peer) -> Result<()> {
     Ok(())
 }
 
-fn commands(scene: &Scene, reader: &Peer) -> Result<()> {
+fn commands(scene: &SwarmFixture, reader: &Peer) -> Result<()> {
     let node = scene.nodes[1];
     let cid = page(node, "by the RPC")?;
     let name = reader.ipfs_at(node, &["key", "gen", "notes"])?;
@@ -103,7 +103,7 @@ fn key_changes(client: &Peer, server: Rpc) -> Result<Vec<Option<String>>> {
 }
 
 /// Kubo publishes with a high sequence number, the nodes resolve that record, and then they take the key over.
-fn imported_key(plan: &Plan<'_>, scene: &Scene, reader: &Peer) -> Result<()> {
+fn imported_key(plan: &Plan<'_>, scene: &SwarmFixture, reader: &Peer) -> Result<()> {
     let (node, members, publisher) = (scene.nodes[2], &scene.members, scene.peer(Role::Seeker)?);
     let (old, new) = (page(node, "from Kubo")?, page(node, "from the cluster")?);
     let name = publisher.ipfs(&["key", "gen", "moved"])?;
@@ -147,7 +147,7 @@ pub(crate) fn until_resolved(reader: &Peer, name: &str, cid: &str) -> Result<()>
     resolved.with_context(|| format!("Kubo doesn't resolve {name} to {cid}: {last}"))
 }
 
-fn at_gateway(scene: &Scene, place: usize, name: &str, text: &str) -> Result<()> {
+fn at_gateway(scene: &SwarmFixture, place: usize, name: &str, text: &str) -> Result<()> {
     let reply = Reply::fetch(scene.members.gateway_address(place)?, &format!("GET /ipns/{name}"))?;
     let body = reply.text();
     ensure!(reply.status == 200 && body == text, "the gateway answers /ipns/{name} with {}: {body}", reply.status);

@@ -8,9 +8,9 @@ use serde_json::json;
 use xtask::live::wait;
 
 use crate::clients::swarm::content;
-use crate::clients::swarm::lone::Lone;
+use crate::clients::swarm::lone::SingleNode;
 use crate::clients::swarm::names::until_resolved;
-use crate::clients::swarm::nuisances::Nuisances;
+use crate::clients::swarm::nuisances::BadPeers;
 use crate::clients::swarm::orders::{order, until_pinned};
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan, Round};
@@ -23,9 +23,9 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     let origin = Peer::start_with(&plan.folder.join("origin"), Role::Direct, |config| {
         config["Addresses"]["Swarm"] = json!(["/ip4/127.0.0.1/tcp/0/ws"]);
     })?;
-    let mut nuisances = Nuisances::start(&plan.folder)?;
+    let mut nuisances = BadPeers::start(&plan.folder)?;
     let settings = example_settings(plan)? + &nuisances.settings(&bootstrap)?;
-    let node = Lone::start(plan, &plan.folder.join("cluster"), &settings)?;
+    let node = SingleNode::start(plan, &plan.folder.join("cluster"), &settings)?;
     nuisances.idle_at(&node.address)?;
     steps.run("a WebSocket origin beside bad ones", ("/pins", 0), || {
         among_bad_origins(plan, &node, &origin, &nuisances)
@@ -50,7 +50,7 @@ fn example_settings(plan: &Plan<'_>) -> Result<String> {
 }
 
 /// The slow origin would need four minutes. The liar is a Kubo with damaged files, which it serves unchecked.
-fn among_bad_origins(plan: &Plan<'_>, node: &Lone, good: &Peer, nuisances: &Nuisances) -> Result<()> {
+fn among_bad_origins(plan: &Plan<'_>, node: &SingleNode, good: &Peer, nuisances: &BadPeers) -> Result<()> {
     let (repository, file) = (plan.folder.join("liar"), [("file".to_owned(), content::random(4 << 20)?)]);
     let (liar, cid) = (Peer::start(&repository, Role::Direct)?, good.rpc.hash("add", &file)?);
     nuisances.slow.rpc.call("add", &file)?;
@@ -72,7 +72,7 @@ fn among_bad_origins(plan: &Plan<'_>, node: &Lone, good: &Peer, nuisances: &Nuis
     Ok(())
 }
 
-fn example(node: &Lone, origin: &Peer, reader: &Peer) -> Result<()> {
+fn example(node: &SingleNode, origin: &Peer, reader: &Peer) -> Result<()> {
     let (loose, cid) = (content::block(node.rpc, 100)?, content::block(origin.rpc, 100)?);
     origin.rpc.call(&format!("pin/remote/service/add?arg=cluster&arg=http://{}&arg=any", node.rpc.0), &[])?;
     let limit = format!("--timeout={}s", PATIENCE.as_secs());
@@ -84,7 +84,7 @@ fn example(node: &Lone, origin: &Peer, reader: &Peer) -> Result<()> {
     Ok(())
 }
 
-fn idle_reader(plan: &Plan<'_>, node: &Lone) -> Result<()> {
+fn idle_reader(plan: &Plan<'_>, node: &SingleNode) -> Result<()> {
     let reader = Peer::start(&plan.folder.join("idle"), Role::Hidden)?;
     reader.connect(&node.address)?;
     if plan.plants(Control::IdleLeaves) {
@@ -106,7 +106,7 @@ fn closed(plan: &Plan<'_>, keyless: &Peer, steps: &mut Steps<'_>) -> Result<()> 
     };
     let ((member, file), (stranger, _)) = (with_key("a")?, with_key("b")?);
     let key = if plan.plants(Control::NoKey) { String::new() } else { format!("swarm_key_file = {file:?}") };
-    let node = Lone::start(plan, &plan.folder.join("closed"), &format!("swarm_share = \"pinned\"\n{key}"))?;
+    let node = SingleNode::start(plan, &plan.folder.join("closed"), &format!("swarm_share = \"pinned\"\n{key}"))?;
     let dials = |peer: &Peer| anyhow::Ok([(peer.rpc, node.address.clone()), (node.rpc, peer.address()?)]);
     steps.run("another swarm.key, or none", ("Kubo", 0), || {
         for (from, to) in [dials(keyless)?, dials(&stranger)?].concat() {
@@ -133,7 +133,7 @@ fn routed(plan: &Plan<'_>, origin: &Peer, steps: &mut Steps<'_>) -> Result<()> {
         gateways.map(|gateway| gateway_record(&origin.id, gateway)).collect()
     })?;
     let settings = format!("swarm_fetch = true\nswarm_routers = \"http://{}\"", router.address);
-    let node = Lone::start(plan, &plan.folder.join("routed"), &settings)?;
+    let node = SingleNode::start(plan, &plan.folder.join("routed"), &settings)?;
     steps.run("a router names a Kubo's gateway", ("/pins", 0), || {
         let cid = content::file(origin, &plan.folder, 2, &[])?;
         order(node.rpc, &cid, &[])?;

@@ -15,7 +15,7 @@ use crate::clients::swarm::router::{Router, gateway_record};
 use crate::proxy::{Direction, Proxy};
 
 #[derive(Debug)]
-pub(crate) struct Nuisances {
+pub(crate) struct BadPeers {
     /// A server of the DHT.
     pub(crate) slow: Peer,
     /// The slow peer, the silent one, and the slow one under a false id.
@@ -26,7 +26,7 @@ pub(crate) struct Nuisances {
     idle: Vec<TcpStream>,
 }
 
-impl Nuisances {
+impl BadPeers {
     pub(crate) fn start(folder: &Path) -> Result<Self> {
         let (slow, link) = Peer::behind_proxy(&folder.join("slow"), Role::Seeker, LATENCY)?;
         link.limit(Direction::Up, BYTES_PER_SECOND);

@@ -16,18 +16,18 @@ use crate::clients::rpc::Rpc;
 use crate::clients::swarm::content;
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
-use crate::clients::swarm::scene::{LOOPBACK, Scene};
+use crate::clients::swarm::scene::{LOOPBACK, SwarmFixture};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
-    let scene = Scene::open(plan, LOOPBACK, "")?;
+    let scene = SwarmFixture::open(plan, LOOPBACK, "")?;
     steps.run("one of two owners clears its list", ("two Kubos", 0), || clear_one_list(plan, &scene));
     scene.close()?;
     steps.run("an owner at 90 % of its quota", ("Kubo", 0), || nearly_full(plan));
     Ok(())
 }
 
-fn clear_one_list(plan: &Plan<'_>, scene: &Scene) -> Result<()> {
+fn clear_one_list(plan: &Plan<'_>, scene: &SwarmFixture) -> Result<()> {
     let (ann, bob) = (User::start(plan, scene, "ann", 0)?, User::start(plan, scene, "bob", 1)?);
     let (common, node) = (content::random(FILE_BYTES)?, scene.nodes[2]);
     let anns = [ann.pin(common.clone())?, ann.pin(content::random(FILE_BYTES)?)?];
@@ -119,7 +119,7 @@ struct User {
 }
 
 impl User {
-    fn start(plan: &Plan<'_>, scene: &Scene, name: &str, place: usize) -> Result<Self> {
+    fn start(plan: &Plan<'_>, scene: &SwarmFixture, name: &str, place: usize) -> Result<Self> {
         let rights = if plan.plants(Control::NoOwners) { ["--scope", "pin"] } else { ["--owner", name] };
         let line = ["token", "add", name, "--quota", "10MiB"].into_iter().chain(rights);
         Self::at(scene.peer(Role::Direct)?, &scene.members.api(place)?, &scene.members.blockraft(line)?)

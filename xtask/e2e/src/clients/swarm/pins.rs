@@ -8,14 +8,14 @@ use crate::clients::swarm::orders::{order, remote_add, status, until_pinned};
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan, Round};
 use crate::clients::swarm::readers::{self, Shelf};
-use crate::clients::swarm::scene::{LOOPBACK, Scene};
+use crate::clients::swarm::scene::{LOOPBACK, SwarmFixture};
 use crate::clients::swarm::steps::Steps;
 use crate::cluster::files::COLLECTION;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     let gateway = Peer::start(&plan.folder.join("gateway"), Role::Hidden)?;
     let settings = format!("swarm_gateways = \"http://{}\"\n{COLLECTION}", gateway.gateway());
-    let mut scene = Scene::open(plan, LOOPBACK, &settings)?;
+    let mut scene = SwarmFixture::open(plan, LOOPBACK, &settings)?;
     let mut shelf = Shelf::default();
     // The origin has no DHT, so only the addresses in an order lead there.
     let origin = scene.peer(Role::Direct)?;
@@ -43,7 +43,7 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     scene.close()
 }
 
-fn from_origin(plan: &Plan<'_>, scene: &Scene, origin: &Peer, shelf: &mut Shelf, steps: &mut Steps<'_>) -> Result<()> {
+fn from_origin(plan: &Plan<'_>, scene: &SwarmFixture, origin: &Peer, shelf: &mut Shelf, steps: &mut Steps<'_>) -> Result<()> {
     let limit = format!("--timeout={}s", plan.patience().as_secs());
     // Pinned until the listing is known to show the block.
     let loose = content::pinned_block(scene.nodes[0], 100)?;
@@ -77,7 +77,7 @@ fn from_origin(plan: &Plan<'_>, scene: &Scene, origin: &Peer, shelf: &mut Shelf,
 /// then, so even a fast fetch can't end before the kill.
 fn through_a_kill(
     plan: &Plan<'_>,
-    scene: &mut Scene,
+    scene: &mut SwarmFixture,
     origin: &Peer,
     cid: &str,
     [victim, witness]: [usize; 2],
@@ -89,7 +89,7 @@ fn through_a_kill(
         origin.rpc.call(&format!("block/rm?arg={last}"), &[])?;
     }
     let before = scene.metric(witness, "blockraft_blocks")?;
-    let arrived = |scene: &Scene| scene.metric(witness, "blockraft_blocks").map_or(0.0, |now| now - before);
+    let arrived = |scene: &SwarmFixture| scene.metric(witness, "blockraft_blocks").map_or(0.0, |now| now - before);
     remote_add(origin, scene.nodes[victim], cid, &["--background"])?;
     let third = || Some(arrived(scene)).filter(|arrived| blocks.len() as f64 <= 3.0 * arrived);
     let stored = wait::until(plan.patience(), third).context("a third of the blocks never arrived")?;
@@ -105,7 +105,7 @@ fn through_a_kill(
     until_pinned(scene.nodes[witness], cid, plan.patience())
 }
 
-fn from_other_sources(scene: &Scene, origin: &Peer, gateway: &Peer, shelf: &mut Shelf, steps: &mut Steps<'_>) {
+fn from_other_sources(scene: &SwarmFixture, origin: &Peer, gateway: &Peer, shelf: &mut Shelf, steps: &mut Steps<'_>) {
     let limit = format!("--timeout={}s", PATIENCE.as_secs());
     let file = |peer: &Peer| peer.rpc.hash("add", &[("file".to_owned(), content::random(1 << 20)?)]);
     steps.run("remote pin through delegates", ("hidden Kubo", 0), || {

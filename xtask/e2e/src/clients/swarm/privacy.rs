@@ -13,7 +13,7 @@ use crate::clients::swarm::content;
 use crate::clients::swarm::orders::{order, remote_add};
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
-use crate::clients::swarm::scene::{LOOPBACK, Scene};
+use crate::clients::swarm::scene::{LOOPBACK, SwarmFixture};
 use crate::clients::swarm::sockets::{self, Socket};
 use crate::clients::swarm::steps::Steps;
 
@@ -29,7 +29,7 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     let list = plan.folder.join("denied.txt");
     fs::write(&list, rules)?;
     let allowed = if plan.plants(Control::AllowAll) { LOOPBACK } else { "127.0.0.1/32" };
-    let scene = Scene::open(plan, allowed, &format!("http_denylist = {list:?}\n"))?;
+    let scene = SwarmFixture::open(plan, allowed, &format!("http_denylist = {list:?}\n"))?;
 
     let (hidden, shared) = store(scene.nodes[0], denied)?;
     steps.run("only shared blocks are announced", ("Kubo", 0), || {
@@ -41,7 +41,7 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
     });
     steps.run("private and denied look absent", ("Kubo", 0), || look_absent(&scene, &hidden, &shared));
     steps.run("only allowed ranges are dialled", ("/pins", 0), || {
-        let (allowed, refused) = (Bait::at(Ipv4Addr::LOCALHOST, &outside)?, Bait::at(OUTSIDE, &outside)?);
+        let (allowed, refused) = (DecoyOrigin::at(Ipv4Addr::LOCALHOST, &outside)?, DecoyOrigin::at(OUTSIDE, &outside)?);
         let origins = [refused.address.clone(), allowed.address.clone()];
         order(scene.nodes[0], &content::unobtainable(outside.rpc)?, &origins)?;
         ensure!(allowed.is_dialled(PATIENCE), "the origin in the allowed range got no connection");
@@ -61,7 +61,7 @@ fn by_default(plan: &Plan<'_>, kubo: &Peer) -> Result<()> {
         let listening = format!("swarm_fetch = true\nswarm_listen = \"{spare}\"\n");
         if plan.plants(Control::Listening) { listening } else { String::new() }
     })?;
-    let bait = Bait::at(Ipv4Addr::LOCALHOST, kubo)?;
+    let bait = DecoyOrigin::at(Ipv4Addr::LOCALHOST, kubo)?;
     order(Rpc(members.api_address(0)?), &content::unobtainable(kubo.rpc)?, std::slice::from_ref(&bait.address))?;
     ensure!(!bait.is_dialled(QUIET), "the origin got a connection");
     for (place, id) in members.ids().into_iter().enumerate() {
@@ -98,7 +98,7 @@ fn store(node: Rpc, [denied_root, denied_file]: [Vec<u8>; 2]) -> Result<(Hidden,
 }
 
 /// A Kubo that asks all nodes gets the shared blocks, one before and one after the others.
-fn look_absent(scene: &Scene, hidden: &Hidden, shared: &[String]) -> Result<()> {
+fn look_absent(scene: &SwarmFixture, hidden: &Hidden, shared: &[String]) -> Result<()> {
     let reader = scene.peer(Role::Direct)?;
     scene.addresses.iter().try_for_each(|address| reader.connect(address))?;
     let get = |cid: &str, limit| reader.gets(cid, limit);
@@ -117,12 +117,12 @@ fn look_absent(scene: &Scene, hidden: &Hidden, shared: &[String]) -> Result<()> 
 }
 
 /// A listener of this process that poses as an origin.
-struct Bait {
+struct DecoyOrigin {
     listener: TcpListener,
     address: String,
 }
 
-impl Bait {
+impl DecoyOrigin {
     /// `kubo` makes the peer id.
     fn at(ip: Ipv4Addr, kubo: &Peer) -> Result<Self> {
         let listener = TcpListener::bind((ip, 0))?;

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use crate::clients::kubo::output;
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, Plan, Round};
-use crate::clients::swarm::scene::Scene;
+use crate::clients::swarm::scene::SwarmFixture;
 use crate::clients::swarm::steps::Steps;
 
 /// The pinned content, as its origins read it.
@@ -60,14 +60,14 @@ impl Item {
     }
 }
 
-pub(crate) fn check(plan: &Plan<'_>, scene: &mut Scene, shelf: &Shelf, steps: &mut Steps<'_>) -> Result<()> {
-    let all_roots = |scene: &Scene| {
+pub(crate) fn check(plan: &Plan<'_>, scene: &mut SwarmFixture, shelf: &Shelf, steps: &mut Steps<'_>) -> Result<()> {
+    let all_roots = |scene: &SwarmFixture| {
         ensure!(!shelf.roots.is_empty(), "nothing was pinned");
         let reader = scene.peer(Role::Seeker)?;
         shelf.roots.iter().try_for_each(|root| root.compare(plan, &reader, EXPORT))
     };
     // A reader asks the peers that have delivered before, so each look-up in the DHT needs a new one.
-    let own_cid = |scene: &Scene| {
+    let own_cid = |scene: &SwarmFixture| {
         let file = shelf.file.as_ref().context("no folder was pinned")?;
         file.compare(plan, &scene.peer(Role::Seeker)?, CAT)
     };
@@ -89,7 +89,7 @@ pub(crate) fn check(plan: &Plan<'_>, scene: &mut Scene, shelf: &Shelf, steps: &m
     Ok(())
 }
 
-fn helia(mut command: Command, scene: &Scene, shelf: &Shelf) -> Result<()> {
+fn helia(mut command: Command, scene: &SwarmFixture, shelf: &Shelf) -> Result<()> {
     ensure!(!shelf.small.is_empty(), "nothing was pinned");
     let files: Vec<_> =
         shelf.small.iter().chain(&shelf.file).map(|item| format!("{}={}", item.cid, item.digest)).collect();

@@ -9,11 +9,11 @@ use crate::clients::rpc::Rpc;
 use crate::clients::swarm::content;
 use crate::clients::swarm::peer::Role;
 use crate::clients::swarm::plan::{PATIENCE, Plan};
-use crate::clients::swarm::scene::{LOOPBACK, Scene};
+use crate::clients::swarm::scene::{LOOPBACK, SwarmFixture};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
-    let mut scene = Scene::open(plan, LOOPBACK, "")?;
+    let mut scene = SwarmFixture::open(plan, LOOPBACK, "")?;
     let (mut shared, mut private) = (Vec::new(), Vec::new());
     for number in 0..plan.sizes.roots {
         if number.is_multiple_of(10) {

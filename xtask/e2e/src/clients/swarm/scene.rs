@@ -12,28 +12,28 @@ use xtask::live::reply::metric;
 use xtask::live::wait;
 
 use crate::clients::rpc::Rpc;
-use crate::clients::swarm::nuisances::Nuisances;
+use crate::clients::swarm::nuisances::BadPeers;
 use crate::clients::swarm::peer::{Peer, Role, address_of};
 use crate::clients::swarm::plan::{Control, Plan};
 
 #[derive(Debug)]
-pub(crate) struct Scene {
+pub(crate) struct SwarmFixture {
     pub(crate) members: Members,
     pub(crate) bootstrap: Peer,
     /// The RPCs of the nodes, by place.
     pub(crate) nodes: Vec<Rpc>,
     /// The nodes' addresses for peers, each with the peer id.
     pub(crate) addresses: Vec<String>,
-    nuisances: Nuisances,
+    nuisances: BadPeers,
     folder: PathBuf,
     peers: Cell<usize>,
 }
 
-impl Scene {
+impl SwarmFixture {
     /// Starts the cluster. The nodes may dial the range `allowed`.
     pub(crate) fn open(plan: &Plan<'_>, allowed: &str, further_settings: &str) -> Result<Self> {
         let bootstrap = Peer::start(&plan.folder.join("bootstrap"), Role::Seeker)?;
-        let mut nuisances = Nuisances::start(&plan.folder)?;
+        let mut nuisances = BadPeers::start(&plan.folder)?;
         let peers = nuisances.settings(&bootstrap)?;
         let share = if plan.plants(Control::ShareAll) { "all" } else { "marked" };
         let announces = !plan.plants(Control::Silent);

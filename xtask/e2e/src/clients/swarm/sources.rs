@@ -8,7 +8,7 @@ use xtask::live::wait;
 
 use crate::clients::sample::write_random;
 use crate::clients::swarm::bench::spread;
-use crate::clients::swarm::lone::Lone;
+use crate::clients::swarm::lone::SingleNode;
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, Plan};
 use crate::clients::swarm::steps::Steps;
@@ -52,7 +52,7 @@ pub(crate) fn measure(plan: &Plan<'_>, pairs: u32, steps: &mut Steps<'_>) -> Res
 
 fn fetch(plan: &Plan<'_>, sources: &[&Peer], cid: &str, delay: Duration) -> Result<Duration> {
     let folder = plan.folder.join("cluster");
-    let node = Lone::start(plan, &folder, "swarm_fetch = true")?;
+    let node = SingleNode::start(plan, &folder, "swarm_fetch = true")?;
     for source in sources {
         node.rpc.call(&format!("swarm/connect?arg={}", source.address()?), &[])?;
     }

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 use xtask::process;
 
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 use crate::s3::content::{BLOCK_BYTES, Content};
 use crate::s3::tenant::Tenant;
 
@@ -138,7 +138,7 @@ impl Data {
     }
 
     /// Deletes a random half of the blocks, and puts as many new blocks.
-    pub(crate) fn replace_half(&mut self, dice: &mut Dice, fresh: &mut impl Iterator<Item = u64>) -> Result<()> {
+    pub(crate) fn replace_half(&mut self, dice: &mut SeededRng, fresh: &mut impl Iterator<Item = u64>) -> Result<()> {
         let mut numbers: Vec<u64> = self.live.keys().copied().collect();
         let half = numbers.len() / 2;
         let chosen: Vec<u64> =

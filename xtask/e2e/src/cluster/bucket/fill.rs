@@ -10,12 +10,12 @@ use xtask::live::{wait, words};
 
 use crate::cluster::bucket::check::{BucketControl, Check};
 use crate::cluster::bucket::data::{Data, Got};
-use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, Scene, mib};
+use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, BucketFixture, mib};
 use crate::proxy::Outage;
 use crate::s3::content::BLOCK_BYTES;
 
 /// Kills the leader in the middle of a command, several times. No put may fail.
-pub(crate) fn under_kills(scene: &mut Scene<'_>, blocks: u64) -> Result<()> {
+pub(crate) fn under_kills(scene: &mut BucketFixture<'_>, blocks: u64) -> Result<()> {
     for _ in 0..KILLS {
         let (numbers, begun) = (next(scene, blocks / KILLS), Instant::now());
         let leader = scene.members.leader(LEVEL_TIME_MAX)?;
@@ -35,7 +35,7 @@ pub(crate) fn under_kills(scene: &mut Scene<'_>, blocks: u64) -> Result<()> {
 }
 
 /// Stops a follower, and starts the follower again under further puts. No put may fail.
-pub(crate) fn beside_laggard(scene: &mut Scene<'_>, blocks: u64) -> Result<()> {
+pub(crate) fn beside_laggard(scene: &mut BucketFixture<'_>, blocks: u64) -> Result<()> {
     let laggard = (scene.members.leader(LEVEL_TIME_MAX)? + 1) % scene.members.count();
     ensure!(scene.members.node(laggard).is_some(), "the follower doesn't run");
     scene.members.stop(laggard)?;
@@ -55,7 +55,7 @@ pub(crate) fn beside_laggard(scene: &mut Scene<'_>, blocks: u64) -> Result<()> {
 }
 
 /// Cuts the bucket off for `time`, under puts and reads. Then puts all of the `blocks` that are still missing.
-pub(crate) fn through_outage(scene: &mut Scene<'_>, blocks: u64, time: Duration) -> Result<()> {
+pub(crate) fn through_outage(scene: &mut BucketFixture<'_>, blocks: u64, time: Duration) -> Result<()> {
     let (numbers, known) = (next(scene, blocks), scene.data.clone());
     if scene.control == Some(BucketControl::DeletedBlock) {
         scene.data.delete(&[0])?;
@@ -111,7 +111,7 @@ fn read_without_bucket(known: &Data, end: Instant) -> Result<u64> {
 }
 
 /// The numbers of so many new blocks.
-pub(crate) fn next(scene: &mut Scene<'_>, blocks: u64) -> Range<u64> {
+pub(crate) fn next(scene: &mut BucketFixture<'_>, blocks: u64) -> Range<u64> {
     scene.fresh.start += blocks;
     scene.fresh.start - blocks..scene.fresh.start
 }

@@ -7,11 +7,11 @@ use xtask::live::words;
 
 use crate::bench::process_table::bytes_written;
 use crate::cluster::bucket::check::Check;
-use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, Scene};
+use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, BucketFixture};
 
 /// Fails unless a new voter has taken less than a twentieth of the data. All writes of the process count, also those to
 /// log and catalog, and all reads from the bucket.
-pub(crate) fn check(scene: &mut Scene<'_>) -> Result<()> {
+pub(crate) fn check(scene: &mut BucketFixture<'_>) -> Result<()> {
     let (place, begun) = (scene.members.join()?, Instant::now());
     scene.launch(place)?;
     scene.members.promote(place, LEVEL_TIME_MAX)?;

@@ -8,11 +8,11 @@ use xtask::live::{wait, words};
 use xtask::process;
 
 use crate::cluster::bucket::check::{BucketControl, Check};
-use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, Scene, mib};
+use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, BucketFixture, mib};
 use crate::s3::tenant::{give_keys, target};
 
 /// Restores a checkpoint into the same prefix. The new cluster returns all blocks, replaces half, and purges.
-pub(crate) fn check(scene: &mut Scene<'_>) -> Result<()> {
+pub(crate) fn check(scene: &mut BucketFixture<'_>) -> Result<()> {
     let original = scene.data.tenant.clone();
     original.work("bucket checkpoint")?;
     let (before, begun) = (scene.rest()?, Instant::now());

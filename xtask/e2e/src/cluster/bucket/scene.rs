@@ -10,19 +10,19 @@ use xtask::live::{wait, words};
 use crate::cluster::bucket::check::{BucketControl, Check};
 use crate::cluster::bucket::data::Data;
 use crate::cluster::bucket::room::Peak;
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 use crate::proxy::Proxy;
 use crate::s3::objects::{Listing, Objects};
 use crate::s3::tenant::give_keys;
 
-pub(crate) struct Scene<'a> {
+pub(crate) struct BucketFixture<'a> {
     pub(crate) members: &'a mut Members,
     pub(crate) data: Data,
     /// Between the nodes and the server.
     pub(crate) proxy: &'a Proxy,
     /// Straight at the server.
     pub(crate) objects: Objects,
-    pub(crate) dice: Dice,
+    pub(crate) dice: SeededRng,
     /// The numbers of blocks that were never put.
     pub(crate) fresh: RangeFrom<u64>,
     pub(crate) local_bytes: u64,
@@ -31,7 +31,7 @@ pub(crate) struct Scene<'a> {
     pub(crate) begun: Instant,
 }
 
-impl Scene<'_> {
+impl BucketFixture<'_> {
     /// The settings of all nodes. Only commands make checkpoints within a run, apart from the first.
     pub(crate) fn settings(&self) -> String {
         let delay = if self.control == Some(BucketControl::LateRemoval) { 86_400 } else { REMOVAL_SECONDS };

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result, anyhow};
 
 use crate::cluster::bucket::check::Check;
-use crate::cluster::bucket::scene::{Scene, mib};
+use crate::cluster::bucket::scene::{BucketFixture, mib};
 use crate::s3::content::BLOCK_BYTES;
 
 /// Replaces a random half of the blocks in every round, and makes a checkpoint. In the end, all objects of the cluster's
 /// folder count against the blocks that are live or in a checkpoint with a manifest. A block counts once.
-pub(crate) fn check(scene: &mut Scene<'_>) -> Result<()> {
+pub(crate) fn check(scene: &mut BucketFixture<'_>) -> Result<()> {
     let manifests = format!("{}/manifests", scene.data.tenant.folder()?);
     let mut checkpoints = BTreeMap::<String, Vec<u64>>::new();
     for round in 1..=ROUNDS {

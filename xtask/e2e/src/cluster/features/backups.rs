@@ -8,7 +8,7 @@ use crate::cluster::control::Control;
 use crate::cluster::model::endpoint::{first, text};
 use crate::cluster::model::history::Facts;
 use crate::cluster::model::judge;
-use crate::cluster::model::world::{Case, Feature, World};
+use crate::cluster::model::world::{Case, Feature, RunState};
 
 pub(crate) const FEATURE: Feature =
     Feature { name: NAME, scripts: &[create], pause: Some(Duration::from_secs(4)), check, ..Feature::EMPTY };
@@ -25,7 +25,7 @@ fn create(case: &mut Case<'_>) -> Result<()> {
 }
 
 /// The last backup under load has a state of its own time, and a new backup equals the cluster.
-fn check(world: &World, facts: &Facts) -> Result<()> {
+fn check(world: &RunState, facts: &Facts) -> Result<()> {
     let (time, id) = world.records().notes.get(NAME).cloned().context("no backup succeeded under load")?;
     judge::restored(world, "restored-from-load", &[TARGET, "--id", &id], |at| {
         judge::read(world, at, &judge::facts(world, at, Some(&time))?)

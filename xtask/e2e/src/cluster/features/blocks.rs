@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 
 use crate::cluster::model::endpoint::{Endpoint, unless};
-use crate::cluster::model::graph::Graph;
+use crate::cluster::model::graph::Dag;
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::world::{ABSENT, Case, Feature};
 
@@ -11,7 +11,7 @@ pub(crate) const FEATURE: Feature =
     Feature { name: "blocks", scripts: &[put_and_remove], key: "block", observe, ..Feature::EMPTY };
 
 fn put_and_remove(case: &mut Case<'_>) -> Result<()> {
-    let block = Graph::leaf(case.name.repeat(1 << case.dice.below(14)));
+    let block = Dag::leaf(case.name.repeat(1 << case.dice.below(14)));
     let present = (format!("block {}", block.root), PRESENT.to_owned());
     let put = |at: &Endpoint| at.upload("block/put", block.bytes());
     for _ in 0..2 {
@@ -31,7 +31,7 @@ fn observe(at: &Endpoint, keys: &Keys) -> Result<Facts> {
     let mut facts = Facts::new();
     for cid in keys.iter().filter_map(|key| key.strip_prefix("block ")) {
         if let Some(bytes) = unless(ABSENT, at.read(&format!("block/get?arg={cid}")))? {
-            ensure!(Graph::leaf(bytes).root.to_string() == cid, "wrong bytes for {cid}");
+            ensure!(Dag::leaf(bytes).root.to_string() == cid, "wrong bytes for {cid}");
             facts.insert(format!("block {cid}"), PRESENT.to_owned());
         }
     }

@@ -10,9 +10,9 @@ use xtask::live::wait;
 
 use crate::cluster::control::Control;
 use crate::cluster::model::endpoint::{first, text, unless};
-use crate::cluster::model::graph::Graph;
+use crate::cluster::model::graph::Dag;
 use crate::cluster::model::history::Facts;
-use crate::cluster::model::world::{Case, Feature, World};
+use crate::cluster::model::world::{Case, Feature, RunState};
 use crate::cluster::model::{judge, pin};
 
 pub(crate) const FEATURE: Feature = Feature {
@@ -27,7 +27,7 @@ pub(crate) const FEATURE: Feature = Feature {
 };
 
 fn prepare(case: &mut Case<'_>) -> Result<()> {
-    let (target, graph) = (case.world.bucket(), Graph::oldest());
+    let (target, graph) = (case.world.bucket(), Dag::oldest());
     if case.world.tenant.bucket.is_none() {
         fs::create_dir(&target)?;
     }
@@ -46,7 +46,7 @@ fn request(case: &mut Case<'_>, line: &str) -> Result<()> {
     Ok(())
 }
 
-fn check(world: &World, facts: &Facts) -> Result<()> {
+fn check(world: &RunState, facts: &Facts) -> Result<()> {
     let shutdowns = world.records().shutdowns.clone();
     for (name, moment) in shutdowns {
         judge::serve(world, name, |at| judge::read(world, at, &judge::facts(world, at, Some(&(moment..moment)))?))?;
@@ -58,7 +58,7 @@ fn check(world: &World, facts: &Facts) -> Result<()> {
 }
 
 /// Ends the cluster, and judges what the bucket has: an earlier state, and the last one.
-fn finish(world: &World, members: &mut Members) -> Result<()> {
+fn finish(world: &RunState, members: &mut Members) -> Result<()> {
     world.any()?.cli("config set bucket_restore_period_seconds 3600")?;
     let mut point = None;
     world.play("the last stops", |case| last_stops(case, members).map(|found| point = Some(found)));
@@ -80,7 +80,7 @@ fn finish(world: &World, members: &mut Members) -> Result<()> {
 /// the time of its point.
 fn last_stops(case: &mut Case<'_>, members: &mut Members) -> Result<(Instant, String)> {
     let (world, places) = (case.world, members.present());
-    let [undone, last] = ["undone", "last before the stop"].map(Graph::leaf);
+    let [undone, last] = ["undone", "last before the stop"].map(Dag::leaf);
     let pinned = case.pin(&undone, "");
     case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &undone.car()))?;
     stop(members, &places)?;
@@ -108,7 +108,7 @@ fn last_stops(case: &mut Case<'_>, members: &mut Members) -> Result<(Instant, St
 }
 
 /// Starts the members during a takeover. They look for its call at their start, and otherwise only twice a minute.
-fn refuse_takeover(world: &World, members: &mut Members) -> Result<()> {
+fn refuse_takeover(world: &RunState, members: &mut Members) -> Result<()> {
     let wait = if world.control == Some(Control::UnheardOriginal) { 0 } else { TIME_MAX.as_secs() };
     let (at, target) = (world.any()?, world.bucket());
     let line = format!("backup restore --data ../refused --address 127.0.0.1:0 --take-over --wait {wait}");
@@ -133,7 +133,7 @@ fn stop(members: &mut Members, places: &[usize]) -> Result<()> {
 }
 
 /// The time in the newest id, such as `20300131T120000Z-00000000`, as a user types it.
-fn newest_point(world: &World) -> Result<String> {
+fn newest_point(world: &RunState) -> Result<String> {
     let points = world.any()?.run("backup ls --points", &[&world.bucket()])?;
     let id = points.iter().map(|point| text(&point["id"])).max().context("the bucket has no restore point")?;
     let mut digits = id.chars().filter(char::is_ascii_digit);

@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use crate::cluster::files::{self, COLLECTION};
 use crate::cluster::model::endpoint::{text, unless};
-use crate::cluster::model::graph::Graph;
+use crate::cluster::model::graph::Dag;
 use crate::cluster::model::judge::PAUSED;
 use crate::cluster::model::world::{Case, Feature};
 
@@ -22,7 +22,7 @@ pub(crate) const FEATURE: Feature = Feature {
 };
 
 fn collect(case: &mut Case<'_>) -> Result<()> {
-    let garbage = Graph::leaf(case.name.as_str());
+    let garbage = Dag::leaf(case.name.as_str());
     case.ask("block/put", |at| at.upload("block/put", garbage.bytes()))?;
     if unless(PAUSED, case.ask("repo/gc", |at| at.rpc("repo/gc")))?.is_some_and(|removed| !removed.is_empty()) {
         case.took_effect();

@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use xtask::live::wait;
 
 use crate::cluster::model::endpoint::{Endpoint, first, text};
-use crate::cluster::model::graph::Graph;
+use crate::cluster::model::graph::Dag;
 use crate::cluster::model::judge;
 use crate::cluster::model::world::{Case, Feature};
 
@@ -21,7 +21,7 @@ pub(crate) const FEATURE: Feature = Feature {
 };
 
 fn prepare(case: &mut Case<'_>) -> Result<()> {
-    let graph = Graph::above("unread", &(0..UNREAD_LEAVES).map(unread).collect::<Vec<_>>());
+    let graph = Dag::above("unread", &(0..UNREAD_LEAVES).map(unread).collect::<Vec<_>>());
     let pinned = case.pin(&graph, "");
     case.change("dag/import", &[&pinned], |at| at.upload("dag/import", &graph.car()))?;
     let mut arguments = String::new();
@@ -44,7 +44,7 @@ fn prepare(case: &mut Case<'_>) -> Result<()> {
 }
 
 fn read_cold(case: &mut Case<'_>) -> Result<()> {
-    case.ask("dag/export", |at| at.export(&Graph::oldest().root))?;
+    case.ask("dag/export", |at| at.export(&Dag::oldest().root))?;
     let leaf = unread(case.dice.below(UNREAD_LEAVES));
     if 0 < case.ask("dag/export", |at| at.export(&leaf.root).and_then(|_| traffic(at, "cold_reads")))? {
         case.took_effect();
@@ -53,8 +53,8 @@ fn read_cold(case: &mut Case<'_>) -> Result<()> {
 }
 
 /// A read block returns to the disk, so further cold reads need other blocks.
-fn unread(number: u64) -> Graph {
-    Graph::leaf(format!("unread {number}"))
+fn unread(number: u64) -> Dag {
+    Dag::leaf(format!("unread {number}"))
 }
 
 fn traffic(at: &Endpoint, counter: &str) -> Result<u64> {

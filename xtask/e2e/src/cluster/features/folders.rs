@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use crate::cluster::control::Control;
 use crate::cluster::model::endpoint::{Endpoint, first, text};
-use crate::cluster::model::graph::Graph;
+use crate::cluster::model::graph::Dag;
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::judge;
 use crate::cluster::model::world::{Case, Fact, Feature};
@@ -46,7 +46,7 @@ fn written(case: &mut Case<'_>) -> Result<()> {
 /// Files whose blocks are also below pins.
 fn linked(case: &mut Case<'_>) -> Result<()> {
     let [path, other] = paths(case);
-    let [one, two] = [case.shared_number(), case.shared_number()].map(Graph::shared_leaf);
+    let [one, two] = [case.shared_number(), case.shared_number()].map(Dag::shared_leaf);
     let (added, copied) = (file(&path, one.bytes()), file(&other, two.bytes()));
     let add = format!("add?pin=false&cid-version=1&to-files={path}");
     case.change(&add, &[&added], |at| at.upload(&add, one.bytes()))?;
@@ -97,7 +97,7 @@ fn paths(case: &Case<'_>) -> [String; 2] {
 }
 
 fn file(path: &str, bytes: &[u8]) -> Fact {
-    let value = if bytes.len() < 32 { bytes.escape_ascii().to_string() } else { Graph::leaf(bytes).root.to_string() };
+    let value = if bytes.len() < 32 { bytes.escape_ascii().to_string() } else { Dag::leaf(bytes).root.to_string() };
     (format!("file {path}"), value)
 }
 

@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use xtask::live::wait;
 
 use crate::cluster::model::endpoint::text;
-use crate::cluster::model::graph::{Graph, raw};
+use crate::cluster::model::graph::{Dag, raw};
 use crate::cluster::model::history::Facts;
 use crate::cluster::model::pin;
-use crate::cluster::model::world::{Case, Fact, Feature, World};
+use crate::cluster::model::world::{Case, Fact, Feature, RunState};
 
 pub(crate) const FEATURE: Feature =
     Feature { name: "pin-requests", scripts: &[replaced, failing, pinned_again], check, ..Feature::EMPTY };
@@ -62,7 +62,7 @@ fn pinned_again(case: &mut Case<'_>) -> Result<()> {
 }
 
 /// Each node's index counts the named recursive pins and finds them by name, also those from before an upgrade.
-fn check(world: &World, facts: &Facts) -> Result<()> {
+fn check(world: &RunState, facts: &Facts) -> Result<()> {
     let mut counts = BTreeMap::from([(String::new(), 0_usize)]);
     // The pins of a root's CIDv0 and CIDv1 are one fact, but count twice.
     let listed = world.pins(&world.any()?)?;
@@ -97,7 +97,7 @@ fn pinned(case: &mut Case<'_>) -> Result<(String, Fact)> {
     Ok((path, fact))
 }
 
-fn order(case: &mut Case<'_>, path: &str, graph: &Graph) -> Result<String> {
+fn order(case: &mut Case<'_>, path: &str, graph: &Dag) -> Result<String> {
     let (request, body) =
         (format!("POST {path}"), json!({ "cid": graph.root.to_string(), "name": case.name }).to_string());
     let told = case.ask(&format!("{request} {body}"), |at| at.expect(202, &request, body.as_bytes()))?;
@@ -105,7 +105,7 @@ fn order(case: &mut Case<'_>, path: &str, graph: &Graph) -> Result<String> {
 }
 
 /// Supplies missing blocks until the order is pinned. A size that isn't provisional must be exact.
-fn complete(case: &mut Case<'_>, path: &str, graph: &Graph) -> Result<()> {
+fn complete(case: &mut Case<'_>, path: &str, graph: &Dag) -> Result<()> {
     let lengths: BTreeMap<_, _> = graph.blocks.iter().map(|(cid, bytes)| (raw(cid), bytes.len())).collect();
     let size = [lengths.len(), lengths.values().sum()].map(|number| number.to_string());
     poll("the order stays incomplete", || {

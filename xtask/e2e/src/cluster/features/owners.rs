@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 use crate::cluster::control::Control;
 use crate::cluster::features::orders::poll;
 use crate::cluster::model::endpoint::{Endpoint, Unavailable, first, text, unless};
-use crate::cluster::model::graph::Graph;
+use crate::cluster::model::graph::Dag;
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::pin;
-use crate::cluster::model::world::{Case, Fact, Feature, REFUSED_OWNER, World};
+use crate::cluster::model::world::{Case, Fact, Feature, REFUSED_OWNER, RunState};
 
 /// Each case has owners of its own, and leaves pins for the recount.
 pub(crate) const FEATURE: Feature = Feature {
@@ -69,7 +69,7 @@ fn expiring(case: &mut Case<'_>) -> Result<()> {
 /// Room comes with a higher quota, and returns after an unpin.
 fn limited(case: &mut Case<'_>) -> Result<()> {
     let ann = User::new(case, "ann", "")?;
-    let files = [0, 1, 2].map(|number| Graph::leaf(format!("{number}{:999}", case.name)));
+    let files = [0, 1, 2].map(|number| Dag::leaf(format!("{number}{:999}", case.name)));
     let [one, two, three] = files.each_ref().map(|file| ann.pin(case, file, ""));
     let [low, high] = ["1999", "2000"].map(|bytes| (format!("owner {} quota", ann.name), bytes.to_owned()));
     let set = |at: &Endpoint, quota: &Fact| at.cli(&format!("owner set {} --quota {}", ann.name, quota.1));
@@ -85,7 +85,7 @@ fn limited(case: &mut Case<'_>) -> Result<()> {
 /// At 90 % of its quota, an owner pins its root again, renews that pin, has an upload refused, and uploads a small file.
 fn nearly_full(case: &mut Case<'_>) -> Result<()> {
     let ann = User::new(case, "ann", " --quota 100000")?;
-    let [large, small] = [90, 9].map(|count| Graph::leaf(format!("{:1000}", case.name).repeat(count)));
+    let [large, small] = [90, 9].map(|count| Dag::leaf(format!("{:1000}", case.name).repeat(count)));
     let (plain, named, last) =
         (ann.pin(case, &large, ""), ann.pin(case, &large, &case.name), ann.pin(case, &small, ""));
     ann.add(case, ADD, large.bytes(), &[&plain])?;
@@ -103,8 +103,8 @@ fn nearly_full(case: &mut Case<'_>) -> Result<()> {
 /// One owner's uploads without a pin succeed. Those of another are refused midway, unless a fault interrupts them first.
 fn unpinned(case: &mut Case<'_>) -> Result<()> {
     let (ann, bob) = (User::new(case, REFUSED_OWNER, " --quota 10000")?, User::new(case, "bob", " --quota 1GiB")?);
-    let leaves = Vec::from_iter((0..400).map(|leaf| Graph::leaf(format!("{leaf:4}{:27};", case.name))));
-    let (car, import) = (Graph::above(&case.name, &leaves).car(), "dag/import?pin-roots=false");
+    let leaves = Vec::from_iter((0..400).map(|leaf| Dag::leaf(format!("{leaf:4}{:27};", case.name))));
+    let (car, import) = (Dag::above(&case.name, &leaves).car(), "dag/import?pin-roots=false");
     case.world.records().owners.insert(ann.name.clone(), car.len());
     ensure!(unless(&["quota"], ann.upload(case, import, &car))?.is_none(), "the quota doesn't hold");
     ann.exceed_quota(case, &format!("{ADD}&pin=false"))?;
@@ -117,7 +117,7 @@ fn before_upgrade(case: &mut Case<'_>) -> Result<()> {
         return Ok(());
     }
     let ann = User::new(case, "early", " --quota 30000")?;
-    let file = Graph::leaf(format!("{:10000}", case.name));
+    let file = Dag::leaf(format!("{:10000}", case.name));
     let (plain, named) = (ann.pin(case, &file, ""), ann.pin(case, &file, &case.name));
     ann.add(case, ADD, file.bytes(), &[&plain])?;
     ann.request_pin(case, &file, &[&plain, &named])?;
@@ -171,7 +171,7 @@ fn observe(at: &Endpoint, keys: &Keys) -> Result<Facts> {
     Ok(quotas.filter(|(key, _)| keys.contains(key)).chain(sites).collect())
 }
 
-fn check(world: &World, facts: &Facts) -> Result<()> {
+fn check(world: &RunState, facts: &Facts) -> Result<()> {
     let at = world.any()?;
     if world.control == Some(Control::WrongUsage) {
         let [root, ..] = facts.keys().find_map(|key| pin::parts(key)).context("no pin is left")?;
@@ -186,7 +186,7 @@ fn check(world: &World, facts: &Facts) -> Result<()> {
 
 /// Compares each usage with the sizes of the clients' own graphs, of which each counts once per owner. All garbage is
 /// collected, so only a broken upload may still be charged.
-fn recount(world: &World, at: &Endpoint, facts: &Facts) -> Result<()> {
+fn recount(world: &RunState, at: &Endpoint, facts: &Facts) -> Result<()> {
     let (owners, records) = (at.cli("owner ls")?, world.records());
     for name in records.owners.keys() {
         ensure!(owners.iter().any(|owner| text(&owner["name"]) == name), "the owner {name} is lost");
@@ -226,12 +226,12 @@ impl User {
         Ok(Self { name, token: text(&made["token"]).to_owned() })
     }
 
-    fn pin(&self, case: &Case<'_>, graph: &Graph, name: &str) -> Fact {
+    fn pin(&self, case: &Case<'_>, graph: &Dag, name: &str) -> Fact {
         case.pin(graph, &pin::owned(name, &self.name))
     }
 
     /// Creates a pin request with the name of the case, for blocks that are pinned already.
-    fn request_pin(&self, case: &mut Case<'_>, graph: &Graph, state: &[&Fact]) -> Result<()> {
+    fn request_pin(&self, case: &mut Case<'_>, graph: &Dag, state: &[&Fact]) -> Result<()> {
         let pin =
             json!({ "cid": graph.root.to_string(), "name": case.name, "meta": { EXPIRES: "2100-01-01T00:00:00Z" } });
         case.allow(state);

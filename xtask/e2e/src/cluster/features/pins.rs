@@ -7,7 +7,7 @@ mod requests;
 use anyhow::{Result, ensure};
 
 use crate::cluster::model::endpoint::unless;
-use crate::cluster::model::graph::Graph;
+use crate::cluster::model::graph::Dag;
 use crate::cluster::model::pin;
 use crate::cluster::model::world::{Case, Feature};
 
@@ -28,7 +28,7 @@ fn updated(case: &mut Case<'_>) -> Result<()> {
 
 /// Other cases pin the same root under their names.
 fn named(case: &mut Case<'_>) -> Result<()> {
-    let graph = Graph::shared(case.shared_number());
+    let graph = Dag::shared(case.shared_number());
     let whole = case.pin(&graph, &case.name);
     let direct = pin::fact(&graph.root, "direct", &format!("{}-root", case.name));
     case.change_with(&graph, "pin add", &[&whole], |at| pin::add(at, &whole.0))?;
@@ -50,7 +50,7 @@ fn over_rpc(case: &mut Case<'_>) -> Result<()> {
 }
 
 /// A pinned graph can be read, and none of its blocks can be removed.
-fn protected(case: &mut Case<'_>, graph: &Graph) -> Result<()> {
+fn protected(case: &mut Case<'_>, graph: &Dag) -> Result<()> {
     let block = graph.blocks.keys().nth(case.dice.below(graph.blocks.len() as u64) as usize).unwrap_or(&graph.root);
     let removed = case.ask("block/rm", |at| at.rpc(&format!("block/rm?arg={block}")));
     ensure!(unless(&["pinned"], removed)?.is_none(), "the pinned block {block} was removed");

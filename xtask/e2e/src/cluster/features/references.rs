@@ -9,7 +9,7 @@ use anyhow::{Result, bail};
 use cid::Cid;
 
 use crate::cluster::model::endpoint::{Endpoint, text, unless};
-use crate::cluster::model::graph::Graph;
+use crate::cluster::model::graph::Dag;
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::world::{Case, Feature};
 use crate::cluster::model::{judge, pin};
@@ -25,7 +25,7 @@ pub(crate) const FEATURE: Feature = Feature {
 
 fn published(case: &mut Case<'_>) -> Result<()> {
     let (name, graph) = (case.name.clone(), case.graph("site"));
-    let target = |graph: &Graph| (format!("reference {name}"), graph.root.to_string());
+    let target = |graph: &Dag| (format!("reference {name}"), graph.root.to_string());
     let (pinned, root) = (case.pin(&graph, ""), graph.root);
     case.allow(&[&pinned]);
     case.change_with(&graph, "ref set", &[&pinned, &target(&graph)], |at| at.cli(&format!("ref set {name} {root}")))?;

@@ -7,9 +7,9 @@ use anyhow::{Context, Result, ensure};
 
 use crate::cluster::control::Control;
 use crate::cluster::model::endpoint::{Endpoint, Unavailable, text};
-use crate::cluster::model::graph::Graph;
+use crate::cluster::model::graph::Dag;
 use crate::cluster::model::history::Facts;
-use crate::cluster::model::world::{Case, Feature, World};
+use crate::cluster::model::world::{Case, Feature, RunState};
 
 /// A cluster has one list, so one client changes it.
 pub(crate) const FEATURE: Feature = Feature {
@@ -23,7 +23,7 @@ pub(crate) const FEATURE: Feature = Feature {
 
 fn replaced(case: &mut Case<'_>) -> Result<()> {
     let world = case.world;
-    let (begun, path) = (Instant::now(), format!("/ipfs/{}", Graph::leaf(case.name.as_str()).root));
+    let (begun, path) = (Instant::now(), format!("/ipfs/{}", Dag::leaf(case.name.as_str()).root));
     // The comment spreads the list over several entries of the log.
     fs::write(world.folder.join("denied.txt"), format!("# {}\n{path}\n", case.name.repeat(100)))?;
     let is_under_load = case.is_under_load;
@@ -40,7 +40,7 @@ fn replaced(case: &mut Case<'_>) -> Result<()> {
     before.map_or(Ok(()), |(_, path)| case.ask("read what was denied", |at| answers(at, &path, 404)))
 }
 
-fn check(world: &World, _: &Facts) -> Result<()> {
+fn check(world: &RunState, _: &Facts) -> Result<()> {
     if world.control == Some(Control::LostDenial) {
         world.any()?.cli("config unset http_denylist")?;
     }

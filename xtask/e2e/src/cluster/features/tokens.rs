@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 
 use crate::cluster::model::endpoint::{Endpoint, first, text, unless};
-use crate::cluster::model::graph::Graph;
+use crate::cluster::model::graph::Dag;
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::world::{Case, Feature};
 
@@ -16,7 +16,7 @@ fn used(case: &mut Case<'_>) -> Result<()> {
     let made =
         case.change("token add", &[&token], |at| at.cli(&format!("token add {name} --scope write --quota 16KiB")))?;
     let headers = format!("Authorization: Bearer {}", text(&first(made)["token"]));
-    let (add, file) = (format!("add?cid-version=1 | {headers}"), Graph::leaf(name.as_str()));
+    let (add, file) = (format!("add?cid-version=1 | {headers}"), Dag::leaf(name.as_str()));
     let pinned = case.pin(&file, "");
     case.change("add", &[&token, &pinned], |at| at.upload(&add, file.bytes()))?;
     let unpin = format!("POST /api/v0/pin/rm?arg={} | {headers}", file.root);

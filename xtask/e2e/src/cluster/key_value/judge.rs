@@ -61,7 +61,7 @@ fn follow(head: Operation, finders: &mut BTreeMap<u64, Vec<Operation>>) -> Resul
 #[cfg(test)]
 pub(crate) mod tests {
     use super::{Operation, check};
-    use crate::cluster::dice::Dice;
+    use crate::cluster::dice::SeededRng;
 
     pub(crate) fn has_order(value: u64, left: &[Operation]) -> bool {
         let can_begin = |(at, first): (usize, &Operation)| {
@@ -74,7 +74,7 @@ pub(crate) mod tests {
 
     #[test]
     fn the_judge_agrees_with_a_search_through_all_orders() {
-        let (mut dice, mut verdicts) = (Dice::new(1), [0; 2]);
+        let (mut dice, mut verdicts) = (SeededRng::new(1), [0; 2]);
         for _ in 0..20_000 {
             let history = [1, 2, 3, 4, 5].map(|number| {
                 let (invoked, found) = (2 * (number + dice.below(4)), (0 < dice.below(3)).then(|| dice.below(4)));

@@ -59,12 +59,12 @@ fn explore(states: States, open: &BTreeMap<usize, Operation>, unanswered: [usize
 #[cfg(test)]
 mod tests {
     use super::{Operation, check};
-    use crate::cluster::dice::Dice;
+    use crate::cluster::dice::SeededRng;
     use crate::cluster::key_value::judge::tests::has_order;
 
     #[test]
     fn the_checker_agrees_with_a_search_through_all_orders() {
-        let (mut dice, mut verdicts) = (Dice::new(1), [0; 2]);
+        let (mut dice, mut verdicts) = (SeededRng::new(1), [0; 2]);
         for _ in 0..4_000 {
             let history = [1, 2, 3, 4, 5, 6].map(|number| {
                 let (invoked, found) = (2 * (number + dice.below(4)), (0 < dice.below(4)).then(|| dice.below(2)));

@@ -8,7 +8,7 @@ use cid::Cid;
 use multihash_codetable::{Code, MultihashDigest};
 use xtask::live::wait;
 
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 use crate::cluster::key_value::failure::Failure;
 use crate::cluster::key_value::judge::{self, Operation};
 use crate::cluster::key_value::member::{Member, PATIENCE};
@@ -26,7 +26,7 @@ impl Protocol {
     pub(crate) fn write_shared(self, time: u64) -> (String, u64) {
         match self {
             Self::Keys => (format!("set race {time}"), time),
-            Self::Blocks if Dice::new(time).below(2) == 0 => (delete(SHARED), 0),
+            Self::Blocks if SeededRng::new(time).below(2) == 0 => (delete(SHARED), 0),
             Self::Blocks => (self.insert(SHARED), 1),
         }
     }

@@ -11,7 +11,7 @@ use xtask::live::disk::Disk;
 use xtask::live::signal::{self, Signal};
 use xtask::live::wait;
 
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 use crate::cluster::key_value::failure::Failure;
 use crate::cluster::key_value::group::{Group, Route};
 use crate::cluster::key_value::judge::Operation;
@@ -26,7 +26,7 @@ pub(crate) fn under_faults(
     seed: u64,
     time: Duration,
 ) -> Result<String> {
-    let (clients, mut dice, mut history) = (Clients::of(group), Dice::new(seed), Vec::new());
+    let (clients, mut dice, mut history) = (Clients::of(group), SeededRng::new(seed), Vec::new());
     let (begun, mut count) = (Instant::now(), 0);
     while count < faults.len() || begun.elapsed() < time {
         let fault = faults[count % faults.len()];
@@ -58,7 +58,7 @@ fn under_fault(
     clients: &Clients,
     fault: Fault,
     route: Route,
-    dice: &mut Dice,
+    dice: &mut SeededRng,
 ) -> Result<Vec<Operation>> {
     let (ids, leader) = (group.ids(), group.leader()?);
     let mut followers: Vec<usize> = ids.iter().copied().filter(|id| *id != leader).collect();
@@ -178,7 +178,7 @@ fn change_members(member: &Member, line: &str, expected: &str) -> Result<()> {
 /// Two members that each bootstrap a group are two leaders that commit without a link. The checks have to notice both.
 pub(crate) fn control(mut group: Group) -> Result<String> {
     (1..=2).try_for_each(|id| group.start(&[id], &[id], Route::Direct))?;
-    let (clients, mut dice, mut history) = (Clients::of(&group), Dice::new(0), Vec::new());
+    let (clients, mut dice, mut history) = (Clients::of(&group), SeededRng::new(0), Vec::new());
     let leak = || wait::until(PATIENCE, || (0 < clients.leaks.load(SeqCst)).then_some(())).context("no response");
     let strike = || {
         let is_noticed = clients.while_isolated(1, &|| leak().or(Ok(()))).is_err();
@@ -277,7 +277,7 @@ impl Clients {
     fn race(
         &self,
         group: &Group,
-        dice: &mut Dice,
+        dice: &mut SeededRng,
         limited: Option<(usize, &[Request])>,
         strike: impl FnOnce() -> Result<()>,
     ) -> Result<Vec<Operation>> {
@@ -291,7 +291,7 @@ impl Clients {
         thread::scope(|scope| {
             let spawn = |(&id, member)| {
                 let requests = limited.filter(|(at, _)| *at == id).map_or(&REQUESTS[..], |(_, requests)| requests);
-                let dice = Dice::new(dice.below(u64::MAX));
+                let dice = SeededRng::new(dice.below(u64::MAX));
                 scope.spawn(move || self.work((id, member), requests, dice))
             };
             let clients: Vec<_> = group.members.iter().map(spawn).collect();
@@ -305,7 +305,7 @@ impl Clients {
     }
 
     /// Ends early with its member. If that was no kill, the next race fails.
-    fn work(&self, member: (usize, &Member), requests: &[Request], mut dice: Dice) -> Vec<Operation> {
+    fn work(&self, member: (usize, &Member), requests: &[Request], mut dice: SeededRng) -> Vec<Operation> {
         let mut history = Vec::new();
         while let Some(&request) = requests.get(dice.below(requests.len() as u64) as usize) {
             if requests.contains(&Request::Set) && history.len() % INSERT_INTERVAL == 0 && self.insert(member).is_err()
@@ -332,7 +332,7 @@ impl Clients {
             Some(failure) if failure.is_refusal() => self.contents().refused.push(key),
             Some(_unknown_outcome) => {}
         }
-        let (mut dice, mut contents) = (Dice::new(key), self.contents());
+        let (mut dice, mut contents) = (SeededRng::new(key), self.contents());
         if self.protocol == Protocol::Blocks && dice.below(3) == 0 && !contents.inserted.is_empty() {
             let at = dice.below(contents.inserted.len() as u64) as usize;
             let key = contents.inserted.swap_remove(at);

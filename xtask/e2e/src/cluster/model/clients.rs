@@ -11,7 +11,7 @@ use xtask::live::wait;
 
 use crate::cluster::control::Control;
 use crate::cluster::files;
-use crate::cluster::model::world::{Case, Feature, Script, World};
+use crate::cluster::model::world::{Case, Feature, Script, RunState};
 use crate::cluster::model::{judge, pin, unknowns};
 use crate::cluster::outcome::Outcome;
 use crate::cluster::stage::Stage;
@@ -19,13 +19,13 @@ use crate::cluster::workload::{Progress, Workload};
 
 /// Stopped when dropped.
 pub(crate) struct Clients {
-    world: Arc<World>,
+    world: Arc<RunState>,
     threads: Vec<JoinHandle<()>>,
     end: Instant,
 }
 
 impl Clients {
-    pub(crate) fn start(world: World, count: u32, time: Duration) -> Result<Self> {
+    pub(crate) fn start(world: RunState, count: u32, time: Duration) -> Result<Self> {
         world.ready()?;
         for feature in &world.features {
             world.play(feature.name, feature.prepare);
@@ -79,7 +79,7 @@ impl Workload for Clients {
         if Instant::now() < self.end + overtime { Progress::Working } else { Progress::Enough }
     }
 
-    fn world(&self) -> Option<Arc<World>> {
+    fn world(&self) -> Option<Arc<RunState>> {
         Some(Arc::clone(&self.world))
     }
 
@@ -143,7 +143,7 @@ fn last_change(case: &mut Case<'_>) -> Result<()> {
     Ok(())
 }
 
-fn is_idle(world: &World, feature: &str) -> bool {
+fn is_idle(world: &RunState, feature: &str) -> bool {
     world.records().effects.get(feature).is_none_or(|count| *count == 0)
 }
 

@@ -12,7 +12,7 @@ use serde_json::Value;
 use xtask::live::reply::{FORM, Reply, connect, file_form, request_head};
 use xtask::process;
 
-use crate::cluster::model::graph::{self, Graph};
+use crate::cluster::model::graph::{self, Dag};
 use crate::s3::tenant::Tenant;
 
 #[derive(Clone, Debug)]
@@ -68,7 +68,7 @@ impl Endpoint {
     }
 
     /// Sends an unfinished upload to `dag/import`, which keeps an import open until the connection is dropped.
-    pub(crate) fn begin_upload(&self, graph: &Graph) -> Result<TcpStream> {
+    pub(crate) fn begin_upload(&self, graph: &Dag) -> Result<TcpStream> {
         let body = file_form(&graph.car());
         let request = format!("POST /api/v0/dag/import | {FORM}");
         let head = request_head(self.api, &request, body.len());
@@ -79,7 +79,7 @@ impl Endpoint {
     }
 
     /// Stores a graph without a pin.
-    pub(crate) fn store(&self, graph: &Graph) -> Result<Vec<Value>> {
+    pub(crate) fn store(&self, graph: &Dag) -> Result<Vec<Value>> {
         self.upload("dag/import?pin-roots=false", &graph.car())
     }
 

@@ -6,17 +6,17 @@ use anyhow::{Result, ensure};
 use cid::Cid;
 use multihash_codetable::{Code, MultihashDigest};
 
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 use crate::varint;
 
 /// A root with all blocks below.
 #[derive(Clone, Debug)]
-pub(crate) struct Graph {
+pub(crate) struct Dag {
     pub(crate) root: Cid,
     pub(crate) blocks: BTreeMap<Cid, Vec<u8>>,
 }
 
-impl Graph {
+impl Dag {
     pub(crate) fn leaf(bytes: impl Into<Vec<u8>>) -> Self {
         Self::block(RAW, bytes.into())
     }
@@ -58,7 +58,7 @@ impl Graph {
     /// One of an endless series, in which neighbours share blocks. Some have a block under two codecs, and a few take
     /// several steps to pin.
     pub(crate) fn shared(number: u64) -> Self {
-        let mut dice = Dice::new(number);
+        let mut dice = SeededRng::new(number);
         let branch = |at: u64| Self::above("branch", &[at, at + 1, at].map(Self::shared_leaf));
         let mut children = vec![branch(number), branch(number + dice.below(3))];
         match number % 48 {
@@ -149,12 +149,12 @@ const DAG_CBOR: u64 = 0x71;
 
 #[cfg(test)]
 mod tests {
-    use super::{Graph, blocks_in};
+    use super::{Dag, blocks_in};
 
     #[test]
     fn a_cut_or_altered_export_is_noticed() {
-        let mut car = Graph::shared(2).car();
-        assert_eq!(blocks_in(&car).unwrap().len(), Graph::shared(2).blocks.len());
+        let mut car = Dag::shared(2).car();
+        assert_eq!(blocks_in(&car).unwrap().len(), Dag::shared(2).blocks.len());
         let last = car.pop().unwrap();
         assert!(blocks_in(&car).is_err());
         car.push(!last);

@@ -12,14 +12,14 @@ use xtask::live::wait;
 
 use crate::cluster::control::Control;
 use crate::cluster::model::endpoint::{Endpoint, Unavailable, unless};
-use crate::cluster::model::graph::{Graph, raw};
+use crate::cluster::model::graph::{Dag, raw};
 use crate::cluster::model::history::{self, Facts, History};
 use crate::cluster::model::pin;
-use crate::cluster::model::world::{REFUSED_OWNER, World};
+use crate::cluster::model::world::{REFUSED_OWNER, RunState};
 use crate::s3::tenant::Tenant;
 
 /// Judges all nodes, and returns a summary.
-pub(crate) fn cluster(world: &World) -> Result<String> {
+pub(crate) fn cluster(world: &RunState) -> Result<String> {
     let at = &world.any()?;
     facts(world, at, None)?;
     let incomplete = world.remove_open_pins(at)?;
@@ -31,7 +31,7 @@ pub(crate) fn cluster(world: &World) -> Result<String> {
     }
     let found = collect(world, at)?;
     if world.control == Some(Control::KeptGarbage) {
-        at.store(&Graph::leaf("garbage"))?;
+        at.store(&Dag::leaf("garbage"))?;
     }
     each(&world.endpoints(), |at| node(world, at, &found).with_context(|| format!("node {}", at.node)))?;
     replicas(at, world.endpoints().len())?;
@@ -44,7 +44,7 @@ pub(crate) fn cluster(world: &World) -> Result<String> {
 }
 
 /// Refused and interrupted uploads must be refunded without GC, which would remove their charges anyway.
-fn refunds(world: &World, at: &Endpoint) -> Result<()> {
+fn refunds(world: &RunState, at: &Endpoint) -> Result<()> {
     // That feature also ends the imports of stopped nodes, which leaves their refunds to a sweep minutes later.
     if world.collects() || !world.records().owners.keys().any(|name| name.starts_with(REFUSED_OWNER)) {
         return Ok(());
@@ -62,7 +62,7 @@ fn refunds(world: &World, at: &Endpoint) -> Result<()> {
 }
 
 /// The node must have exactly the `expected` facts, and exactly the blocks that these reach.
-pub(crate) fn node(world: &World, at: &Endpoint, expected: &Facts) -> Result<()> {
+pub(crate) fn node(world: &RunState, at: &Endpoint, expected: &Facts) -> Result<()> {
     let found = facts(world, at, None)?;
     let differing: Vec<_> =
         found.keys().chain(expected.keys()).filter(|key| found.get(*key) != expected.get(*key)).collect();
@@ -74,7 +74,7 @@ pub(crate) fn node(world: &World, at: &Endpoint, expected: &Facts) -> Result<()>
 }
 
 /// The facts at a node, if the model allows them now, or for a moment within `time`.
-pub(crate) fn facts(world: &World, at: &Endpoint, time: Option<&Range<Instant>>) -> Result<Facts> {
+pub(crate) fn facts(world: &RunState, at: &Endpoint, time: Option<&Range<Instant>>) -> Result<Facts> {
     let keys = world.records().histories.iter().flat_map(History::keys).collect();
     let facts = world.observe(at, &keys)?;
     let objections = history::objections(&world.records().histories, &facts, time);
@@ -84,10 +84,10 @@ pub(crate) fn facts(world: &World, at: &Endpoint, time: Option<&Range<Instant>>)
 }
 
 /// Reads every byte below the pins.
-pub(crate) fn read(world: &World, at: &Endpoint, facts: &Facts) -> Result<()> {
+pub(crate) fn read(world: &RunState, at: &Endpoint, facts: &Facts) -> Result<()> {
     for [root, kind, _] in facts.keys().filter_map(|key| pin::parts(key)) {
         let found = match kind {
-            "direct" => [Graph::leaf(at.read(&format!("block/get?arg={root}"))?).root].into(),
+            "direct" => [Dag::leaf(at.read(&format!("block/get?arg={root}"))?).root].into(),
             _ => at.export(&root.parse()?)?,
         };
         ensure!(found == covered(world, root, kind)?, "wrong blocks below {root}");
@@ -97,7 +97,7 @@ pub(crate) fn read(world: &World, at: &Endpoint, facts: &Facts) -> Result<()> {
 
 /// Restores a lone node into the folder `name`, and has it judged. `source` has the arguments that choose the backup.
 pub(crate) fn restored(
-    world: &World,
+    world: &RunState,
     name: &str,
     source: &[&str],
     judge: impl FnOnce(&Endpoint) -> Result<()>,
@@ -107,13 +107,13 @@ pub(crate) fn restored(
 }
 
 /// The first half of [`restored`].
-pub(crate) fn restore(world: &World, name: &str, source: &[&str]) -> Result<()> {
+pub(crate) fn restore(world: &RunState, name: &str, source: &[&str]) -> Result<()> {
     let address = free_address()?;
     world.any()?.run(&format!("backup restore --with-tokens --data ../{name} --address {address}"), source).map(drop)
 }
 
 /// The second half of [`restored`].
-pub(crate) fn serve(world: &World, name: &str, judge: impl FnOnce(&Endpoint) -> Result<()>) -> Result<()> {
+pub(crate) fn serve(world: &RunState, name: &str, judge: impl FnOnce(&Endpoint) -> Result<()>) -> Result<()> {
     let (folder, api) = (world.folder.join(name), free_address()?);
     let tenant = Tenant { client: folder.join("client"), ..world.tenant.clone() };
     let at = Endpoint { node: 1, api, tenant };
@@ -139,7 +139,7 @@ pub(crate) fn each_of_race<T: Sync>(clients: &[T], work: impl Fn(&T) -> Result<(
 }
 
 /// Waits until the garbage is gone, and late effects have ended. Continuous collection gets no help.
-fn collect(world: &World, at: &Endpoint) -> Result<Facts> {
+fn collect(world: &RunState, at: &Endpoint) -> Result<Facts> {
     let end = Instant::now() + COLLECTION_TIME_MAX;
     let mut before = Facts::new();
     loop {
@@ -163,7 +163,7 @@ fn collect(world: &World, at: &Endpoint) -> Result<Facts> {
 }
 
 /// The stored blocks that nothing reaches. A reachable block that isn't stored is an error.
-fn garbage(world: &World, at: &Endpoint, facts: &Facts) -> Result<BTreeSet<Cid>> {
+fn garbage(world: &RunState, at: &Endpoint, facts: &Facts) -> Result<BTreeSet<Cid>> {
     let mut reachable = BTreeSet::new();
     for [root, kind, _] in facts.keys().filter_map(|key| pin::parts(key)) {
         reachable.extend(covered(world, root, kind)?);
@@ -177,7 +177,7 @@ fn garbage(world: &World, at: &Endpoint, facts: &Facts) -> Result<BTreeSet<Cid>>
     Ok(&stored - &reachable)
 }
 
-fn covered(world: &World, root: &str, kind: &str) -> Result<BTreeSet<Cid>> {
+fn covered(world: &RunState, root: &str, kind: &str) -> Result<BTreeSet<Cid>> {
     let root = root.parse()?;
     if kind == "direct" {
         return Ok([raw(&root)].into());

@@ -13,9 +13,9 @@ use xtask::live::members::Members;
 use xtask::live::wait;
 
 use crate::cluster::control::Control;
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 use crate::cluster::model::endpoint::{Endpoint, Unavailable, unless};
-use crate::cluster::model::graph::{Graph, raw};
+use crate::cluster::model::graph::{Dag, raw};
 use crate::cluster::model::history::{Facts, History, Keys};
 use crate::cluster::model::pin;
 use crate::cluster::model::unknowns::Write;
@@ -43,16 +43,16 @@ pub(crate) struct Feature {
     /// The blocks that the feature keeps without a listed pin.
     pub(crate) keeps: fn(&Endpoint) -> Result<BTreeSet<Cid>>,
     /// A further check, after the cluster has passed the judge with these facts.
-    pub(crate) check: fn(&World, &Facts) -> Result<()>,
+    pub(crate) check: fn(&RunState, &Facts) -> Result<()>,
     /// Runs after all checks, and may end the cluster.
-    pub(crate) finish: fn(&World, &mut Members) -> Result<()>,
+    pub(crate) finish: fn(&RunState, &mut Members) -> Result<()>,
 }
 
 /// The requests of a case.
 pub(crate) type Script = fn(&mut Case<'_>) -> Result<()>;
 
 /// A run.
-pub(crate) struct World {
+pub(crate) struct RunState {
     pub(crate) seed: u64,
     pub(crate) features: Vec<&'static Feature>,
     pub(crate) control: Option<Control>,
@@ -98,8 +98,8 @@ pub(crate) struct Records {
 
 /// A script under way.
 pub(crate) struct Case<'a> {
-    pub(crate) world: &'a World,
-    pub(crate) dice: Dice,
+    pub(crate) world: &'a RunState,
+    pub(crate) dice: SeededRng,
     /// Unique within the run.
     pub(crate) name: String,
     pub(crate) history: History,
@@ -135,7 +135,7 @@ impl Feature {
     };
 }
 
-impl World {
+impl RunState {
     pub(crate) fn records(&self) -> MutexGuard<'_, Records> {
         self.records.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -184,10 +184,10 @@ impl World {
     }
 
     /// Pins a new block for the rest of the run. Returns it if the node at `place` has acknowledged and applied the pin.
-    pub(crate) fn pin_marker(&self, place: usize) -> Option<Graph> {
+    pub(crate) fn pin_marker(&self, place: usize) -> Option<Dag> {
         let (at, mut marker) = (self.endpoints().into_iter().find(|at| at.node == place + 1)?, None);
         self.play("a fault", |case| {
-            let graph = Graph::leaf(format!("the marker of {};", case.name));
+            let graph = Dag::leaf(format!("the marker of {};", case.name));
             let pinned = case.pin(&graph, "");
             case.allow(&[&pinned]);
             case.ask_at(&at, "dag/import", |at| at.upload("dag/import", &graph.car()))?;
@@ -229,7 +229,7 @@ impl World {
         records.cases += 1;
         let (number, is_under_load, excuses) = (records.cases, records.is_under_load, records.excuses);
         drop(records);
-        let (name, dice) = (format!("case-{number}"), Dice::new(self.seed << 32 ^ number));
+        let (name, dice) = (format!("case-{number}"), SeededRng::new(self.seed << 32 ^ number));
         let history = History::new(format!("{name} of {feature}"));
         let mut case = Case { world: self, dice, name, history, is_under_load, number, feature };
         let error = script(&mut case).err().filter(|error| !error.is::<Left>());
@@ -313,7 +313,7 @@ impl Case<'_> {
     /// Stores `graph` without a pin, and then sends a request that needs the blocks. Collection may come in between.
     pub(crate) fn change_with<T>(
         &mut self,
-        graph: &Graph,
+        graph: &Dag,
         what: &str,
         state: &[&Fact],
         request: impl FnOnce(&Endpoint) -> Result<T>,
@@ -367,13 +367,13 @@ impl Case<'_> {
     }
 
     /// A root of this case alone, above blocks that other cases use.
-    pub(crate) fn graph(&mut self, label: &str) -> Graph {
+    pub(crate) fn graph(&mut self, label: &str) -> Dag {
         let label = format!("{} {label}", self.name);
-        Graph::above(&label, &[Graph::shared(self.shared_number()), Graph::leaf(label.as_str())])
+        Dag::above(&label, &[Dag::shared(self.shared_number()), Dag::leaf(label.as_str())])
     }
 
     /// The fact of a complete recursive pin.
-    pub(crate) fn pin(&self, graph: &Graph, name: &str) -> Fact {
+    pub(crate) fn pin(&self, graph: &Dag, name: &str) -> Fact {
         let lengths: BTreeMap<_, _> = graph.blocks.iter().map(|(cid, bytes)| (raw(cid), bytes.len())).collect();
         self.world.records().sizes.insert(graph.root.to_string(), lengths.values().sum());
         self.world.records().graphs.insert(graph.root, lengths.into_keys().collect());

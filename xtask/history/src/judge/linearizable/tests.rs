@@ -1,16 +1,16 @@
 use super::search_all;
-use crate::history::story::Story;
+use crate::history::story::HistoryBuilder;
 use crate::history::{Consistency, Observation};
 use crate::judge::{Fault, FinalState};
 
-fn faults(story: &Story) -> Vec<Fault> {
+fn faults(story: &HistoryBuilder) -> Vec<Fault> {
     search_all(&story.operations).findings.into_iter().map(|finding| finding.fault).collect()
 }
 
 #[test]
 fn a_stale_linearizable_read_is_flagged() {
     let stale = |consistency| {
-        Story::default().put("a", Observation::Created).delete("a", Observation::Deleted).get(
+        HistoryBuilder::default().put("a", Observation::Created).delete("a", Observation::Deleted).get(
             "a",
             consistency,
             Observation::Present,
@@ -24,7 +24,7 @@ fn a_stale_linearizable_read_is_flagged() {
 #[test]
 fn an_absence_that_was_said_to_be_confirmed_is_held_to_it() {
     let absent =
-        |consistency| Story::default().put("a", Observation::Created).get("a", consistency, Observation::Absent);
+        |consistency| HistoryBuilder::default().put("a", Observation::Created).get("a", consistency, Observation::Absent);
     assert_eq!(faults(&absent(Consistency::Confirmed)), [Fault::NotLinearizable]);
     assert_eq!(faults(&absent(Consistency::Local)), []);
 }
@@ -32,14 +32,14 @@ fn an_absence_that_was_said_to_be_confirmed_is_held_to_it() {
 #[test]
 fn a_put_that_created_a_block_which_was_there_is_flagged() {
     assert_eq!(
-        faults(&Story::default().put("a", Observation::Created).put("a", Observation::Created)),
+        faults(&HistoryBuilder::default().put("a", Observation::Created).put("a", Observation::Created)),
         [Fault::NotLinearizable]
     );
 }
 
 #[test]
 fn a_refused_put_that_shows_is_flagged() {
-    let story = Story::default().put("a", Observation::Created).refused().get(
+    let story = HistoryBuilder::default().put("a", Observation::Created).refused().get(
         "a",
         Consistency::Linearizable,
         Observation::Present,
@@ -49,7 +49,7 @@ fn a_refused_put_that_shows_is_flagged() {
 
 #[test]
 fn blocks_are_judged_one_by_one() {
-    let story = Story::default()
+    let story = HistoryBuilder::default()
         .put("a", Observation::Created)
         .put("b", Observation::Created)
         .unknown()

@@ -1,10 +1,10 @@
-use super::{Alone, Lanes, are_sound, in_lanes};
+use super::{ScalarHasher, SimdSupport, are_sound, in_lanes};
 use crate::sha256::library::of;
 use crate::sha256::of_many;
 
 #[test]
 fn the_lanes_of_this_processor_are_sound() {
-    for lanes in Lanes::available() {
+    for lanes in SimdSupport::available() {
         assert!(are_sound(lanes.count(), |group| lanes.of_group(group)), "{lanes:?}");
         // A lane that is wrong for a single length, in groups of a single width, has to be noticed.
         for width in [lanes.count() / 2, lanes.count()] {
@@ -33,8 +33,8 @@ fn each_lane_counts_for_itself_whatever_the_others_hold() {
     let messages: Vec<&[u8]> = lengths.map(|length| &bytes[bytes.len() - length..]).collect();
     let alone: Vec<_> = messages.iter().map(|message| of(message)).collect();
     assert_eq!(of_many(&messages), alone);
-    for lanes in Lanes::available() {
-        for single in [Alone::InSoftware, Alone::InHardware] {
+    for lanes in SimdSupport::available() {
+        for single in [ScalarHasher::InSoftware, ScalarHasher::InHardware] {
             assert!(in_lanes(lanes, single, &messages) == alone, "{lanes:?}, {single:?}");
         }
         for width in 1..=lanes.count() {
@@ -47,9 +47,9 @@ fn each_lane_counts_for_itself_whatever_the_others_hold() {
 #[test]
 fn beside_sha_instructions_only_well_filled_lanes_of_avx_512_pay() {
     let (long, short): (&[u8], &[u8]) = (&[0; 4_096], &[0; 64]);
-    for lanes in Lanes::available() {
-        assert!(lanes.pays(&[long; 4], Alone::InSoftware) && !lanes.pays(&[long; 4], Alone::InHardware));
-        assert_eq!(lanes.pays(&[long; 8], Alone::InHardware), matches!(lanes, Lanes::Avx512(_)));
-        assert!(!lanes.pays(&[[long; 4], [short; 4]].concat(), Alone::InHardware));
+    for lanes in SimdSupport::available() {
+        assert!(lanes.pays(&[long; 4], ScalarHasher::InSoftware) && !lanes.pays(&[long; 4], ScalarHasher::InHardware));
+        assert_eq!(lanes.pays(&[long; 8], ScalarHasher::InHardware), matches!(lanes, SimdSupport::Avx512(_)));
+        assert!(!lanes.pays(&[[long; 4], [short; 4]].concat(), ScalarHasher::InHardware));
     }
 }

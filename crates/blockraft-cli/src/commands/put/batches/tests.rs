@@ -11,7 +11,7 @@ fn batches_of(bytes: usize, chunk: u64) -> Vec<Vec<u64>> {
     let files = pieces::find(&[path], false).unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(async {
-        let mut reading = Batches::read(files, Some(chunk), HashCode::Blake3);
+        let mut reading = BatchStream::read(files, Some(chunk), HashCode::Blake3);
         let mut batches = Vec::new();
         while let Some(batch) = reading.next().await {
             batches.push(batch.into_iter().map(|piece| piece.ok().unwrap().offset).collect());
@@ -37,10 +37,10 @@ fn pieces_keep_their_order_and_batches_their_bounds() {
 #[test]
 fn a_piece_leaves_at_once_when_it_is_wanted_and_gathers_others_when_not() {
     let (sender, mut batches) = mpsc::channel(1);
-    let mut gathering = Gathering { sender, batch: Pieces::new(), bytes: 0 };
+    let mut gathering = BatchBuilder { sender, batch: PieceBatch::new(), bytes: 0 };
     let piece = |offset| {
         let block = blockraft_blocks::Block::hash(HashCode::Blake3, vec![1; 10]);
-        Ok(Piece { source: "file".to_owned(), offset, block })
+        Ok(FilePiece { source: "file".to_owned(), offset, block })
     };
     let mut taken = || batches.try_recv().ok().map(|batch| batch.len());
     assert!(gathering.add(piece(0)).is_ok());

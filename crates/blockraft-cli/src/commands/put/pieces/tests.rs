@@ -1,6 +1,6 @@
 use super::*;
 
-fn pieces(files: Files, chunk: Option<u64>) -> Vec<Result<Piece, PieceError>> {
+fn pieces(files: InputFiles, chunk: Option<u64>) -> Vec<Result<FilePiece, PieceError>> {
     let mut pieces = Vec::new();
     let read = read(files, chunk, HashCode::Sha2_256, |piece| {
         pieces.push(piece);

@@ -1,6 +1,6 @@
 use super::*;
 
-fn says(node: u64, leader: Option<u64>, term: u64) -> (NodeId, Option<Known>) {
+fn says(node: u64, leader: Option<u64>, term: u64) -> (NodeId, Option<ReportedLeader>) {
     (NodeId(node), Some((leader.map(NodeId), Term(term))))
 }
 

@@ -14,7 +14,7 @@ use futures::stream::BoxStream;
 use parking_lot::Mutex;
 
 use crate::backup::repository::tests::cluster::{Cluster, copy_of, objects, repository};
-use crate::backup::repository::{Backup, BackupError, Depth, OnLack, Repository, Retention};
+use crate::backup::repository::{BackupManifest, BackupError, VerifyDepth, OnMissingBlocks, Repository, RetentionPolicy};
 
 /// Refuses writes, and removes the `doomed` objects before a chosen read.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ impl ObjectStore for Living {
 }
 
 /// A folder with two checkpoints. Returns the newer one, and the objects that it doesn't need.
-async fn folder() -> (MemoryObjects, Backup, Vec<String>) {
+async fn folder() -> (MemoryObjects, BackupManifest, Vec<String>) {
     let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(1..4));
     repository(&store).create(&mut cluster).await.unwrap();
     let mut doomed: Vec<String> = objects(&store, "").await.into_keys().collect();
@@ -80,12 +80,12 @@ async fn no_writer_enters_the_folder_of_a_cluster() {
     taken.delete(CLUSTER_MARKER).await.unwrap();
     for store in [folder().await.0, unmarked, taken] {
         let living = Living { store, doomed: Vec::new(), reads_left: Mutex::new(0) };
-        let (repository, rule) = (Repository::new(Arc::new(living)), Retention::default().keep_last(1));
+        let (repository, rule) = (Repository::new(Arc::new(living)), RetentionPolicy::default().keep_last(1));
         for refused in [
             repository.create(&mut Cluster::with([9])).await.map(drop),
             repository.prune(&rule).await.map(drop),
             repository.preview_prune(&rule).await.map(drop),
-            repository.verify(Depth::Repair).await.map(drop),
+            repository.verify(VerifyDepth::Repair).await.map(drop),
         ] {
             assert!(matches!(refused, Err(BackupError::BucketOfCluster)), "{refused:?}");
         }
@@ -95,7 +95,7 @@ async fn no_writer_enters_the_folder_of_a_cluster() {
 #[tokio::test]
 async fn objects_that_the_cluster_removes_at_any_moment_are_no_damage() {
     let (store, newer, doomed) = folder().await;
-    for depth in [Some(Depth::Names), Some(Depth::Blocks), None] {
+    for depth in [Some(VerifyDepth::Names), Some(VerifyDepth::Blocks), None] {
         for reads in 0.. {
             let (store, doomed) = (copy_of(&store).await, doomed.clone());
             let living = Arc::new(Living { store, doomed, reads_left: Mutex::new(reads) });
@@ -107,7 +107,7 @@ async fn objects_that_the_cluster_removes_at_any_moment_are_no_damage() {
             } else {
                 assert_eq!(repository.find(None).await.unwrap(), newer);
                 let blocks = StoreAccess(Arc::new(MemoryStore::new()));
-                repository.restore_blocks(&newer, &blocks, OnLack::Fail).await.unwrap();
+                repository.restore_blocks(&newer, &blocks, OnMissingBlocks::Fail).await.unwrap();
                 assert_eq!(blocks.0.count().await.unwrap(), 3);
             }
             if 0 <= *living.reads_left.lock() {
@@ -122,7 +122,7 @@ async fn a_pack_that_a_checkpoint_needs_is_missed() {
     let (store, ..) = folder().await;
     let doomed: Vec<String> = objects(&store, "packs").await.into_keys().collect();
     let living = Living { store, doomed, reads_left: Mutex::new(0) };
-    let verified = Repository::new(Arc::new(living)).verify(Depth::Blocks).await.unwrap();
+    let verified = Repository::new(Arc::new(living)).verify(VerifyDepth::Blocks).await.unwrap();
     assert!(!verified.damaged.is_empty());
     assert!(matches!(verified.backups[..], [(_, Err(BackupError::Incomplete { .. })), (_, Err(_))]));
 }

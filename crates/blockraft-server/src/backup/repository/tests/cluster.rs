@@ -17,7 +17,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
 use crate::backup::repository::source::SwarmKey;
-use crate::backup::repository::{Backup, BackupError, Cause, OnLack, Repository, Source, SourcePage};
+use crate::backup::repository::{BackupManifest, BackupError, ErrorSource, OnMissingBlocks, Repository, BackupSource, SourcePage};
 
 pub(super) struct Cluster {
     pub(super) id: u8,
@@ -101,7 +101,7 @@ impl Cluster {
 }
 
 #[async_trait]
-impl Source for Cluster {
+impl BackupSource for Cluster {
     fn cluster(&self) -> ClusterId {
         ClusterId::from_bytes([self.id; 16])
     }
@@ -115,7 +115,7 @@ impl Source for Cluster {
         (secrets.into_iter().map(|secret| SwarmKey::new("site".to_owned(), NodeId(1), secret)).collect(), missing)
     }
 
-    async fn page(&mut self, number: u64) -> Result<SourcePage, Cause> {
+    async fn page(&mut self, number: u64) -> Result<SourcePage, ErrorSource> {
         if number == 0 {
             self.pages = self.catalog.reader().export()?.dump().map(|page| page.unwrap().encode()).collect();
             self.pages.pop_if(|_| self.omits_records);
@@ -130,7 +130,7 @@ impl Source for Cluster {
         Ok(self.pages.get(number as usize).cloned().map_or(SourcePage::End, SourcePage::Next))
     }
 
-    async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, Cause> {
+    async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, ErrorSource> {
         Ok(wanted.iter().map(|(name, _)| self.blocks.get(name).cloned()).collect())
     }
 }
@@ -140,9 +140,9 @@ pub(super) fn repository(store: &MemoryObjects) -> Repository {
 }
 
 /// The names of the blocks that a restore yields.
-pub(super) async fn restored(store: &MemoryObjects, Backup { id, .. }: &Backup) -> Result<Vec<Multihash>, BackupError> {
+pub(super) async fn restored(store: &MemoryObjects, BackupManifest { id, .. }: &BackupManifest) -> Result<Vec<Multihash>, BackupError> {
     let (repository, blocks) = (repository(store), StoreAccess(Arc::new(MemoryStore::new())));
-    repository.restore_blocks(&repository.find(Some(id)).await?, &blocks, OnLack::Fail).await?;
+    repository.restore_blocks(&repository.find(Some(id)).await?, &blocks, OnMissingBlocks::Fail).await?;
     let page = BlockStore::list(&*blocks.0, None, 1_000).await.unwrap();
     Ok(page.entries.iter().map(|listed| listed.multihash).collect())
 }

@@ -9,7 +9,7 @@ use blockraft_objects::{MemoryObjects, ObjectStore};
 use bytes::Bytes;
 
 use crate::backup::repository::tests::cluster::{Cluster, copy_of, objects, repository, restored};
-use crate::backup::repository::{BackupError, Depth, OnLack, Retention};
+use crate::backup::repository::{BackupError, VerifyDepth, OnMissingBlocks, RetentionPolicy};
 
 fn flipped(bytes: &[u8]) -> Bytes {
     let mut bytes = bytes.to_vec();
@@ -30,16 +30,16 @@ async fn verify_foresees_each_restore_and_the_next_backup_heals_packs_and_indexe
                 Some(bytes) => store.put(&key, bytes).await.unwrap(),
                 None => store.delete(&key).await.unwrap(),
             }
-            let verified = repository(&store).verify(Depth::Blocks).await.unwrap();
+            let verified = repository(&store).verify(VerifyDepth::Blocks).await.unwrap();
             let is_whole = verified.backups.iter().any(|(id, result)| *id == first.id && result.is_ok());
             assert_eq!(is_whole, key.starts_with("indexes/"), "{key}");
             assert_eq!(restored(&store, &first).await.ok(), is_whole.then(|| cluster.names()), "{key}");
             assert!(!key.starts_with("packs/") || verified.damaged.contains(&key), "{key}");
 
-            repository(&store).verify(Depth::Repair).await.unwrap();
+            repository(&store).verify(VerifyDepth::Repair).await.unwrap();
             repository(&store).create(&mut cluster).await.unwrap();
             assert_eq!(restored(&store, &other).await.unwrap(), cluster.names(), "{key}");
-            assert!(repository(&store).verify(Depth::Blocks).await.unwrap().damaged.is_empty(), "{key}");
+            assert!(repository(&store).verify(VerifyDepth::Blocks).await.unwrap().damaged.is_empty(), "{key}");
         }
     }
 }
@@ -55,7 +55,7 @@ async fn a_prune_removes_nothing_while_a_kept_backup_is_damaged() {
     {
         let store = copy_of(&sound).await;
         store.put(key, "?".into()).await.unwrap();
-        let (before, rule) = (objects(&store, "").await, Retention::default().keep_last(1));
+        let (before, rule) = (objects(&store, "").await, RetentionPolicy::default().keep_last(1));
         assert!(repository(&store).preview_prune(&rule).await.is_err(), "{key}");
         assert!(repository(&store).prune(&rule).await.is_err(), "{key}");
         assert_eq!(objects(&store, "").await, before);
@@ -73,12 +73,12 @@ async fn of_two_copies_the_sound_one_is_read_and_kept() {
         store.put(&key, flipped(&pack)).await.unwrap();
         assert!(matches!(restored(&store, &backup).await, Err(BackupError::Incomplete { blocks: 1, .. })));
         let others = StoreAccess(Arc::new(MemoryStore::new()));
-        let lack = repository(&store).restore_blocks(&backup, &others, OnLack::GoOn).await.unwrap();
+        let lack = repository(&store).restore_blocks(&backup, &others, OnMissingBlocks::GoOn).await.unwrap();
         assert_eq!((lack.blocks, others.0.count().await.unwrap()), (1, 2));
 
         store.put(&twin.pack_key(), pack).await.unwrap();
         assert_eq!(restored(&store, &backup).await.unwrap(), cluster.names());
-        repository(&store).prune(&Retention::default()).await.unwrap();
+        repository(&store).prune(&RetentionPolicy::default()).await.unwrap();
         assert_eq!(objects(&store, "packs").await.len(), 1);
         assert_eq!(restored(&store, &backup).await.unwrap(), cluster.names());
     }
@@ -93,7 +93,7 @@ async fn a_repair_finds_the_blocks_of_a_pack_that_was_put_back() {
     without_length[0] = 0xff;
     for (bytes, is_whole) in [(flipped(&pack), false), (pack, true), (without_length.into(), true)] {
         store.put(&key, bytes).await.unwrap();
-        repository(&store).verify(Depth::Repair).await.unwrap();
+        repository(&store).verify(VerifyDepth::Repair).await.unwrap();
         assert_eq!(restored(&store, &backup).await.is_ok(), is_whole);
     }
 }

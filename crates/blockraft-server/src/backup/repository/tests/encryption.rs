@@ -10,7 +10,7 @@ use blockraft_objects_age::{EncryptedObjects, EncryptionKey};
 use bytes::Bytes;
 
 use crate::backup::repository::tests::cluster::{Cluster, SECRET, copy_of, objects, repository};
-use crate::backup::repository::{BackupError, Depth, OnLack, Repository, Retention};
+use crate::backup::repository::{BackupError, VerifyDepth, OnMissingBlocks, Repository, RetentionPolicy};
 
 async fn opened(store: &MemoryObjects, key: &EncryptionKey) -> Repository {
     repository(store).with_key(Some(key.clone())).await.unwrap()
@@ -22,7 +22,7 @@ async fn restores(repository: &Repository, id: &str, cluster: &Cluster) -> bool 
     let result = async {
         let backup = repository.find(Some(id)).await?;
         assert!(matches!(&repository.swarm_keys(&backup).await?[..], [key] if key.expose() == SECRET));
-        repository.restore_blocks(&backup, &blocks, OnLack::Fail).await
+        repository.restore_blocks(&backup, &blocks, OnMissingBlocks::Fail).await
     };
     let is_restored = result.await.is_ok();
     let page = BlockStore::list(&*blocks.0, None, 1_000).await.unwrap();
@@ -63,7 +63,7 @@ async fn verify_and_restore_agree_after_each_encrypted_object_is_deleted_swapped
             }
             let is_harmless = change.iter().all(|(name, _)| *name == CLUSTER_MARKER || name.starts_with("indexes/"));
             let repository = opened(&store, &key).await;
-            let (is_intact, damaged) = match repository.verify(Depth::Blocks).await {
+            let (is_intact, damaged) = match repository.verify(VerifyDepth::Blocks).await {
                 Ok(verified) => (verified.backups.iter().all(|(_, result)| result.is_ok()), verified.damaged),
                 Err(BackupError::Empty) => (false, Default::default()),
                 Err(error) => panic!("{name}: {error}"),
@@ -87,12 +87,12 @@ async fn encrypted_backups_are_incremental_and_can_be_repaired_and_pruned() {
     assert_eq!(opened(&store, &key).await.create(&mut cluster).await.unwrap().new_blocks, 1);
 
     store.put(&name, flipped(&pack, pack.len() - 1)).await.unwrap();
-    opened(&store, &key).await.verify(Depth::Repair).await.unwrap();
+    opened(&store, &key).await.verify(VerifyDepth::Repair).await.unwrap();
     cluster.delete(1..5);
     let repository = opened(&store, &key).await;
     let created = repository.create(&mut cluster).await.unwrap();
     assert_eq!(created.new_blocks, 1);
-    assert_eq!(repository.prune(&Retention::default().keep_last(1)).await.unwrap().kept, 1);
+    assert_eq!(repository.prune(&RetentionPolicy::default().keep_last(1)).await.unwrap().kept, 1);
     assert!(restores(&repository, &created.backup.id, &cluster).await);
     assert!(!objects(&store, "packs").await.contains_key(&name));
 }

@@ -7,7 +7,7 @@ use blockraft_node_core::packs::manifest;
 use blockraft_objects::{MemoryObjects, ObjectStore};
 
 use crate::backup::repository::tests::cluster::{Cluster, copy_of, objects, repository};
-use crate::backup::repository::{BackupError, Retention};
+use crate::backup::repository::{BackupError, RetentionPolicy};
 
 #[tokio::test]
 async fn packs_are_car_files() {
@@ -31,7 +31,7 @@ async fn a_newer_format_is_not_taken_for_damage() {
     for (key, bytes) in [(index, newer_index.into()), (manifest::key(&backup.id), newer_manifest.into())] {
         let store = copy_of(&sound).await;
         store.put(&key, bytes).await.unwrap();
-        let pruned = repository(&store).prune(&Retention::default()).await;
+        let pruned = repository(&store).prune(&RetentionPolicy::default()).await;
         assert!(matches!(&pruned, Err(BackupError::Newer { key: found }) if *found == key), "{pruned:?}");
     }
 }

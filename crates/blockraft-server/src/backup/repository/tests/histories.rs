@@ -6,7 +6,7 @@ use blockraft_objects::{MemoryObjects, ObjectStore};
 
 use crate::backup::repository::tests::cluster::{Cluster, repository};
 use crate::backup::repository::tests::intact::store_catalog;
-use crate::backup::repository::{Depth, Search};
+use crate::backup::repository::{VerifyDepth, IntactSearchOptions};
 
 /// A prefix with a state for each time and epoch, and a notice for each continued state and new epoch. States with even
 /// times are checkpoints, and the others are restore points.
@@ -35,8 +35,8 @@ async fn newest(store: &MemoryObjects) -> String {
     let repository = repository(store);
     let found = repository.find(None).await.unwrap();
     assert_eq!(repository.find_at(u64::MAX).await.unwrap(), found);
-    assert_eq!(repository.newest_intact(&Search::default()).await.unwrap().state.as_ref(), Some(&found));
-    assert_eq!(repository.verify(Depth::Names).await.unwrap().backups.last().unwrap().0, found.id);
+    assert_eq!(repository.newest_intact(&IntactSearchOptions::default()).await.unwrap().state.as_ref(), Some(&found));
+    assert_eq!(repository.verify(VerifyDepth::Names).await.unwrap().backups.last().unwrap().0, found.id);
     found.id
 }
 
@@ -54,14 +54,14 @@ async fn a_state_after_an_adopted_fork_is_chosen_only_by_its_id() {
     assert!(!repository.histories().await.unwrap().is_disputed(&id(41, 0)));
     for named in [id(30, 0), id(41, 0)] {
         assert_eq!(repository.find(Some(&named)).await.unwrap().id, named);
-        let search = Search { up_to: Some(named.clone()), ..Search::default() };
+        let search = IntactSearchOptions { up_to: Some(named.clone()), ..IntactSearchOptions::default() };
         assert_eq!(repository.newest_intact(&search).await.unwrap().state.unwrap().id, named);
     }
 
     // Damage leads back to the fork, and not into the other history.
     store.put(&manifest::key(&id(20, 7)), "damaged".into()).await.unwrap();
     store.put(&manifest::point_key(&id(23, 7)), "damaged".into()).await.unwrap();
-    assert_eq!(repository.newest_intact(&Search::default()).await.unwrap().state.unwrap().id, id(10, 0));
+    assert_eq!(repository.newest_intact(&IntactSearchOptions::default()).await.unwrap().state.unwrap().id, id(10, 0));
 
     // An operator undoes a mistaken adoption by deleting its states.
     store.delete(&manifest::key(&id(20, 7))).await.unwrap();

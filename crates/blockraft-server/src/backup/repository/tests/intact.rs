@@ -4,10 +4,10 @@ use blockraft_node_core::packs::{chunk, manifest};
 use blockraft_objects::{MemoryObjects, ObjectStore};
 
 use crate::backup::repository::tests::cluster::{Cluster, objects, repository};
-use crate::backup::repository::{Backup, BackupError, Depth, OnLack, Retention, Search, Source, SourcePage};
+use crate::backup::repository::{BackupManifest, BackupError, VerifyDepth, OnMissingBlocks, RetentionPolicy, IntactSearchOptions, BackupSource, SourcePage};
 
 /// Stores the cluster's catalog without checking it, and returns the manifest: `like`, with another id.
-pub(super) async fn store_catalog(store: &MemoryObjects, cluster: &mut Cluster, like: &Backup, id: String) -> Backup {
+pub(super) async fn store_catalog(store: &MemoryObjects, cluster: &mut Cluster, like: &BackupManifest, id: String) -> BackupManifest {
     let mut state = like.clone();
     (state.id, state.chunks) = (id, Vec::new());
     while let SourcePage::Next(page) = cluster.page(state.chunks.len() as u64).await.unwrap() {
@@ -31,9 +31,9 @@ async fn a_catalog_that_a_restore_rejects_fails_create_verify_and_prune() {
     let before = objects(&store, "").await;
 
     assert!(matches!(repository.create(&mut cluster).await, Err(BackupError::InconsistentSource(_))));
-    let verified = repository.verify(Depth::Names).await.unwrap();
+    let verified = repository.verify(VerifyDepth::Names).await.unwrap();
     assert!(matches!(verified.backups[..], [(_, Ok(())), (_, Err(BackupError::Inconsistent { .. }))]));
-    let pruned = repository.prune(&Retention::default().keep_last(1)).await;
+    let pruned = repository.prune(&RetentionPolicy::default().keep_last(1)).await;
     assert!(matches!(pruned, Err(BackupError::Inconsistent { .. })));
     assert_eq!(objects(&store, "").await, before);
 }
@@ -54,16 +54,16 @@ async fn a_search_skips_exactly_the_points_that_need_a_corrupted_block() {
     let (key, pack) = objects(&store, "packs").await.into_iter().find(|(_, pack)| pack.ends_with(&[3; 300])).unwrap();
     store.put(&key, vec![0; pack.len()].into()).await.unwrap();
 
-    let thorough = || Search { reads_blocks: true, ..Search::default() };
+    let thorough = || IntactSearchOptions { reads_blocks: true, ..IntactSearchOptions::default() };
     for (search, found, skipped) in [
-        (Search::default(), points.last(), 0),
+        (IntactSearchOptions::default(), points.last(), 0),
         (thorough(), points.get(1), 2),
-        (Search { on_lack: OnLack::GoOn, ..thorough() }, points.last(), 0),
-        (Search { up_to: Some(points[2].id.clone()), ..thorough() }, points.get(1), 1),
-        (Search { beyond: Some(points[1].position), ..thorough() }, None, 2),
+        (IntactSearchOptions { on_lack: OnMissingBlocks::GoOn, ..thorough() }, points.last(), 0),
+        (IntactSearchOptions { up_to: Some(points[2].id.clone()), ..thorough() }, points.get(1), 1),
+        (IntactSearchOptions { beyond: Some(points[1].position), ..thorough() }, None, 2),
     ] {
         let intact = repository.newest_intact(&search).await.unwrap();
         assert_eq!((intact.state.as_ref(), intact.skipped.len()), (found, skipped), "{search:?}");
     }
-    assert_eq!(repository.verify(Depth::Blocks).await.unwrap().fallback.as_ref(), points.get(1));
+    assert_eq!(repository.verify(VerifyDepth::Blocks).await.unwrap().fallback.as_ref(), points.get(1));
 }

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use blockraft_objects::{FaultyObjects, MemoryObjects};
 
-use crate::backup::repository::inventory::{Access, Inventory};
+use crate::backup::repository::inventory::{IndexAccess, PackInventory};
 use crate::backup::repository::tests::cluster::{Cluster, copy_of, objects, repository, restored};
-use crate::backup::repository::{Depth, Repository, Retention};
+use crate::backup::repository::{VerifyDepth, Repository, RetentionPolicy};
 
 /// The stores that `run` leaves after a cut at each request, and without a cut.
 async fn after_each_cut(before: &MemoryObjects, mut run: impl AsyncFnMut(Repository)) -> Vec<MemoryObjects> {
@@ -16,7 +16,7 @@ async fn after_each_cut(before: &MemoryObjects, mut run: impl AsyncFnMut(Reposit
         let faulty = Arc::new(FaultyObjects::new(Arc::new(store.clone())));
         faulty.cut_at(request, lands);
         run(Repository::new(Arc::<FaultyObjects>::clone(&faulty))).await;
-        let verified = repository(&store).verify(Depth::Blocks).await.unwrap();
+        let verified = repository(&store).verify(VerifyDepth::Blocks).await.unwrap();
         assert!(
             verified.damaged.is_empty() && verified.backups.iter().all(|(_, result)| result.is_ok()),
             "{verified:?}"
@@ -31,7 +31,7 @@ async fn after_each_cut(before: &MemoryObjects, mut run: impl AsyncFnMut(Reposit
 }
 
 async fn copies(store: &MemoryObjects) -> u64 {
-    Inventory::load(&repository(store).store, Access::Read).await.unwrap().copies.count
+    PackInventory::load(&repository(store).store, IndexAccess::Read).await.unwrap().copies.count
 }
 
 #[tokio::test]
@@ -54,7 +54,7 @@ async fn a_killed_prune_leaves_kept_backups_whole_and_the_next_frees_all_space()
     repository(&store).create(&mut cluster).await.unwrap();
     cluster.delete((0..40).filter(|number| number % 4 != 0 || 30 < *number));
     let kept = repository(&store).create(&mut cluster).await.unwrap().backup;
-    let rule = Retention::default().keep_last(1);
+    let rule = RetentionPolicy::default().keep_last(1);
     for store in after_each_cut(&store, async |cut| drop(cut.prune(&rule).await)).await {
         assert_eq!(restored(&store, &kept).await.unwrap(), cluster.names());
         repository(&store).breaking_locks().prune(&rule).await.unwrap();

@@ -5,7 +5,7 @@ use blockraft_files::StoreAccess;
 use blockraft_objects::MemoryObjects;
 
 use crate::backup::repository::tests::cluster::{Cluster, block, repository, restored};
-use crate::backup::repository::{BackupError, Depth, OnLack, Retention};
+use crate::backup::repository::{BackupError, VerifyDepth, OnMissingBlocks, RetentionPolicy};
 
 #[tokio::test]
 async fn a_backup_lists_lost_blocks_but_no_deleted_ones_and_heals_with_the_cluster() {
@@ -15,14 +15,14 @@ async fn a_backup_lists_lost_blocks_but_no_deleted_ones_and_heals_with_the_clust
     assert!(matches!(repository.create(&mut cluster).await, Err(BackupError::Lost { blocks: 1, .. })));
     cluster.put([20]);
     cluster.doomed = vec![20];
-    let created = repository.create_with(&mut cluster, OnLack::GoOn).await.unwrap();
+    let created = repository.create_with(&mut cluster, OnMissingBlocks::GoOn).await.unwrap();
     assert_eq!((created.lost, created.backup.lost_blocks), (vec![*block(4).multihash()], 1));
 
-    let verified = repository.verify(Depth::Blocks).await.unwrap();
+    let verified = repository.verify(VerifyDepth::Blocks).await.unwrap();
     assert!(matches!(verified.backups[..], [(_, Err(BackupError::Lost { blocks: 1, .. }))]));
     assert!(matches!(restored(&store, &created.backup).await, Err(BackupError::Lost { .. })));
     let blocks = StoreAccess(std::sync::Arc::new(MemoryStore::new()));
-    let lack = repository.restore_blocks(&created.backup, &blocks, OnLack::GoOn).await.unwrap();
+    let lack = repository.restore_blocks(&created.backup, &blocks, OnMissingBlocks::GoOn).await.unwrap();
     assert_eq!((lack.blocks, blockraft_blocks::BlockStore::count(&*blocks.0).await.unwrap()), (1, 19));
 
     cluster.put([4]);
@@ -33,14 +33,14 @@ async fn a_backup_lists_lost_blocks_but_no_deleted_ones_and_heals_with_the_clust
 #[tokio::test]
 async fn backups_with_lost_blocks_expire_but_never_push_out_the_last_whole_one() {
     let (store, mut cluster) = (MemoryObjects::new(), Cluster::with(0..5));
-    let (repository, names, retention) = (repository(&store), cluster.names(), Retention::default().keep_last(1));
+    let (repository, names, retention) = (repository(&store), cluster.names(), RetentionPolicy::default().keep_last(1));
     let whole = repository.create(&mut cluster).await.unwrap().backup;
     cluster.lose(1);
     let mut ids = Vec::new();
     for number in [5, 6] {
         cluster.put([number]);
         cluster.lose(5);
-        let created = repository.create_with(&mut cluster, OnLack::GoOn).await.unwrap();
+        let created = repository.create_with(&mut cluster, OnMissingBlocks::GoOn).await.unwrap();
         assert_eq!(created.lost, [*block(5).multihash()], "the target has block 1");
         ids.push(created.backup.id);
     }

@@ -7,7 +7,7 @@ use blockraft_node_core::packs::chunk;
 use blockraft_node_core::packs::forks::{adoption_key, fork_key, parse_fork};
 use blockraft_node_core::packs::index::Index;
 use blockraft_node_core::packs::layout::PackId;
-use blockraft_node_core::packs::manifest::{self, Backup};
+use blockraft_node_core::packs::manifest::{self, BackupManifest};
 use blockraft_node_core::packs::pack::{self, OpenPack};
 use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_test_inputs::check_parser;
@@ -20,20 +20,20 @@ use crate::backup::repository::tests::cluster::repository;
 
 #[test]
 fn mutated_manifests_round_trip() {
-    let mut dump = Backup::new(ID.to_owned(), "cluster".to_owned(), 300, Position::ZERO, (2, 9));
+    let mut dump = BackupManifest::new(ID.to_owned(), "cluster".to_owned(), 300, Position::ZERO, (2, 9));
     dump.chunks = vec![(7, manifest::digest(b"chunk"))];
     let mut point = dump.clone();
     (point.formation, point.is_checkpoint, point.lost_blocks) = (Some(5), true, 1);
     point.build_on(&dump);
-    let line = |backup: Backup| str::from_utf8(&backup.encode()).unwrap().lines().next().unwrap().to_owned();
+    let line = |backup: BackupManifest| str::from_utf8(&backup.encode()).unwrap().lines().next().unwrap().to_owned();
     check_parser(&[dump, point].map(line), |line| {
         let object = [line, b"\n", manifest::digest(line).as_bytes(), b"\n"].concat();
-        let Ok(backup) = Backup::decode(ID, &object) else { return false };
+        let Ok(backup) = BackupManifest::decode(ID, &object) else { return false };
         assert_eq!(
             backup.needed_chunks().count(),
             backup.layers().iter().map(|layer| layer.chunks.len()).sum::<usize>()
         );
-        assert_eq!(Backup::decode(ID, &backup.encode()), Ok(backup));
+        assert_eq!(BackupManifest::decode(ID, &backup.encode()), Ok(backup));
         true
     });
 }

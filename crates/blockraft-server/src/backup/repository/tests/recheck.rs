@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use blockraft_node_core::packs::layout::PackId;
-use blockraft_node_core::packs::manifest::{Backup, Recheck};
+use blockraft_node_core::packs::manifest::{BackupManifest, RecheckProgress};
 use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_objects_age::EncryptionKey;
 use blockraft_types::Position;
 
-use crate::backup::repository::inventory::Pack;
+use crate::backup::repository::inventory::StoredPack;
 use crate::backup::repository::recheck::{DAY_SECONDS, SHARE_BYTES_MIN, share};
 use crate::backup::repository::tests::cluster::{Cluster, objects, repository, restored};
-use crate::backup::repository::{BackupError, Depth, Retention};
+use crate::backup::repository::{BackupError, VerifyDepth, RetentionPolicy};
 
 /// Changes the last byte of each pack, and returns their number.
 async fn damage_packs(store: &MemoryObjects) -> usize {
@@ -35,12 +35,12 @@ async fn the_next_backup_repairs_a_small_repository_whether_encrypted_or_not() {
 
         let created = repository.create(&mut cluster).await.unwrap();
         assert_eq!(created.damaged_packs.len(), packs);
-        let verified = repository.verify(Depth::Blocks).await.unwrap();
+        let verified = repository.verify(VerifyDepth::Blocks).await.unwrap();
         assert!(matches!(verified.backups[..], [(_, Ok(())), (_, Ok(()))]), "{verified:?}");
 
         let next = repository.create(&mut cluster).await.unwrap();
         assert_eq!((next.new_blocks, next.damaged_packs.len()), (0, 0));
-        repository.prune(&Retention::default().keep_last(1)).await.unwrap();
+        repository.prune(&RetentionPolicy::default().keep_last(1)).await.unwrap();
     }
 }
 
@@ -75,8 +75,8 @@ async fn a_backup_fails_if_a_damaged_block_has_no_copy_in_the_cluster() {
 }
 
 /// 3,000 packs with evenly spread ids, each of which exceeds the smallest share.
-fn many_packs() -> Vec<Pack> {
-    let pack = |number| Pack { id: PackId(u128::MAX / 3_000 * number), bytes: 32 << 20, index_bytes: 1 };
+fn many_packs() -> Vec<StoredPack> {
+    let pack = |number| StoredPack { id: PackId(u128::MAX / 3_000 * number), bytes: 32 << 20, index_bytes: 1 };
     (0..3_000).map(pack).collect()
 }
 
@@ -84,7 +84,7 @@ fn many_packs() -> Vec<Pack> {
 fn every_pack_is_due_within_thirty_days_and_a_run_reads_only_its_share() {
     let packs = many_packs();
     for (hours, packs_max) in [(1, 6), (24, 102), (120, 502)] {
-        let mut record = Recheck::new(0, 0, u32::MAX - 5);
+        let mut record = RecheckProgress::new(0, 0, u32::MAX - 5);
         let mut seen = BTreeSet::new();
         for run in 1..=30 * 24 / hours {
             let (chosen, next) = share(&packs, Some(record), run * hours * 3_600);
@@ -100,7 +100,7 @@ fn every_pack_is_due_within_thirty_days_and_a_run_reads_only_its_share() {
 fn a_wrong_clock_neither_stops_the_rereading_nor_lifts_its_limit() {
     let packs = many_packs();
     for time in [0, 1 << 40, u64::MAX] {
-        let (chosen, record) = share(&packs, Some(Recheck::new(4, 1 << 40, 7)), time);
+        let (chosen, record) = share(&packs, Some(RecheckProgress::new(4, 1 << 40, 7)), time);
         assert!((1..=751).contains(&chosen.len()), "{time}: {}", chosen.len());
         assert!(record.number == 5 && record.next > 7, "{record:?}");
     }
@@ -108,9 +108,9 @@ fn a_wrong_clock_neither_stops_the_rereading_nor_lifts_its_limit() {
 
 #[test]
 fn the_progress_in_a_manifest_has_golden_bytes() {
-    let mut backup = Backup::new("id".to_owned(), "cluster".to_owned(), 300, Position::ZERO, (0, 0));
-    backup.recheck = Some(Recheck::new(1, 2, 3));
+    let mut backup = BackupManifest::new("id".to_owned(), "cluster".to_owned(), 300, Position::ZERO, (0, 0));
+    backup.recheck = Some(RecheckProgress::new(1, 2, 3));
     let bytes = backup.encode();
     assert!(str::from_utf8(&bytes).unwrap().contains(r#","recheck":{"number":1,"time":2,"next":3},"format":1}"#));
-    assert_eq!(Backup::decode("id", &bytes), Ok(backup));
+    assert_eq!(BackupManifest::decode("id", &bytes), Ok(backup));
 }

@@ -14,7 +14,7 @@ use tokio::time::{Instant, advance};
 
 use crate::backup::repository::clock::now;
 use crate::backup::repository::tests::cluster::{Cluster, block, objects, repository, restored};
-use crate::backup::repository::{BackupError, Depth, Patience, Repository, Retention};
+use crate::backup::repository::{BackupError, VerifyDepth, OutageRetry, Repository, RetentionPolicy};
 
 #[tokio::test(start_paused = true)]
 async fn jobs_and_their_locks_outlast_an_outage_at_any_request_and_say_so() {
@@ -25,12 +25,12 @@ async fn jobs_and_their_locks_outlast_an_outage_at_any_request_and_say_so() {
             let is_out = Some(first) <= numbers.next() && since.get_or_insert_with(Instant::now).elapsed() < 5 * MINUTE;
             is_out.then(|| ObjectError::outage("busy"))
         });
-        let patient = Repository::new(line).with_patience(Patience::new(15 * MINUTE, move |_, _| *said.lock() += 1));
+        let patient = Repository::new(line).with_patience(OutageRetry::new(15 * MINUTE, move |_, _| *said.lock() += 1));
         patient.create(&mut cluster).await.unwrap();
         cluster.delete([1]);
         let backup = patient.create(&mut cluster).await.unwrap().backup;
-        assert_eq!(patient.prune(&Retention::default().keep_last(1)).await.unwrap().removed.len(), 1);
-        patient.verify(Depth::Blocks).await.unwrap();
+        assert_eq!(patient.prune(&RetentionPolicy::default().keep_last(1)).await.unwrap().removed.len(), 1);
+        patient.verify(VerifyDepth::Blocks).await.unwrap();
         assert_eq!(restored(&store, &backup).await.unwrap(), cluster.names());
         assert!(objects(&store, "locks").await.is_empty() && *reports.lock() <= 11);
         if *reports.lock() == 0 {
@@ -44,7 +44,7 @@ async fn only_an_outage_is_waited_for_and_only_until_the_limit() {
     for (error, waited) in [(ObjectError::outage("busy"), 60), (ObjectError::new(ErrorKind::Unavailable, "full"), 0)] {
         let line = line(&MemoryObjects::new(), move |_, _| Some(error.clone()));
         let start = Instant::now();
-        assert!(Patience::new(MINUTE, |_, _| ()).around(line).put("x", "1".into()).await.is_err());
+        assert!(OutageRetry::new(MINUTE, |_, _| ()).around(line).put("x", "1".into()).await.is_err());
         assert_eq!(start.elapsed().as_secs(), waited);
     }
 }
@@ -56,7 +56,7 @@ async fn a_listing_that_begins_again_shows_each_object_once() {
         store.put(key, "1".into()).await.unwrap();
     }
     let line = line(&store, move |_, _| (numbers.next() == Some(2)).then(|| ObjectError::outage("busy")));
-    let listed: Vec<_> = Patience::new(MINUTE, |_, _| ()).around(line).list("").try_collect().await.unwrap();
+    let listed: Vec<_> = OutageRetry::new(MINUTE, |_, _| ()).around(line).list("").try_collect().await.unwrap();
     assert_eq!(listed, store.list("").try_collect::<Vec<_>>().await.unwrap());
 }
 
@@ -69,8 +69,8 @@ async fn a_prune_that_loses_its_lock_in_an_outage_repeats_no_delete() {
         "get" if is_broken && key.starts_with("locks") => Some(ObjectError::new(ErrorKind::NotFound, "gone")),
         _ => None,
     });
-    let patient = Repository::new(line).with_patience(Patience::new(MINUTE, |_, _| ()));
-    assert!(matches!(patient.prune(&Retention::default().remove(id)).await, Err(BackupError::LockLost)));
+    let patient = Repository::new(line).with_patience(OutageRetry::new(MINUTE, |_, _| ()));
+    assert!(matches!(patient.prune(&RetentionPolicy::default().remove(id)).await, Err(BackupError::LockLost)));
     assert_eq!(objects(&store, "manifests").await.len(), 1);
 }
 
@@ -102,7 +102,7 @@ async fn a_backup_replaces_an_unreadable_pack_but_blames_no_pack_for_an_outage_o
     let with_bad_sector = failing(ObjectError::new(ErrorKind::Unavailable, "input/output error"));
     let created = with_bad_sector.create(&mut cluster).await.unwrap();
     assert_eq!((created.new_blocks, created.damaged_packs), (3, vec![pack.clone()]));
-    let verified = with_bad_sector.verify(Depth::Blocks).await.unwrap();
+    let verified = with_bad_sector.verify(VerifyDepth::Blocks).await.unwrap();
     assert!(matches!(verified.backups[..], [(_, Ok(())), (_, Ok(()))]), "{verified:?}");
 }
 

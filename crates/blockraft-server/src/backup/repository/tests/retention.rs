@@ -7,17 +7,17 @@ use blockraft_objects::{MemoryObjects, ObjectStore};
 use blockraft_types::{LogIndex, Position, Term};
 
 use crate::backup::repository::tests::cluster::{Cluster, repository};
-use crate::backup::repository::{Backup, EncryptionKey, Listing, Retention};
+use crate::backup::repository::{BackupManifest, EncryptionKey, Listing, RetentionPolicy};
 
 /// A backup whose id is its log index.
-fn backup(cluster: &str, time: u64, index: u64) -> Backup {
+fn backup(cluster: &str, time: u64, index: u64) -> BackupManifest {
     let position = Position { term: Term(1), index: LogIndex(index) };
-    let mut backup = Backup::new(index.to_string(), cluster.to_owned(), time, position, (0, 0));
+    let mut backup = BackupManifest::new(index.to_string(), cluster.to_owned(), time, position, (0, 0));
     backup.formation = Some(1);
     backup
 }
 
-fn removed(rule: &Retention, backups: &[Backup]) -> Vec<String> {
+fn removed(rule: &RetentionPolicy, backups: &[BackupManifest]) -> Vec<String> {
     rule.split(Listing { backups: backups.to_vec(), unreadable: Vec::new() }, u64::MAX).unwrap().1
 }
 
@@ -33,7 +33,7 @@ fn a_clock_that_jumps_ahead_counts_as_one_scheduled_backup() {
     ];
     for (days, kept_days, expected) in cases {
         let backups = Vec::from_iter((0..).zip(days).map(|(index, day)| backup("a", day * 86_400, index)));
-        let rule = Retention::default().keep_within(Duration::from_hours(24 * kept_days));
+        let rule = RetentionPolicy::default().keep_within(Duration::from_hours(24 * kept_days));
         assert_eq!(removed(&rule, &backups), ["0", "1", "2"][..expected], "{days:?}");
     }
 }
@@ -60,7 +60,7 @@ async fn a_restored_cluster_continues_its_ancestors_unless_the_history_has_a_for
     ];
     for (later, is_one_history) in cases {
         let backups = [vec![backup("a", 1, 1), backup("a", 2, 2)], later].concat();
-        let rule = Retention::default().keep_last(1);
+        let rule = RetentionPolicy::default().keep_last(1);
         assert_eq!(removed(&rule, &backups), ["1"]);
         let expected = if is_one_history { vec!["1", "2"] } else { vec!["1"] };
         assert_eq!(removed(&rule.across_restores(), &backups), expected, "{backups:?}");
@@ -74,7 +74,7 @@ async fn a_restored_cluster_continues_its_ancestors_unless_the_history_has_a_for
         assert_eq!(newest, is_one_history.then_some(5));
     }
     let outlived = [backup("a", 1, 1), restored("b", 2, &[("a", 1)]), backup("a", 3, 3)];
-    assert_eq!(removed(&Retention::default().keep_last(1).across_restores(), &outlived), ["1"]);
+    assert_eq!(removed(&RetentionPolicy::default().keep_last(1).across_restores(), &outlived), ["1"]);
 }
 
 #[tokio::test]
@@ -97,14 +97,14 @@ async fn the_last_backup_with_a_key_stays_until_a_later_one_lacks_no_key() {
         cluster.put([number]);
         cluster.keys = (keys.iter().map(|key| vec![*key]).collect(), Vec::from_iter(misses_keys.then(String::new)));
         ids.push(repository.create(&mut cluster).await.unwrap().backup.id);
-        let pruned = repository.prune(&Retention::default().keep_last(1)).await.unwrap();
+        let pruned = repository.prune(&RetentionPolicy::default().keep_last(1)).await.unwrap();
         assert_eq!(pruned.kept_for_keys, Vec::from_iter(stay.iter().map(|place| ids[*place].clone())), "{number}");
         assert_eq!(repository.list().await.unwrap().backups.len(), 1 + stay.len());
     }
     cluster.put([20]);
     cluster.keys.0.clear();
     repository.create(&mut cluster).await.unwrap();
-    assert_eq!(repository.prune(&Retention::default().remove(&ids[6])).await.unwrap().kept, 1);
+    assert_eq!(repository.prune(&RetentionPolicy::default().remove(&ids[6])).await.unwrap().kept, 1);
 }
 
 #[tokio::test]

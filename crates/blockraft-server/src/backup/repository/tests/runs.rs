@@ -7,7 +7,7 @@ use futures::FutureExt;
 
 use crate::backup::repository::prune::is_own;
 use crate::backup::repository::tests::cluster::{Cluster, block, objects, repository, restored};
-use crate::backup::repository::{BackupError, Retention};
+use crate::backup::repository::{BackupError, RetentionPolicy};
 
 #[tokio::test]
 async fn a_backup_copies_only_new_blocks_and_each_backup_keeps_its_state() {
@@ -48,7 +48,7 @@ async fn backups_have_the_time_of_the_cluster_and_a_wrong_clock_prunes_none_earl
         assert_eq!(Some(backup.time), cluster.time);
         ids.push(backup.id);
     }
-    let week = Retention::default().keep_within(Duration::from_secs(7 * DAY));
+    let week = RetentionPolicy::default().keep_within(Duration::from_secs(7 * DAY));
     for (today, expected) in [(110, &ids[..2]), (9_000, &ids[..2]), (1, &[])] {
         let (_, removed) = week.split(repository(&store).list().await.unwrap(), today * DAY).unwrap();
         assert_eq!(removed, expected, "on day {today}");
@@ -65,7 +65,7 @@ async fn retention_counts_by_cluster_and_by_position_and_spares_foreign_objects(
         ids.push(repository(&store).create(&mut cluster).await.unwrap().backup.id);
     }
     assert!(matches!(repository(&store).find(None).await, Err(BackupError::Ambiguous)));
-    let (day, all) = (Duration::from_hours(24), Retention::default);
+    let (day, all) = (Duration::from_hours(24), RetentionPolicy::default);
     let rules = [
         (all(), vec![]),
         (all().keep_last(2), vec![1]),
@@ -87,7 +87,7 @@ async fn retention_counts_by_cluster_and_by_position_and_spares_foreign_objects(
         assert!(!is_own(key), "{key}");
         store.put(key, "theirs".into()).await.unwrap();
     }
-    repository(&store).prune(&ids.iter().fold(all(), Retention::remove)).await.unwrap();
+    repository(&store).prune(&ids.iter().fold(all(), RetentionPolicy::remove)).await.unwrap();
     assert_eq!(objects(&store, "").await.into_keys().collect::<Vec<_>>(), foreign);
 }
 
@@ -98,7 +98,7 @@ async fn a_prune_yields_to_a_backup_and_a_backup_with_a_broken_lock_leaves_no_ma
         let first = repository(&store).create(&mut cluster).await.unwrap().backup;
         let pruner = if breaks { repository(&store).breaking_locks() } else { repository(&store) };
         let prune = async move {
-            let retention = Retention::default().remove(first.id);
+            let retention = RetentionPolicy::default().remove(first.id);
             let previewed = pruner.preview_prune(&retention).await;
             assert_eq!(matches!(previewed, Err(BackupError::Locked { .. })), !breaks, "{previewed:?}");
             let pruned = pruner.prune(&retention).await;
@@ -143,7 +143,7 @@ async fn a_backup_of_a_cluster_that_went_back_is_neither_pruned_nor_passed_over(
     further.time -= 60;
     store.put(&blockraft_node_core::packs::manifest::key(&further.id), further.encode()).await.unwrap();
     repository(&store).create(&mut Cluster::with([20])).await.unwrap();
-    assert_eq!(repository(&store).prune(&Retention::default().keep_last(1)).await.unwrap().kept, 2);
+    assert_eq!(repository(&store).prune(&RetentionPolicy::default().keep_last(1)).await.unwrap().kept, 2);
     assert!(matches!(repository(&store).find(None).await, Err(BackupError::Ambiguous)));
 }
 
@@ -166,7 +166,7 @@ async fn a_new_formation_neither_prunes_nor_hides_the_backups_before_it() {
             store.put(&blockraft_node_core::packs::manifest::key(&backup.id), backup.encode()).await.unwrap();
             ids.push(backup.id);
         }
-        assert_eq!(repository(&store).prune(&Retention::default().keep_last(1)).await.unwrap().removed, ids[1..2]);
+        assert_eq!(repository(&store).prune(&RetentionPolicy::default().keep_last(1)).await.unwrap().removed, ids[1..2]);
         match repository(&store).find(None).await {
             Ok(newest) => assert!(is_one_history && newest.id == ids[2]),
             Err(error) => assert!(!is_one_history && matches!(error, BackupError::Ambiguous)),

@@ -2,14 +2,14 @@ use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_types::{ImportId, LogIndex};
 
 use super::*;
-use crate::graph::links::Links;
-use crate::graph::vertex::Vertex;
+use crate::graph::links::DagLinks;
+use crate::graph::vertex::DagNodeId;
 use crate::pins::pin::PinMode;
 
 fn commands() -> Vec<Command> {
     let multihash = Multihash::of(HashCode::Sha2_256, b"a block");
     let import = ImportId { opened: LogIndex(1), number: 0 };
-    let root = Vertex { multihash, codec: Codec::DAG_CBOR };
+    let root = DagNodeId { multihash, codec: Codec::DAG_CBOR };
     vec![
         Command::Put { multihash, length: 7, inline: None },
         Command::Delete { multihash },
@@ -19,7 +19,7 @@ fn commands() -> Vec<Command> {
         Command::KeepImport { import },
         Command::EndImport { import },
         Command::ExpireImport { import, last_kept: LogIndex(1) },
-        Command::Link { parent: root, links: Links::default() },
+        Command::Link { parent: root, links: DagLinks::default() },
         Command::Pin { root, mode: PinMode::Direct },
         Command::Unpin { root, mode: PinMode::Direct },
         Command::Collect { multihash },

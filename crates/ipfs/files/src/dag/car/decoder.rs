@@ -7,7 +7,7 @@ use blockraft_blocks::cid::{CID_BYTES_MAX, ParseCidError};
 use bytes::Bytes;
 use thiserror::Error;
 
-use super::input::Input;
+use super::input::InputBuffer;
 use crate::dag::dag_cbor;
 use crate::dag::foreign::{ForeignCid, cid_length};
 use crate::dag::value::{DecodeValueError, Value};
@@ -50,11 +50,11 @@ use crate::dag::value::{DecodeValueError, Value};
 #[derive(Debug)]
 pub struct CarDecoder {
     options: CarOptions,
-    input: Input,
-    place: Place,
+    input: InputBuffer,
+    place: DecoderState,
     /// Where the sections end: version 2 says so, version 1 goes on to the end of the file.
     data_end: Option<u64>,
-    varint: Varint,
+    varint: PartialVarint,
     failed: Option<CarError>,
 }
 
@@ -66,12 +66,12 @@ pub struct CarOptions {
     /// The longest block in bytes.
     pub block_bytes_max: usize,
     /// The meaning of zeros behind the last section.
-    pub padding: Padding,
+    pub padding: CarPadding,
 }
 
 /// The meaning of zeros behind the last section.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Padding {
+pub enum CarPadding {
     /// A damaged file. The specification asks for an error by default.
     #[default]
     Refused,
@@ -233,12 +233,12 @@ pub enum CarPart {
 
 /// The role of the next bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum DecoderState {
     HeaderLength {
-        container: Container,
+        container: HeaderContainer,
     },
     Header {
-        container: Container,
+        container: HeaderContainer,
         start: u64,
         length: usize,
     },
@@ -260,14 +260,14 @@ enum Place {
 
 /// The surroundings of a header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Container {
+enum HeaderContainer {
     File,
     V2,
 }
 
 /// A varint, perhaps without the last bytes.
 #[derive(Clone, Copy, Debug, Default)]
-struct Varint {
+struct PartialVarint {
     number: u64,
     bytes: u32,
 }
@@ -276,8 +276,8 @@ impl CarDecoder {
     /// A decoder at the beginning of a file.
     #[must_use]
     pub fn new(options: CarOptions) -> Self {
-        let place = Place::HeaderLength { container: Container::File };
-        Self { options, input: Input::default(), place, data_end: None, varint: Varint::default(), failed: None }
+        let place = DecoderState::HeaderLength { container: HeaderContainer::File };
+        Self { options, input: InputBuffer::default(), place, data_end: None, varint: PartialVarint::default(), failed: None }
     }
 
     /// Takes the next bytes of the file. Call [`next_item`](Self::next_item) until no item comes before
@@ -314,13 +314,13 @@ impl CarDecoder {
             return Err(at(offset, CarProblem::Unread));
         }
         let inside = match self.place {
-            Place::HeaderLength { .. } | Place::Header { .. } => CarPart::Header,
-            Place::Frame { .. } => CarPart::Frame,
-            Place::Gap { .. } => CarPart::Gap,
-            Place::Section { .. } => CarPart::Section,
-            Place::SectionLength if self.varint.bytes != 0 => CarPart::Section,
-            Place::SectionLength | Place::Padding if self.data_end.is_some() => CarPart::Data,
-            Place::SectionLength | Place::Padding | Place::Behind => return Ok(()),
+            DecoderState::HeaderLength { .. } | DecoderState::Header { .. } => CarPart::Header,
+            DecoderState::Frame { .. } => CarPart::Frame,
+            DecoderState::Gap { .. } => CarPart::Gap,
+            DecoderState::Section { .. } => CarPart::Section,
+            DecoderState::SectionLength if self.varint.bytes != 0 => CarPart::Section,
+            DecoderState::SectionLength | DecoderState::Padding if self.data_end.is_some() => CarPart::Data,
+            DecoderState::SectionLength | DecoderState::Padding | DecoderState::Behind => return Ok(()),
         };
         Err(CarError { offset: self.input.end(), problem: CarProblem::Truncated { inside } })
     }
@@ -334,77 +334,77 @@ impl CarDecoder {
     fn advance(&mut self) -> Result<Option<CarItem>, CarError> {
         loop {
             match self.place {
-                Place::HeaderLength { container } => {
+                DecoderState::HeaderLength { container } => {
                     let start = self.input.offset() - u64::from(self.varint.bytes);
                     let Some(bytes) = self.length(start, CarPart::Header)? else { return Ok(None) };
                     let bytes_max = self.options.header_bytes_max;
                     let length = usize::try_from(bytes).ok().filter(|length| *length <= bytes_max);
                     let too_long = at(start, CarProblem::HeaderTooLong { bytes, bytes_max });
-                    self.place = Place::Header { container, start, length: length.ok_or(too_long)? };
+                    self.place = DecoderState::Header { container, start, length: length.ok_or(too_long)? };
                     self.check_data_end(start, bytes, CarPart::Header)?;
                 }
-                Place::Header { container, start, length } => {
+                DecoderState::Header { container, start, length } => {
                     let Some(header) = self.input.take(length) else { return Ok(None) };
                     match read_header(&header).map_err(|problem| at(start, problem))? {
-                        Header::V1 { roots } => {
-                            self.place = Place::SectionLength;
+                        DecodedHeader::V1 { roots } => {
+                            self.place = DecoderState::SectionLength;
                             let version = match container {
-                                Container::File => CarVersion::V1,
-                                Container::V2 => CarVersion::V2,
+                                HeaderContainer::File => CarVersion::V1,
+                                HeaderContainer::V2 => CarVersion::V2,
                             };
                             return Ok(Some(CarItem::Header(CarHeader { version, roots })));
                         }
-                        Header::V2 if container == Container::V2 => {
+                        DecodedHeader::V2 if container == HeaderContainer::V2 => {
                             return Err(at(start, CarProblem::Version { version: 2 }));
                         }
-                        Header::V2 => self.place = Place::Frame { start: self.input.offset() },
+                        DecodedHeader::V2 => self.place = DecoderState::Frame { start: self.input.offset() },
                     }
                 }
-                Place::Frame { start } => {
+                DecoderState::Frame { start } => {
                     let Some(frame) = self.input.take(FRAME_BYTES) else { return Ok(None) };
                     let (data_start, size) = (little_endian(&frame, 16), little_endian(&frame, 24));
                     let data_end =
                         data_start.checked_add(size).filter(|_| self.input.offset() <= data_start && size != 0);
                     self.data_end = Some(data_end.ok_or(at(start, CarProblem::Frame { start: data_start, size }))?);
-                    self.place = Place::Gap { data_start };
+                    self.place = DecoderState::Gap { data_start };
                 }
-                Place::Gap { data_start } => match data_start - self.input.offset() {
-                    0 => self.place = Place::HeaderLength { container: Container::V2 },
+                DecoderState::Gap { data_start } => match data_start - self.input.offset() {
+                    0 => self.place = DecoderState::HeaderLength { container: HeaderContainer::V2 },
                     missing if self.input.take_some(missing).is_none() => return Ok(None),
                     _ => {}
                 },
-                Place::SectionLength => {
+                DecoderState::SectionLength => {
                     let start = self.input.offset() - u64::from(self.varint.bytes);
                     if self.data_end == Some(start) {
-                        self.place = Place::Behind;
+                        self.place = DecoderState::Behind;
                         continue;
                     }
                     let Some(bytes) = self.length(start, CarPart::Section)? else { return Ok(None) };
                     if bytes == 0 {
                         match self.options.padding {
-                            Padding::Refused => return Err(at(start, CarProblem::EmptySection)),
-                            Padding::Accepted => self.place = Place::Padding,
+                            CarPadding::Refused => return Err(at(start, CarProblem::EmptySection)),
+                            CarPadding::Accepted => self.place = DecoderState::Padding,
                         }
                         continue;
                     }
                     let bytes_max = self.options.block_bytes_max.saturating_add(CID_BYTES_MAX);
                     let length = usize::try_from(bytes).ok().filter(|length| *length <= bytes_max);
                     let too_long = at(start, CarProblem::SectionTooLong { bytes, bytes_max });
-                    self.place = Place::Section { start, length: length.ok_or(too_long)? };
+                    self.place = DecoderState::Section { start, length: length.ok_or(too_long)? };
                     self.check_data_end(start, bytes, CarPart::Section)?;
                 }
-                Place::Section { start, length } => {
+                DecoderState::Section { start, length } => {
                     let Some(mut section) = self.input.take(length) else { return Ok(None) };
-                    self.place = Place::SectionLength;
+                    self.place = DecoderState::SectionLength;
                     let cid = read_cid(&section).map_err(|source| at(start, CarProblem::Cid(source)))?;
                     let bytes = section.split_off(cid.length);
                     return Ok(Some(CarItem::Section(CarSection { cid: cid.cid, bytes, offset: start })));
                 }
-                Place::Padding => {
+                DecoderState::Padding => {
                     let start = self.input.offset();
                     let left = self.data_end.map_or(u64::MAX, |end| end.saturating_sub(start));
                     if left == 0 {
-                        self.place = Place::Behind;
+                        self.place = DecoderState::Behind;
                         continue;
                     }
                     let Some(zeros) = self.input.take_some(left) else { return Ok(None) };
@@ -412,7 +412,7 @@ impl CarDecoder {
                         return Err(at(start + place as u64, CarProblem::BehindPadding));
                     }
                 }
-                Place::Behind => {
+                DecoderState::Behind => {
                     if self.input.take_some(u64::MAX).is_none() {
                         return Ok(None);
                     }
@@ -424,14 +424,14 @@ impl CarDecoder {
     /// Reads a varint, or `None` until the last byte arrives.
     fn length(&mut self, start: u64, of: CarPart) -> Result<Option<u64>, CarError> {
         while let Some(byte) = self.input.take_byte() {
-            let Varint { number, bytes } = self.varint;
+            let PartialVarint { number, bytes } = self.varint;
             let number = number | u64::from(byte & 0x7f) << (7 * bytes);
-            self.varint = Varint { number, bytes: bytes + 1 };
+            self.varint = PartialVarint { number, bytes: bytes + 1 };
             if byte & 0x80 == 0 {
                 if byte == 0 && bytes != 0 {
                     return Err(at(start, CarProblem::Length { of }));
                 }
-                self.varint = Varint::default();
+                self.varint = PartialVarint::default();
                 return Ok(Some(number));
             }
             if bytes + 1 == VARINT_BYTES_MAX {
@@ -455,7 +455,7 @@ impl CarDecoder {
 impl Default for CarOptions {
     /// A header of 1 MiB, blocks of 2 MiB (the most that bitswap and trustless gateways take), no padding.
     fn default() -> Self {
-        Self { header_bytes_max: 1 << 20, block_bytes_max: 2 << 20, padding: Padding::Refused }
+        Self { header_bytes_max: 1 << 20, block_bytes_max: 2 << 20, padding: CarPadding::Refused }
     }
 }
 
@@ -475,16 +475,16 @@ const fn at(offset: u64, problem: CarProblem) -> CarError {
     CarError { offset, problem }
 }
 
-enum Header {
+enum DecodedHeader {
     V1 { roots: Vec<Cid> },
     V2,
 }
 
-fn read_header(bytes: &[u8]) -> Result<Header, CarProblem> {
+fn read_header(bytes: &[u8]) -> Result<DecodedHeader, CarProblem> {
     let header = dag_cbor::decode(bytes).map_err(CarProblem::Header)?;
     match header.step("version") {
         Some(Value::Integer(1)) => {}
-        Some(Value::Integer(2)) => return Ok(Header::V2),
+        Some(Value::Integer(2)) => return Ok(DecodedHeader::V2),
         Some(Value::Integer(version)) => return Err(CarProblem::Version { version: *version }),
         _ => return Err(CarProblem::HeaderLacks { lacking: "a version" }),
     }
@@ -495,7 +495,7 @@ fn read_header(bytes: &[u8]) -> Result<Header, CarProblem> {
         Value::ForeignLink(cid) => Err(CarProblem::ForeignRoot { cid: cid.clone() }),
         _ => Err(lacks_roots.clone()),
     };
-    Ok(Header::V1 { roots: roots.iter().map(root).collect::<Result<_, _>>()? })
+    Ok(DecodedHeader::V1 { roots: roots.iter().map(root).collect::<Result<_, _>>()? })
 }
 
 /// A CID with data behind.

@@ -6,14 +6,14 @@ use bytes::{Bytes, BytesMut};
 
 /// Waiting pieces, and the beginning of an item across pieces.
 #[derive(Debug, Default)]
-pub(super) struct Input {
+pub(super) struct InputBuffer {
     pieces: VecDeque<Bytes>,
     begun: BytesMut,
     /// How many bytes left so far.
     offset: u64,
 }
 
-impl Input {
+impl InputBuffer {
     pub(super) fn push(&mut self, piece: Bytes) {
         if !piece.is_empty() {
             self.pieces.push_back(piece);

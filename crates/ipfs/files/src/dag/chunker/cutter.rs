@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use bytes::{Buf, Bytes};
 
 use crate::dag::chunker::buzhash;
-use crate::dag::chunker::rabin::Rabin;
+use crate::dag::chunker::rabin::RabinParameters;
 
 /// Where a file is cut into leaves.
 ///
@@ -21,7 +21,7 @@ pub enum Chunker {
     /// Kubo's `buzhash`: chunks of 128 to 512 KiB.
     Buzhash,
     /// Kubo's `rabin`.
-    Rabin(Rabin),
+    Rabin(RabinParameters),
 }
 
 impl Chunker {
@@ -37,14 +37,14 @@ impl Chunker {
 
 /// Holds the bytes behind the last cut.
 #[derive(Clone, Debug)]
-pub(crate) struct Cutter {
+pub(crate) struct ChunkSplitter {
     chunker: Chunker,
     fixed_bytes: usize,
     /// Always shorter than the longest chunk, and without a place to cut.
     partial: Vec<u8>,
 }
 
-impl Cutter {
+impl ChunkSplitter {
     pub(crate) const fn new(chunker: Chunker, fixed_bytes: usize) -> Self {
         Self { chunker, fixed_bytes: if fixed_bytes == 0 { 1 } else { fixed_bytes }, partial: Vec::new() }
     }

@@ -4,14 +4,14 @@ use std::ops::RangeInclusive;
 
 /// The lengths of the chunks of `rabin`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Rabin {
+pub struct RabinParameters {
     min: usize,
     /// A chunk ends where these bits of the fingerprint are zero.
     mask: u64,
     max: usize,
 }
 
-impl Rabin {
+impl RabinParameters {
     /// Lengths in bytes; `None` unless 16 ≤ `min` < `average` < `max`.
     ///
     /// As in Kubo, `average` is rounded down to a power of two, and is the mean distance of the cuts behind `min`.

@@ -8,10 +8,10 @@ use thiserror::Error;
 
 use crate::dag::dag_pb::{PbLink, PbNode};
 use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
-use crate::dag::hamt::{Trie, TrieRoot};
+use crate::dag::hamt::{HamtBuilder, TrieRoot};
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::{DirectoryMeasure, NamedBlock, Profile};
-use crate::dag::recipe::Recipe;
+use crate::dag::recipe::UnixFsOptions;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
 /// Makes the blocks of a directory. Without entries the result is the empty directory.
@@ -32,7 +32,7 @@ use crate::dag::unixfs::{UnixFs, UnixFsKind};
 /// ```
 #[derive(Clone, Debug)]
 pub struct DirectoryBuilder {
-    recipe: Recipe,
+    recipe: UnixFsOptions,
     metadata: Metadata,
     entries: BTreeMap<Bytes, (Cid, u64)>,
 }
@@ -64,12 +64,12 @@ impl DirectoryBuilder {
     /// A directory without entries.
     #[must_use]
     pub const fn new(profile: Profile) -> Self {
-        Self::with_recipe(Recipe::new(profile))
+        Self::with_recipe(UnixFsOptions::new(profile))
     }
 
     /// A directory without entries, with further choices.
     #[must_use]
-    pub const fn with_recipe(recipe: Recipe) -> Self {
+    pub const fn with_recipe(recipe: UnixFsOptions) -> Self {
         Self { recipe, metadata: Metadata::NONE, entries: BTreeMap::new() }
     }
 
@@ -126,7 +126,7 @@ impl DirectoryBuilder {
         }
         let mut blocks = Vec::new();
         let entries = entries.into_iter().map(|(name, (cid, total_size))| Entry { name, cid, total_size });
-        let TrieRoot { cid, total_size } = Trie::build(&recipe, metadata, entries, &mut blocks)
+        let TrieRoot { cid, total_size } = HamtBuilder::build(&recipe, metadata, entries, &mut blocks)
             .map_err(|equal| BuildDirectoryError::EqualHashes { name: equal.name })?;
         Ok(BuiltNode { blocks, cid, total_size })
     }
@@ -135,12 +135,12 @@ impl DirectoryBuilder {
 /// Makes a symbolic link. The target is not checked, and may lead anywhere.
 #[must_use]
 pub fn symlink(profile: &Profile, target: impl Into<Bytes>) -> BuiltNode {
-    symlink_with(&Recipe::new(*profile), target, Metadata::NONE)
+    symlink_with(&UnixFsOptions::new(*profile), target, Metadata::NONE)
 }
 
 /// As [`symlink`], with further choices and a time. As in Kubo, a link has no mode.
 #[must_use]
-pub fn symlink_with(recipe: &Recipe, target: impl Into<Bytes>, metadata: Metadata) -> BuiltNode {
+pub fn symlink_with(recipe: &UnixFsOptions, target: impl Into<Bytes>, metadata: Metadata) -> BuiltNode {
     let message = UnixFs { data: Some(target.into()), modified: metadata.modified, ..UnixFs::new(UnixFsKind::Symlink) };
     let node = PbNode { links: Vec::new(), data: Some(message.encode().into()) };
     BuiltNode::single(recipe, node.encode(), 0)
@@ -153,7 +153,7 @@ impl BuiltNode {
         Entry { name: name.into(), cid: self.cid, total_size: self.total_size }
     }
 
-    pub(super) fn single(recipe: &Recipe, bytes: Vec<u8>, below: u64) -> Self {
+    pub(super) fn single(recipe: &UnixFsOptions, bytes: Vec<u8>, below: u64) -> Self {
         let total_size = below.saturating_add(bytes.len() as u64);
         let mut blocks = Vec::new();
         let cid = recipe.name_node(bytes).put_into(&mut blocks);

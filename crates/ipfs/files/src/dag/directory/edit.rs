@@ -6,12 +6,12 @@ use thiserror::Error;
 
 use crate::dag::dag_pb::{NodeWriter, visit_links};
 use crate::dag::directory::builder::{BuildDirectoryError, BuiltNode, DirectoryBuilder};
-use crate::dag::directory::reader::{Listing, Opened, ReadDirectoryError, entry, plain_metadata};
+use crate::dag::directory::reader::{Listing, DecodedDirectory, ReadDirectoryError, entry, plain_metadata};
 use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
-use crate::dag::hamt::{Bucket, Place, Shard, Trie, TrieRoot};
+use crate::dag::hamt::{HamtBucket, ShardPosition, Shard, HamtBuilder, TrieRoot};
 use crate::dag::metadata::Metadata;
-use crate::dag::recipe::Recipe;
-use crate::dag::step::{Step, Wanted};
+use crate::dag::recipe::UnixFsOptions;
+use crate::dag::step::{Step, WantedBlock};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
 /// Sets or removes an entry. The result is what [`DirectoryBuilder`] makes of the new entries.
@@ -20,12 +20,12 @@ use crate::dag::unixfs::{UnixFs, UnixFsKind};
 ///
 /// ```
 /// use blockraft_files::dag::directory::{DirectoryBuilder, DirectoryEdit};
-/// use blockraft_files::dag::recipe::Recipe;
+/// use blockraft_files::dag::recipe::UnixFsOptions;
 /// use blockraft_files::dag::step::Step;
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// let empty = DirectoryBuilder::with_recipe(Recipe::default()).finish()?;
-/// let mut edit = DirectoryEdit::set(empty.cid.clone(), Recipe::default(), empty.clone().into_entry("inner"));
+/// let empty = DirectoryBuilder::with_recipe(UnixFsOptions::default()).finish()?;
+/// let mut edit = DirectoryEdit::set(empty.cid.clone(), UnixFsOptions::default(), empty.clone().into_entry("inner"));
 /// assert_eq!(edit.step()?, Step::Need(vec![empty.cid.clone()]));
 /// edit.give(&empty.blocks[0].block);
 /// assert!(matches!(edit.step()?, Step::Ready(changed) if changed.cid != empty.cid));
@@ -35,7 +35,7 @@ use crate::dag::unixfs::{UnixFs, UnixFsKind};
 #[derive(Clone, Debug)]
 pub struct DirectoryEdit {
     directory: Cid,
-    recipe: Recipe,
+    recipe: UnixFsOptions,
     name: Bytes,
     /// `None` for a removal.
     entry: Option<Entry>,
@@ -43,7 +43,7 @@ pub struct DirectoryEdit {
     /// The shards from the root down towards the name.
     way: Vec<Shard>,
     /// The next node on the way; `None` at the end of the way.
-    next: Option<(Wanted, Place)>,
+    next: Option<(WantedBlock, ShardPosition)>,
     /// After a removal: the remaining entries so far with their measure, as long as one block can hold them.
     rest: Option<(Listing, Vec<Entry>, usize)>,
 }
@@ -66,14 +66,14 @@ pub enum EditDirectoryError {
 impl DirectoryEdit {
     /// Adds `entry`, in place of an entry with the same name.
     #[must_use]
-    pub fn set(directory: Cid, recipe: Recipe, entry: Entry) -> Self {
+    pub fn set(directory: Cid, recipe: UnixFsOptions, entry: Entry) -> Self {
         Self { entry: Some(entry.clone()), ..Self::remove(directory, recipe, entry.name) }
     }
 
     /// Removes the entry `name`, if there is one.
     #[must_use]
-    pub fn remove(directory: Cid, recipe: Recipe, name: Bytes) -> Self {
-        let next = Some((Wanted::new(directory.clone()), Place::ROOT));
+    pub fn remove(directory: Cid, recipe: UnixFsOptions, name: Bytes) -> Self {
+        let next = Some((WantedBlock::new(directory.clone()), ShardPosition::ROOT));
         Self { directory, recipe, name, entry: None, metadata: Metadata::NONE, way: Vec::new(), next, rest: None }
     }
 
@@ -103,14 +103,14 @@ impl DirectoryEdit {
             {
                 return Ok(Step::Ready(built));
             }
-            let (opened, metadata) = Opened::open(node.cid(), bytes, *place)?;
+            let (opened, metadata) = DecodedDirectory::open(node.cid(), bytes, *place)?;
             if self.way.is_empty() {
                 self.metadata = metadata;
             }
             match opened {
                 // Of equal names, the first counts.
-                Opened::Plain(links) => return self.anew(links.into_iter().rev().map(entry)).map(Step::Ready),
-                Opened::Shard(shard) => self.descend(shard),
+                DecodedDirectory::Plain(links) => return self.anew(links.into_iter().rev().map(entry)).map(Step::Ready),
+                DecodedDirectory::Shard(shard) => self.descend(shard),
             }
         }
         while let Some((listing, entries, measure)) = &mut self.rest {
@@ -135,8 +135,8 @@ impl DirectoryEdit {
 
     fn descend(&mut self, shard: Shard) {
         self.next = match shard.find(&self.name) {
-            Some(Bucket::Shard(cid, place)) => Some((Wanted::new(cid), place)),
-            Some(Bucket::Entry(_)) | None => None,
+            Some(HamtBucket::Shard(cid, place)) => Some((WantedBlock::new(cid), place)),
+            Some(HamtBucket::Entry(_)) | None => None,
         };
         self.way.push(shard);
         if self.next.is_none() && self.entry.is_none() && !self.is_surely_large() {
@@ -194,7 +194,7 @@ impl DirectoryEdit {
     fn along_the_way(&self) -> Result<BuiltNode, EditDirectoryError> {
         let mut blocks = Vec::new();
         let TrieRoot { cid, total_size } =
-            Trie::change(&self.recipe, self.metadata, self.way.clone(), &self.name, self.entry.clone(), &mut blocks)
+            HamtBuilder::change(&self.recipe, self.metadata, self.way.clone(), &self.name, self.entry.clone(), &mut blocks)
                 .map_err(|equal| BuildDirectoryError::EqualHashes { name: equal.name })?;
         Ok(BuiltNode { blocks, cid, total_size })
     }

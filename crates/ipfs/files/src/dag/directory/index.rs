@@ -4,12 +4,12 @@ use blockraft_blocks::Cid;
 use bytes::Bytes;
 
 use crate::dag::dag_pb::visit_links;
-use crate::dag::directory::reader::{Opened, ReadDirectoryError, plain_metadata};
-use crate::dag::hamt::{Place, hash};
+use crate::dag::directory::reader::{DecodedDirectory, ReadDirectoryError, plain_metadata};
+use crate::dag::hamt::{ShardPosition, hash};
 use crate::dag::metadata::Metadata;
 use crate::dag::node::ReadNodeError;
 
-/// The links of a plain directory or of one shard. Finds what a [`Lookup`](crate::dag::directory::Lookup) finds.
+/// The links of a plain directory or of one shard. Finds what a [`DirectoryLookup`](crate::dag::directory::DirectoryLookup) finds.
 ///
 /// An index shares no memory with its block.
 #[derive(Debug)]
@@ -17,9 +17,9 @@ pub struct DirectoryIndex {
     /// The name and then the CID of each link.
     bytes: Vec<u8>,
     /// Sorted by bucket and name. Equal names keep the order of the block.
-    links: Vec<Link>,
+    links: Vec<LinkOffsets>,
     /// A shard's place, and its number of hash bits.
-    shard: Option<(Place, u32)>,
+    shard: Option<(ShardPosition, u32)>,
     metadata: Metadata,
     block_bytes: usize,
 }
@@ -28,7 +28,7 @@ pub struct DirectoryIndex {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DirectoryNode {
     cid: Cid,
-    place: Place,
+    place: ShardPosition,
 }
 
 /// Where a name leads from one block.
@@ -42,7 +42,7 @@ pub enum LinkTarget {
 
 /// Offsets into [`DirectoryIndex::bytes`].
 #[derive(Clone, Copy, Debug)]
-struct Link {
+struct LinkOffsets {
     /// Zero in a plain directory.
     bucket: u32,
     name_from: u32,
@@ -60,9 +60,9 @@ impl DirectoryIndex {
         let DirectoryNode { cid, place } = node;
         let (shard, metadata) = match plain_metadata(cid, block, *place) {
             Some(metadata) => (None, metadata),
-            None => match Opened::open(cid, block, *place)? {
-                (Opened::Shard(shard), metadata) => (Some(shard), metadata),
-                (Opened::Plain(_), metadata) => (None, metadata),
+            None => match DecodedDirectory::open(cid, block, *place)? {
+                (DecodedDirectory::Shard(shard), metadata) => (Some(shard), metadata),
+                (DecodedDirectory::Plain(_), metadata) => (None, metadata),
             },
         };
         let (mut bytes, mut links) = (Vec::with_capacity(block.len()), Vec::new());
@@ -71,7 +71,7 @@ impl DirectoryIndex {
             bytes.extend_from_slice(name);
             let cid_from = bytes.len() as u32;
             bytes.extend_from_slice(cid);
-            links.push(Link { bucket: bucket as u32, name_from, cid_from, end: bytes.len() as u32 });
+            links.push(LinkOffsets { bucket: bucket as u32, name_from, cid_from, end: bytes.len() as u32 });
         };
         if let Some(shard) = &shard {
             for (bucket, slot) in &shard.slots {
@@ -123,7 +123,7 @@ impl DirectoryIndex {
     /// The memory that the index takes.
     #[must_use]
     pub const fn memory_bytes(&self) -> usize {
-        size_of::<Self>() + self.bytes.capacity() + self.links.capacity() * size_of::<Link>()
+        size_of::<Self>() + self.bytes.capacity() + self.links.capacity() * size_of::<LinkOffsets>()
     }
 }
 
@@ -131,7 +131,7 @@ impl DirectoryNode {
     /// The first block of a directory.
     #[must_use]
     pub const fn root(cid: Cid) -> Self {
-        Self { cid, place: Place::ROOT }
+        Self { cid, place: ShardPosition::ROOT }
     }
 
     /// The block.
@@ -141,7 +141,7 @@ impl DirectoryNode {
     }
 }
 
-impl Link {
+impl LinkOffsets {
     fn name(self, bytes: &[u8]) -> &[u8] {
         bytes.get(self.name_from as usize..self.cid_from as usize).unwrap_or_default()
     }

@@ -8,22 +8,22 @@ use thiserror::Error;
 
 use crate::dag::dag_pb::{PbLink, peek_data, visit_links};
 use crate::dag::entry::Entry;
-use crate::dag::hamt::{Bucket, Place, Shard};
+use crate::dag::hamt::{HamtBucket, ShardPosition, Shard};
 use crate::dag::metadata::Metadata;
 use crate::dag::node::{ReadNodeError, UnixFsNode};
-use crate::dag::step::{Step, Wanted};
+use crate::dag::step::{Step, WantedBlock};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
 /// Looks up a name in a directory, plain or sharded.
 ///
 /// ```
-/// use blockraft_files::dag::directory::{DirectoryBuilder, Lookup};
+/// use blockraft_files::dag::directory::{DirectoryBuilder, DirectoryLookup};
 /// use blockraft_files::dag::profile::Profile;
 /// use blockraft_files::dag::step::Step;
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let directory = DirectoryBuilder::new(Profile::default()).finish()?;
-/// let mut lookup = Lookup::new(directory.cid.clone(), "notes.txt");
+/// let mut lookup = DirectoryLookup::new(directory.cid.clone(), "notes.txt");
 /// assert_eq!(lookup.step()?, Step::Need(vec![directory.cid]));
 /// lookup.give(&directory.blocks[0].block);
 /// assert_eq!(lookup.step()?, Step::Ready(None));
@@ -31,15 +31,15 @@ use crate::dag::unixfs::{UnixFs, UnixFsKind};
 /// # }
 /// ```
 #[derive(Clone, Debug)]
-pub struct Lookup {
+pub struct DirectoryLookup {
     name: Bytes,
-    node: Wanted,
-    place: Place,
+    node: WantedBlock,
+    place: ShardPosition,
 }
 
 /// Lists a directory: by name if plain, by the hashes of the names if sharded.
 ///
-/// Names are unique: of entries with the same name, only the first is listed, as a [`Lookup`] finds the first.
+/// Names are unique: of entries with the same name, only the first is listed, as a [`DirectoryLookup`] finds the first.
 #[derive(Clone, Debug)]
 pub struct Listing {
     /// The next item on top.
@@ -50,7 +50,7 @@ pub struct Listing {
 #[derive(Clone, Debug)]
 enum Item {
     Entry(Entry),
-    Node(Wanted, Place),
+    Node(WantedBlock, ShardPosition),
 }
 
 /// A graph without a readable directory.
@@ -76,11 +76,11 @@ pub enum ReadDirectoryError {
     },
 }
 
-impl Lookup {
+impl DirectoryLookup {
     /// Looks for `name` in `directory`.
     #[must_use]
     pub fn new(directory: Cid, name: impl Into<Bytes>) -> Self {
-        Self { name: name.into(), node: Wanted::new(directory), place: Place::ROOT }
+        Self { name: name.into(), node: WantedBlock::new(directory), place: ShardPosition::ROOT }
     }
 
     /// Takes a block. A block without a request by the last [`step`](Self::step) is ignored.
@@ -97,15 +97,15 @@ impl Lookup {
         loop {
             let Some(bytes) = self.node.bytes() else { return Ok(Step::Need(vec![self.node.cid().clone()])) };
             let found = if plain_metadata(self.node.cid(), bytes, self.place).is_none()
-                && let Opened::Shard(shard) = Opened::open(self.node.cid(), bytes, self.place)?.0
+                && let DecodedDirectory::Shard(shard) = DecodedDirectory::open(self.node.cid(), bytes, self.place)?.0
             {
                 shard.find(&self.name)
             } else {
-                self.find_plain(bytes)?.map(Bucket::Entry)
+                self.find_plain(bytes)?.map(HamtBucket::Entry)
             };
             match found {
-                Some(Bucket::Shard(cid, place)) => (self.node, self.place) = (Wanted::new(cid), place),
-                Some(Bucket::Entry(entry)) => return Ok(Step::Ready(Some(entry).filter(|it| it.name == self.name))),
+                Some(HamtBucket::Shard(cid, place)) => (self.node, self.place) = (WantedBlock::new(cid), place),
+                Some(HamtBucket::Entry(entry)) => return Ok(Step::Ready(Some(entry).filter(|it| it.name == self.name))),
                 None => return Ok(Step::Ready(None)),
             }
         }
@@ -128,7 +128,7 @@ impl Listing {
     /// Lists `directory`.
     #[must_use]
     pub fn new(directory: Cid) -> Self {
-        Self { stack: vec![Item::Node(Wanted::new(directory), Place::ROOT)], blocks_ahead: 1 }
+        Self { stack: vec![Item::Node(WantedBlock::new(directory), ShardPosition::ROOT)], blocks_ahead: 1 }
     }
 
     /// Asks for up to `blocks` at a time, and holds as many in memory per level of the tree.
@@ -164,17 +164,17 @@ impl Listing {
                 self.stack.push(Item::Node(node, place));
                 return Ok(Step::Need(self.missing()));
             };
-            match Opened::open(node.cid(), bytes, place)?.0 {
-                Opened::Plain(links) => {
+            match DecodedDirectory::open(node.cid(), bytes, place)?.0 {
+                DecodedDirectory::Plain(links) => {
                     let mut names = BTreeSet::new();
                     let mut entries: Vec<Item> = Vec::with_capacity(links.len());
                     let unique = links.into_iter().map(entry).filter(|entry| names.insert(entry.name.clone()));
                     entries.extend(unique.map(Item::Entry));
                     self.stack.extend(entries.into_iter().rev());
                 }
-                Opened::Shard(shard) => self.stack.extend(shard.into_buckets().rev().map(|bucket| match bucket {
-                    Bucket::Entry(entry) => Item::Entry(entry),
-                    Bucket::Shard(cid, place) => Item::Node(Wanted::new(cid), place),
+                DecodedDirectory::Shard(shard) => self.stack.extend(shard.into_buckets().rev().map(|bucket| match bucket {
+                    HamtBucket::Entry(entry) => Item::Entry(entry),
+                    HamtBucket::Shard(cid, place) => Item::Node(WantedBlock::new(cid), place),
                 })),
             }
         }
@@ -197,16 +197,16 @@ impl Item {
 }
 
 /// A node of a directory.
-pub(super) enum Opened {
+pub(super) enum DecodedDirectory {
     Plain(Vec<PbLink>),
     Shard(Shard),
 }
 
-impl Opened {
-    pub(super) fn open(cid: &Cid, bytes: &Bytes, place: Place) -> Result<(Self, Metadata), ReadDirectoryError> {
+impl DecodedDirectory {
+    pub(super) fn open(cid: &Cid, bytes: &Bytes, place: ShardPosition) -> Result<(Self, Metadata), ReadDirectoryError> {
         let UnixFsNode { links, message } = UnixFsNode::read(cid, bytes)?;
         match message.kind {
-            UnixFsKind::Directory if place == Place::ROOT => Ok((Self::Plain(links), Metadata::of(&message))),
+            UnixFsKind::Directory if place == ShardPosition::ROOT => Ok((Self::Plain(links), Metadata::of(&message))),
             UnixFsKind::HamtShard => Shard::open(links, &message, place)
                 .map(|shard| (Self::Shard(shard), Metadata::of(&message)))
                 .ok_or_else(|| ReadDirectoryError::Shard { cid: cid.clone() }),
@@ -219,9 +219,9 @@ impl Opened {
     }
 }
 
-/// The metadata of a node that [opens](Opened::open) as a plain directory if it is valid dag-pb. Decodes no link.
-pub(super) fn plain_metadata(cid: &Cid, bytes: &Bytes, place: Place) -> Option<Metadata> {
-    if place != Place::ROOT || cid.codec() != Codec::DAG_PB {
+/// The metadata of a node that [opens](DecodedDirectory::open) as a plain directory if it is valid dag-pb. Decodes no link.
+pub(super) fn plain_metadata(cid: &Cid, bytes: &Bytes, place: ShardPosition) -> Option<Metadata> {
+    if place != ShardPosition::ROOT || cid.codec() != Codec::DAG_PB {
         return None;
     }
     let message = UnixFs::decode(&peek_data(bytes)?).ok()?;

@@ -5,12 +5,12 @@ use std::{iter, mem};
 use blockraft_blocks::{Block, Cid, Codec};
 use bytes::Bytes;
 
-use crate::dag::chunker::Cutter;
+use crate::dag::chunker::ChunkSplitter;
 use crate::dag::entry::Entry;
-use crate::dag::file::tree::{Child, Tree};
+use crate::dag::file::tree::{ChildLink, PartialFileTree};
 use crate::dag::metadata::Metadata;
-use crate::dag::profile::{Leaves, NamedBlock, Profile};
-use crate::dag::recipe::{Layout, Recipe};
+use crate::dag::profile::{LeafFormat, NamedBlock, Profile};
+use crate::dag::recipe::{DagLayout, UnixFsOptions};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
 /// Makes the blocks of a file while the bytes arrive.
@@ -32,13 +32,13 @@ use crate::dag::unixfs::{UnixFs, UnixFsKind};
 /// ```
 #[derive(Clone, Debug)]
 pub struct FileBuilder {
-    recipe: Recipe,
+    recipe: UnixFsOptions,
     metadata: Metadata,
     chunks_per_batch: usize,
-    cutter: Cutter,
+    cutter: ChunkSplitter,
     /// Whole chunks without a hash.
     batch: Vec<Bytes>,
-    tree: Tree,
+    tree: PartialFileTree,
 }
 
 /// The last blocks of a file, and the root's CID.
@@ -57,7 +57,7 @@ pub struct BuiltFile {
 /// Chunks from [`FileBuilder::cut`], which any thread can hash.
 #[derive(Clone, Debug)]
 pub struct ChunkBatch {
-    recipe: Recipe,
+    recipe: UnixFsOptions,
     chunks: Vec<Bytes>,
 }
 
@@ -73,14 +73,14 @@ impl FileBuilder {
     /// A builder for a file.
     #[must_use]
     pub const fn new(profile: Profile) -> Self {
-        Self::with_recipe(Recipe::new(profile))
+        Self::with_recipe(UnixFsOptions::new(profile))
     }
 
     /// A builder for a file, with further choices.
     #[must_use]
-    pub const fn with_recipe(recipe: Recipe) -> Self {
-        let cutter = Cutter::new(recipe.chunker, recipe.profile.chunk_bytes);
-        Self { recipe, metadata: Metadata::NONE, chunks_per_batch: 1, cutter, batch: Vec::new(), tree: Tree::new() }
+    pub const fn with_recipe(recipe: UnixFsOptions) -> Self {
+        let cutter = ChunkSplitter::new(recipe.chunker, recipe.profile.chunk_bytes);
+        Self { recipe, metadata: Metadata::NONE, chunks_per_batch: 1, cutter, batch: Vec::new(), tree: PartialFileTree::new() }
     }
 
     /// Stores a mode and a time in the root, which is then a dag-pb node even under raw leaves. As in Kubo, the mode 0 is
@@ -138,15 +138,15 @@ impl FileBuilder {
     pub fn finish(mut self) -> BuiltFile {
         let mut blocks = Vec::new();
         let rest = self.cutter.rest();
-        let needs_leaf = self.recipe.layout == Layout::Balanced && self.tree.is_empty() && self.batch.is_empty();
+        let needs_leaf = self.recipe.layout == DagLayout::Balanced && self.tree.is_empty() && self.batch.is_empty();
         if !rest.is_empty() || needs_leaf {
             self.batch.push(rest);
         }
-        let Child { cid, file_size, total_size } = if self.may_be_root_with_metadata() {
+        let ChildLink { cid, file_size, total_size } = if self.may_be_root_with_metadata() {
             let chunk = self.batch.pop().unwrap_or_default();
             let file_size = chunk.len() as u64;
-            let named = self.recipe.name_node(wrapped_leaf(chunk, Layout::Balanced, self.metadata));
-            Child::leaf(named, file_size, &mut blocks)
+            let named = self.recipe.name_node(wrapped_leaf(chunk, DagLayout::Balanced, self.metadata));
+            ChildLink::leaf(named, file_size, &mut blocks)
         } else {
             let last = self.take_batch().hash();
             blocks = self.append(last);
@@ -158,7 +158,7 @@ impl FileBuilder {
     /// Whether the file is a single chunk so far, whose leaf would get the metadata.
     fn may_be_root_with_metadata(&self) -> bool {
         let is_alone = self.batch.len() == 1 && self.tree.is_empty();
-        is_alone && self.recipe.layout == Layout::Balanced && !self.metadata.is_empty()
+        is_alone && self.recipe.layout == DagLayout::Balanced && !self.metadata.is_empty()
     }
 
     fn next_batch(&mut self, piece: &mut Bytes) -> Option<ChunkBatch> {
@@ -189,8 +189,8 @@ impl ChunkBatch {
         let sizes: Vec<usize> = chunks.iter().map(Bytes::len).collect();
         let wrap = |chunk| wrapped_leaf(chunk, recipe.layout, Metadata::NONE).into();
         let (codec, bodies) = match recipe.profile.leaves {
-            Leaves::Raw => (Codec::RAW, chunks),
-            Leaves::DagPb => (Codec::DAG_PB, chunks.into_iter().map(wrap).collect()),
+            LeafFormat::Raw => (Codec::RAW, chunks),
+            LeafFormat::DagPb => (Codec::DAG_PB, chunks.into_iter().map(wrap).collect()),
         };
         LeafBatch { codec, leaves: sizes.into_iter().zip(Block::hash_many(recipe.hash, bodies)).collect() }
     }
@@ -205,10 +205,10 @@ impl BuiltFile {
 }
 
 /// A dag-pb leaf as written by kubo: of the kind `Raw` only in a trickle tree, and without data when empty.
-fn wrapped_leaf(chunk: Bytes, layout: Layout, metadata: Metadata) -> Vec<u8> {
+fn wrapped_leaf(chunk: Bytes, layout: DagLayout, metadata: Metadata) -> Vec<u8> {
     let kind = match layout {
-        Layout::Balanced => UnixFsKind::File,
-        Layout::Trickle => UnixFsKind::Raw,
+        DagLayout::Balanced => UnixFsKind::File,
+        DagLayout::Trickle => UnixFsKind::Raw,
     };
     let file_size = Some(chunk.len() as u64);
     let data = Some(chunk).filter(|chunk| !chunk.is_empty());

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::dag::node::{ReadNodeError, UnixFsNode};
-use crate::dag::step::{Step, Wanted};
+use crate::dag::step::{Step, WantedBlock};
 use crate::dag::unixfs::UnixFsKind;
 
 /// Reads a range of a file. The caller fetches blocks, the reader checks and orders their bytes.
@@ -48,7 +48,7 @@ pub struct FileReader {
     /// Known with the root.
     file_size: Option<u64>,
     /// Nodes with bytes of the range, the next on top.
-    stack: Vec<Part>,
+    stack: Vec<FilePart>,
     blocks_ahead: usize,
     /// Bytes of the given blocks on the stack.
     given_bytes: usize,
@@ -56,8 +56,8 @@ pub struct FileReader {
 
 /// A node of the file, with a place.
 #[derive(Clone, Debug)]
-struct Part {
-    node: Wanted,
+struct FilePart {
+    node: WantedBlock,
     /// Offset of the node's first byte in the file.
     start: u64,
     /// The size announced by the parent.
@@ -114,7 +114,7 @@ impl FileReader {
     /// Reads `range` of the file below `root`, up to the end of the file at most. `0..u64::MAX` reads all.
     #[must_use]
     pub fn new(root: Cid, range: Range<u64>) -> Self {
-        let root = Part { node: Wanted::new(root), start: 0, size: None, depth: 0 };
+        let root = FilePart { node: WantedBlock::new(root), start: 0, size: None, depth: 0 };
         Self { range, file_size: None, stack: vec![root], blocks_ahead: 1, given_bytes: 0 }
     }
 
@@ -143,7 +143,7 @@ impl FileReader {
     /// The memory for links, and for blocks that wait for their turn.
     #[must_use]
     pub(crate) const fn held_bytes(&self) -> usize {
-        self.given_bytes + self.stack.len() * size_of::<Part>()
+        self.given_bytes + self.stack.len() * size_of::<FilePart>()
     }
 
     /// The file bytes below a block of the last request, as its parent declares them. `None` for the root.
@@ -197,7 +197,7 @@ impl FileReader {
     }
 
     /// Reads a node, puts the children on the stack, and returns the node's own bytes: the bytes in front of the children.
-    fn open(&mut self, part: &Part, bytes: &Bytes) -> Result<Bytes, ReadFileError> {
+    fn open(&mut self, part: &FilePart, bytes: &Bytes) -> Result<Bytes, ReadFileError> {
         let cid = || part.node.cid().clone();
         let lie = || ReadFileError::Size { cid: cid() };
         let UnixFsNode { links, message } = UnixFsNode::read(part.node.cid(), bytes)?;
@@ -229,7 +229,7 @@ impl FileReader {
             // Children without bytes are skipped too: a small graph of empty nodes can have 2^60 paths.
             if start.max(self.range.start) < end.min(self.range.end) {
                 let depth = part.depth + 1;
-                self.stack.push(Part { node: Wanted::new(link.cid), start, size: Some(size), depth });
+                self.stack.push(FilePart { node: WantedBlock::new(link.cid), start, size: Some(size), depth });
             }
             start = end;
         }
@@ -242,7 +242,7 @@ impl FileReader {
         Ok(data)
     }
 
-    fn check_size(&mut self, part: &Part, found: u64) -> Result<(), ReadFileError> {
+    fn check_size(&mut self, part: &FilePart, found: u64) -> Result<(), ReadFileError> {
         if part.depth == 0 {
             self.file_size = Some(found);
         }

@@ -6,14 +6,14 @@ use bytes::Bytes;
 use crate::dag::dag_pb::{PbLink, PbNode};
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::NamedBlock;
-use crate::dag::recipe::{Layout, Recipe};
+use crate::dag::recipe::{DagLayout, UnixFsOptions};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
 /// The unfinished nodes, from the root to the parent of the last leaf.
 ///
 /// With metadata, a full node is finished only when another leaf arrives. Until then it may be the root.
 #[derive(Clone, Debug)]
-pub(super) struct Tree {
+pub(super) struct PartialFileTree {
     path: Vec<OpenNode>,
 }
 
@@ -21,18 +21,18 @@ pub(super) struct Tree {
 struct OpenNode {
     /// The most levels of nodes from here down. At 1, all children are leaves.
     height: usize,
-    children: Vec<Child>,
+    children: Vec<ChildLink>,
 }
 
 /// A node as described in the parent.
 #[derive(Clone, Debug)]
-pub(super) struct Child {
+pub(super) struct ChildLink {
     pub(super) cid: Cid,
     pub(super) file_size: u64,
     pub(super) total_size: u64,
 }
 
-impl Tree {
+impl PartialFileTree {
     pub(super) const fn new() -> Self {
         Self { path: Vec::new() }
     }
@@ -42,19 +42,19 @@ impl Tree {
     }
 
     /// Places the next leaf.
-    pub(super) fn add(&mut self, recipe: &Recipe, leaf: NamedBlock, file_size: u64, blocks: &mut Vec<NamedBlock>) {
+    pub(super) fn add(&mut self, recipe: &UnixFsOptions, leaf: NamedBlock, file_size: u64, blocks: &mut Vec<NamedBlock>) {
         self.finish_full_nodes(recipe, blocks);
         let mut node = self.path.pop().unwrap_or_else(|| OpenNode::first(recipe.layout));
         while let Some(height @ 1..) = node.next_height(recipe) {
             self.path.push(node);
             node = OpenNode::new(height);
         }
-        node.children.push(Child::leaf(leaf, file_size, blocks));
+        node.children.push(ChildLink::leaf(leaf, file_size, blocks));
         self.path.push(node);
     }
 
     /// Finishes the nodes without room for another leaf. None of them gets the metadata.
-    pub(super) fn finish_full_nodes(&mut self, recipe: &Recipe, blocks: &mut Vec<NamedBlock>) {
+    pub(super) fn finish_full_nodes(&mut self, recipe: &UnixFsOptions, blocks: &mut Vec<NamedBlock>) {
         while let Some(node) = self.path.pop_if(|node| node.next_height(recipe).is_none()) {
             // A full root becomes the first child of a higher one.
             let mut parent = self.path.pop().unwrap_or_else(|| OpenNode::new(node.height.saturating_add(1)));
@@ -64,14 +64,14 @@ impl Tree {
     }
 
     /// Finishes all nodes, and returns the root.
-    pub(super) fn finish(mut self, recipe: &Recipe, metadata: Metadata, blocks: &mut Vec<NamedBlock>) -> Child {
+    pub(super) fn finish(mut self, recipe: &UnixFsOptions, metadata: Metadata, blocks: &mut Vec<NamedBlock>) -> ChildLink {
         let mut node = self.path.pop().unwrap_or_else(|| OpenNode::first(recipe.layout));
         while let Some(mut parent) = self.path.pop() {
             parent.children.push(node.finish(recipe, Metadata::NONE, blocks));
             node = parent;
         }
         match node.children.as_slice() {
-            [only] if recipe.layout == Layout::Balanced && metadata.is_empty() => only.clone(),
+            [only] if recipe.layout == DagLayout::Balanced && metadata.is_empty() => only.clone(),
             _ => node.finish(recipe, metadata, blocks),
         }
     }
@@ -83,39 +83,39 @@ impl OpenNode {
     }
 
     /// The parent of the first leaf. In a trickle tree it stays the root.
-    const fn first(layout: Layout) -> Self {
+    const fn first(layout: DagLayout) -> Self {
         match layout {
-            Layout::Balanced => Self::new(1),
-            Layout::Trickle => Self::new(usize::MAX),
+            DagLayout::Balanced => Self::new(1),
+            DagLayout::Trickle => Self::new(usize::MAX),
         }
     }
 
     /// The height of the next child, 0 for a leaf; `None` if the node is full.
-    fn next_height(&self, recipe: &Recipe) -> Option<usize> {
+    fn next_height(&self, recipe: &UnixFsOptions) -> Option<usize> {
         let beyond_links = self.children.len().checked_sub(recipe.profile.links_per_node.max(2));
         match (recipe.layout, beyond_links) {
-            (Layout::Balanced, None) => Some(self.height - 1),
-            (Layout::Balanced, Some(_)) => None,
-            (Layout::Trickle, None) => Some(0),
-            (Layout::Trickle, Some(trees)) => Some(1 + trees / TREES_PER_HEIGHT).filter(|height| *height < self.height),
+            (DagLayout::Balanced, None) => Some(self.height - 1),
+            (DagLayout::Balanced, Some(_)) => None,
+            (DagLayout::Trickle, None) => Some(0),
+            (DagLayout::Trickle, Some(trees)) => Some(1 + trees / TREES_PER_HEIGHT).filter(|height| *height < self.height),
         }
     }
 
-    fn finish(self, recipe: &Recipe, metadata: Metadata, blocks: &mut Vec<NamedBlock>) -> Child {
+    fn finish(self, recipe: &UnixFsOptions, metadata: Metadata, blocks: &mut Vec<NamedBlock>) -> ChildLink {
         let row = self.children;
         let file_size = row.iter().map(|child| child.file_size).sum();
         let children_size: u64 = row.iter().map(|child| child.total_size).sum();
         let block_sizes = row.iter().map(|child| child.file_size).collect();
         let message = UnixFs { file_size: Some(file_size), block_sizes, ..UnixFs::new(UnixFsKind::File) };
-        let link = |child: Child| PbLink { name: Some(Bytes::new()), cid: child.cid, size: Some(child.total_size) };
+        let link = |child: ChildLink| PbLink { name: Some(Bytes::new()), cid: child.cid, size: Some(child.total_size) };
         let links = row.into_iter().map(link).collect();
         let bytes = PbNode { links, data: Some(metadata.onto(message).encode().into()) }.encode();
         let total_size = children_size + bytes.len() as u64;
-        Child { cid: recipe.name_node(bytes).put_into(blocks), file_size, total_size }
+        ChildLink { cid: recipe.name_node(bytes).put_into(blocks), file_size, total_size }
     }
 }
 
-impl Child {
+impl ChildLink {
     /// Appends a leaf with `file_size` bytes of the file to `blocks`.
     pub(super) fn leaf(named: NamedBlock, file_size: u64, blocks: &mut Vec<NamedBlock>) -> Self {
         let total_size = named.block.bytes().len() as u64;

@@ -65,7 +65,7 @@ pub enum ParsePathError {
 
 /// The way names are written.
 #[derive(Clone, Copy)]
-enum Writing {
+enum NameEncoding {
     Plain,
     Percent,
 }
@@ -76,11 +76,11 @@ impl FromStr for ContentPath {
     fn from_str(text: &str) -> Result<Self, ParsePathError> {
         let Some((scheme, address)) = text.split_once("://") else {
             let below_root = if text.starts_with('/') { below_namespace(text)? } else { text };
-            return from_root(below_root, Writing::Plain);
+            return from_root(below_root, NameEncoding::Plain);
         };
         let address = address.split(['?', '#']).next().unwrap_or_default();
         if scheme.eq_ignore_ascii_case("ipfs") {
-            return from_root(address, Writing::Percent);
+            return from_root(address, NameEncoding::Percent);
         }
         if scheme.eq_ignore_ascii_case("ipns") {
             return Err(ParsePathError::Mutable);
@@ -94,16 +94,16 @@ impl FromStr for ContentPath {
             // Browsers write hosts in lower case, as CIDs in base32 are.
             (Some(cid), Some(space)) if space.eq_ignore_ascii_case("ipfs") => {
                 match root(&cid.to_ascii_lowercase()) {
-                    Ok(root) => Ok(Self { root, names: names(path, Writing::Percent)? }),
+                    Ok(root) => Ok(Self { root, names: names(path, NameEncoding::Percent)? }),
                     // A host such as `gateway.ipfs.io` has the root in the path.
                     Err(_) if path.starts_with("/ipfs/") || path.starts_with("/ipns/") => {
-                        from_root(below_namespace(path)?, Writing::Percent)
+                        from_root(below_namespace(path)?, NameEncoding::Percent)
                     }
                     Err(error) => Err(error),
                 }
             }
             (_, Some(space)) if space.eq_ignore_ascii_case("ipns") => Err(ParsePathError::Mutable),
-            _ => from_root(below_namespace(path)?, Writing::Percent),
+            _ => from_root(below_namespace(path)?, NameEncoding::Percent),
         }
     }
 }
@@ -124,7 +124,7 @@ fn below_namespace(path: &str) -> Result<&str, ParsePathError> {
     }
 }
 
-fn from_root(path: &str, writing: Writing) -> Result<ContentPath, ParsePathError> {
+fn from_root(path: &str, writing: NameEncoding) -> Result<ContentPath, ParsePathError> {
     let (first, rest) = path.split_once('/').unwrap_or((path, ""));
     Ok(ContentPath { root: root(first)?, names: names(rest, writing)? })
 }
@@ -136,10 +136,10 @@ fn root(text: &str) -> Result<Cid, ParsePathError> {
 /// Splits a path. Empty names and `.` stand for the same place, `..` for the place above.
 ///
 /// The whole path is decoded first, as in gateways: an encoded slash divides names.
-fn names(path: &str, writing: Writing) -> Result<Vec<Bytes>, ParsePathError> {
+fn names(path: &str, writing: NameEncoding) -> Result<Vec<Bytes>, ParsePathError> {
     let bytes = match writing {
-        Writing::Plain => path.as_bytes().to_vec(),
-        Writing::Percent => decoded(path).ok_or_else(|| ParsePathError::Percent { path: path.to_owned() })?,
+        NameEncoding::Plain => path.as_bytes().to_vec(),
+        NameEncoding::Percent => decoded(path).ok_or_else(|| ParsePathError::Percent { path: path.to_owned() })?,
     };
     let mut names = Vec::new();
     for name in bytes.split(|byte| *byte == b'/') {

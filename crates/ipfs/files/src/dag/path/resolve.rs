@@ -6,7 +6,7 @@ use blockraft_blocks::{Block, Cid, Codec};
 use bytes::Bytes;
 use thiserror::Error;
 
-use crate::dag::directory::{Lookup, ReadDirectoryError};
+use crate::dag::directory::{DirectoryLookup, ReadDirectoryError};
 use crate::dag::path::parse::ContentPath;
 use crate::dag::step::Step;
 
@@ -16,7 +16,7 @@ use crate::dag::step::Step;
 ///
 /// ```
 /// use blockraft_files::dag::directory::DirectoryBuilder;
-/// use blockraft_files::dag::path::{ContentPath, Resolver};
+/// use blockraft_files::dag::path::{ContentPath, PathResolver};
 /// use blockraft_files::dag::profile::Profile;
 /// use blockraft_files::dag::step::Step;
 ///
@@ -27,7 +27,7 @@ use crate::dag::step::Step;
 /// let parent = parent.finish()?;
 ///
 /// let path: ContentPath = format!("/ipfs/{}/a folder", parent.cid).parse()?;
-/// let mut resolver = Resolver::new(path);
+/// let mut resolver = PathResolver::new(path);
 /// assert_eq!(resolver.step()?, Step::Need(vec![parent.cid]));
 /// resolver.give(&parent.blocks[0].block);
 /// assert_eq!(resolver.step()?, Step::Ready(empty.cid));
@@ -35,11 +35,11 @@ use crate::dag::step::Step;
 /// # }
 /// ```
 #[derive(Clone, Debug)]
-pub struct Resolver {
+pub struct PathResolver {
     cid: Cid,
     names: vec::IntoIter<Bytes>,
     /// The search for a name in `cid`.
-    current: Option<(Bytes, Lookup)>,
+    current: Option<(Bytes, DirectoryLookup)>,
 }
 
 /// A path to nowhere.
@@ -72,7 +72,7 @@ pub enum ResolveError {
     },
 }
 
-impl Resolver {
+impl PathResolver {
     /// Starts at the root of `path`.
     #[must_use]
     pub fn new(path: ContentPath) -> Self {
@@ -115,9 +115,9 @@ impl Resolver {
     }
 
     /// Starts the search for a name by the codec of the block.
-    fn begin(&self, name: Bytes) -> Result<Lookup, ResolveError> {
+    fn begin(&self, name: Bytes) -> Result<DirectoryLookup, ResolveError> {
         match self.cid.codec() {
-            Codec::DAG_PB => Ok(Lookup::new(self.cid.clone(), name)),
+            Codec::DAG_PB => Ok(DirectoryLookup::new(self.cid.clone(), name)),
             _ => Err(ResolveError::Codec { cid: Box::new(self.cid.clone()), name }),
         }
     }

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 
 use crate::dag::car::{
     CarDecoder, CarEncoder, CarError, CarHeader, CarItem, CarOptions, CarPart, CarProblem, CarSection, CarVersion,
-    Padding, verify_sections,
+    CarPadding, verify_sections,
 };
 
 const V1: &[u8] = include_bytes!("../../../golden/carv1-basic.car");
@@ -215,7 +215,7 @@ fn the_frame_of_version_2_has_to_fit() {
 
 #[test]
 fn padding_is_zeros_to_the_end_if_accepted() {
-    let options = CarOptions { padding: Padding::Accepted, ..CarOptions::default() };
+    let options = CarOptions { padding: CarPadding::Accepted, ..CarOptions::default() };
     let mut padded = [file(&[raw(b"one")]), vec![0; 100]].concat();
     assert_eq!(sections(&read(&padded, &[], options).unwrap()).len(), 1);
     assert_eq!(sections(&read(&framed(&padded, 3), &[200], options).unwrap()).len(), 1);

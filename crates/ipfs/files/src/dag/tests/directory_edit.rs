@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use crate::dag::directory::{BuiltNode, DirectoryBuilder, DirectoryEdit, EditDirectoryError};
 use crate::dag::entry::Entry;
 use crate::dag::metadata::Metadata;
-use crate::dag::recipe::Recipe;
+use crate::dag::recipe::UnixFsOptions;
 use crate::dag::tests::store::Store;
 
 fn entry(name: usize, content: u8) -> Entry {
@@ -17,7 +17,7 @@ fn entry(name: usize, content: u8) -> Entry {
     Entry { name: format!("file-{name}").into(), cid, total_size: content.into() }
 }
 
-fn build(recipe: Recipe, entries: impl IntoIterator<Item = Entry>) -> BuiltNode {
+fn build(recipe: UnixFsOptions, entries: impl IntoIterator<Item = Entry>) -> BuiltNode {
     let mut builder = DirectoryBuilder::with_recipe(recipe).with_metadata(Metadata::new(Some(0o700), None));
     entries.into_iter().for_each(|entry| drop(builder.add(entry).unwrap()));
     builder.finish().unwrap()
@@ -29,7 +29,7 @@ fn run(store: &mut Store, mut edit: DirectoryEdit) -> Result<BuiltNode, EditDire
     Ok(built)
 }
 
-fn remove(directory: &Cid, recipe: Recipe, name: usize) -> DirectoryEdit {
+fn remove(directory: &Cid, recipe: UnixFsOptions, name: usize) -> DirectoryEdit {
     DirectoryEdit::remove(directory.clone(), recipe, entry(name, 0).name)
 }
 
@@ -41,7 +41,7 @@ proptest! {
     fn every_change_gives_the_directory_of_the_new_entries(
         changes in prop::collection::vec((0_usize..44, prop::option::of(any::<u8>())), 1..200),
     ) {
-        let mut recipe = Recipe { shard_fanout: 8, ..Recipe::default() };
+        let mut recipe = UnixFsOptions { shard_fanout: 8, ..UnixFsOptions::default() };
         recipe.profile.directory_bytes_max = 850;
         let (mut entries, mut directory) = (BTreeMap::new(), build(recipe, []));
         let mut store = Store::of(directory.blocks.clone());
@@ -60,7 +60,7 @@ proptest! {
 
 #[test]
 fn a_change_of_a_large_directory_reads_and_makes_only_the_shards_on_its_way() {
-    let (recipe, all) = (Recipe::default(), || (0..60_000).map(|name| entry(name, 1)));
+    let (recipe, all) = (UnixFsOptions::default(), || (0..60_000).map(|name| entry(name, 1)));
     let large = build(recipe, all());
     assert!(10_000 < large.blocks.len());
     let mut store = Store::of(large.blocks);
@@ -72,7 +72,7 @@ fn a_change_of_a_large_directory_reads_and_makes_only_the_shards_on_its_way() {
 
 #[test]
 fn a_name_that_no_file_can_have_is_refused() {
-    let empty = build(Recipe::default(), []);
-    let edit = DirectoryEdit::set(empty.cid, Recipe::default(), Entry { name: Bytes::new(), ..entry(0, 0) });
+    let empty = build(UnixFsOptions::default(), []);
+    let edit = DirectoryEdit::set(empty.cid, UnixFsOptions::default(), Entry { name: Bytes::new(), ..entry(0, 0) });
     assert!(matches!(run(&mut Store::of(empty.blocks), edit), Err(EditDirectoryError::Name(_))));
 }

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use crate::dag::dag_pb::PbNode;
 use crate::dag::file::{BuiltFile, DEPTH_MAX, FileBuilder, FileReader, LINKS_MAX, ReadFileError};
 use crate::dag::node::ReadNodeError;
-use crate::dag::profile::{Leaves, Profile};
+use crate::dag::profile::{LeafFormat, Profile};
 use crate::dag::tests::store::{Store, file_node, link};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
@@ -185,7 +185,7 @@ proptest! {
         raw in any::<bool>(),
         (start, length) in (0..450_u64, 0..450_u64),
     ) {
-        let leaves = if raw { Leaves::Raw } else { Leaves::DagPb };
+        let leaves = if raw { LeafFormat::Raw } else { LeafFormat::DagPb };
         let profile = Profile { chunk_bytes, links_per_node, leaves, ..Profile::default() };
         let (head, tail) = content.split_at(cut.index(content.len() + 1));
         let (mut store, file) = build(profile, &[head, tail], batch);

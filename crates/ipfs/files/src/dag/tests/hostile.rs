@@ -4,10 +4,10 @@ use blockraft_blocks::{Block, Cid};
 use bytes::Bytes;
 use proptest::prelude::*;
 
-use crate::dag::directory::{Listing, Lookup};
+use crate::dag::directory::{Listing, DirectoryLookup};
 use crate::dag::file::FileReader;
 use crate::dag::hamt;
-use crate::dag::path::{ContentPath, Resolver};
+use crate::dag::path::{ContentPath, PathResolver};
 use crate::dag::step::Step;
 use crate::dag::tests::store::{Store, link};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
@@ -67,13 +67,13 @@ proptest! {
             exhaust(&store, &mut reader, FileReader::step, FileReader::give);
             let mut listing = Listing::new(cid.clone()).with_blocks_ahead(ahead);
             exhaust(&store, &mut listing, Listing::step, Listing::give);
-            exhaust(&store, &mut Lookup::new(cid.clone(), "a"), Lookup::step, Lookup::give);
+            exhaust(&store, &mut DirectoryLookup::new(cid.clone(), "a"), DirectoryLookup::step, DirectoryLookup::give);
             let path: ContentPath = format!("{cid}/a/a").parse().unwrap();
-            let step = |resolver: &mut Resolver| resolver.step().map(|step| match step {
+            let step = |resolver: &mut PathResolver| resolver.step().map(|step| match step {
                 Step::Need(cids) => Step::Need(cids),
                 Step::Ready(_) => Step::Ready(None::<Cid>),
             });
-            exhaust(&store, &mut Resolver::new(path), step, Resolver::give);
+            exhaust(&store, &mut PathResolver::new(path), step, PathResolver::give);
         }
     }
 }

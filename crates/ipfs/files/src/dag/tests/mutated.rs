@@ -13,7 +13,7 @@ use crate::dag::entry::Entry;
 use crate::dag::file::{FileBuilder, FileReader};
 use crate::dag::links::{LinksLimits, links};
 use crate::dag::path::ContentPath;
-use crate::dag::recipe::Recipe;
+use crate::dag::recipe::UnixFsOptions;
 use crate::dag::step::Step;
 use crate::dag::tests::values::cid;
 use crate::dag::unixfs::{UnixFs, UnixFsKind, UnixFsTime};
@@ -95,7 +95,7 @@ fn mutated_unixfs_messages_round_trip() {
 
 #[test]
 fn mutated_file_roots_yield_as_many_bytes_as_they_claim() {
-    let mut recipe = Recipe::default();
+    let mut recipe = UnixFsOptions::default();
     recipe.set_chunker("size-4", 1 << 20).unwrap();
     recipe.set_file_links(2).unwrap();
     let mut builder = FileBuilder::with_recipe(recipe);
@@ -116,7 +116,7 @@ fn mutated_file_roots_yield_as_many_bytes_as_they_claim() {
 #[test]
 fn mutated_directory_shards_list_no_entry_twice() {
     let mut builder =
-        DirectoryBuilder::with_recipe(Recipe { shard_fanout: 8, directory_links_max: Some(1), ..Recipe::default() });
+        DirectoryBuilder::with_recipe(UnixFsOptions { shard_fanout: 8, directory_links_max: Some(1), ..UnixFsOptions::default() });
     for name in ["a", "b", "c", "d", "e"] {
         builder.add(Entry { name: name.into(), cid: cid(1), total_size: 1 }).unwrap();
     }
@@ -148,9 +148,9 @@ fn mutated_paths_stay_below_their_root() {
 #[test]
 fn mutated_chunker_names_give_chunks_that_fit_a_block() {
     check_parser(&["size-1024", "buzhash", "rabin", "rabin-48", "rabin-min:16-avg:32-max:64"], |bytes| {
-        let mut recipe = Recipe::default();
+        let mut recipe = UnixFsOptions::default();
         if recipe.set_chunker(&String::from_utf8_lossy(bytes), 1 << 20).is_err() {
-            assert_eq!(recipe, Recipe::default());
+            assert_eq!(recipe, UnixFsOptions::default());
             return false;
         }
         let lengths = recipe.chunker.lengths(recipe.profile.chunk_bytes);

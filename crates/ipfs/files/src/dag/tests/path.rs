@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use crate::dag::directory::{DirectoryBuilder, ReadDirectoryError};
 use crate::dag::entry::Entry;
 use crate::dag::node::ReadNodeError;
-use crate::dag::path::{ContentPath, ParsePathError, ResolveError, Resolver};
+use crate::dag::path::{ContentPath, ParsePathError, ResolveError, PathResolver};
 use crate::dag::profile::Profile;
 use crate::dag::tests::store::Store;
 
@@ -83,7 +83,7 @@ fn a_path_leads_through_directories_or_says_where_it_ends() {
     let root = last.cid;
     let mut resolve = |path: &str| {
         let path = format!("{root}/{path}").parse().unwrap();
-        store.drive(&mut Resolver::new(path), Resolver::step, Resolver::give)
+        store.drive(&mut PathResolver::new(path), PathResolver::step, PathResolver::give)
     };
     assert_eq!(resolve(""), Ok(root.clone()));
     assert_eq!(resolve("b/c"), Ok(directories[2].clone()));
@@ -98,12 +98,12 @@ fn names_below_other_formats_are_refused() {
     let multihash = Multihash::of(HashCode::Sha2_256, b"x");
     let cid = Cid::v1(Codec::DAG_CBOR, multihash);
     let path: ContentPath = format!("{cid}/a").parse().unwrap();
-    assert_eq!(Resolver::new(path).step(), Err(ResolveError::Codec { cid: cid.into(), name: "a".into() }));
+    assert_eq!(PathResolver::new(path).step(), Err(ResolveError::Codec { cid: cid.into(), name: "a".into() }));
 
     let mut store = Store::default();
     let broken = Cid::v1(Codec::DAG_PB, *store.put_raw(b"x").multihash().unwrap());
     let path: ContentPath = format!("{broken}/a").parse().unwrap();
-    let found = store.drive(&mut Resolver::new(path), Resolver::step, Resolver::give);
+    let found = store.drive(&mut PathResolver::new(path), PathResolver::step, PathResolver::give);
     let Err(ResolveError::Directory { name, source }) = found else { panic!("{found:?}") };
     assert_eq!(name, "a");
     assert!(matches!(*source, ReadDirectoryError::Node(ReadNodeError::DagPb { .. })));

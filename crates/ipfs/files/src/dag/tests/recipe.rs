@@ -3,16 +3,16 @@ use std::collections::HashSet;
 use blockraft_blocks::Codec;
 use proptest::prelude::*;
 
-use crate::dag::directory::{DirectoryBuilder, Lookup};
+use crate::dag::directory::{DirectoryBuilder, DirectoryLookup};
 use crate::dag::entry::Entry;
 use crate::dag::file::{BuiltFile, FileBuilder, FileReader};
 use crate::dag::metadata::Metadata;
 use crate::dag::node::UnixFsNode;
-use crate::dag::recipe::{Layout, Recipe, RecipeError};
+use crate::dag::recipe::{DagLayout, UnixFsOptions, UnixFsOptionsError};
 use crate::dag::tests::store::Store;
 
-fn with_chunker(text: &str) -> Result<Recipe, RecipeError> {
-    let mut recipe = Recipe::default();
+fn with_chunker(text: &str) -> Result<UnixFsOptions, UnixFsOptionsError> {
+    let mut recipe = UnixFsOptions::default();
     recipe.set_chunker(text, 2 << 20).map(|()| recipe)
 }
 
@@ -47,22 +47,22 @@ fn chunker_texts_are_checked() {
     assert_eq!(with_chunker("rabin-min:16-avg:32-max:64"), with_chunker("rabin-16-32-64"));
     assert_eq!(with_chunker("rabin"), with_chunker("rabin-87381-262144-393216"));
     for text in ["size", "size-x", "size--1", "buzhash-1", "rabin-1-2", "rabin-avg:16-32-64", "rabin-16-32-64-128"] {
-        assert!(matches!(with_chunker(text), Err(RecipeError::Chunker { .. })), "{text}");
+        assert!(matches!(with_chunker(text), Err(UnixFsOptionsError::Chunker { .. })), "{text}");
     }
     for text in ["rabin-0", "rabin-47", "rabin-15-32-64", "rabin-32-32-64", "rabin-16-64-64"] {
-        assert!(matches!(with_chunker(text), Err(RecipeError::RabinBytes { .. })), "{text}");
+        assert!(matches!(with_chunker(text), Err(UnixFsOptionsError::RabinBytes { .. })), "{text}");
     }
     for text in ["size-0", "size-2097152", "rabin-1500000", "rabin-16-32-3000000"] {
-        assert!(matches!(with_chunker(text), Err(RecipeError::ChunkBytes { .. })), "{text}");
+        assert!(matches!(with_chunker(text), Err(UnixFsOptionsError::ChunkBytes { .. })), "{text}");
     }
-    assert!(Recipe::default().set_chunker("buzhash", 300_000).is_err());
+    assert!(UnixFsOptions::default().set_chunker("buzhash", 300_000).is_err());
 }
 
 #[test]
 fn shards_of_every_fanout_are_readable() {
-    let cid = FileBuilder::with_recipe(Recipe::default()).finish().cid;
+    let cid = FileBuilder::with_recipe(UnixFsOptions::default()).finish().cid;
     for shard_fanout in [0, 8, 16, 100, 512, 1024, usize::MAX] {
-        let recipe = Recipe { shard_fanout, directory_links_max: Some(1), ..Recipe::default() };
+        let recipe = UnixFsOptions { shard_fanout, directory_links_max: Some(1), ..UnixFsOptions::default() };
         let mut builder = DirectoryBuilder::with_recipe(recipe);
         for name in 0..100 {
             builder.add(Entry { name: name.to_string().into(), cid: cid.clone(), total_size: 0 }).unwrap();
@@ -70,8 +70,8 @@ fn shards_of_every_fanout_are_readable() {
         let built = builder.finish().unwrap();
         let mut store = Store::of(built.blocks);
         for name in 0..100 {
-            let mut lookup = Lookup::new(built.cid.clone(), name.to_string());
-            assert!(store.drive(&mut lookup, Lookup::step, Lookup::give).unwrap().is_some(), "{shard_fanout}");
+            let mut lookup = DirectoryLookup::new(built.cid.clone(), name.to_string());
+            assert!(store.drive(&mut lookup, DirectoryLookup::step, DirectoryLookup::give).unwrap().is_some(), "{shard_fanout}");
         }
     }
 }
@@ -81,13 +81,13 @@ proptest! {
     fn a_file_of_any_recipe_reads_back_and_ignores_how_its_bytes_arrive(
         length in prop_oneof![0..40_usize, 0..1_500_usize],
         chunker in prop::sample::select(&["size-4", "size-9", "rabin-16-17-40", "rabin-48"][..]),
-        layout in prop::sample::select(&[Layout::Balanced, Layout::Trickle][..]),
+        layout in prop::sample::select(&[DagLayout::Balanced, DagLayout::Trickle][..]),
         links in 2..5_u64,
         inline_bytes_max in prop::option::of(0..200_usize),
         mode in prop::option::of(1..0o777_u32),
         (piece_bytes, batch) in (1..100_usize, 1..10_usize),
     ) {
-        let mut recipe = Recipe { layout, inline_bytes_max, ..with_chunker(chunker).unwrap() };
+        let mut recipe = UnixFsOptions { layout, inline_bytes_max, ..with_chunker(chunker).unwrap() };
         recipe.set_file_links(links).unwrap();
         let (content, builder) = (noise(length), FileBuilder::with_recipe(recipe).with_metadata(Metadata::new(mode, None)));
         let file = build(builder.clone().with_batches_of(batch), &content, piece_bytes);

@@ -4,7 +4,7 @@ use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use crate::dag::value::{DEPTH_MAX, Map, NoSuchStep, Resolved, Value};
+use crate::dag::value::{DEPTH_MAX, Map, NoSuchStep, ResolvedValue, Value};
 use crate::dag::{dag_cbor, dag_json};
 
 pub(super) fn cid(seed: u8) -> Cid {
@@ -39,7 +39,7 @@ fn steps_lead_through_names_and_indexes_up_to_a_link() {
     let link = cid(1);
     let value = dag_json::decode(format!(r#"{{"a":[0,{{"b":{{"/":"{link}"}}}}]}}"#).as_bytes()).unwrap();
     let resolved = value.resolve(&["a", "1", "b", "beyond", "x"]).unwrap();
-    assert_eq!(resolved, Resolved { value: &link.clone().into(), rest: &["beyond", "x"] });
+    assert_eq!(resolved, ResolvedValue { value: &link.clone().into(), rest: &["beyond", "x"] });
     assert_eq!(value.resolve(&[]).unwrap().value, &value);
     assert_eq!(value.resolve(&["a", "0"]).unwrap().value, &Value::Integer(0));
 

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use crate::dag::dag_cbor;
 use crate::dag::links::{LinksError, links};
 use crate::dag::value::Value;
-use crate::dag::walk::{Budgets, Repeats, Scope, UnknownCodecs, Visit, Walk, WalkError, WalkOptions};
+use crate::dag::walk::{WalkLimits, DuplicatePolicy, DagScope, UnknownCodecs, WalkVisit, DagWalk, WalkError, WalkOptions};
 
 type Store = BTreeMap<Multihash, Block>;
 
@@ -23,7 +23,7 @@ fn node(store: &mut Store, name: u8, children: &[Cid]) -> Cid {
 
 /// Walks with answers in an order of chance: `turns` tells which of the outstanding blocks comes next.
 fn walk(store: &Store, roots: &[Cid], options: WalkOptions, turns: &[usize]) -> Result<Vec<Cid>, WalkError> {
-    let mut walk = Walk::new(roots.to_vec(), options);
+    let mut walk = DagWalk::new(roots.to_vec(), options);
     let (mut outstanding, mut visited) = (Vec::new(), Vec::new());
     let mut turns = turns.iter().copied().cycle();
     while !walk.is_done() {
@@ -38,14 +38,14 @@ fn walk(store: &Store, roots: &[Cid], options: WalkOptions, turns: &[usize]) -> 
         }
         while let Some(visit) = walk.next_visit()? {
             match visit {
-                Visit::Block { cid, block, links: found, .. } => {
+                WalkVisit::Block { cid, block, links: found, .. } => {
                     assert_eq!(cid.multihash(), Some(block.multihash()));
-                    if options.scope == Scope::All && options.unknown_codecs == UnknownCodecs::Refused {
+                    if options.scope == DagScope::All && options.unknown_codecs == UnknownCodecs::Refused {
                         assert_eq!(found, links(cid.codec(), block.bytes(), options.links).unwrap());
                     }
                     visited.push(cid);
                 }
-                Visit::Missing { cid, .. } => visited.push(cid),
+                WalkVisit::Missing { cid, .. } => visited.push(cid),
             }
         }
     }
@@ -53,8 +53,8 @@ fn walk(store: &Store, roots: &[Cid], options: WalkOptions, turns: &[usize]) -> 
 }
 
 /// Depth first, by recursion: what the walk has to equal.
-fn expected(store: &Store, cid: &Cid, repeats: Repeats, visited: &mut Vec<Cid>) {
-    if repeats == Repeats::Skipped && visited.contains(cid) {
+fn expected(store: &Store, cid: &Cid, repeats: DuplicatePolicy, visited: &mut Vec<Cid>) {
+    if repeats == DuplicatePolicy::Skipped && visited.contains(cid) {
         return;
     }
     visited.push(cid.clone());
@@ -79,7 +79,7 @@ proptest! {
         }
         store.remove(lost.get(&nodes).multihash().unwrap());
         let root = nodes.last().unwrap();
-        for repeats in [Repeats::Skipped, Repeats::Visited] {
+        for repeats in [DuplicatePolicy::Skipped, DuplicatePolicy::Visited] {
             let mut order = Vec::new();
             expected(&store, root, repeats, &mut order);
             prop_assume!(order.len() < 5000);
@@ -94,11 +94,11 @@ fn blocks_side_by_side_are_wanted_together() {
     let mut store = Store::new();
     let leaves: Vec<Cid> = (0..100).map(|name| node(&mut store, name, &[])).collect();
     let root = node(&mut store, 200, &leaves);
-    let mut walk = Walk::new([root.clone()], WalkOptions { parallel: 20, ..WalkOptions::default() });
+    let mut walk = DagWalk::new([root.clone()], WalkOptions { parallel: 20, ..WalkOptions::default() });
     assert_eq!(walk.wanted(), [*root.multihash().unwrap()]);
     assert_eq!(walk.wanted(), []);
     walk.supply(store[root.multihash().unwrap()].clone());
-    assert!(matches!(walk.next_visit(), Ok(Some(Visit::Block { depth: 0, .. }))));
+    assert!(matches!(walk.next_visit(), Ok(Some(WalkVisit::Block { depth: 0, .. }))));
     let first: Vec<Multihash> = leaves.iter().take(20).map(|leaf| *leaf.multihash().unwrap()).collect();
     assert_eq!(walk.wanted(), first);
 }
@@ -109,10 +109,10 @@ fn a_walk_stops_at_roots_and_at_skipped_blocks() {
     let leaf = node(&mut store, 0, &[]);
     let middle = node(&mut store, 1, from_ref(&leaf));
     let root = node(&mut store, 2, &[middle.clone(), leaf.clone()]);
-    let options = WalkOptions { scope: Scope::Block, ..WalkOptions::default() };
+    let options = WalkOptions { scope: DagScope::Block, ..WalkOptions::default() };
     assert_eq!(walk(&store, &[root.clone(), leaf.clone()], options, &[0]).unwrap(), [root.clone(), leaf.clone()]);
 
-    let mut walk = Walk::new([root.clone()], WalkOptions::default());
+    let mut walk = DagWalk::new([root.clone()], WalkOptions::default());
     walk.skip(&middle);
     walk.wanted();
     walk.supply(store[root.multihash().unwrap()].clone());
@@ -138,13 +138,13 @@ fn each_budget_ends_the_walk() {
     let bytes: u64 = store.values().map(|block| block.bytes().len() as u64).sum();
     let with = |budgets| walk(&store, from_ref(&root), WalkOptions { budgets, ..WalkOptions::default() }, &[0]);
 
-    let all = Budgets { depth: Some(2), blocks: Some(3), bytes: Some(bytes), links: Some(2) };
+    let all = WalkLimits { depth: Some(2), blocks: Some(3), bytes: Some(bytes), links: Some(2) };
     assert_eq!(with(all).unwrap().len(), 3);
     let beyond = |cid: &Cid, of, budget| Err(WalkError::Budget { cid: Box::new(cid.clone()), of, budget });
-    assert_eq!(with(Budgets { depth: Some(1), ..all }), beyond(&leaf, "links in depth", 1));
-    assert_eq!(with(Budgets { blocks: Some(2), ..all }), beyond(&leaf, "blocks", 2));
-    assert_eq!(with(Budgets { bytes: Some(bytes - 1), ..all }), beyond(&leaf, "bytes", bytes - 1));
-    assert_eq!(with(Budgets { links: Some(1), ..all }), beyond(&middle, "links", 1));
+    assert_eq!(with(WalkLimits { depth: Some(1), ..all }), beyond(&leaf, "links in depth", 1));
+    assert_eq!(with(WalkLimits { blocks: Some(2), ..all }), beyond(&leaf, "blocks", 2));
+    assert_eq!(with(WalkLimits { bytes: Some(bytes - 1), ..all }), beyond(&leaf, "bytes", bytes - 1));
+    assert_eq!(with(WalkLimits { links: Some(1), ..all }), beyond(&middle, "links", 1));
     let options = WalkOptions { remembered_max: 2, ..WalkOptions::default() };
     assert_eq!(walk(&store, from_ref(&root), options, &[0]), Err(WalkError::Memory { remembered_max: 2 }));
 }

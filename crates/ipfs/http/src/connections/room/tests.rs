@@ -3,21 +3,21 @@ use std::net::IpAddr;
 use futures::FutureExt;
 use futures::future::join;
 
-use crate::connections::room::{Allowance, Kind, OWN_IDLE_MIN, Room, Seat};
+use crate::connections::room::{ConnectionAllowance, ConnectionKind, OWN_IDLE_MIN, ConnectionTable, ConnectionPermit};
 
 /// The outcome for a connection that replaces no other.
-fn admit(room: &mut Room, client: &str) -> Option<Seat> {
-    room.admit(address(client), Allowance::Share).now_or_never().expect("an immediate answer")
+fn admit(room: &mut ConnectionTable, client: &str) -> Option<ConnectionPermit> {
+    room.admit(address(client), ConnectionAllowance::Share).now_or_never().expect("an immediate answer")
 }
 
 /// A connection for which `leaver` has to give way.
-async fn displace(room: &mut Room, client: &str, leaver: Seat) -> Option<Seat> {
+async fn displace(room: &mut ConnectionTable, client: &str, leaver: ConnectionPermit) -> Option<ConnectionPermit> {
     let leave = async {
         leaver.is_needed().await;
         assert!(leaver.guest().begin().is_none(), "a request came too late");
         drop(leaver);
     };
-    join(room.admit(address(client), Allowance::Share), leave).await.0
+    join(room.admit(address(client), ConnectionAllowance::Share), leave).await.0
 }
 
 fn address(client: &str) -> IpAddr {
@@ -26,7 +26,7 @@ fn address(client: &str) -> IpAddr {
 
 #[tokio::test]
 async fn the_client_with_the_most_connections_loses_the_longest_idle_one() {
-    let mut room = Room::new(4, Kind::Regular);
+    let mut room = ConnectionTable::new(4, ConnectionKind::Regular);
     let [first, second, third] = [(); 3].map(|()| admit(&mut room, "10.0.0.2").unwrap());
     let honest = admit(&mut room, "10.0.0.1").unwrap();
     // The first one is idle for a shorter time than the second after a request.
@@ -43,7 +43,7 @@ async fn the_client_with_the_most_connections_loses_the_longest_idle_one() {
 
 #[tokio::test(start_paused = true)]
 async fn a_client_with_its_share_replaces_only_its_own_long_idle_connections() {
-    let mut room = Room::new(4, Kind::Regular);
+    let mut room = ConnectionTable::new(4, ConnectionKind::Regular);
     let [first, second, third] = ["1", "2", "3"].map(|end| admit(&mut room, &format!("2001:db8::{end}")).unwrap());
     assert!(admit(&mut room, "2001:db8::4").is_none());
     let _other = admit(&mut room, "2001:db8:1::1").unwrap();
@@ -55,7 +55,7 @@ async fn a_client_with_its_share_replaces_only_its_own_long_idle_connections() {
 
 #[tokio::test]
 async fn no_connection_gives_way_before_its_response_is_sent() {
-    let mut room = Room::new(4, Kind::Regular);
+    let mut room = ConnectionTable::new(4, ConnectionKind::Regular);
     let seats = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"].map(|client| admit(&mut room, client).unwrap());
     let requests = seats.each_ref().map(|seat| seat.guest().begin().unwrap());
     assert!(admit(&mut room, "10.0.0.5").is_none());
@@ -69,9 +69,9 @@ async fn no_connection_gives_way_before_its_response_is_sent() {
 
 #[tokio::test]
 async fn a_request_never_keeps_an_overflow_connection_from_giving_way() {
-    let mut room = Room::new(1, Kind::Overflow);
+    let mut room = ConnectionTable::new(1, ConnectionKind::Overflow);
     let first = admit(&mut room, "10.0.0.1").unwrap();
     let _request = first.guest().begin().unwrap();
     let leave = async move { first.is_needed().await };
-    assert!(join(room.admit(address("10.0.0.1"), Allowance::All), leave).await.0.is_some());
+    assert!(join(room.admit(address("10.0.0.1"), ConnectionAllowance::All), leave).await.0.is_some());
 }

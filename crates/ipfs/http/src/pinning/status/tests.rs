@@ -4,8 +4,8 @@ use blockraft_node::{Consistency, PinError};
 use serde_json::json;
 
 use crate::caller::Caller;
-use crate::pinning::order::Posted;
-use crate::pinning::status::Status;
+use crate::pinning::order::ParsedPinRequest;
+use crate::pinning::status::PinningStatus;
 use crate::tests::fake_swarm::{FakeSwarm, remote};
 use crate::tests::site::Site;
 
@@ -13,13 +13,13 @@ use crate::tests::site::Site;
 async fn a_new_order_is_queued_for_some_seconds_on_a_node_that_fetches() {
     let (site, body) = (Site::new().await, json!({ "cid": remote("far").to_string() }).to_string());
     let node = &site.access.node;
-    let id = node.pin_set().place(Posted::parse(body.as_bytes(), node, &Caller::Local).unwrap().order).await.unwrap();
+    let id = node.pin_set().place(ParsedPinRequest::parse(body.as_bytes(), node, &Caller::Local).unwrap().order).await.unwrap();
     // The step that another client's request causes.
     assert!(matches!(node.pin_set().fill(id).await, Err(PinError::Incomplete { .. })));
     let pin = node.pin_set().get(id, Consistency::Linearizable).await.unwrap().unwrap();
     let ordered = pin.ordered_at().unwrap();
     let at = async |now| {
-        let status = Status::of(node, id, &pin, now).await.unwrap();
+        let status = PinningStatus::of(node, id, &pin, now).await.unwrap();
         (status.name(), status.goes_on())
     };
     assert_eq!(at(ordered).await, ("failed", false));

@@ -4,26 +4,26 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_blocks::{Cid, HashCode};
 use blockraft_files::dag::unixfs::UnixFsTime;
-use blockraft_files::mutable::{FolderPath, Naming};
+use blockraft_files::mutable::{MfsPath, CidFormat};
 
-use crate::rpc::call::Call;
-use crate::rpc::failure::Failure;
+use crate::rpc::call::RpcCall;
+use crate::rpc::failure::RpcError;
 use crate::rpc::follow::block_at;
-use crate::rpc::query::Query;
+use crate::rpc::query::RpcQuery;
 
 /// The argument at `place` as a path. Names may be any bytes.
-pub(crate) fn path_at(query: &Query, place: usize) -> Result<FolderPath, Failure> {
-    let required = || Failure::bad_request("argument \"path\" is required");
-    Ok(FolderPath::parse(query.bytes("arg").nth(place).ok_or_else(required)?)?)
+pub(crate) fn path_at(query: &RpcQuery, place: usize) -> Result<MfsPath, RpcError> {
+    let required = || RpcError::bad_request("argument \"path\" is required");
+    Ok(MfsPath::parse(query.bytes("arg").nth(place).ok_or_else(required)?)?)
 }
 
 /// The only argument as a path; by default, the root.
-pub(crate) fn path_or_root(query: &Query) -> Result<FolderPath, Failure> {
-    if query.arguments().next().is_some() { path_at(query, 0) } else { Ok(FolderPath::ROOT) }
+pub(crate) fn path_or_root(query: &RpcQuery) -> Result<MfsPath, RpcError> {
+    if query.arguments().next().is_some() { path_at(query, 0) } else { Ok(MfsPath::ROOT) }
 }
 
 /// What the first argument leads to, if that argument begins with `/ipfs/`.
-pub(crate) async fn stored_content(call: &Call) -> Result<Option<Cid>, Failure> {
+pub(crate) async fn stored_content(call: &RpcCall) -> Result<Option<Cid>, RpcError> {
     match call.query.arguments().next().filter(|_| call.query.bytes("arg").take(1).any(|it| it.starts_with(b"/ipfs/")))
     {
         Some(path) => block_at(&call.access(), path).await.map(Some),
@@ -32,18 +32,18 @@ pub(crate) async fn stored_content(call: &Call) -> Result<Option<Cid>, Failure> 
 }
 
 /// The options `cid-version` and `hash`. A hash function implies version 1.
-pub(crate) fn naming(query: &Query) -> Result<Option<Naming>, Failure> {
+pub(crate) fn naming(query: &RpcQuery) -> Result<Option<CidFormat>, RpcError> {
     let hash = query.text("hash").map(hash_code).transpose()?;
     match (query.number("cid-version")?, hash) {
         (None, None) => Ok(None),
-        (Some(0), None) => Ok(Some(Naming::V0)),
-        (None | Some(0 | 1), hash) => Ok(Some(Naming::V1(hash.unwrap_or(HashCode::Sha2_256)))),
-        (Some(other), _) => Err(Failure::bad_request(format!("unknown cid-version {other}"))),
+        (Some(0), None) => Ok(Some(CidFormat::V0)),
+        (None | Some(0 | 1), hash) => Ok(Some(CidFormat::V1(hash.unwrap_or(HashCode::Sha2_256)))),
+        (Some(other), _) => Err(RpcError::bad_request(format!("unknown cid-version {other}"))),
     }
 }
 
-fn hash_code(name: &str) -> Result<HashCode, Failure> {
-    name.to_ascii_lowercase().parse().map_err(|error| Failure::bad_request(Failure::from(error).message()))
+fn hash_code(name: &str) -> Result<HashCode, RpcError> {
+    name.to_ascii_lowercase().parse().map_err(|error| RpcError::bad_request(RpcError::from(error).message()))
 }
 
 pub(crate) fn now() -> UnixFsTime {

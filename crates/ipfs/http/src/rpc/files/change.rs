@@ -4,44 +4,44 @@ use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::FetchError;
 use blockraft_files::dag::unixfs::UnixFsTime;
-use blockraft_files::mutable::{Change, FolderError, FolderPath, Source, Stat, WriteOptions};
-use blockraft_node::{ErrorKind, FoldersError, ReadError};
+use blockraft_files::mutable::{Change, MfsError, MfsPath, CopySource, MfsStat, WriteOptions};
+use blockraft_node::{ErrorKind, NodeMfsError, ReadError};
 use serde_json::json;
 use tokio::io::AsyncReadExt;
 
 use crate::empty_folder;
 use crate::rpc::audit::outcome;
-use crate::rpc::call::{Call, json};
-use crate::rpc::failure::Failure;
+use crate::rpc::call::{RpcCall, json};
+use crate::rpc::failure::RpcError;
 use crate::rpc::files::arguments::{naming, now, path_at, path_or_root, stored_content};
-use crate::rpc::files::editor::Editor;
-use crate::rpc::output::Form;
+use crate::rpc::files::editor::MfsEditor;
+use crate::rpc::output::StreamFormat;
 use crate::rpc::part_headers::PartKind;
-use crate::token::Scope;
+use crate::token::TokenScope;
 
-pub(crate) async fn mkdir(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn mkdir(call: RpcCall) -> Result<Response, RpcError> {
     let (path, parents) = (path_at(&call.query, 0)?, call.query.flag("parents", false)?);
     apply(&call, Change::MakeFolder { path, parents, naming: naming(&call.query)? }).await
 }
 
-pub(crate) async fn cp(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn cp(call: RpcCall) -> Result<Response, RpcError> {
     let (source, mut to) = (path_at(&call.query, 0)?, path_at(&call.query, 1)?);
     let (parents, force) = (call.query.flag("parents", false)?, call.query.flag("force", false)?);
-    let unread = |failure: Failure| failure.about(&format!("cp: cannot get node from path {source}"));
+    let unread = |failure: RpcError| failure.about(&format!("cp: cannot get node from path {source}"));
     let from = match stored_content(&call).await.map_err(unread)? {
         Some(cid) => {
             if let Some(name) = source.names().last().filter(|_| to.has_slash()) {
                 to = to.join(name.clone());
             }
             empty_folder::store(call.unpinned_upload(), &cid).await?;
-            Source::Content(Stat::read(&call.access(), &cid).await.map_err(refusal).map_err(unread)?)
+            CopySource::Content(MfsStat::read(&call.access(), &cid).await.map_err(refusal).map_err(unread)?)
         }
-        None => Source::Path(source.clone()),
+        None => CopySource::Path(source.clone()),
     };
-    let (editor, is_inside) = (Editor::of(&call), matches!(from, Source::Path(_)));
+    let (editor, is_inside) = (MfsEditor::of(&call), matches!(from, CopySource::Path(_)));
     match editor.change(&Change::Copy { from, to: to.clone(), parents, force }).await {
-        Ok(()) => call.stream(Form::Lines, |_| async { Ok(()) }).await,
-        Err(FoldersError::Change(error @ (FolderError::Absent | FolderError::Taken))) => {
+        Ok(()) => call.stream(StreamFormat::Lines, |_| async { Ok(()) }).await,
+        Err(NodeMfsError::Change(error @ (MfsError::Absent | MfsError::Taken))) => {
             // Kubo's words tell which of the paths is at fault.
             if is_inside {
                 editor.folders().draft(&editor.access).await?.stat(&source).await.map_err(refusal).map_err(unread)?;
@@ -52,49 +52,49 @@ pub(crate) async fn cp(call: Call) -> Result<Response, Failure> {
     }
 }
 
-pub(crate) async fn mv(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn mv(call: RpcCall) -> Result<Response, RpcError> {
     let moved = apply(&call, Change::Move { from: path_at(&call.query, 0)?, to: path_at(&call.query, 1)? }).await;
     // A mutable folder may be called `ipfs`, so the move is tried first.
     let is_content = call.query.bytes("arg").next().is_some_and(|from| from.starts_with(b"/ipfs/"));
     moved.map_err(|failure| match failure.kind() {
         ErrorKind::NotFound if is_content => {
-            Failure::new(format!("{} in MFS; to bring in content from /ipfs/, use `files cp`", failure.message()))
+            RpcError::new(format!("{} in MFS; to bring in content from /ipfs/, use `files cp`", failure.message()))
         }
         _ => failure,
     })
 }
 
-pub(crate) async fn chcid(call: Call) -> Result<Response, Failure> {
-    let required = || Failure::bad_request("name the new kind of CID with the option cid-version or hash");
+pub(crate) async fn chcid(call: RpcCall) -> Result<Response, RpcError> {
+    let required = || RpcError::bad_request("name the new kind of CID with the option cid-version or hash");
     apply(&call, Change::SetNaming(path_or_root(&call.query)?, naming(&call.query)?.ok_or_else(required)?)).await
 }
 
-pub(crate) async fn chmod(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn chmod(call: RpcCall) -> Result<Response, RpcError> {
     let text = call.query.argument()?;
     let mode = u32::from_str_radix(text, 8).ok().filter(|mode| *mode <= 0o7777);
-    let mode = mode.ok_or_else(|| Failure::bad_request(format!("{text:?} is not an octal mode such as 0644")))?;
+    let mode = mode.ok_or_else(|| RpcError::bad_request(format!("{text:?} is not an octal mode such as 0644")))?;
     apply(&call, Change::SetMode(path_at(&call.query, 1)?, mode)).await
 }
 
-pub(crate) async fn touch(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn touch(call: RpcCall) -> Result<Response, RpcError> {
     let seconds = call.query.text("mtime").map(str::parse::<i64>).transpose();
-    let seconds = seconds.map_err(|_| Failure::bad_request("option mtime is a number of seconds since 1970"))?;
+    let seconds = seconds.map_err(|_| RpcError::bad_request("option mtime is a number of seconds since 1970"))?;
     let nanoseconds = u32::try_from(call.query.number("mtime-nsecs")?.unwrap_or(0)).ok();
     let time = match (seconds.filter(|seconds| *seconds != 0), nanoseconds) {
         (None, Some(0)) => now(),
         (Some(seconds), Some(nanoseconds @ ..1_000_000_000)) => UnixFsTime { seconds, nanoseconds },
-        _ => return Err(Failure::bad_request("option mtime-nsecs is below 1000000000, and needs the option mtime")),
+        _ => return Err(RpcError::bad_request("option mtime-nsecs is below 1000000000, and needs the option mtime")),
     };
     apply(&call, Change::SetTime(path_at(&call.query, 0)?, time)).await
 }
 
 /// Each path is a change of its own, and a failure doesn't stop the others.
-pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     let (recursive, force) = (call.query.flag("recursive", false)?, call.query.flag("force", false)?);
     call.query.some_arguments()?;
-    let (editor, mut failures) = (Editor::of(&call), Vec::new());
+    let (editor, mut failures) = (MfsEditor::of(&call), Vec::new());
     for text in call.query.bytes("arg") {
-        let removed = match FolderPath::parse(text) {
+        let removed = match MfsPath::parse(text) {
             Ok(path) => editor.change(&Change::Remove { path, recursive, force }).await.map_err(unremoved),
             Err(error) => Err(error.into()),
         };
@@ -102,26 +102,26 @@ pub(crate) async fn rm(call: Call) -> Result<Response, Failure> {
         failures.extend(removed.err().map(|failure| failure.about(&String::from_utf8_lossy(text))));
     }
     // As in Kubo, the status is 200, and each failure has a line. Clients take any text for a failure.
-    call.stream(Form::Lines, |output| async move {
+    call.stream(StreamFormat::Lines, |output| async move {
         for failure in &failures {
             output.line(&failure.message()).await?;
         }
-        if failures.is_empty() { Ok(()) } else { output.line(&Failure::new("can't remove some files").to_json()).await }
+        if failures.is_empty() { Ok(()) } else { output.line(&RpcError::new("can't remove some files").to_json()).await }
     })
     .await
 }
 
 /// A removal stores the changed folders, so even a removal fails on a full disk.
-fn unremoved(error: FoldersError) -> Failure {
+fn unremoved(error: NodeMfsError) -> RpcError {
     match &error {
-        FoldersError::Change(FolderError::Access(_)) if error.kind() == ErrorKind::StorageFull => Failure::new(
+        NodeMfsError::Change(MfsError::Access(_)) if error.kind() == ErrorKind::StorageFull => RpcError::new(
             "the disk is full, and a removal writes new directory blocks; free other blocks, or lower disk_reserve_bytes",
         ),
         _ => failure(error),
     }
 }
 
-pub(crate) async fn write(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn write(call: RpcCall) -> Result<Response, RpcError> {
     let (query, mut options) = (&call.query, WriteOptions::default());
     let (path, count) = (path_at(query, 0)?, query.number("count")?.unwrap_or(u64::MAX));
     options.offset = query.number("offset")?.unwrap_or(0);
@@ -130,12 +130,12 @@ pub(crate) async fn write(call: Call) -> Result<Response, Failure> {
     options.truncate = query.flag("truncate", false)?;
     options.raw_leaves = query.text("raw-leaves").map(|_| query.flag("raw-leaves", false)).transpose()?;
     (options.naming, options.now) = (naming(query)?, Some(now()));
-    let editor = Editor::of(&call);
+    let editor = MfsEditor::of(&call);
     call.receive(|mut upload, _| async move {
-        let one_file = || Failure::bad_request("the command needs an upload of exactly one file");
+        let one_file = || RpcError::bad_request("the command needs an upload of exactly one file");
         let part = upload.next().await?.filter(|part| part.kind == PartKind::File).ok_or_else(one_file)?;
         let (mut input, mut head) = (part.into_read(|_| {}).take(count), Vec::new());
-        (&mut input).take(SHORT_BYTES_MAX + 1).read_to_end(&mut head).await.map_err(FolderError::Input)?;
+        (&mut input).take(SHORT_BYTES_MAX + 1).read_to_end(&mut head).await.map_err(MfsError::Input)?;
         if head.len() as u64 <= SHORT_BYTES_MAX {
             drop(input);
             if count == u64::MAX && upload.next().await?.is_some() {
@@ -155,51 +155,51 @@ pub(crate) async fn write(call: Call) -> Result<Response, Failure> {
     .await
 }
 
-pub(crate) async fn chroot(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn chroot(call: RpcCall) -> Result<Response, RpcError> {
     let root = call.query.arguments().next().map(str::parse::<Cid>).transpose();
-    let root = root.map_err(|error| Failure::bad_request(format!("the new root is not a valid CID: {error}")))?;
+    let root = root.map_err(|error| RpcError::bad_request(format!("the new root is not a valid CID: {error}")))?;
     if !call.query.flag("confirm", false)? {
-        return Err(Failure::bad_request("the current MFS content could be garbage collected; add the option confirm"));
+        return Err(RpcError::bad_request("the current MFS content could be garbage collected; add the option confirm"));
     }
-    let (editor, text) = (Editor::of(&call), call.cid_text()?);
+    let (editor, text) = (MfsEditor::of(&call), call.cid_text()?);
     let replaced = editor.folders().replace_root(&editor.access, root).await;
     let root = replaced.map_err(|error| match error {
-        FoldersError::Change(error) => refusal(error),
+        NodeMfsError::Change(error) => refusal(error),
         error => failure(error),
     })?;
     Ok(json(&json!({ "Message": format!("the root is {}\n", text.text(&root)) })))
 }
 
-async fn apply(call: &Call, change: Change) -> Result<Response, Failure> {
-    Editor::of(call).change(&change).await.map_err(failure)?;
-    call.stream(Form::Lines, |_| async { Ok(()) }).await
+async fn apply(call: &RpcCall, change: Change) -> Result<Response, RpcError> {
+    MfsEditor::of(call).change(&change).await.map_err(failure)?;
+    call.stream(StreamFormat::Lines, |_| async { Ok(()) }).await
 }
 
-pub(crate) fn failure(error: FoldersError) -> Failure {
+pub(crate) fn failure(error: NodeMfsError) -> RpcError {
     match error {
-        FoldersError::Change(error) => with_cure(error),
-        FoldersError::Pin(error) => error.into(),
+        NodeMfsError::Change(error) => with_cure(error),
+        NodeMfsError::Pin(error) => error.into(),
         error => error.into(),
     }
 }
 
 /// Like [`refusal`], for an error inside the folders: a block that may be lost comes with the ways out.
-pub(crate) fn with_cure(error: FolderError) -> Failure {
+pub(crate) fn with_cure(error: MfsError) -> RpcError {
     let may_be_lost = match &error {
-        FolderError::Fetch(FetchError::Access(access)) => {
+        MfsError::Fetch(FetchError::Access(access)) => {
             matches!(access.source.downcast_ref(), Some(ReadError::NoCopy { .. } | ReadError::Bucket { .. }))
         }
-        error => matches!(error, FolderError::Fetch(_)),
+        error => matches!(error, MfsError::Fetch(_)),
     };
     let failure = refusal(error);
-    if may_be_lost { Failure::new(format!("{}; {CURE}", failure.message())) } else { failure }
+    if may_be_lost { RpcError::new(format!("{}; {CURE}", failure.message())) } else { failure }
 }
 
-pub(crate) fn refusal(error: FolderError) -> Failure {
+pub(crate) fn refusal(error: MfsError) -> RpcError {
     match error {
-        FolderError::Fetch(error) => error.into(),
-        FolderError::Access(error) => error.into(),
-        FolderError::Protected(_) => Failure::forbidden(format!("{error} without a token of the scope {}", Scope::Pin)),
+        MfsError::Fetch(error) => error.into(),
+        MfsError::Access(error) => error.into(),
+        MfsError::Protected(_) => RpcError::forbidden(format!("{error} without a token of the scope {}", TokenScope::Pin)),
         error => error.into(),
     }
 }

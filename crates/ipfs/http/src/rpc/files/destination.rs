@@ -1,56 +1,56 @@
 //! The option `to-files` of `add`: the roots of an upload get paths in the mutable folders.
 
-use blockraft_files::mutable::{Change, FolderPath, Source, Stat};
+use blockraft_files::mutable::{Change, MfsPath, CopySource, MfsStat};
 use blockraft_files::{AddedEntry, EntryKind};
-use blockraft_node::Folders;
+use blockraft_node::Mfs;
 
-use crate::rpc::call::Call;
-use crate::rpc::failure::Failure;
+use crate::rpc::call::RpcCall;
+use crate::rpc::failure::RpcError;
 use crate::rpc::files::change::{failure, refusal, with_cure};
-use crate::rpc::files::editor::Editor;
+use crate::rpc::files::editor::MfsEditor;
 
 /// The place for the roots of an upload. The import protects their blocks even without a pin.
-pub(crate) struct Destination {
-    path: FolderPath,
-    folders: Folders,
-    editor: Editor,
+pub(crate) struct MfsDestination {
+    path: MfsPath,
+    folders: Mfs,
+    editor: MfsEditor,
 }
 
-impl Destination {
+impl MfsDestination {
     /// Checks the destination before the upload. `None` without the option, and for an empty one, which clients send as a
     /// default.
-    pub(crate) async fn open(call: &Call) -> Result<Option<Self>, Failure> {
+    pub(crate) async fn open(call: &RpcCall) -> Result<Option<Self>, RpcError> {
         let Some(text) = call.query.bytes("to-files").find(|text| !text.is_empty()) else { return Ok(None) };
         if call.caller.owner().is_some() {
-            return Err(Failure::forbidden("an owner's token can't use MFS; leave out the option to-files"));
+            return Err(RpcError::forbidden("an owner's token can't use MFS; leave out the option to-files"));
         }
         for other in ["only-hash", "wrap-with-directory"] {
             if call.query.flag(other, false)? {
-                return Err(Failure::bad_request(format!("the options {other} and to-files exclude each other")));
+                return Err(RpcError::bad_request(format!("the options {other} and to-files exclude each other")));
             }
         }
-        let about = |failure: Failure| failure.about(&format!("to-files {:?}", String::from_utf8_lossy(text)));
-        let path = FolderPath::parse(text).map_err(|error| about(error.into()))?;
-        let folder = if path.has_slash() { Ok(path.clone()) } else { FolderPath::parse(&[text, b"/.."].concat()) }?;
-        let editor = Editor::of(call);
+        let about = |failure: RpcError| failure.about(&format!("to-files {:?}", String::from_utf8_lossy(text)));
+        let path = MfsPath::parse(text).map_err(|error| about(error.into()))?;
+        let folder = if path.has_slash() { Ok(path.clone()) } else { MfsPath::parse(&[text, b"/.."].concat()) }?;
+        let editor = MfsEditor::of(call);
         let folders = editor.open().await.map_err(failure)?;
         let found = folders.draft(&editor.access).await?.stat(&folder).await;
         if found.map_err(with_cure).map_err(about)?.kind != EntryKind::Folder {
-            return Err(about(Failure::new(format!("{folder} is not a directory"))));
+            return Err(about(RpcError::new(format!("{folder} is not a directory"))));
         }
         Ok(Some(Self { path, folders, editor }))
     }
 
     /// Takes all entries of the upload, once their blocks are stored.
-    pub(crate) async fn take(self, entries: &[AddedEntry]) -> Result<(), Failure> {
+    pub(crate) async fn take(self, entries: &[AddedEntry]) -> Result<(), RpcError> {
         let roots: Vec<&AddedEntry> = entries.iter().filter(|entry| !entry.path.contains(&b'/')).collect();
         if 1 < roots.len() && !self.path.has_slash() {
-            return Err(Failure::bad_request("to-files: several entries need a directory; end the path with a slash"));
+            return Err(RpcError::bad_request("to-files: several entries need a directory; end the path with a slash"));
         }
         for AddedEntry { path: name, cid, .. } in roots {
             let to = if self.path.has_slash() { self.path.join(name.clone()) } else { self.path.clone() };
             let about = format!("to-files {to}");
-            let from = Source::Content(Stat::read(&self.editor.access, cid).await.map_err(refusal)?);
+            let from = CopySource::Content(MfsStat::read(&self.editor.access, cid).await.map_err(refusal)?);
             let change = Change::Copy { from, to, parents: false, force: false };
             self.folders.change(&self.editor.access, &change).await.map_err(|error| failure(error).about(&about))?;
         }

@@ -2,13 +2,13 @@
 
 use blockraft_files::mutable::Change;
 use blockraft_node::internal::Upload;
-use blockraft_node::{Folders, FoldersError, Node};
+use blockraft_node::{Mfs, NodeMfsError, Node};
 
-use crate::rpc::call::Call;
-use crate::token::Scope;
+use crate::rpc::call::RpcCall;
+use crate::token::TokenScope;
 
 /// The rights and the quota of a caller.
-pub(crate) struct Editor {
+pub(crate) struct MfsEditor {
     /// Owners can't use MFS, so the upload stores each block at once.
     pub(crate) access: Upload,
     node: Node,
@@ -16,26 +16,26 @@ pub(crate) struct Editor {
     only_adds: bool,
 }
 
-impl Editor {
+impl MfsEditor {
     /// Only a caller that may remove pins may replace or remove what is in the folders.
-    pub(crate) fn of(call: &Call) -> Self {
+    pub(crate) fn of(call: &RpcCall) -> Self {
         let (node, has_quota) = (call.node().clone(), call.account.is_some());
-        Self { access: call.unpinned_upload(), node, has_quota, only_adds: !call.caller.may(Scope::Pin) }
+        Self { access: call.unpinned_upload(), node, has_quota, only_adds: !call.caller.may(TokenScope::Pin) }
     }
 
-    pub(crate) fn folders(&self) -> Folders {
+    pub(crate) fn folders(&self) -> Mfs {
         self.restricted(self.node.folders())
     }
 
-    pub(crate) async fn open(&self) -> Result<Folders, FoldersError> {
+    pub(crate) async fn open(&self) -> Result<Mfs, NodeMfsError> {
         Ok(self.restricted(self.node.open_folders().await?))
     }
 
-    pub(crate) async fn change(&self, change: &Change) -> Result<(), FoldersError> {
+    pub(crate) async fn change(&self, change: &Change) -> Result<(), NodeMfsError> {
         self.folders().change(&self.access, change).await
     }
 
-    const fn restricted(&self, folders: Folders) -> Folders {
+    const fn restricted(&self, folders: Mfs) -> Mfs {
         folders.adding_only(self.only_adds).sharing_commits(!self.has_quota)
     }
 }

@@ -3,7 +3,7 @@
 use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::internal::{CidMap, LinkStack, download};
-use blockraft_files::mutable::{Draft, FolderError, FolderPath, Stat};
+use blockraft_files::mutable::{MfsDraft, MfsError, MfsPath, MfsStat};
 use blockraft_files::{CatError, EntryKind, FetchError};
 use blockraft_node::{ErrorKind, Node};
 use bytes::Bytes;
@@ -15,25 +15,25 @@ use tokio::task::coop::consume_budget;
 
 use crate::empty_folder::ReadAccess;
 use crate::rpc::block::size_of;
-use crate::rpc::call::{Call, json};
+use crate::rpc::call::{RpcCall, json};
 use crate::rpc::cid_text::CidText;
 use crate::rpc::descent::{is_leaf, push_links};
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::files::arguments::{path_at, path_or_root, stored_content};
 use crate::rpc::files::change::{failure, refusal, with_cure};
 use crate::rpc::go_mode::GoMode;
-use crate::rpc::output::Form;
+use crate::rpc::output::StreamFormat;
 
-pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     let (path, text) = (path_at(&call.query, 0)?, call.cid_text()?);
     let is_formatted = call.query.text("format").is_some_and(|format| !format.starts_with(DEFAULT_FORMAT_START));
     let forms = [call.query.flag("hash", false)?, call.query.flag("size", false)?, is_formatted];
     if 1 < forms.into_iter().filter(|is_chosen| *is_chosen).count() {
-        return Err(Failure::bad_request("choose one of the options format, hash and size"));
+        return Err(RpcError::bad_request("choose one of the options format, hash and size"));
     }
     let elsewhere = stored_content(&call).await?;
     let stat = match &elsewhere {
-        Some(cid) => Stat::read(&call.access(), cid).await.map_err(refusal)?,
+        Some(cid) => MfsStat::read(&call.access(), cid).await.map_err(refusal)?,
         None => stat_of(&call, &path).await?,
     };
     let mut answer = json!({
@@ -68,7 +68,7 @@ pub(crate) async fn stat(call: Call) -> Result<Response, Failure> {
 }
 
 /// The bytes below `root`, where a block counts once for each path to it, as in Kubo. Each block is read once.
-async fn bytes_on_all_paths(node: &Node, root: &Cid) -> Result<u64, Failure> {
+async fn bytes_on_all_paths(node: &Node, root: &Cid) -> Result<u64, RpcError> {
     let (mut pending, mut sums, mut sum) = (LinkStack::default(), CidMap::new(node.memory_budget()), 0_u64);
     pending.push(root, &[], 0)?;
     while let Some((cid, mark, outer_sum)) = pending.pop()? {
@@ -89,24 +89,24 @@ async fn bytes_on_all_paths(node: &Node, root: &Cid) -> Result<u64, Failure> {
     Ok(sum)
 }
 
-pub(crate) async fn flush(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn flush(call: RpcCall) -> Result<Response, RpcError> {
     let stat = stat_of(&call, &path_or_root(&call.query)?).await?;
     Ok(json(&json!({ "Cid": call.cid_text()?.text(&stat.cid) })))
 }
 
-pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
     let (path, text) = (path_or_root(&call.query)?, call.cid_text()?);
     let long = call.query.flag("long", false)?.then_some(text);
     let access = call.access();
     let entries = latest(&call, &access, |draft| listed(draft, &access, &path, long).boxed()).await?;
     let entries = entries.ok_or_else(|| {
-        Failure::new(format!("{path} has too many entries for one response; list its CID with `ipfs ls --stream`"))
+        RpcError::new(format!("{path} has too many entries for one response; list its CID with `ipfs ls --stream`"))
     })?;
     // Go writes an empty list as null.
     let answer = if entries.is_empty() { "null".to_owned() } else { format!("[{entries}]") };
     let answer = format!("{{\"Entries\":{answer}}}\n");
     let answer = call.node().memory_budget().charge(answer.len()).attach_parked(answer.into());
-    call.stream(Form::Lines, |output| async move {
+    call.stream(StreamFormat::Lines, |output| async move {
         output.bytes(answer).await;
         Ok(())
     })
@@ -115,13 +115,13 @@ pub(crate) async fn ls(call: Call) -> Result<Response, Failure> {
 
 /// The entries as JSON with commas between them; `None` if the text is too long.
 async fn listed(
-    draft: Draft<'_>,
+    draft: MfsDraft<'_>,
     access: &ReadAccess,
-    path: &FolderPath,
+    path: &MfsPath,
     long: Option<CidText>,
-) -> Result<Option<String>, FolderError> {
+) -> Result<Option<String>, MfsError> {
     let stat = draft.stat(path).await?;
-    let entries: BoxStream<'_, Result<(Bytes, Cid), FolderError>> = match stat.kind {
+    let entries: BoxStream<'_, Result<(Bytes, Cid), MfsError>> = match stat.kind {
         EntryKind::Folder => draft.list(stat.cid).map_ok(|entry| (entry.name, entry.cid)).boxed(),
         EntryKind::File | EntryKind::Link => {
             stream::iter([Ok((path.names().last().cloned().unwrap_or_default(), stat.cid))]).boxed()
@@ -138,16 +138,16 @@ async fn listed(
     Ok(Some(text))
 }
 
-async fn line(access: &ReadAccess, name: Bytes, cid: Cid, long: Option<CidText>) -> Result<Value, FolderError> {
+async fn line(access: &ReadAccess, name: Bytes, cid: Cid, long: Option<CidText>) -> Result<Value, MfsError> {
     let name = String::from_utf8_lossy(&name);
     let Some(text) = long else { return Ok(json!({ "Name": name, "Type": 0, "Size": 0, "Hash": "" })) };
     // A denied entry must not hide the others.
     let access = ReadAccess::unfiltered(access.node.clone(), access.consistency);
-    let Stat { kind, size, .. } = Stat::read(&access, &cid).await?;
+    let MfsStat { kind, size, .. } = MfsStat::read(&access, &cid).await?;
     Ok(json!({ "Name": name, "Type": u8::from(kind == EntryKind::Folder), "Size": size, "Hash": text.text(&cid) }))
 }
 
-pub(crate) async fn read(call: Call) -> Result<Response, Failure> {
+pub(crate) async fn read(call: RpcCall) -> Result<Response, RpcError> {
     let path = path_at(&call.query, 0)?;
     let (offset, count) = (call.query.number("offset")?.unwrap_or(0), call.query.number("count")?.unwrap_or(u64::MAX));
     let access = call.access();
@@ -156,7 +156,7 @@ pub(crate) async fn read(call: Call) -> Result<Response, Failure> {
             let draft = draft;
             let stat = draft.stat(&path).await?;
             if stat.kind != EntryKind::File {
-                return Err(FolderError::NoFile(path.clone()));
+                return Err(MfsError::NoFile(path.clone()));
             }
             let mut pieces = download(access.clone(), stat.cid, offset..offset.saturating_add(count));
             match pieces.next().await {
@@ -169,12 +169,12 @@ pub(crate) async fn read(call: Call) -> Result<Response, Failure> {
     let (size, mut pieces) = opened.await.map_err(|failure| {
         if failure.kind() == ErrorKind::NotFound { failure.about(&path.to_string()) } else { failure }
     })?;
-    let past_end = || Failure::new(format!("offset was past end of file ({offset} > {size})"));
+    let past_end = || RpcError::new(format!("offset was past end of file ({offset} > {size})"));
     let bytes = size.checked_sub(offset).ok_or_else(past_end)?.min(count);
     if i64::try_from(bytes).is_err() {
-        return Err(Failure::new("the file is too long for one response; ask for a part with the option count"));
+        return Err(RpcError::new("the file is too long for one response; ask for a part with the option count"));
     }
-    call.stream(Form::Files(bytes), |output| async move {
+    call.stream(StreamFormat::Files(bytes), |output| async move {
         while let Some(piece) = pieces.next().await {
             output.bytes(piece?).await;
         }
@@ -183,18 +183,18 @@ pub(crate) async fn read(call: Call) -> Result<Response, Failure> {
     .await
 }
 
-async fn stat_of(call: &Call, path: &FolderPath) -> Result<Stat, Failure> {
+async fn stat_of(call: &RpcCall, path: &MfsPath) -> Result<MfsStat, RpcError> {
     latest(call, &call.access(), |draft| async move { draft.stat(path).await }.boxed()).await
 }
 
 /// Reads from the folders as of now. If a change and a collection overtake the read, an import protects the second attempt.
 async fn latest<'a, T>(
-    call: &Call,
+    call: &RpcCall,
     access: &'a ReadAccess,
-    read: impl Fn(Draft<'a>) -> BoxFuture<'a, Result<T, FolderError>>,
-) -> Result<T, Failure> {
-    match read(Draft::new(access, call.node().folders_root().await?)).await {
-        Err(FolderError::Fetch(FetchError::Absent(_))) => {}
+    read: impl Fn(MfsDraft<'a>) -> BoxFuture<'a, Result<T, MfsError>>,
+) -> Result<T, RpcError> {
+    match read(MfsDraft::new(access, call.node().folders_root().await?)).await {
+        Err(MfsError::Fetch(FetchError::Absent(_))) => {}
         done => return done.map_err(with_cure),
     }
     let folders = call.node().open_folders().await.map_err(failure)?;

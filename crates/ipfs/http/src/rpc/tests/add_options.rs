@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::rpc::tests::client::{Answer, Served, serve, serve_with};
+use crate::rpc::tests::client::{TestResponse, Served, serve, serve_with};
 use crate::{AddDefaults, HttpConfig};
 
 #[tokio::test]
@@ -126,7 +126,7 @@ async fn listings_have_modes_times_link_sizes_and_chunks() {
     assert_eq!(chunks, json!([["", 2, 3_000, 0, never], ["", 2, 2_000, 0, never]]));
 }
 
-async fn add(served: &Served, options: &str, input: &str) -> Answer {
+async fn add(served: &Served, options: &str, input: &str) -> TestResponse {
     let file = |path: &str, stat: &str, content: &[u8]| part(path, stat, "octet-stream", content);
     let parts = match input {
         "empty" => vec![file("f", "", b"")],

@@ -22,7 +22,7 @@ pub(crate) struct Served {
 
 /// An answer to its end.
 #[derive(Clone, Debug)]
-pub(crate) struct Answer {
+pub(crate) struct TestResponse {
     pub(crate) status: u16,
     /// The headers, in lower case.
     pub(crate) head: String,
@@ -52,12 +52,12 @@ pub(crate) async fn serve_with(node: Node, mut config: HttpConfig) -> Served {
 
 impl Served {
     /// Posts a command without an upload.
-    pub(crate) async fn post(&self, command: &str) -> Answer {
+    pub(crate) async fn post(&self, command: &str) -> TestResponse {
         self.send("POST", command, "", b"").await
     }
 
     /// Posts files, in the form of most clients. A name may be empty.
-    pub(crate) async fn upload(&self, command: &str, files: &[(&str, &[u8])]) -> Answer {
+    pub(crate) async fn upload(&self, command: &str, files: &[(&str, &[u8])]) -> TestResponse {
         let mut body = Vec::new();
         for (name, content) in files {
             let kind = if name.ends_with('/') { "application/x-directory" } else { "application/octet-stream" };
@@ -73,7 +73,7 @@ impl Served {
         self.send("POST", command, "Content-Type: multipart/form-data; boundary=line\r\n", &body).await
     }
 
-    pub(crate) async fn send(&self, method: &str, command: &str, headers: &str, body: &[u8]) -> Answer {
+    pub(crate) async fn send(&self, method: &str, command: &str, headers: &str, body: &[u8]) -> TestResponse {
         let host = if headers.contains("Host:") { String::new() } else { format!("Host: {}\r\n", self.address) };
         let length = body.len();
         let head = format!(
@@ -83,18 +83,18 @@ impl Served {
     }
 
     /// Sends bytes as they are, and reads up to the end of the connection.
-    pub(crate) async fn exchange(&self, request: &[u8]) -> Answer {
+    pub(crate) async fn exchange(&self, request: &[u8]) -> TestResponse {
         let (mut reader, mut writer) = TcpStream::connect(self.address).await.unwrap().into_split();
         let mut answer = Vec::new();
         // The node may refuse a request before its end.
         let (_written, _read) = tokio::join!(writer.write_all(request), reader.read_to_end(&mut answer));
-        Answer::read(&answer)
+        TestResponse::read(&answer)
     }
 }
 
-impl Answer {
+impl TestResponse {
     fn read(bytes: &[u8]) -> Self {
-        let client::Answer { status, headers, body, ending, trailers } = client::Answer::read(bytes, "POST");
+        let client::TestResponse { status, headers, body, ending, trailers } = client::TestResponse::read(bytes, "POST");
         let head = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n").to_lowercase()).collect();
         Self { status, head, body, is_whole: ending == Ending::Whole, trailers }
     }

@@ -4,7 +4,7 @@ use std::io::Read;
 
 use serde_json::{Value, json};
 
-use crate::rpc::tests::client::{Answer, serve};
+use crate::rpc::tests::client::{TestResponse, serve};
 
 #[tokio::test]
 async fn files_have_the_cids_of_kubo() {
@@ -57,7 +57,7 @@ async fn a_part_of_some_files_is_read() {
 }
 
 /// Names and CIDs of an answer.
-fn hashes(added: &Answer) -> Vec<(String, String)> {
+fn hashes(added: &TestResponse) -> Vec<(String, String)> {
     let text = |line: &Value, name| line[name].as_str().unwrap().to_owned();
     added.lines().iter().map(|line| (text(line, "Name"), text(line, "Hash"))).collect()
 }

@@ -12,12 +12,12 @@ use crate::AddDefaults;
 use crate::rpc::add_limits::clean_path;
 use crate::rpc::add_options::tree_options;
 use crate::rpc::cid_text::CidText;
-use crate::rpc::failure::Failure;
+use crate::rpc::failure::RpcError;
 use crate::rpc::guard::command_in;
 use crate::rpc::options::COMMANDS;
 use crate::rpc::part_headers::{check_encoding, kind_of, path_and_stat_of};
-use crate::rpc::query::Query;
-use crate::rpc::upload::{Pieces, Upload};
+use crate::rpc::query::RpcQuery;
+use crate::rpc::upload::{BodyChunks, MultipartUpload};
 use crate::tests::mutated::headers;
 
 #[test]
@@ -50,12 +50,12 @@ fn mutated_multipart_bodies_end_and_give_only_bytes_that_were_sent() {
     let runtime = Builder::new_current_thread().enable_time().build().unwrap();
     check_parser(&[sample], |bytes| {
         let read = async {
-            let mut upload = Upload::of(&sent, Pieces::of(Body::from(bytes.to_vec()), Duration::from_secs(60)))?;
+            let mut upload = MultipartUpload::of(&sent, BodyChunks::of(Body::from(bytes.to_vec()), Duration::from_secs(60)))?;
             while let Some(part) = upload.next().await? {
                 let content = part.into_bytes(bytes.len()).await?.unwrap();
                 assert!(content.is_empty() || bytes.windows(content.len()).any(|window| window == content));
             }
-            Ok::<_, Failure>(())
+            Ok::<_, RpcError>(())
         };
         runtime.block_on(read).is_ok()
     });
@@ -73,7 +73,7 @@ fn mutated_queries_keep_their_arguments_and_pass_only_known_options() {
     check_parser(&samples, |bytes| {
         let text = String::from_utf8_lossy(bytes);
         let (path, query) = text.split_once('?').unwrap_or((&text, ""));
-        let (Some(signature), sent) = (COMMANDS.get(command_in(path).0), Query::parse(query)) else { return false };
+        let (Some(signature), sent) = (COMMANDS.get(command_in(path).0), RpcQuery::parse(query)) else { return false };
         assert!(signature.ignored(&sent).is_none_or(|header| header.bytes().all(|byte| matches!(byte, b' '..=b'~'))));
         let Ok(query) = signature.admit(&sent) else { return false };
         assert!(query.bytes("arg").eq(sent.bytes("arg")));

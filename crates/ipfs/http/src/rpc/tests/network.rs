@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::Label;
-use blockraft_node::swarm::{FetchRequest, Resolved, SwarmErrorKind};
+use blockraft_node::swarm::{FetchRequest, ResolvedIpnsName, SwarmErrorKind};
 use blockraft_node::{Consistency, PinOptions};
 use futures::FutureExt;
 use serde_json::json;
@@ -184,7 +184,7 @@ async fn publishing_sets_the_keys_reference_and_a_refusal_moves_none() {
 async fn no_name_is_published_as_the_value_of_another() {
     let served = serve().await;
     let swarm = FakeSwarm::attach(&served.node);
-    swarm.state.lock().names.insert("other".to_owned(), Ok(Resolved::new("/ipfs/bafkqaaa".into(), Duration::ZERO)));
+    swarm.state.lock().names.insert("other".to_owned(), Ok(ResolvedIpnsName::new("/ipfs/bafkqaaa".into(), Duration::ZERO)));
     let refused = served.post("name/publish?arg=/ipns/other").await;
     assert!(refused.status == 400 && refused.failure().contains("ipfs resolve"), "{}", refused.text());
     assert_eq!((target(&served, "ipns/self").await, swarm.state.lock().publishing), (None, None));
@@ -212,7 +212,7 @@ async fn names_resolve_alone_and_in_paths() {
     let swarm = FakeSwarm::attach(&served.node);
     let added = served.upload("add?wrap-with-directory", &[("a", b"hello")]).await.lines();
     let [file, root] = [0, 1].map(|line| format!("/ipfs/{}", added[line]["Hash"].as_str().unwrap()));
-    swarm.state.lock().names.insert("Own".to_owned(), Ok(Resolved::new(root.clone(), Duration::ZERO)));
+    swarm.state.lock().names.insert("Own".to_owned(), Ok(ResolvedIpnsName::new(root.clone(), Duration::ZERO)));
     assert_eq!(served.post("name/resolve?recursive=true&dht-timeout=1m0s").await.json()["Path"], root);
     assert!(swarm.state.lock().may_be_cached);
     assert_eq!(served.post("name/resolve?arg=/ipns/Own/a&nocache").await.json()["Path"], format!("{root}/a"));

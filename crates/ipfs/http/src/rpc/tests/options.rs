@@ -4,8 +4,8 @@ use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 use blockraft_files::dag::unixfs::{UnixFs, UnixFsKind, UnixFsTime};
 
-use crate::rpc::options::{COMMANDS, Treatment};
-use crate::rpc::query::Query;
+use crate::rpc::options::{COMMANDS, OptionSupport};
+use crate::rpc::query::RpcQuery;
 use crate::rpc::tests::client::serve;
 use crate::tests::fake_swarm::FakeSwarm;
 
@@ -21,11 +21,11 @@ async fn every_line_of_the_table_holds() {
         }
         for rule in &signature.options {
             let option = format!("{}=1", rule.name);
-            let seen = signature.admit(&Query::parse(&option)).map(|query| query.pairs().count()).ok();
+            let seen = signature.admit(&RpcQuery::parse(&option)).map(|query| query.pairs().count()).ok();
             match rule.treatment {
-                Treatment::Honoured => assert_eq!(seen, Some(1), "{command}?{option}"),
-                Treatment::Inert | Treatment::Ignored => assert_eq!(seen, Some(0), "{command}?{option}"),
-                Treatment::Refused(_) => {
+                OptionSupport::Honoured => assert_eq!(seen, Some(1), "{command}?{option}"),
+                OptionSupport::Inert | OptionSupport::Ignored => assert_eq!(seen, Some(0), "{command}?{option}"),
+                OptionSupport::Refused(_) => {
                     let refusal = served.post(&format!("{command}?{option}")).await.failure();
                     assert!(refusal.contains(&format!("option {} is not supported", rule.name)), "{refusal}");
                 }
@@ -141,7 +141,7 @@ fn an_option_without_its_parent_or_on_another_command_is_reported() {
         ("add", "owner=ann&expires=1h", Some("owner, expires")),
         ("cat", "expire-in=1h", Some("expire-in")),
     ] {
-        let sent = Query::parse(query);
+        let sent = RpcQuery::parse(query);
         assert!(COMMANDS[command].admit(&sent).is_ok(), "{command}?{query}");
         assert_eq!(COMMANDS[command].ignored(&sent).as_deref(), ignored, "{command}?{query}");
     }

@@ -1,7 +1,7 @@
 //! Pins.
 
 use blockraft_blocks::Cid;
-use blockraft_catalog::{Label, Notes, PinRoot, Vertex};
+use blockraft_catalog::{Label, Notes, PinRoot, DagNodeId};
 use blockraft_node::{PinError, PinExtent, PinOptions};
 use serde_json::json;
 
@@ -52,8 +52,8 @@ async fn pins_are_set_listed_and_taken_away() {
     }
 }
 
-fn vertex(cid: &str) -> Vertex {
-    Vertex::of(&cid.parse::<Cid>().unwrap()).unwrap()
+fn vertex(cid: &str) -> DagNodeId {
+    DagNodeId::of(&cid.parse::<Cid>().unwrap()).unwrap()
 }
 
 #[tokio::test]

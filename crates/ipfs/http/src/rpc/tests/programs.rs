@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::rpc::tests::client::{Served, serve};
 use crate::tests::fake_swarm::FakeSwarm;
 use crate::tests::secure::{Secure, token};
-use crate::token::Scope;
+use crate::token::TokenScope;
 
 async fn put(served: &Served, options: &str, value: Value) -> String {
     let put = served.upload(&format!("dag/put?{options}"), &[("", value.to_string().as_bytes())]).await.json();
@@ -41,7 +41,7 @@ async fn the_root_of_untouched_folders_is_read_without_a_write_and_stored_for_wr
         assert_eq!(served.post("refs/local").await.lines().len(), stored, "{command}");
     }
     let secure = Secure::new(|config| config.public_reads = true).await;
-    let reader = token(&secure.site.access.node, "reader", Scope::Read, None, None).await;
+    let reader = token(&secure.site.access.node, "reader", TokenScope::Read, None, None).await;
     assert_eq!(secure.post(&reader, &format!("block/stat/{root}"), b"").await.status, 200);
     for form in ["/", "?format=raw", "?format=car"] {
         assert_eq!(secure.ask(secure.site.gateway, "GET", &format!("/ipfs/{root}{form}"), &[]).await.status, 200);

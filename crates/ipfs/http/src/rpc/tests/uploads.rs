@@ -12,8 +12,8 @@ use blockraft_node::Consistency;
 use futures::stream;
 use serde_json::json;
 
-use crate::rpc::tests::client::{Answer, Served, serve};
-use crate::rpc::upload::{Pieces, Upload};
+use crate::rpc::tests::client::{TestResponse, Served, serve};
+use crate::rpc::upload::{BodyChunks, MultipartUpload};
 
 #[tokio::test]
 async fn names_are_bytes_in_every_spelling() {
@@ -102,7 +102,7 @@ async fn small_parts_do_not_draw_the_body_into_memory() {
         io::Result::Ok(file("a").repeat(100))
     });
     let headers = HeaderMap::from_iter([(CONTENT_TYPE, FORM.parse().unwrap())]);
-    let mut upload = Upload::of(&headers, Pieces::of(Body::from_stream(endless), Duration::from_secs(600))).unwrap();
+    let mut upload = MultipartUpload::of(&headers, BodyChunks::of(Body::from_stream(endless), Duration::from_secs(600))).unwrap();
     for _ in 0..250 {
         assert_eq!(upload.next().await.unwrap().unwrap().into_bytes(1).await.unwrap().unwrap(), "x");
     }
@@ -134,7 +134,7 @@ async fn a_single_block_with_a_link_is_not_pinned_as_a_leaf() {
 }
 
 /// Sends `body` as Latin-1.
-async fn add(served: &Served, options: &str, body: &str) -> Answer {
+async fn add(served: &Served, options: &str, body: &str) -> TestResponse {
     let body: Vec<u8> = body.chars().map(|letter| u8::try_from(letter).unwrap()).collect();
     served.send("POST", &format!("add?{options}"), &format!("Content-Type: {FORM}\r\n"), &body).await
 }

@@ -8,7 +8,7 @@ use blockraft_files::dag::unixfs::{UnixFs, UnixFsKind};
 use flate2::read::GzDecoder;
 
 use crate::HttpConfig;
-use crate::tests::client::{Answer, Ending, ask};
+use crate::tests::client::{TestResponse, Ending, ask};
 use crate::tests::content::nodes::{DIRECTORY, add, at, file};
 use crate::tests::site::Site;
 
@@ -28,7 +28,7 @@ fn unpack(bytes: &[u8], top: &Cid) -> Vec<Unpacked> {
     entries.collect()
 }
 
-async fn get(site: &Site, cid: &Cid, options: &str) -> Answer {
+async fn get(site: &Site, cid: &Cid, options: &str) -> TestResponse {
     ask(site.api, "POST", &format!("/api/v0/get?arg={cid}{options}"), &[]).await
 }
 

@@ -4,16 +4,16 @@ use core::time::Duration;
 
 use blockraft_types::LogIndex;
 
-use super::Ages;
-use crate::member::freshness::Moment;
+use super::EntryAges;
+use crate::member::freshness::MonotonicTime;
 
-const fn at(seconds: u64) -> Moment {
-    Moment(Duration::from_secs(seconds))
+const fn at(seconds: u64) -> MonotonicTime {
+    MonotonicTime(Duration::from_secs(seconds))
 }
 
 #[test]
 fn an_entry_is_old_a_little_too_late_and_never_too_early() {
-    let (mut ages, age) = (Ages::default(), Duration::from_secs(320));
+    let (mut ages, age) = (EntryAges::default(), Duration::from_secs(320));
     // One entry a second, from the start on.
     for second in 0..5_000 {
         ages.note(at(second), LogIndex(second), age);
@@ -26,8 +26,8 @@ fn an_entry_is_old_a_little_too_late_and_never_too_early() {
 
 #[test]
 fn without_notes_nothing_is_old() {
-    assert_eq!(Ages::default().older_than(at(1_000), Duration::ZERO), LogIndex::ZERO);
-    let mut ages = Ages::default();
+    assert_eq!(EntryAges::default().older_than(at(1_000), Duration::ZERO), LogIndex::ZERO);
+    let mut ages = EntryAges::default();
     ages.note(at(1_000), LogIndex(7), Duration::from_secs(9));
     assert_eq!(ages.older_than(at(1_008), Duration::from_secs(9)), LogIndex::ZERO);
     assert_eq!(ages.older_than(at(1_009), Duration::from_secs(9)), LogIndex(8));

@@ -55,7 +55,7 @@ fn what_is_applied_makes_room() {
 
 #[test]
 fn a_block_that_is_not_what_it_is_called_is_left_out_and_makes_the_body_false() {
-    let decoded = Decoded::new(&false_body());
+    let decoded = DecodedBody::new(&false_body());
     assert!(decoded.has_inlined() && !decoded.is_true() && decoded.inlined().is_empty());
 }
 
@@ -96,12 +96,12 @@ fn inlining(puts: &[(&Block, &'static str)]) -> Bytes {
 fn a_body_needs_no_hash_only_if_it_inlines_exactly_the_hashed_blocks() {
     let [one, two] = ["one", "two"].map(|bytes| Block::hash(HashCode::Sha2_256, bytes));
     let body = inlining(&[(&one, "one"), (&two, "two")]);
-    let decoded = Decoded::of_hashed(&body, &[one.clone(), two.clone()]).unwrap();
+    let decoded = DecodedBody::of_hashed(&body, &[one.clone(), two.clone()]).unwrap();
     let inlined: Vec<Block> = decoded.inlined().iter().map(|block| block.clone().verify().unwrap()).collect();
     assert_eq!(inlined, [one.clone(), two.clone()]);
     for hashed in [vec![], vec![&one], vec![&two, &one], vec![&one, &two, &two]] {
         let hashed: Vec<Block> = hashed.into_iter().cloned().collect();
-        assert!(Decoded::of_hashed(&body, &hashed).is_none(), "{hashed:?}");
+        assert!(DecodedBody::of_hashed(&body, &hashed).is_none(), "{hashed:?}");
         assert!(DecodedBodies::default().decode_own(&body, &hashed).is_true(), "{hashed:?}");
     }
 }

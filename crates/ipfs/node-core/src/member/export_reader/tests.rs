@@ -4,8 +4,8 @@ use blockraft_blocks::Cid;
 use blockraft_blocks::{Codec, HashCode};
 use blockraft_catalog::batch::BatchBuilder;
 use blockraft_catalog::{
-    BatchLimits, Catalog, Command, GraphCommand, Label, MemoryTable, Notes, PinId, PinMode, Reference, ReferenceChange,
-    Request, SnapshotImporter, Table, Target, Vertex,
+    BatchLimits, Catalog, Command, DagCommand, Label, MemoryTable, Notes, PinId, PinMode, Reference, ReferenceChange,
+    Request, SnapshotImporter, Table, ReferenceTarget, DagNodeId,
 };
 use blockraft_protocol::snapshot::encode_rows;
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, Membership, Position, Term};
@@ -13,8 +13,8 @@ use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, Grou
 use super::*;
 use crate::member::marker_row::needs_no_payload;
 use crate::member::payload::BlockPayload;
-use crate::member::snapshot::{Job, manifest_of, perform, received_chunk, sent_row};
-use crate::payloads::{Input, Sealed};
+use crate::member::snapshot::{SnapshotImportJob, manifest_of, perform, received_chunk, sent_row};
+use crate::payloads::{ExchangeInput, SealOutcome};
 
 const GENESIS: ChainDigest = ChainDigest::from_bytes([7; 16]);
 
@@ -33,8 +33,8 @@ fn apply(catalog: &mut Catalog<Arc<dyn Table>>, requests: impl IntoIterator<Item
     catalog.apply(&[Entry { head, body }], |_| None).unwrap();
 }
 
-fn leaf(number: u32) -> Vertex {
-    Vertex { multihash: Multihash::of(HashCode::Sha2_256, &number.to_le_bytes()), codec: Codec::RAW }
+fn leaf(number: u32) -> DagNodeId {
+    DagNodeId { multihash: Multihash::of(HashCode::Sha2_256, &number.to_le_bytes()), codec: Codec::RAW }
 }
 
 /// A catalog with `blocks` blocks, a pin on each of them, and `references` references.
@@ -44,16 +44,16 @@ fn filled(blocks: u32, references: u32) -> Catalog<Arc<dyn Table>> {
     apply(&mut catalog, (0..blocks).map(put).chain([Command::Noop.into()]));
     for number in 0..blocks {
         let (mode, name, notes) = (PinMode::Direct, Label::default(), Notes::default());
-        apply(&mut catalog, [GraphCommand::OpenPin { root: leaf(number), mode, name, notes }.into()]);
+        apply(&mut catalog, [DagCommand::OpenPin { root: leaf(number), mode, name, notes }.into()]);
         let pin = PinId { opened: catalog.state().position.index, number: 0 };
-        apply(&mut catalog, [GraphCommand::AdvancePin { pin }.into()]);
+        apply(&mut catalog, [DagCommand::AdvancePin { pin }.into()]);
     }
     apply(
         &mut catalog,
         (0..references).map(|number| {
-            let target = Some(Target(Cid::v1(Codec::RAW, leaf(number).multihash)));
+            let target = Some(ReferenceTarget(Cid::v1(Codec::RAW, leaf(number).multihash)));
             let name = Label::new(format!("{number}")).unwrap();
-            GraphCommand::MoveReference(ReferenceChange { name, expected: None, target }).into()
+            DagCommand::MoveReference(ReferenceChange { name, expected: None, target }).into()
         }),
     );
     catalog
@@ -64,7 +64,7 @@ fn carry(
     source: &Catalog<Arc<dyn Table>>,
     importer: &mut SnapshotImporter<Arc<dyn Table>>,
     rows_max: usize,
-) -> (Vec<(usize, usize)>, Sealed) {
+) -> (Vec<(usize, usize)>, SealOutcome) {
     let reader = source.reader();
     let export = reader.export().unwrap();
     let mut chunks = ExportReader::new(&export).unwrap();
@@ -77,19 +77,19 @@ fn carry(
         assert_eq!(received, chunk);
         // The data plane drops any other chunk.
         assert!(after.iter().chain(rows.iter().map(|row| &row.multihash)).is_sorted_by(|name, next| name < next));
-        assert!(chunk.rest == Rest::Nothing || !rows.is_empty());
+        assert!(chunk.rest == MoreRows::Nothing || !rows.is_empty());
         assert!(chunk.clients.len() < 2 * RECORD_BYTES_MAX);
         sizes.push((rows.len(), ChunkExtras::decode(&chunk.clients).unwrap().records.len()));
         after = chunk.rows.last().map(|row| row.named.name).or(after);
         let rest = chunk.rest;
-        perform::<BlockPayload>(importer, Job::Import(received)).unwrap();
-        if rest == Rest::Nothing {
+        perform::<BlockPayload>(importer, SnapshotImportJob::Import(received)).unwrap();
+        if rest == MoreRows::Nothing {
             break;
         }
     }
     let genesis = Membership::default();
-    match perform::<BlockPayload>(importer, Job::Seal(manifest_of(export.manifest(), &genesis))).unwrap() {
-        Some(Input::ImportSealed { outcome }) => (sizes, outcome),
+    match perform::<BlockPayload>(importer, SnapshotImportJob::Seal(manifest_of(export.manifest(), &genesis))).unwrap() {
+        Some(ExchangeInput::ImportSealed { outcome }) => (sizes, outcome),
         other => panic!("{other:?}"),
     }
 }
@@ -100,7 +100,7 @@ fn records_of_pins_share_the_chunks_of_rows_and_arrive_whole() {
     let mut target = open();
     let (sizes, sealed) = carry(&source, &mut target.importer(), 6);
     // A pin has three records when it is complete, a reference has one, and so have the totals.
-    assert_eq!((sizes, sealed), (vec![(6, 20), (6, 20), (6, 20), (2, 6)], Sealed::Whole));
+    assert_eq!((sizes, sealed), (vec![(6, 20), (6, 20), (6, 20), (2, 6)], SealOutcome::Whole));
     let state = source.state();
     target.install(state.position, state.chain).unwrap();
     let (source, target) = (source.reader(), target.reader());
@@ -114,7 +114,7 @@ fn records_of_pins_share_the_chunks_of_rows_and_arrive_whole() {
 fn references_without_any_block_come_with_the_only_chunk() {
     let source = filled(0, 3);
     let mut target = open();
-    assert_eq!(carry(&source, &mut target.importer(), 6), (vec![(0, 4)], Sealed::Whole));
+    assert_eq!(carry(&source, &mut target.importer(), 6), (vec![(0, 4)], SealOutcome::Whole));
     target.install(source.state().position, source.state().chain).unwrap();
     let name = Label::new("1").unwrap();
     let found: Option<Reference> = target.reader().reference(&name).unwrap().value;
@@ -126,14 +126,14 @@ fn many_records_over_few_blocks_come_in_bounded_chunks() {
     for blocks in 0..3 {
         let mut source = filled(blocks, 0);
         let reference = |number: u32| {
-            let target = Some(Target(Cid::v1(Codec::RAW, leaf(number).multihash)));
+            let target = Some(ReferenceTarget(Cid::v1(Codec::RAW, leaf(number).multihash)));
             let name = Label::new(format!("{number:0250}")).unwrap();
-            GraphCommand::MoveReference(ReferenceChange { name, expected: None, target }).into()
+            DagCommand::MoveReference(ReferenceChange { name, expected: None, target }).into()
         };
         (0..50).for_each(|batch| apply(&mut source, (batch * 100..(batch + 1) * 100).map(reference)));
         let mut target = open();
         let (sizes, sealed) = carry(&source, &mut target.importer(), 6);
-        assert_eq!(sealed, Sealed::Whole);
+        assert_eq!(sealed, SealOutcome::Whole);
         let markers = sizes.iter().map(|(rows, _)| rows).sum::<usize>() - blocks as usize;
         assert!(markers > 0, "{sizes:?}");
         target.install(source.state().position, source.state().chain).unwrap();
@@ -150,7 +150,7 @@ fn a_marker_sorts_behind_all_blocks_needs_no_payload_and_lends_its_bond_to_no_bl
         assert!(Multihash::of(hash, b"block") < row.named.name, "{hash}");
     }
     assert!(needs_no_payload(&row.bond) && !needs_no_payload(&[]));
-    let received = |row| received_chunk(None, Rest::More, &encode_rows(&[row], &[]).into());
+    let received = |row| received_chunk(None, MoreRows::More, &encode_rows(&[row], &[]).into());
     received(sent_row(&row)).unwrap();
     row.named.name = leaf(0).multihash;
     received(sent_row(&row)).unwrap_err();
@@ -165,7 +165,7 @@ fn a_snapshot_without_gradual_pins_is_read_from_any_place() {
     let export = reader.export().unwrap();
     let middle = export.rows(None, 10).unwrap().next;
     let chunk = ExportReader::new(&export).unwrap().chunk(middle, 100, u64::MAX).unwrap().unwrap();
-    assert_eq!((chunk.rows.len(), chunk.rest, chunk.clients), (10, Rest::Nothing, Bytes::new()));
+    assert_eq!((chunk.rows.len(), chunk.rest, chunk.clients), (10, MoreRows::Nothing, Bytes::new()));
 }
 
 #[test]
@@ -179,8 +179,8 @@ fn wrong_records_cost_the_snapshot_and_not_the_member() {
     let mut extras = ChunkExtras::decode(&chunk.clients).unwrap();
     extras.records.reverse();
     chunk.clients = extras.encode();
-    assert!(matches!(perform::<BlockPayload>(&mut importer, Job::Import(chunk)), Ok(Some(Input::ChunkImported))));
+    assert!(matches!(perform::<BlockPayload>(&mut importer, SnapshotImportJob::Import(chunk)), Ok(Some(ExchangeInput::ChunkImported))));
     let manifest = manifest_of(export.manifest(), &Membership::default());
-    let sealed = perform::<BlockPayload>(&mut importer, Job::Seal(manifest)).unwrap();
-    assert!(matches!(sealed, Some(Input::ImportSealed { outcome: Sealed::Broken })));
+    let sealed = perform::<BlockPayload>(&mut importer, SnapshotImportJob::Seal(manifest)).unwrap();
+    assert!(matches!(sealed, Some(ExchangeInput::ImportSealed { outcome: SealOutcome::Broken })));
 }

@@ -10,12 +10,12 @@ use blockraft_types::{BodyDigest, BootNonce, EntryKind, Incarnation, NodeId, Ter
 use super::*;
 use crate::member::testing::WATCHDOG;
 use crate::payloads::ticket::PutId;
-use crate::payloads::{Config, Identity};
+use crate::payloads::{ExchangeConfig, ProcessIdentity};
 
 fn gate(inline: &Arc<InlinePending>) -> NodeGate {
-    let identity = Identity { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
-    let mut exchange = Exchange::new(identity, Config::for_ticks_of(10)).expect("the default bounds fit together");
-    exchange.step(Input::ReplayFinished { applied: LogIndex::ZERO });
+    let identity = ProcessIdentity { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
+    let mut exchange = Exchange::new(identity, ExchangeConfig::for_ticks_of(10)).expect("the default bounds fit together");
+    exchange.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
     let (effects, _) = mpsc::unbounded_channel();
     let (status, _) = watch::channel(exchange.status());
     NodeGate::new(exchange, LogIndex(3), Arc::clone(inline), effects, status, Arc::default())
@@ -33,10 +33,10 @@ fn the_log_isnt_compacted_beyond_what_the_data_plane_was_told_of_applying() {
     let block = Block::hash(HashCode::Sha2_256, vec![7; 100]);
     let name = *block.multihash();
     let index = LogIndex(4);
-    assert_eq!(gate.handle(Input::InlineApplied { index, payload: BlockPayload(block) }), GateChanges::default());
-    assert_eq!(gate.handle(Input::Applied { index, created: vec![name], deleted: vec![] }), GateChanges::default());
+    assert_eq!(gate.handle(ExchangeInput::InlineApplied { index, payload: BlockPayload(block) }), GateChanges::default());
+    assert_eq!(gate.handle(ExchangeInput::Applied { index, created: vec![name], deleted: vec![] }), GateChanges::default());
     assert_eq!(gate.compaction_floor(), LogIndex(3));
-    assert_eq!(gate.handle(Input::Stored { name, result: Ok(()) }), GateChanges::default());
+    assert_eq!(gate.handle(ExchangeInput::Stored { name, result: Ok(()) }), GateChanges::default());
     assert_eq!(gate.compaction_floor(), LogIndex(4));
 }
 
@@ -61,8 +61,8 @@ fn an_old_leaders_entry_is_dropped_without_the_one_that_took_its_place() {
     let mut gate = gate(&Arc::new(InlinePending::new(1_000)));
     let block = Block::hash(HashCode::Sha2_256, vec![7; 10_000]);
     let (name, length) = (*block.multihash(), 10_000);
-    gate.exchange.step(Input::InlineApplied { index: LogIndex(1), payload: BlockPayload(block) });
-    gate.exchange.step(Input::Stored { name, result: Ok(()) });
+    gate.exchange.step(ExchangeInput::InlineApplied { index: LogIndex(1), payload: BlockPayload(block) });
+    gate.exchange.step(ExchangeInput::Stored { name, result: Ok(()) });
     let put = Command::Put { multihash: name, length, inline: None };
     let body = batch::encode([put], batch::BatchLimits::default()).expect("one put fits");
     let entry = |term| {
@@ -110,14 +110,14 @@ fn entry_with(index: u64, body: Bytes) -> Entry {
 fn full_gate(inline: &Arc<InlinePending>, inline_bytes_max: u64) -> (NodeGate, Multihash) {
     let mut gate = gate(inline);
     gate.exchange = {
-        let identity = Identity { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
-        Exchange::new(identity, Config { inline_bytes_max, ..Config::for_ticks_of(10) })
+        let identity = ProcessIdentity { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
+        Exchange::new(identity, ExchangeConfig { inline_bytes_max, ..ExchangeConfig::for_ticks_of(10) })
             .expect("the bounds fit together")
     };
     let (block, _) = put(1);
     let name = *block.multihash();
-    gate.step(Input::InlineApplied { index: LogIndex(4), payload: BlockPayload(block) });
-    gate.step(Input::Stored { name, result: Err(crate::payloads::input::StoreFailure::Full) });
+    gate.step(ExchangeInput::InlineApplied { index: LogIndex(4), payload: BlockPayload(block) });
+    gate.step(ExchangeInput::Stored { name, result: Err(crate::payloads::input::StoreFailure::Full) });
     (gate, name)
 }
 
@@ -138,7 +138,7 @@ fn a_follower_whose_store_is_full_lets_bodies_wait_in_front_of_its_log() {
     assert_eq!(gate.admit(&[delete, put.clone()]), 1);
     assert_eq!(gate.tick().held, HeldChange::Unchanged);
     (0..100).for_each(|_| drop(gate.tick()));
-    gate.step(Input::Stored { name, result: Ok(()) });
+    gate.step(ExchangeInput::Stored { name, result: Ok(()) });
     assert_eq!(gate.tick().held, HeldChange::Recheck);
     assert_eq!(gate.admit(&[put]), 1);
 }
@@ -190,7 +190,7 @@ fn an_entry_that_waits_for_a_pending_block_asks_for_its_write() {
     let was_wanted = || pin!(inline.wanted()).poll(&mut Context::from_waker(Waker::noop())).is_ready();
     let by_name = |seed| Command::Put { multihash: *put(seed).0.multihash(), length: 100, inline: None };
     inline.add(LogIndex(4), &put(1).0.into());
-    gate.step(Input::InlineApplied { index: LogIndex(4), payload: BlockPayload(put(1).0) });
+    gate.step(ExchangeInput::InlineApplied { index: LogIndex(4), payload: BlockPayload(put(1).0) });
     for (seed, is_pending) in [(2, false), (1, true)] {
         assert_eq!(gate.admit(&[entry_of(5, by_name(seed))]), 0);
         assert_eq!(was_wanted(), is_pending);
@@ -210,9 +210,9 @@ fn an_inlined_block_is_not_delayed_if_an_entry_or_a_put_waits_for_it() {
     assert_eq!(gate.admit(&[entry_of(5, by_name)]), 0);
     for block in &blocks {
         inline.add(LogIndex(4), &block.clone().into());
-        drop(gate.handle(Input::InlineApplied { index: LogIndex(4), payload: BlockPayload(block.clone()) }));
+        drop(gate.handle(ExchangeInput::InlineApplied { index: LogIndex(4), payload: BlockPayload(block.clone()) }));
     }
-    drop(gate.handle(Input::Put { op: PutId(1), payload: BlockPayload(blocks[1].clone()) }));
+    drop(gate.handle(ExchangeInput::Put { op: PutId(1), payload: BlockPayload(blocks[1].clone()) }));
     assert_eq!(blocks.map(|block| inline.may_wait(block.multihash())), [false, false, true]);
 }
 
@@ -222,10 +222,10 @@ fn a_group_of_events_has_the_effects_and_the_changes_of_all_its_members() {
     let blocks = [1, 2].map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 100]));
     let names = blocks.each_ref().map(|block| *block.multihash());
     let (index, mut effects) = (LogIndex(4), Vec::new());
-    let inlined = blocks.into_iter().map(|block| Input::InlineApplied { index, payload: BlockPayload(block) });
-    let applied = Input::Applied { index, created: names.to_vec(), deleted: vec![] };
+    let inlined = blocks.into_iter().map(|block| ExchangeInput::InlineApplied { index, payload: BlockPayload(block) });
+    let applied = ExchangeInput::Applied { index, created: names.to_vec(), deleted: vec![] };
     assert_eq!(gate.handle_all(inlined.chain([applied]), |effect| effects.push(effect)), GateChanges::default());
-    assert!(matches!(effects[..], [Effect::Store { .. }, Effect::Store { .. }]));
+    assert!(matches!(effects[..], [ExchangeEffect::Store { .. }, ExchangeEffect::Store { .. }]));
 
     let tickets = [ProposalTicket(1), ProposalTicket(2)];
     for (ticket, multihash) in tickets.into_iter().zip(names) {
@@ -233,6 +233,6 @@ fn a_group_of_events_has_the_effects_and_the_changes_of_all_its_members() {
         let body = batch::encode([put], batch::BatchLimits::default()).expect("one put fits");
         assert_eq!(gate.admit_proposal(ticket, &body), Admission::Wait);
     }
-    assert_eq!(gate.handle_all(names.map(|name| Input::Stored { name, result: Ok(()) }), drop).released, tickets);
+    assert_eq!(gate.handle_all(names.map(|name| ExchangeInput::Stored { name, result: Ok(()) }), drop).released, tickets);
     assert_eq!(gate.compaction_floor(), index);
 }

@@ -8,31 +8,31 @@ use core::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::member::freshness::Moment;
+use crate::member::freshness::MonotonicTime;
 
 /// Follows the writes under way. A limit lasts for a while, so that all blocks of the next rounds go the same way.
 #[derive(Debug, Default)]
-pub struct Inlining {
-    until: Mutex<Until>,
+pub struct InliningPolicy {
+    until: Mutex<LimitDeadlines>,
     /// Whether short blocks are inlined under any load.
     keeps_short: AtomicBool,
 }
 
 /// When each limit ends, since the node's start.
 #[derive(Debug, Default)]
-struct Until {
+struct LimitDeadlines {
     short_only: Duration,
     tiny_only: Duration,
 }
 
-impl Inlining {
+impl InliningPolicy {
     /// Sets whether short blocks are inlined under any load.
     pub fn keep_short(&self, keeps: bool) {
         self.keeps_short.store(keeps, Ordering::Relaxed);
     }
 
     /// The longest block to inline, while `writes` with `bytes` are under way through this node.
-    pub fn bytes_max(&self, Moment(now): Moment, writes: usize, bytes: usize) -> u32 {
+    pub fn bytes_max(&self, MonotonicTime(now): MonotonicTime, writes: usize, bytes: usize) -> u32 {
         let mut until = self.until.lock();
         if FEW <= writes {
             until.short_only = now + LIMIT_TIME;
@@ -67,7 +67,7 @@ const LIMIT_TIME: Duration = Duration::from_millis(250);
 
 #[cfg(test)]
 mod tests {
-    use super::{FEW, Inlining, LIMIT_TIME, MANY, MANY_BYTES, Moment, SHORT_BYTES_MAX, TINY_BYTES_MAX};
+    use super::{FEW, InliningPolicy, LIMIT_TIME, MANY, MANY_BYTES, MonotonicTime, SHORT_BYTES_MAX, TINY_BYTES_MAX};
 
     #[test]
     fn a_limit_outlasts_its_load_and_then_ends() {
@@ -78,10 +78,10 @@ mod tests {
             (MANY, MANY_BYTES - 1, SHORT_BYTES_MAX),
             (MANY, MANY_BYTES, TINY_BYTES_MAX),
         ] {
-            let inlining = Inlining::default();
-            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME), writes, bytes), limit);
-            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 3 / 2), 0, 0), limit);
-            assert_eq!(inlining.bytes_max(Moment(LIMIT_TIME * 2), 0, 0), u32::MAX);
+            let inlining = InliningPolicy::default();
+            assert_eq!(inlining.bytes_max(MonotonicTime(LIMIT_TIME), writes, bytes), limit);
+            assert_eq!(inlining.bytes_max(MonotonicTime(LIMIT_TIME * 3 / 2), 0, 0), limit);
+            assert_eq!(inlining.bytes_max(MonotonicTime(LIMIT_TIME * 2), 0, 0), u32::MAX);
         }
     }
 }

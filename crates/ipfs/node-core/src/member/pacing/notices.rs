@@ -12,17 +12,17 @@ use std::collections::BTreeMap;
 use blockraft_types::message::{Heartbeat, ReadRound};
 use blockraft_types::{GroupId, Message, NodeId, Term};
 
-use crate::member::freshness::Moment;
+use crate::member::freshness::MonotonicTime;
 
 /// Decides which notices wait, for up to twice [`HOLD`].
 #[derive(Debug, Default)]
-pub struct Notices {
-    peers: BTreeMap<NodeId, Peer>,
+pub struct NoticePacer {
+    peers: BTreeMap<NodeId, PeerNoticeState>,
 }
 
 /// A notice that was held.
 #[derive(Clone, Copy, Debug)]
-pub struct Notice {
+pub struct CommitNotice {
     /// The follower.
     pub to: NodeId,
     /// The group.
@@ -33,34 +33,34 @@ pub struct Notice {
 
 /// What happens to a message.
 #[derive(Clone, Copy, Debug)]
-pub enum Passage {
-    /// The message is held. Call [`Notices::take_overdue`] now and after each [`HOLD`], while any notice is held.
+pub enum NoticeAction {
+    /// The message is held. Call [`NoticePacer::take_overdue`] now and after each [`HOLD`], while any notice is held.
     Held,
     /// Send the notice, if any, and then the message.
-    After(Option<Notice>),
+    After(Option<CommitNotice>),
 }
 
 #[derive(Debug, Default)]
-struct Peer {
+struct PeerNoticeState {
     /// Of the last heartbeat.
     round: Option<(Term, ReadRound)>,
     /// When the last notice was due, unless an append has followed.
     noticed_at: Option<Duration>,
     /// Whether an append followed the last notice within [`HOLD`].
     appends_follow: bool,
-    held: Option<Held>,
+    held: Option<HeldNotice>,
 }
 
 #[derive(Debug)]
-struct Held {
-    notice: Notice,
+struct HeldNotice {
+    notice: CommitNotice,
     /// Whether the notice was held at the last look for overdue notices.
     is_overdue: bool,
 }
 
-impl Notices {
+impl NoticePacer {
     /// Decides about an outgoing message.
-    pub fn pass(&mut self, Moment(now): Moment, to: NodeId, group: GroupId, message: &Message) -> Passage {
+    pub fn pass(&mut self, MonotonicTime(now): MonotonicTime, to: NodeId, group: GroupId, message: &Message) -> NoticeAction {
         let peer = self.peers.entry(to).or_default();
         let held = peer.held.take();
         match *message {
@@ -73,8 +73,8 @@ impl Notices {
                 }
                 if peer.appends_follow {
                     let is_overdue = held.is_some_and(|held| held.is_overdue);
-                    peer.held = Some(Held { notice: Notice { to, group, heartbeat }, is_overdue });
-                    return Passage::Held;
+                    peer.held = Some(HeldNotice { notice: CommitNotice { to, group, heartbeat }, is_overdue });
+                    return NoticeAction::Held;
                 }
             }
             Message::AppendEntries(_) => {
@@ -82,13 +82,13 @@ impl Notices {
                     peer.appends_follow = now < noticed_at + HOLD;
                 }
             }
-            _ => return Passage::After(held.map(|held| held.notice)),
+            _ => return NoticeAction::After(held.map(|held| held.notice)),
         }
-        Passage::After(None)
+        NoticeAction::After(None)
     }
 
     /// Sends the notices that were held at the last call. Returns whether others remain.
-    pub fn take_overdue(&mut self, mut send: impl FnMut(Notice)) -> bool {
+    pub fn take_overdue(&mut self, mut send: impl FnMut(CommitNotice)) -> bool {
         for peer in self.peers.values_mut() {
             if let Some(held) = peer.held.take_if(|held| core::mem::replace(&mut held.is_overdue, true)) {
                 peer.appends_follow = false;

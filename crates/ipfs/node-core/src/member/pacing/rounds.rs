@@ -6,13 +6,13 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::{AnyCommand, Command, GraphCommand, Request};
+use blockraft_catalog::{AnyCommand, Command, DagCommand, Request};
 
-use crate::member::freshness::Moment;
+use crate::member::freshness::MonotonicTime;
 
 /// Decides when the next round begins.
 #[derive(Clone, Debug, Default)]
-pub struct Schedule {
+pub struct RoundSchedule {
     /// The writes in rounds that haven't ended.
     open: usize,
     /// Rises when rounds hang, so that they no longer count.
@@ -25,17 +25,17 @@ pub struct Schedule {
     expected: Option<(usize, Duration)>,
 }
 
-/// Writes of a round, to be [ended](Schedule::end) once.
+/// Writes of a round, to be [ended](RoundSchedule::end) once.
 #[derive(Clone, Copy, Debug)]
 pub struct OpenWrites {
     epoch: u64,
     writes: usize,
 }
 
-impl Schedule {
+impl RoundSchedule {
     /// Until when the next round waits; `None` if the round is due. `waiting` has the writes of each caller, and zero for a
     /// caller that must not wait. Ask again after each new caller, and after the end of each round.
-    pub fn wait(&mut self, Moment(now): Moment, waiting: impl Iterator<Item = usize>) -> Option<Moment> {
+    pub fn wait(&mut self, MonotonicTime(now): MonotonicTime, waiting: impl Iterator<Item = usize>) -> Option<MonotonicTime> {
         let (writes, is_urgent) =
             waiting.fold((0, false), |(sum, is_urgent), writes| (sum + writes, is_urgent || writes == 0));
         if 0 < self.open && self.begun + WAIT_MAX <= now {
@@ -49,11 +49,11 @@ impl Schedule {
         } else {
             (self.open + writes, WRITES_MAX, self.begun + WAIT_MAX)
         };
-        (!is_urgent && WRITES_MIN <= load && writes < whole && now < until).then_some(Moment(until))
+        (!is_urgent && WRITES_MIN <= load && writes < whole && now < until).then_some(MonotonicTime(until))
     }
 
     /// Begins a round with so many writes.
-    pub const fn begin(&mut self, Moment(now): Moment, writes: usize) -> OpenWrites {
+    pub const fn begin(&mut self, MonotonicTime(now): MonotonicTime, writes: usize) -> OpenWrites {
         self.open += writes;
         (self.begun, self.writes, self.expected) = (now, self.open, None);
         OpenWrites { epoch: self.epoch, writes }
@@ -73,7 +73,7 @@ pub fn writes_of(request: &Request) -> usize {
     match request.command {
         AnyCommand::Basic(Command::Put { length, .. }) => usize::from(length as usize <= SMALL_BYTES_MAX),
         AnyCommand::Basic(Command::Delete { .. }) => 1,
-        AnyCommand::Graph(GraphCommand::Request(ref command)) => usize::from(command.pins_leaf()),
+        AnyCommand::Graph(DagCommand::Request(ref command)) => usize::from(command.pins_leaf()),
         _ => 0,
     }
 }

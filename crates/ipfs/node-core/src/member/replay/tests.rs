@@ -12,7 +12,7 @@ fn of_a_store_that_cannot_tell_nothing_is_taken_for_there() {
     let table: Arc<dyn Table> = Arc::new(MemoryTable::new());
     let rows = Catalog::open(table, GroupId(0), ChainDigest::from_bytes([7; 16])).expect("a new one").reader();
     let name = *Block::hash(HashCode::Blake3, "a block").multihash();
-    let spoken = vec![Spoken { named: Named { name, length: 7 }, index: LogIndex(1) }];
+    let spoken = vec![ReferencedBlock { named: BlockDescriptor { name, length: 7 }, index: LogIndex(1) }];
     let blocks = MemoryStore::new();
     let lost = |applied| lost(&blocks, &rows, LogIndex(applied), spoken.clone()).now_or_never().expect("in memory");
     assert_eq!(lost(0).expect("readable"), spoken);
@@ -28,7 +28,7 @@ fn an_inlined_block_with_a_rotten_copy_is_stored_again() {
     let blocks = MemoryStore::new();
     blocks.put_many(&[rotten.clone(), intact.clone()]).now_or_never().expect("in memory").expect("stored");
     assert!(blocks.damage(rotten.multihash()));
-    let log = Unstored { reader: MemoryDisk::new().open().reader(), group: GroupId(0), blocks: &blocks };
+    let log = InlinedBlockSource { reader: MemoryDisk::new().open().reader(), group: GroupId(0), blocks: &blocks };
     let unstored = log.without_copy(vec![(LogIndex(1), rotten.clone().into()), (LogIndex(2), intact.into())]);
     let unstored = unstored.now_or_never().expect("in memory").into_iter();
     assert_eq!(Vec::from_iter(unstored.map(|(index, block)| (index, block.verify()))), [(LogIndex(1), Ok(rotten))]);

@@ -1,17 +1,17 @@
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_catalog::{ClusterVersion, GraphCommand, PinId, batch};
+use blockraft_catalog::{ClusterVersion, DagCommand, PinId, batch};
 use blockraft_types::LogIndex;
 
 use super::*;
 
-fn put(asker: u32) -> Submission<u32> {
+fn put(asker: u32) -> QueuedCommand<u32> {
     let multihash = Multihash::of(HashCode::Sha2_256, &asker.to_le_bytes());
-    Submission { request: Command::Put { multihash, length: 4, inline: None }.into(), asker }
+    QueuedCommand { request: Command::Put { multihash, length: 4, inline: None }.into(), asker }
 }
 
-fn delete(asker: u32) -> Submission<u32> {
+fn delete(asker: u32) -> QueuedCommand<u32> {
     let multihash = Multihash::of(HashCode::Sha2_256, &asker.to_le_bytes());
-    Submission { request: Command::Delete { multihash }.into(), asker }
+    QueuedCommand { request: Command::Delete { multihash }.into(), asker }
 }
 
 #[test]
@@ -26,9 +26,9 @@ fn puts_and_deletes_never_share_an_entry() {
 
 #[test]
 fn steps_of_pins_share_an_entry_with_deletes_but_not_with_puts_or_a_raise_of_the_version() {
-    let graph = |command: GraphCommand, asker| Submission { request: command.into(), asker };
-    let advance = |asker| graph(GraphCommand::AdvancePin { pin: PinId { opened: LogIndex(1), number: asker } }, asker);
-    let raise = graph(GraphCommand::Request(RequestCommand::RaiseVersion(ClusterVersion::NEWEST)), 5);
+    let graph = |command: DagCommand, asker| QueuedCommand { request: command.into(), asker };
+    let advance = |asker| graph(DagCommand::AdvancePin { pin: PinId { opened: LogIndex(1), number: asker } }, asker);
+    let raise = graph(DagCommand::Request(RequestCommand::RaiseVersion(ClusterVersion::NEWEST)), 5);
     let mut gathered = vec![advance(1), delete(2), put(3), raise, advance(4)];
     let filled = fill(&mut gathered, BatchLimits::default());
     assert_eq!(filled.askers, [1, 2, 4]);

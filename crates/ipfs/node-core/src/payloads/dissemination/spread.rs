@@ -4,17 +4,17 @@ use blockraft_types::NodeId;
 
 /// The state of one block at each member. A group has few members, so a list is the fastest map.
 #[derive(Debug, Default)]
-pub(super) struct Spread(Vec<Member>);
+pub(super) struct BlockPlacement(Vec<MemberPlacement>);
 
 #[derive(Clone, Copy, Debug)]
-struct Member {
+struct MemberPlacement {
     node: NodeId,
     holds: bool,
-    ask: Option<Ask>,
+    ask: Option<StoreRequestState>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Ask {
+pub(super) enum StoreRequestState {
     /// The push with this counter is under way, or its receipt came.
     Pushed {
         counter: u64,
@@ -32,7 +32,7 @@ pub(super) enum Ask {
     },
 }
 
-impl Spread {
+impl BlockPlacement {
     /// Whether `node` has a durable copy.
     pub(super) fn holds(&self, node: NodeId) -> bool {
         self.find(node).is_some_and(|member| member.holds)
@@ -46,11 +46,11 @@ impl Spread {
         self.change(node, |member| member.holds = true);
     }
 
-    pub(super) fn ask(&self, node: NodeId) -> Option<Ask> {
+    pub(super) fn ask(&self, node: NodeId) -> Option<StoreRequestState> {
         self.find(node)?.ask
     }
 
-    pub(super) fn set_ask(&mut self, node: NodeId, ask: Ask) {
+    pub(super) fn set_ask(&mut self, node: NodeId, ask: StoreRequestState) {
         self.change(node, |member| member.ask = Some(ask));
     }
 
@@ -61,33 +61,33 @@ impl Spread {
     /// Forgets the pushes that failed up to the tick `last`, so that these members are asked again.
     pub(super) fn forget_failures(&mut self, last: u64) {
         for member in &mut self.0 {
-            member.ask.take_if(|ask| matches!(ask, Ask::Failed { at } if *at <= last));
+            member.ask.take_if(|ask| matches!(ask, StoreRequestState::Failed { at } if *at <= last));
         }
     }
 
     /// Gives up all places in the queues of lanes.
     pub(super) fn leave_queues(&mut self) {
-        for member in self.0.iter_mut().filter(|member| member.ask == Some(Ask::Queued)) {
-            member.ask = Some(Ask::Skipped);
+        for member in self.0.iter_mut().filter(|member| member.ask == Some(StoreRequestState::Queued)) {
+            member.ask = Some(StoreRequestState::Skipped);
         }
     }
 
     /// Whether each of `targets` has the block, or a push on its way.
     pub(super) fn reaches(&self, targets: &[NodeId]) -> bool {
         let is_reached =
-            |member: &Member| member.holds || matches!(member.ask, Some(Ask::Pushed { .. } | Ask::Late { .. }));
+            |member: &MemberPlacement| member.holds || matches!(member.ask, Some(StoreRequestState::Pushed { .. } | StoreRequestState::Late { .. }));
         targets.iter().all(|node| self.find(*node).is_some_and(is_reached))
     }
 
-    fn find(&self, node: NodeId) -> Option<&Member> {
+    fn find(&self, node: NodeId) -> Option<&MemberPlacement> {
         self.0.iter().find(|member| member.node == node)
     }
 
-    fn change(&mut self, node: NodeId, change: impl FnOnce(&mut Member)) {
+    fn change(&mut self, node: NodeId, change: impl FnOnce(&mut MemberPlacement)) {
         if let Some(member) = self.0.iter_mut().find(|member| member.node == node) {
             return change(member);
         }
-        let mut member = Member { node, holds: false, ask: None };
+        let mut member = MemberPlacement { node, holds: false, ask: None };
         change(&mut member);
         self.0.push(member);
     }

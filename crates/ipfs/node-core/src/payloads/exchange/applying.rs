@@ -3,17 +3,17 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 
-use crate::payloads::effect::Space;
+use crate::payloads::effect::WriteSpace;
 use crate::payloads::exchange::Exchange;
-use crate::payloads::kept_log::Cost;
+use crate::payloads::kept_log::RetentionCost;
 use crate::payloads::ledger::LogEnd;
-use crate::payloads::ledger::record::Waiter;
+use crate::payloads::ledger::record::PayloadWaiter;
 use crate::payloads::payload::Payload;
 
 impl<P: Payload> Exchange<P> {
     pub(super) fn entry_applied(&mut self, index: LogIndex, created: &[Multihash], deleted: &[Multihash]) {
         self.applied = self.applied.max(index);
-        self.exports.charge(index, Cost::of_commands(created.len() + deleted.len()));
+        self.exports.charge(index, RetentionCost::of_commands(created.len() + deleted.len()));
         for name in created {
             self.ledger.created(*name);
         }
@@ -27,8 +27,8 @@ impl<P: Payload> Exchange<P> {
     }
 
     pub(super) fn inline_applied(&mut self, index: LogIndex, payload: P) {
-        self.exports.charge(index, Cost { bytes: payload.length().into(), deleted_blocks: 0 });
+        self.exports.charge(index, RetentionCost { bytes: payload.length().into(), deleted_blocks: 0 });
         let place = self.inlines.add(index, payload.clone());
-        self.ledger.store(payload, Waiter::Inline(place), Space::Common, &mut self.out);
+        self.ledger.store(payload, PayloadWaiter::Inline(place), WriteSpace::Common, &mut self.out);
     }
 }

@@ -3,10 +3,10 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 
-use crate::payloads::effect::Space;
+use crate::payloads::effect::WriteSpace;
 use crate::payloads::exchange::Exchange;
-use crate::payloads::ledger::Presence;
-use crate::payloads::ledger::record::Waiter;
+use crate::payloads::ledger::LocalPresence;
+use crate::payloads::ledger::record::PayloadWaiter;
 use crate::payloads::payload::Payload;
 use crate::payloads::ticket::CheckTicket;
 
@@ -38,7 +38,7 @@ impl<P: Payload> Exchange<P> {
     /// Whether the store is at work on any of the blocks.
     #[must_use]
     pub fn is_busy_with(&self, names: &[Multihash]) -> bool {
-        names.iter().any(|name| self.ledger.presence(*name) == Presence::Busy)
+        names.iter().any(|name| self.ledger.presence(*name) == LocalPresence::Busy)
     }
 
     /// The blocks whose repair is under way.
@@ -53,11 +53,11 @@ impl<P: Payload> Exchange<P> {
         self.ledger.compacted_through()
     }
 
-    /// As [`Input::Repair`](crate::payloads::Input::Repair), with a good copy at hand.
+    /// As [`ExchangeInput::Repair`](crate::payloads::ExchangeInput::Repair), with a good copy at hand.
     pub fn repair_with(&mut self, payload: P) {
         self.repair(payload.named());
         if self.repairs.is_open(payload.name()) {
-            self.ledger.store(payload, Waiter::Fetch, Space::Common, &mut self.out);
+            self.ledger.store(payload, PayloadWaiter::Fetch, WriteSpace::Common, &mut self.out);
         }
         self.draw_consequences();
     }

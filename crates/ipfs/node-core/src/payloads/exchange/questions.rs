@@ -3,10 +3,10 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 
-use crate::payloads::debt::Debt;
+use crate::payloads::debt::ReplicationLag;
 use crate::payloads::exchange::Exchange;
 use crate::payloads::payload::Payload;
-use crate::payloads::status::{SnapshotImportStatus, Status, StoreStatus};
+use crate::payloads::status::{SnapshotImportStatus, ExchangeStatus, StoreStatus};
 
 impl<P: Payload> Exchange<P> {
     /// Whether a repair could get any member's copy: all members are connected, and the store has room.
@@ -92,17 +92,17 @@ impl<P: Payload> Exchange<P> {
         self.gate.lacks(name) || 0 < self.proposals.waiting_for(name)
     }
 
-    /// At the leader, the lag of every member according to the last [measurement](crate::payloads::Input::Measured); empty
+    /// At the leader, the lag of every member according to the last [measurement](crate::payloads::ExchangeInput::Measured); empty
     /// elsewhere.
     #[must_use]
-    pub fn debts(&self) -> Vec<Debt> {
+    pub fn debts(&self) -> Vec<ReplicationLag> {
         let Some(measure) = &self.measure else { return Vec::new() };
         // The log may have been compacted since.
         let compacted = measure.compacted.max(self.log.compacted());
         let debt = |node| {
             let matched = measure.matched.get(&node).copied().unwrap_or(LogIndex::ZERO);
             let bytes = if matched < compacted { measure.state_bytes } else { self.log.bytes_after(matched) };
-            Debt { node, bytes, entries: measure.last.0.saturating_sub(matched.0) }
+            ReplicationLag { node, bytes, entries: measure.last.0.saturating_sub(matched.0) }
         };
         self.view.members().map(debt).collect()
     }
@@ -115,9 +115,9 @@ impl<P: Payload> Exchange<P> {
 
     /// The current counts and bytes, with their limits.
     #[must_use]
-    pub fn status(&self) -> Status {
+    pub fn status(&self) -> ExchangeStatus {
         let (staged_blocks, staged_bytes) = self.ledger.staged();
-        Status {
+        ExchangeStatus {
             bounds: self.config.clone(),
             names: self.ledger.len(),
             log_names: self.log.len(),

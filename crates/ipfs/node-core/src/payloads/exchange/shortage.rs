@@ -3,10 +3,10 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
 
-use crate::payloads::effect::{Effect, Space};
+use crate::payloads::effect::{ExchangeEffect, WriteSpace};
 use crate::payloads::exchange::Exchange;
-use crate::payloads::ledger::record::Waiter;
-use crate::payloads::payload::{Named, Payload};
+use crate::payloads::ledger::record::PayloadWaiter;
+use crate::payloads::payload::{BlockDescriptor, Payload};
 
 impl<P: Payload> Exchange<P> {
     /// Follows up a write that failed for lack of space; to be called after each tick.
@@ -19,11 +19,11 @@ impl<P: Payload> Exchange<P> {
     pub fn watch_room(&mut self, hash: impl FnOnce(Vec<u8>) -> Option<P>) {
         let Some(refused) = self.ledger.refused() else { return self.room_watch.end_shortage() };
         let Some(notice) = self.room_watch.next_notice(self.now, &self.tickets) else { return };
-        self.out.extend(self.view.targets().iter().map(|&to| Effect::Send { to, message: notice.clone() }));
+        self.out.extend(self.view.targets().iter().map(|&to| ExchangeEffect::Send { to, message: notice.clone() }));
         if !self.is_full()
             && let Some(probe) = self.room_watch.begin_probe(refused, &mut self.tickets, hash)
         {
-            self.ledger.store(probe, Waiter::Probe, Space::Common, &mut self.out);
+            self.ledger.store(probe, PayloadWaiter::Probe, WriteSpace::Common, &mut self.out);
             self.draw_consequences();
         }
     }
@@ -62,7 +62,7 @@ impl<P: Payload> Exchange<P> {
     }
 
     /// Passes a page of the store to the import that makes room, or to the sweep.
-    pub(super) fn store_listed(&mut self, entries: Vec<Named>, next: Option<Multihash>) {
+    pub(super) fn store_listed(&mut self, entries: Vec<BlockDescriptor>, next: Option<Multihash>) {
         if self.reclamation.end_loan() {
             return self.importing(|import, round| import.listed(entries, next, round));
         }

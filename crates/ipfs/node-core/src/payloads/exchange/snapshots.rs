@@ -3,11 +3,11 @@
 use blockraft_types::{LostTail, NodeId, Position};
 
 use crate::payloads::exchange::Exchange;
-use crate::payloads::input::Input;
+use crate::payloads::input::ExchangeInput;
 use crate::payloads::ledger::LogEnd;
-use crate::payloads::message::Message;
+use crate::payloads::message::ExchangeMessage;
 use crate::payloads::payload::Payload;
-use crate::payloads::snapshot_import::{Round, SnapshotImport};
+use crate::payloads::snapshot_import::{ImportContext, SnapshotImport};
 use crate::payloads::ticket::ExportTicket;
 
 impl<P: Payload> Exchange<P> {
@@ -18,53 +18,53 @@ impl<P: Payload> Exchange<P> {
         self.reclamation.log_lost(lost);
     }
 
-    pub(super) fn step_snapshot(&mut self, input: Input<P>) {
+    pub(super) fn step_snapshot(&mut self, input: ExchangeInput<P>) {
         match input {
-            Input::SnapshotOffered { from, least } => {
+            ExchangeInput::SnapshotOffered { from, least } => {
                 self.importing(|import, round| import.offered(from, least, round));
             }
-            Input::ExportReady { export, manifest } => {
+            ExchangeInput::ExportReady { export, manifest } => {
                 self.exports.opened(export, manifest, &self.tickets, &mut self.out);
             }
-            Input::ChunkSent { export } => self.exports.chunk_sent(export, self.now),
-            Input::ChunkArrived { from: _, export, chunk } => {
+            ExchangeInput::ChunkSent { export } => self.exports.chunk_sent(export, self.now),
+            ExchangeInput::ChunkArrived { from: _, export, chunk } => {
                 self.importing(|import, round| import.arrived(export, chunk, round));
             }
-            Input::ChunkImported => self.importing(SnapshotImport::imported),
-            Input::ImportSealed { outcome } => self.importing(|import, round| import.sealed(outcome, round)),
-            Input::ImportCleared => self.reclamation.sweep_again(self.now),
-            Input::SnapshotInstalled { position } => {
+            ExchangeInput::ChunkImported => self.importing(SnapshotImport::imported),
+            ExchangeInput::ImportSealed { outcome } => self.importing(|import, round| import.sealed(outcome, round)),
+            ExchangeInput::ImportCleared => self.reclamation.sweep_again(self.now),
+            ExchangeInput::SnapshotInstalled { position } => {
                 self.installed(position);
                 self.importing(|import, round| import.installed(position, round));
             }
-            Input::SnapshotUnneeded { position } => {
+            ExchangeInput::SnapshotUnneeded { position } => {
                 self.importing(|import, round| import.unneeded(position, round));
             }
             _ => {}
         }
     }
 
-    pub(super) fn receive_snapshot(&mut self, from: NodeId, message: Message) {
+    pub(super) fn receive_snapshot(&mut self, from: NodeId, message: ExchangeMessage) {
         match message {
             // The peer may have asked before the removal. After a forced recovery beside a living majority, the peer still
             // belongs to the majority, whose log differs from here on.
-            Message::SnapshotWanted(_) if self.view.is_removed(from) => {}
-            Message::SnapshotWanted(wanted) => {
+            ExchangeMessage::SnapshotWanted(_) if self.view.is_removed(from) => {}
+            ExchangeMessage::SnapshotWanted(wanted) => {
                 let moment = (self.now, self.applied, &self.config);
                 self.exports.wanted(from, wanted, moment, (&mut self.tickets, &mut self.out));
             }
-            Message::ExportOpened(opened) => self.importing(|import, round| import.opened(from, opened, round)),
-            Message::ChunkWanted(wanted) => {
+            ExchangeMessage::ExportOpened(opened) => self.importing(|import, round| import.opened(from, opened, round)),
+            ExchangeMessage::ChunkWanted(wanted) => {
                 let rooms = (&self.tickets, &mut self.out);
                 self.exports.chunk_wanted(from, wanted, (self.now, &self.config), rooms);
             }
-            Message::ExportGone(export) => self.importing(|import, round| import.gone(export, round)),
-            Message::ExportClosed(export) => {
+            ExchangeMessage::ExportGone(export) => self.importing(|import, round| import.gone(export, round)),
+            ExchangeMessage::ExportClosed(export) => {
                 if let Some(counter) = self.tickets.own(export) {
                     self.exports.closed(from, ExportTicket(counter), &mut self.out);
                 }
             }
-            Message::ExportNeeded(needed) => {
+            ExchangeMessage::ExportNeeded(needed) => {
                 let rooms = (&self.tickets, &mut self.out);
                 self.exports.needed(from, needed, (self.now, self.applied), rooms);
             }
@@ -102,9 +102,9 @@ impl<P: Payload> Exchange<P> {
         self.reclamation.sweep_again(self.now);
     }
 
-    pub(super) fn importing(&mut self, act: impl FnOnce(&mut SnapshotImport, &mut Round<'_, P>)) {
+    pub(super) fn importing(&mut self, act: impl FnOnce(&mut SnapshotImport, &mut ImportContext<'_, P>)) {
         self.may_fetch = true;
-        let mut round = Round {
+        let mut round = ImportContext {
             now: self.now,
             config: &self.config,
             view: &self.view,

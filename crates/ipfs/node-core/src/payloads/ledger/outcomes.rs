@@ -1,33 +1,33 @@
 //! What the result of a write or a removal says about the store as a whole.
 
-use crate::payloads::effect::Space;
+use crate::payloads::effect::WriteSpace;
 use crate::payloads::input::StoreFailure;
-use crate::payloads::ledger::Ledger;
-use crate::payloads::ledger::record::{Grace, State};
-use crate::payloads::payload::{Named, Payload};
+use crate::payloads::ledger::BlockLedger;
+use crate::payloads::ledger::record::{GraceState, StorageState};
+use crate::payloads::payload::{BlockDescriptor, Payload};
 
-impl<P: Payload> Ledger<P> {
+impl<P: Payload> BlockLedger<P> {
     pub(crate) fn assume_full(&mut self, length: u32) {
         self.room.assume_full(length);
     }
 
-    pub(super) fn note_write(&mut self, length: u32, space: Space, result: Result<(), StoreFailure>) {
-        if result.is_ok() && space == Space::Common {
+    pub(super) fn note_write(&mut self, length: u32, space: WriteSpace, result: Result<(), StoreFailure>) {
+        if result.is_ok() && space == WriteSpace::Common {
             self.room.accept();
         }
         self.note_failure(length, result);
     }
 
     /// A stored probe is reclaimed at once, and a refused probe is forgotten.
-    pub(super) fn note_probe(&mut self, probe: Named, result: Result<(), StoreFailure>) {
+    pub(super) fn note_probe(&mut self, probe: BlockDescriptor, result: Result<(), StoreFailure>) {
         let Some(record) = self.records.get_mut(&probe.name) else { return };
         match result {
             Ok(()) => {
-                record.grace = Grace::Forfeited;
+                record.grace = GraceState::Forfeited;
                 self.room.probe_succeeded(self.now);
             }
             Err(StoreFailure::Full) => {
-                record.state = State::Absent;
+                record.state = StorageState::Absent;
                 self.room.probe_failed();
             }
             Err(StoreFailure::Poisoned) => self.poisoned = true,

@@ -2,13 +2,13 @@
 
 use blockraft_blocks::Multihash;
 
-use crate::payloads::effect::Effect;
-use crate::payloads::ledger::Ledger;
-use crate::payloads::ledger::record::{Grace, Row, State};
+use crate::payloads::effect::ExchangeEffect;
+use crate::payloads::ledger::BlockLedger;
+use crate::payloads::ledger::record::{GraceState, CatalogVisibility, StorageState};
 use crate::payloads::payload::Payload;
 use crate::payloads::ticket::CheckTicket;
 
-impl<P: Payload> Ledger<P> {
+impl<P: Payload> BlockLedger<P> {
     /// Takes up to `limit` due blocks for a row question with `ticket`.
     pub(crate) fn check_due(&mut self, ticket: CheckTicket, limit: usize) -> Vec<Multihash> {
         let names: Vec<Multihash> = core::iter::from_fn(|| self.due.pop(self.now)).take(limit).collect();
@@ -23,18 +23,18 @@ impl<P: Payload> Ledger<P> {
 
     /// Handles the answer for a name: reclaims a block without a row, unless a lease, an entry or a put came in
     /// between.
-    pub(crate) fn row_checked(&mut self, name: Multihash, ticket: CheckTicket, absent: bool, out: &mut Vec<Effect<P>>) {
+    pub(crate) fn row_checked(&mut self, name: Multihash, ticket: CheckTicket, absent: bool, out: &mut Vec<ExchangeEffect<P>>) {
         let Some(record) = self.records.get_mut(&name).filter(|record| record.check == Some(ticket)) else {
             return;
         };
         record.check = None;
         if !absent {
-            record.row = Row::Visible;
+            record.row = CatalogVisibility::Visible;
             record.staged_since = None;
-        } else if record.row == Row::Absent || record.staged_since.is_some() {
-            record.state = State::Reclaiming;
+        } else if record.row == CatalogVisibility::Absent || record.staged_since.is_some() {
+            record.state = StorageState::Reclaiming;
             self.reclaiming += 1;
-            out.push(Effect::Delete { name });
+            out.push(ExchangeEffect::Delete { name });
         } else {
             // An entry named the block, but its outcome is unknown after the restart: grant the grace period of a
             // staged block.
@@ -61,7 +61,7 @@ impl<P: Payload> Ledger<P> {
         }
         for name in victims {
             if let Some(record) = self.records.get_mut(&name) {
-                record.grace = Grace::Forfeited;
+                record.grace = GraceState::Forfeited;
                 self.settle(name);
             }
         }

@@ -3,16 +3,16 @@
 use blockraft_types::{LogIndex, NodeId, RemoteTicket};
 use smallvec::SmallVec;
 
-use crate::payloads::effect::{Space, StoreIntent};
-use crate::payloads::inline::InlinePlace;
-use crate::payloads::ledger::schedule::Due;
-use crate::payloads::ledger::staging::Charge;
+use crate::payloads::effect::{WriteSpace, StoreIntent};
+use crate::payloads::inline::InlineBodyId;
+use crate::payloads::ledger::schedule::ReclaimDeadline;
+use crate::payloads::ledger::staging::StagingCharge;
 use crate::payloads::status::LeaseCounts;
 use crate::payloads::ticket::CheckTicket;
 
 /// The purpose of a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Holder {
+pub enum LeaseHolder {
     /// A put or a proposal.
     Proposer,
     /// An entry held or admitted by the gate.
@@ -25,13 +25,13 @@ pub enum Holder {
 
 /// The component waiting for a payload to be durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Waiter {
+pub(crate) enum PayloadWaiter {
     /// The dissemination of a put at this node.
     Put,
     /// A peer waiting for the receipt of a push.
     Receipt { to: NodeId, ticket: RemoteTicket },
     /// An inlined body of an entry.
-    Inline(InlinePlace),
+    Inline(InlineBodyId),
     /// A fetch or a repair.
     Fetch,
     /// A write that only tests for room.
@@ -39,34 +39,34 @@ pub(crate) enum Waiter {
 }
 
 #[derive(Debug)]
-pub(super) struct Record<P> {
-    pub(super) state: State,
+pub(super) struct LedgerRecord<P> {
+    pub(super) state: StorageState,
     pub(super) length: u32,
     pub(super) leases: LeaseCounts,
     pub(super) log_entries: u32,
-    pub(super) row: Row,
+    pub(super) row: CatalogVisibility,
     /// The delete entry that must be compacted before the block may be reclaimed.
     pub(super) held_until: LogIndex,
     pub(super) staged_since: Option<u64>,
     /// Before this tick, a durable copy counts as intact. Later, the store must compare the copy with a new payload.
     pub(super) trusted_until: u64,
-    pub(super) grace: Grace,
+    pub(super) grace: GraceState,
     /// Bytes may exist without an answer from the store: an entry named the block, or a write failed half-way.
     pub(super) is_suspected: bool,
     /// The payload to write after the current operation. Boxed, since it is rare and would enlarge every record.
     pub(super) again: Option<Box<(P, StoreIntent)>>,
-    pub(super) waiters: SmallVec<Waiter, 1>,
+    pub(super) waiters: SmallVec<PayloadWaiter, 1>,
     pub(super) check: Option<CheckTicket>,
-    pub(super) due: Option<Due>,
+    pub(super) due: Option<ReclaimDeadline>,
     /// Set while the block is staged.
-    pub(super) charge: Option<Charge>,
+    pub(super) charge: Option<StagingCharge>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum StorageState {
     Unknown,
     Statting,
-    Storing(StoreIntent, Space),
+    Storing(StoreIntent, WriteSpace),
     Durable,
     Absent,
     Damaged,
@@ -74,14 +74,14 @@ pub(super) enum State {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Row {
+pub(super) enum CatalogVisibility {
     Unknown,
     Visible,
     Absent,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Grace {
+pub(super) enum GraceState {
     /// The grace period, or only the minimum age for an eviction if the block is surplus.
     Granted,
     /// The grace period, even if the block is surplus. A node that catches up may be about to need the orphans in its store.
@@ -90,18 +90,18 @@ pub(super) enum Grace {
     Forfeited,
 }
 
-impl<P> Record<P> {
+impl<P> LedgerRecord<P> {
     pub(super) fn new() -> Self {
         Self {
-            state: State::Unknown,
+            state: StorageState::Unknown,
             length: 0,
             leases: LeaseCounts { proposer: 0, gate: 0, reader: 0, transfer: 0 },
             log_entries: 0,
-            row: Row::Unknown,
+            row: CatalogVisibility::Unknown,
             held_until: LogIndex::ZERO,
             staged_since: None,
             trusted_until: 0,
-            grace: Grace::Granted,
+            grace: GraceState::Granted,
             is_suspected: false,
             again: None,
             waiters: SmallVec::new(),
@@ -113,20 +113,20 @@ impl<P> Record<P> {
 
     /// Whether the block is evicted as soon as it is old enough, because the staging area has no space for it.
     pub(super) fn awaits_eviction(&self) -> bool {
-        self.grace == Grace::Granted && self.charge == Some(Charge::Surplus)
+        self.grace == GraceState::Granted && self.charge == Some(StagingCharge::Surplus)
     }
 
     /// How the next write treats an existing copy: a copy known to be damaged is overwritten.
     pub(super) fn intent(&self) -> StoreIntent {
-        if self.state == State::Damaged { StoreIntent::Replace } else { StoreIntent::Keep }
+        if self.state == StorageState::Damaged { StoreIntent::Replace } else { StoreIntent::Keep }
     }
 }
 
-pub(super) const fn count(leases: &mut LeaseCounts, holder: Holder) -> &mut u64 {
+pub(super) const fn count(leases: &mut LeaseCounts, holder: LeaseHolder) -> &mut u64 {
     match holder {
-        Holder::Proposer => &mut leases.proposer,
-        Holder::Gate => &mut leases.gate,
-        Holder::Reader => &mut leases.reader,
-        Holder::Transfer => &mut leases.transfer,
+        LeaseHolder::Proposer => &mut leases.proposer,
+        LeaseHolder::Gate => &mut leases.gate,
+        LeaseHolder::Reader => &mut leases.reader,
+        LeaseHolder::Transfer => &mut leases.transfer,
     }
 }

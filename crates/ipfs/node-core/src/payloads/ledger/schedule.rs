@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use blockraft_blocks::Multihash;
 
-/// A block's place in the [`Schedule`].
+/// A block's place in the [`ReclaimSchedule`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Due {
+pub(super) struct ReclaimDeadline {
     /// The tick from which the block may be reclaimed.
     pub(super) tick: u64,
     pub(super) is_surplus: bool,
@@ -15,17 +15,17 @@ pub(super) struct Due {
 /// Surplus blocks have a queue of their own. There can be very many, and deleting them frees no staging space, so they
 /// must not delay the deletion of other blocks.
 #[derive(Debug, Default)]
-pub(super) struct Schedule {
+pub(super) struct ReclaimSchedule {
     regular: BTreeSet<(u64, Multihash)>,
     surplus: BTreeSet<(u64, Multihash)>,
 }
 
-impl Schedule {
-    pub(super) fn insert(&mut self, due: Due, name: Multihash) {
+impl ReclaimSchedule {
+    pub(super) fn insert(&mut self, due: ReclaimDeadline, name: Multihash) {
         self.queue(due).insert((due.tick, name));
     }
 
-    pub(super) fn remove(&mut self, due: Due, name: Multihash) {
+    pub(super) fn remove(&mut self, due: ReclaimDeadline, name: Multihash) {
         self.queue(due).remove(&(due.tick, name));
     }
 
@@ -41,7 +41,7 @@ impl Schedule {
         self.regular.iter().map(|(_, name)| name)
     }
 
-    const fn queue(&mut self, due: Due) -> &mut BTreeSet<(u64, Multihash)> {
+    const fn queue(&mut self, due: ReclaimDeadline) -> &mut BTreeSet<(u64, Multihash)> {
         if due.is_surplus { &mut self.surplus } else { &mut self.regular }
     }
 }

@@ -5,10 +5,10 @@
 //! finds it after a restart. The log and the store may hold far more of those than the limits allow. They count only as
 //! far as they fit, because otherwise the node would refuse every put until they are deleted.
 
-use crate::payloads::config::Config;
+use crate::payloads::config::ExchangeConfig;
 
 #[derive(Debug)]
-pub(super) struct Staging {
+pub(super) struct StagingBudget {
     pub(super) blocks: usize,
     pub(super) bytes: u64,
     pub(super) surplus_blocks: usize,
@@ -18,7 +18,7 @@ pub(super) struct Staging {
 
 /// How a staged block is accounted for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Charge {
+pub(super) enum StagingCharge {
     /// The block counts towards the limits, with this length.
     Counted(u32),
     /// The block was in the store already, and doesn't fit.
@@ -27,13 +27,13 @@ pub(super) enum Charge {
 
 /// Where the bytes of a staged block are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Location {
+pub(super) enum StagedLocation {
     Arriving,
     Stored,
 }
 
-impl Staging {
-    pub(super) const fn new(config: &Config) -> Self {
+impl StagingBudget {
+    pub(super) const fn new(config: &ExchangeConfig) -> Self {
         Self {
             blocks: 0,
             bytes: 0,
@@ -44,27 +44,27 @@ impl Staging {
     }
 
     /// Replaces a block's previous charge. A block that counts keeps counting for as long as it is staged.
-    pub(super) fn charge(&mut self, previous: Option<Charge>, length: u32, location: Location) -> Charge {
+    pub(super) fn charge(&mut self, previous: Option<StagingCharge>, length: u32, location: StagedLocation) -> StagingCharge {
         self.refund(previous);
-        let is_admitted = location == Location::Arriving || matches!(previous, Some(Charge::Counted(_)));
+        let is_admitted = location == StagedLocation::Arriving || matches!(previous, Some(StagingCharge::Counted(_)));
         let fits = self.blocks < self.blocks_max && self.bytes + u64::from(length) <= self.bytes_max;
         if is_admitted || fits {
             self.blocks += 1;
             self.bytes += u64::from(length);
-            Charge::Counted(length)
+            StagingCharge::Counted(length)
         } else {
             self.surplus_blocks += 1;
-            Charge::Surplus
+            StagingCharge::Surplus
         }
     }
 
-    pub(super) fn refund(&mut self, charge: Option<Charge>) {
+    pub(super) fn refund(&mut self, charge: Option<StagingCharge>) {
         match charge {
-            Some(Charge::Counted(length)) => {
+            Some(StagingCharge::Counted(length)) => {
                 self.blocks -= 1;
                 self.bytes -= u64::from(length);
             }
-            Some(Charge::Surplus) => self.surplus_blocks -= 1,
+            Some(StagingCharge::Surplus) => self.surplus_blocks -= 1,
             None => {}
         }
     }

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 
-use crate::payloads::effect::Effect;
-use crate::payloads::ledger::Ledger;
+use crate::payloads::effect::ExchangeEffect;
+use crate::payloads::ledger::BlockLedger;
 use crate::payloads::payload::Payload;
 
-impl<P: Payload> Ledger<P> {
+impl<P: Payload> BlockLedger<P> {
     /// Watches the blocks, and no others. Any change of a block's record ends its watch.
     pub(crate) fn watch(&mut self, names: &[Multihash]) {
         self.watched = names.iter().copied().collect();
@@ -21,7 +21,7 @@ impl<P: Payload> Ledger<P> {
     }
 
     /// Deletes the copy unless it is in use, or an entry of the log names it. Tells whether the deletion has begun.
-    pub(crate) fn drop_copy(&mut self, name: Multihash, out: &mut Vec<Effect<P>>) -> bool {
+    pub(crate) fn drop_copy(&mut self, name: Multihash, out: &mut Vec<ExchangeEffect<P>>) -> bool {
         let (is_logged, before) = (self.records.get(&name).is_some_and(|record| 0 < record.log_entries), out.len());
         if !is_logged {
             self.shed(name, out);

@@ -2,29 +2,29 @@
 
 use blockraft_types::{NodeId, RemoteTicket};
 
-use super::desk::{B, C, Desk, ME, block, config, fetches, pushes, receipts, ticket_of};
+use super::desk::{B, C, Fixture, ME, block, config, fetches, pushes, receipts, ticket_of};
 use crate::payloads::input::StoreFailure;
-use crate::payloads::message::{Message, PushBegun, RefusalReason, Verdict};
-use crate::payloads::{Config, Effect, Input, Named, PutId};
+use crate::payloads::message::{ExchangeMessage, PushBegun, RefusalReason, PushVerdict};
+use crate::payloads::{ExchangeConfig, ExchangeEffect, ExchangeInput, BlockDescriptor, PutId};
 
-fn announcements(effects: &[Effect<Named>]) -> Vec<(NodeId, RemoteTicket)> {
-    let announcement = |effect: &Effect<Named>| match effect {
-        Effect::Send { to, message: Message::PushBegun(push) } => Some((*to, push.ticket)),
+fn announcements(effects: &[ExchangeEffect<BlockDescriptor>]) -> Vec<(NodeId, RemoteTicket)> {
+    let announcement = |effect: &ExchangeEffect<BlockDescriptor>| match effect {
+        ExchangeEffect::Send { to, message: ExchangeMessage::PushBegun(push) } => Some((*to, push.ticket)),
         _ => None,
     };
     effects.iter().filter_map(announcement).collect()
 }
 
-fn announce(desk: &mut Desk, block: Named, counter: u64) {
+fn announce(desk: &mut Fixture, block: BlockDescriptor, counter: u64) {
     let push = PushBegun { ticket: ticket_of(B, counter), name: block.name, length: block.length };
-    desk.step(Input::Message { from: B, message: Message::PushBegun(push) });
+    desk.step(ExchangeInput::Message { from: B, message: ExchangeMessage::PushBegun(push) });
 }
 
 #[test]
 fn leader_and_follower_announce_each_push_at_its_start() {
     for leader in [ME, B] {
-        let mut desk = Desk::led_by(leader);
-        desk.step(Input::Put { op: PutId(1), payload: block(1) });
+        let mut desk = Fixture::led_by(leader);
+        desk.step(ExchangeInput::Put { op: PutId(1), payload: block(1) });
         let effects = desk.effects();
         assert_eq!(announcements(&effects), [B, C].map(|peer| (peer, pushes(&effects, peer)[0].0)));
     }
@@ -32,7 +32,7 @@ fn leader_and_follower_announce_each_push_at_its_start() {
 
 #[test]
 fn announcements_after_their_bytes_leave_room_for_others() {
-    let mut desk = Desk::with(B, Config { announced_max: 1, ..config() });
+    let mut desk = Fixture::with(B, ExchangeConfig { announced_max: 1, ..config() });
     desk.pushed(B, block(1), 1);
     announce(&mut desk, block(1), 1);
     desk.stored(block(1));
@@ -44,10 +44,10 @@ fn announcements_after_their_bytes_leave_room_for_others() {
 
 #[test]
 fn the_announcement_of_a_refused_push_delays_no_fetch() {
-    let mut desk = Desk::with(B, Config { arriving_bytes_max: 100, ..config() });
+    let mut desk = Fixture::with(B, ExchangeConfig { arriving_bytes_max: 100, ..config() });
     desk.pushed(B, block(1), 1);
     desk.pushed(B, block(2), 2);
-    assert_eq!(receipts(&desk.effects()), [(B, Verdict::Refused(RefusalReason::Full))]);
+    assert_eq!(receipts(&desk.effects()), [(B, PushVerdict::Refused(RefusalReason::Full))]);
     announce(&mut desk, block(2), 2);
     desk.offer(1, &[block(2)]);
     assert_eq!(fetches(&desk.store_knows_nothing()).len(), 1);
@@ -55,9 +55,9 @@ fn the_announcement_of_a_refused_push_delays_no_fetch() {
 
 #[test]
 fn the_announcement_of_a_push_whose_write_failed_delays_no_fetch() {
-    let mut desk = Desk::led_by(B);
+    let mut desk = Fixture::led_by(B);
     desk.pushed(B, block(1), 1);
-    desk.step(Input::Stored { name: block(1).name, result: Err(StoreFailure::Full) });
+    desk.step(ExchangeInput::Stored { name: block(1).name, result: Err(StoreFailure::Full) });
     announce(&mut desk, block(1), 1);
     desk.offer(1, &[block(1)]);
     assert_eq!(fetches(&desk.store_knows_nothing()).len(), 1);
@@ -65,7 +65,7 @@ fn the_announcement_of_a_push_whose_write_failed_delays_no_fetch() {
 
 #[test]
 fn another_push_of_a_refused_block_is_awaited() {
-    let mut desk = Desk::with(B, Config { arriving_bytes_max: 100, ..config() });
+    let mut desk = Fixture::with(B, ExchangeConfig { arriving_bytes_max: 100, ..config() });
     desk.pushed(B, block(1), 1);
     desk.pushed(B, block(2), 2);
     announce(&mut desk, block(2), 3);
@@ -75,7 +75,7 @@ fn another_push_of_a_refused_block_is_awaited() {
 
 #[test]
 fn only_the_latest_refusals_are_remembered() {
-    let mut desk = Desk::with(B, Config { arriving_bytes_max: 100, announced_max: 1, ..config() });
+    let mut desk = Fixture::with(B, ExchangeConfig { arriving_bytes_max: 100, announced_max: 1, ..config() });
     (1..=3).for_each(|number| desk.pushed(B, block(number), number));
     announce(&mut desk, block(3), 3);
     announce(&mut desk, block(2), 2);

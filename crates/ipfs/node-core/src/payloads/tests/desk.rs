@@ -3,112 +3,112 @@
 use blockraft_blocks::{HashCode, Multihash};
 use blockraft_types::{BootNonce, Incarnation, LogIndex, Membership, NodeId, Position, RemoteTicket, Term};
 
-use crate::payloads::message::{Message, PushBegun, Receipt, Verdict};
-use crate::payloads::{BulkHeader, Config, Effect, EntryNames, Exchange, Identity, Input, Named};
+use crate::payloads::message::{ExchangeMessage, PushBegun, PushReceipt, PushVerdict};
+use crate::payloads::{BulkHeader, ExchangeConfig, ExchangeEffect, EntryBlocks, Exchange, ProcessIdentity, ExchangeInput, BlockDescriptor};
 
 pub(super) const ME: NodeId = NodeId(1);
 pub(super) const B: NodeId = NodeId(2);
 pub(super) const C: NodeId = NodeId(3);
 
 #[derive(Debug)]
-pub(super) struct Desk {
-    pub(super) exchange: Exchange<Named>,
+pub(super) struct Fixture {
+    pub(super) exchange: Exchange<BlockDescriptor>,
 }
 
-impl Desk {
+impl Fixture {
     /// Node 1 of three connected voters, after replay, with `leader` as the leader of term 1.
     pub(super) fn led_by(leader: NodeId) -> Self {
         Self::with(leader, config())
     }
 
-    pub(super) fn with(leader: NodeId, config: Config) -> Self {
+    pub(super) fn with(leader: NodeId, config: ExchangeConfig) -> Self {
         let mut desk = Self::starting(config);
-        desk.step(Input::ReplayFinished { applied: LogIndex::ZERO });
-        desk.step(Input::Leader { term: Term(1), leader: Some(leader) });
+        desk.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
+        desk.step(ExchangeInput::Leader { term: Term(1), leader: Some(leader) });
         // The sweep finds an empty store.
-        desk.step(Input::Tick);
-        desk.step(Input::StoreListed { entries: Vec::new(), next: None });
+        desk.step(ExchangeInput::Tick);
+        desk.step(ExchangeInput::StoreListed { entries: Vec::new(), next: None });
         desk.effects();
         desk
     }
 
     /// The same node before replay.
-    pub(super) fn starting(config: Config) -> Self {
-        let identity = Identity { node: ME, incarnation: incarnation(ME), boot: BootNonce(7) };
+    pub(super) fn starting(config: ExchangeConfig) -> Self {
+        let identity = ProcessIdentity { node: ME, incarnation: incarnation(ME), boot: BootNonce(7) };
         let exchange = Exchange::new(identity, config).expect("the bounds of the tests fit together");
         let mut desk = Self { exchange };
-        desk.step(Input::Membership { membership: voters(&[ME, B, C]) });
-        desk.step(Input::PeerConnected { peer: B });
-        desk.step(Input::PeerConnected { peer: C });
+        desk.step(ExchangeInput::Membership { membership: voters(&[ME, B, C]) });
+        desk.step(ExchangeInput::PeerConnected { peer: B });
+        desk.step(ExchangeInput::PeerConnected { peer: C });
         desk
     }
 
-    pub(super) fn step(&mut self, input: Input<Named>) {
+    pub(super) fn step(&mut self, input: ExchangeInput<BlockDescriptor>) {
         self.exchange.step(input);
     }
 
-    pub(super) fn effects(&mut self) -> Vec<Effect<Named>> {
+    pub(super) fn effects(&mut self) -> Vec<ExchangeEffect<BlockDescriptor>> {
         self.exchange.take_effects()
     }
 
     pub(super) fn ticks(&mut self, count: u64) {
         for _ in 0..count {
-            self.step(Input::Tick);
+            self.step(ExchangeInput::Tick);
         }
     }
 
-    pub(super) fn stored(&mut self, block: Named) {
-        self.step(Input::Stored { name: block.name, result: Ok(()) });
+    pub(super) fn stored(&mut self, block: BlockDescriptor) {
+        self.step(ExchangeInput::Stored { name: block.name, result: Ok(()) });
     }
 
     /// Reports a push of `block` by `from` with the ticket `counter`.
-    pub(super) fn pushed(&mut self, from: NodeId, block: Named, counter: u64) {
+    pub(super) fn pushed(&mut self, from: NodeId, block: BlockDescriptor, counter: u64) {
         let header = BulkHeader::Push { ticket: ticket_of(from, counter), name: block.name };
-        self.step(Input::Arrived { from, header, payload: block });
+        self.step(ExchangeInput::Arrived { from, header, payload: block });
     }
 
-    pub(super) fn announced(&mut self, from: NodeId, block: Named) {
+    pub(super) fn announced(&mut self, from: NodeId, block: BlockDescriptor) {
         let push = PushBegun { ticket: ticket_of(from, 1), name: block.name, length: block.length };
-        self.step(Input::Message { from, message: Message::PushBegun(push) });
+        self.step(ExchangeInput::Message { from, message: ExchangeMessage::PushBegun(push) });
     }
 
     /// Makes `block` a staged block of this node, and discards the effects.
-    pub(super) fn staged(&mut self, block: Named) {
+    pub(super) fn staged(&mut self, block: BlockDescriptor) {
         self.pushed(B, block, 99);
         self.stored(block);
         self.effects();
     }
 
-    pub(super) fn receipt(&mut self, from: NodeId, ticket: RemoteTicket, block: Named, verdict: Verdict) {
-        let receipt = Receipt { ticket, name: block.name, length: block.length, verdict };
-        self.step(Input::Message { from, message: Message::Receipt(receipt) });
+    pub(super) fn receipt(&mut self, from: NodeId, ticket: RemoteTicket, block: BlockDescriptor, verdict: PushVerdict) {
+        let receipt = PushReceipt { ticket, name: block.name, length: block.length, verdict };
+        self.step(ExchangeInput::Message { from, message: ExchangeMessage::Receipt(receipt) });
     }
 
-    pub(super) fn appended(&mut self, index: u64, names: &[Named]) {
-        self.step(Input::Appended { position: at(1, index), names: names.to_vec() });
+    pub(super) fn appended(&mut self, index: u64, names: &[BlockDescriptor]) {
+        self.step(ExchangeInput::Appended { position: at(1, index), names: names.to_vec() });
     }
 
-    pub(super) fn applied(&mut self, index: u64, created: &[Named], deleted: &[Named]) {
-        let names = |blocks: &[Named]| blocks.iter().map(|block| block.name).collect();
+    pub(super) fn applied(&mut self, index: u64, created: &[BlockDescriptor], deleted: &[BlockDescriptor]) {
+        let names = |blocks: &[BlockDescriptor]| blocks.iter().map(|block| block.name).collect();
         let (created, deleted) = (names(created), names(deleted));
-        self.step(Input::Applied { index: LogIndex(index), created, deleted });
+        self.step(ExchangeInput::Applied { index: LogIndex(index), created, deleted });
     }
 
     pub(super) fn compacted(&mut self, through: u64) {
-        self.step(Input::Compacted { through: LogIndex(through) });
+        self.step(ExchangeInput::Compacted { through: LogIndex(through) });
     }
 
     /// Offers entries at consecutive indexes from `first` on, with one block per entry.
-    pub(super) fn offer(&mut self, first: u64, blocks: &[Named]) -> usize {
-        let entries: Vec<EntryNames> = (first..)
+    pub(super) fn offer(&mut self, first: u64, blocks: &[BlockDescriptor]) -> usize {
+        let entries: Vec<EntryBlocks> = (first..)
             .zip(blocks)
-            .map(|(index, block)| EntryNames { position: at(1, index), names: vec![*block] })
+            .map(|(index, block)| EntryBlocks { position: at(1, index), names: vec![*block] })
             .collect();
         self.exchange.reserve_append(&entries)
     }
 
     /// Answers every stat with "no such block", and returns the other effects.
-    pub(super) fn store_knows_nothing(&mut self) -> Vec<Effect<Named>> {
+    pub(super) fn store_knows_nothing(&mut self) -> Vec<ExchangeEffect<BlockDescriptor>> {
         let mut others = Vec::new();
         loop {
             let effects = self.effects();
@@ -117,7 +117,7 @@ impl Desk {
             }
             for effect in effects {
                 match effect {
-                    Effect::Stat { name } => self.step(Input::Statted { name, length: None }),
+                    ExchangeEffect::Stat { name } => self.step(ExchangeInput::Statted { name, length: None }),
                     other => others.push(other),
                 }
             }
@@ -125,12 +125,12 @@ impl Desk {
     }
 
     /// Ticks until the rows of due blocks are questioned, and answers that no row exists.
-    pub(super) fn rows_are_absent(&mut self, ticks: u64) -> Vec<Effect<Named>> {
+    pub(super) fn rows_are_absent(&mut self, ticks: u64) -> Vec<ExchangeEffect<BlockDescriptor>> {
         self.ticks(ticks);
         let mut others = Vec::new();
         for effect in self.effects() {
             match effect {
-                Effect::CheckRows { ticket, names } => self.step(Input::RowsChecked { ticket, absent: names }),
+                ExchangeEffect::CheckRows { ticket, names } => self.step(ExchangeInput::RowsChecked { ticket, absent: names }),
                 other => others.push(other),
             }
         }
@@ -139,13 +139,13 @@ impl Desk {
     }
 }
 
-pub(super) fn config() -> Config {
-    Config { grace_ticks: 100, put_ticks_max: 40, push_ticks_max: 10, retry_ticks: 2, ..Config::for_ticks_of(100) }
+pub(super) fn config() -> ExchangeConfig {
+    ExchangeConfig { grace_ticks: 100, put_ticks_max: 40, push_ticks_max: 10, retry_ticks: 2, ..ExchangeConfig::for_ticks_of(100) }
 }
 
 /// A block of 100 bytes.
-pub(super) fn block(number: u64) -> Named {
-    Named { name: Multihash::of(HashCode::Sha2_256, &number.to_le_bytes()), length: 100 }
+pub(super) fn block(number: u64) -> BlockDescriptor {
+    BlockDescriptor { name: Multihash::of(HashCode::Sha2_256, &number.to_le_bytes()), length: 100 }
 }
 
 pub(super) fn at(term: u64, index: u64) -> Position {
@@ -165,42 +165,42 @@ pub(super) fn ticket_of(node: NodeId, counter: u64) -> RemoteTicket {
 }
 
 /// The tickets of the pushes to `peer` among `effects`, in order.
-pub(super) fn pushes(effects: &[Effect<Named>], peer: NodeId) -> Vec<(RemoteTicket, Named)> {
-    let push = |effect: &Effect<Named>| match effect {
-        Effect::Push { to, ticket, payload } if *to == peer => Some((*ticket, *payload)),
+pub(super) fn pushes(effects: &[ExchangeEffect<BlockDescriptor>], peer: NodeId) -> Vec<(RemoteTicket, BlockDescriptor)> {
+    let push = |effect: &ExchangeEffect<BlockDescriptor>| match effect {
+        ExchangeEffect::Push { to, ticket, payload } if *to == peer => Some((*ticket, *payload)),
         _ => None,
     };
     effects.iter().filter_map(push).collect()
 }
 
 /// The fetches among `effects`: peer, ticket and name.
-pub(super) fn fetches(effects: &[Effect<Named>]) -> Vec<(NodeId, RemoteTicket, Multihash)> {
-    let fetch = |effect: &Effect<Named>| match effect {
-        Effect::Send { to, message: Message::Fetch(fetch) } => Some((*to, fetch.ticket, fetch.name)),
+pub(super) fn fetches(effects: &[ExchangeEffect<BlockDescriptor>]) -> Vec<(NodeId, RemoteTicket, Multihash)> {
+    let fetch = |effect: &ExchangeEffect<BlockDescriptor>| match effect {
+        ExchangeEffect::Send { to, message: ExchangeMessage::Fetch(fetch) } => Some((*to, fetch.ticket, fetch.name)),
         _ => None,
     };
     effects.iter().filter_map(fetch).collect()
 }
 
-pub(super) fn receipts(effects: &[Effect<Named>]) -> Vec<(NodeId, Verdict)> {
-    let receipt = |effect: &Effect<Named>| match effect {
-        Effect::Send { to, message: Message::Receipt(receipt) } => Some((*to, receipt.verdict)),
+pub(super) fn receipts(effects: &[ExchangeEffect<BlockDescriptor>]) -> Vec<(NodeId, PushVerdict)> {
+    let receipt = |effect: &ExchangeEffect<BlockDescriptor>| match effect {
+        ExchangeEffect::Send { to, message: ExchangeMessage::Receipt(receipt) } => Some((*to, receipt.verdict)),
         _ => None,
     };
     effects.iter().filter_map(receipt).collect()
 }
 
-pub(super) fn deletes(effects: &[Effect<Named>]) -> Vec<Multihash> {
-    let delete = |effect: &Effect<Named>| match effect {
-        Effect::Delete { name } => Some(*name),
+pub(super) fn deletes(effects: &[ExchangeEffect<BlockDescriptor>]) -> Vec<Multihash> {
+    let delete = |effect: &ExchangeEffect<BlockDescriptor>| match effect {
+        ExchangeEffect::Delete { name } => Some(*name),
         _ => None,
     };
     effects.iter().filter_map(delete).collect()
 }
 
-pub(super) fn stores(effects: &[Effect<Named>]) -> Vec<Named> {
-    let store = |effect: &Effect<Named>| match effect {
-        Effect::Store { payload, .. } => Some(*payload),
+pub(super) fn stores(effects: &[ExchangeEffect<BlockDescriptor>]) -> Vec<BlockDescriptor> {
+    let store = |effect: &ExchangeEffect<BlockDescriptor>| match effect {
+        ExchangeEffect::Store { payload, .. } => Some(*payload),
         _ => None,
     };
     effects.iter().filter_map(store).collect()

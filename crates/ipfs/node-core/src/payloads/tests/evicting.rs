@@ -2,14 +2,14 @@
 
 use blockraft_types::LogIndex;
 
-use super::desk::{B, C, Desk, block, config, deletes, fetches, stores};
+use super::desk::{B, C, Fixture, block, config, deletes, fetches, stores};
 use super::snapshots::giving;
-use crate::payloads::message::{ExportNeeded, Message};
-use crate::payloads::{Effect, Holder, Input, Named};
+use crate::payloads::message::{ExportNeeded, ExchangeMessage};
+use crate::payloads::{ExchangeEffect, LeaseHolder, ExchangeInput, BlockDescriptor};
 
 /// A follower with block 1 from entry 1, which has applied entry 2.
-fn desk() -> Desk {
-    let mut desk = Desk::led_by(B);
+fn desk() -> Fixture {
+    let mut desk = Fixture::led_by(B);
     desk.staged(block(1));
     desk.appended(1, &[block(1)]);
     desk.applied(1, &[block(1)], &[]);
@@ -20,7 +20,7 @@ fn desk() -> Desk {
 }
 
 /// Whether block 1, which entry 2 needs, is evicted if `meanwhile` happens during the look at the catalog.
-fn evicts(desk: &mut Desk, meanwhile: impl FnOnce(&mut Desk)) -> bool {
+fn evicts(desk: &mut Fixture, meanwhile: impl FnOnce(&mut Fixture)) -> bool {
     let ticket = desk.exchange.begin_eviction(&[block(1).name]);
     meanwhile(desk);
     let evicted = desk.exchange.evict(ticket, &[(block(1).name, LogIndex(2))]);
@@ -40,7 +40,7 @@ fn a_copy_stays_until_the_log_is_compacted_past_the_entry_that_needs_it() {
     assert_eq!(desk.exchange.compaction_wanted(), None);
     assert!(evicts(&mut desk, |_| ()));
     assert!(desk.exchange.is_busy_with(&[block(1).name]));
-    desk.step(Input::Removed { name: block(1).name, result: Ok(()) });
+    desk.step(ExchangeInput::Removed { name: block(1).name, result: Ok(()) });
     assert_eq!(desk.exchange.status().names, 0);
 }
 
@@ -51,25 +51,25 @@ fn an_eviction_closes_an_export_only_if_its_receiver_has_disconnected_and_not_re
     {
         let (mut desk, export, remote) = giving(config());
         desk.applied(9, &[], &[]);
-        desk.step(Input::PeerDisconnected { peer: disconnected });
+        desk.step(ExchangeInput::PeerDisconnected { peer: disconnected });
         desk.ticks(1);
         // A restarted receiver is connected too, but has forgotten the export.
-        desk.step(Input::PeerConnected { peer: disconnected });
+        desk.step(ExchangeInput::PeerConnected { peer: disconnected });
         if has_resumed {
-            let message = Message::ExportNeeded(ExportNeeded { export: remote, after: LogIndex(8) });
-            desk.step(Input::Message { from: B, message });
+            let message = ExchangeMessage::ExportNeeded(ExportNeeded { export: remote, after: LogIndex(8) });
+            desk.step(ExchangeInput::Message { from: B, message });
         }
         desk.exchange.want_compaction(LogIndex(needed));
         desk.ticks(1);
-        assert_eq!(desk.effects().contains(&Effect::CloseExport { export }), must_close);
+        assert_eq!(desk.effects().contains(&ExchangeEffect::CloseExport { export }), must_close);
         assert_eq!(desk.exchange.compaction_wanted(), Some(LogIndex(if must_close { 9 } else { 8 })));
     }
 }
 
 #[test]
 fn any_use_before_or_during_the_look_at_the_catalog_keeps_the_copy() {
-    let uses: [fn(&mut Desk); 3] = [
-        |desk| desk.exchange.lease(block(1).name, Holder::Reader),
+    let uses: [fn(&mut Fixture); 3] = [
+        |desk| desk.exchange.lease(block(1).name, LeaseHolder::Reader),
         |desk| desk.staged(block(1)),
         |desk| desk.appended(3, &[block(1)]),
     ];
@@ -103,7 +103,7 @@ fn a_put_during_an_eviction_stores_the_block_again() {
     assert!(evicts(&mut desk, |_| ()));
     desk.pushed(C, block(1), 7);
     assert_eq!(desk.offer(3, &[block(1)]), 0);
-    desk.step(Input::Removed { name: block(1).name, result: Ok(()) });
+    desk.step(ExchangeInput::Removed { name: block(1).name, result: Ok(()) });
     assert_eq!(stores(&desk.effects()), [block(1)]);
 }
 
@@ -120,8 +120,8 @@ fn evictions_share_the_bound_for_deletions() {
 fn a_repair_with_a_copy_at_hand_asks_no_peer() {
     let mut desk = desk();
     desk.exchange.repair_with(block(1));
-    let effects: Vec<Effect<Named>> = desk.effects();
+    let effects: Vec<ExchangeEffect<BlockDescriptor>> = desk.effects();
     assert_eq!((stores(&effects), fetches(&effects)), (vec![block(1)], Vec::new()));
     desk.stored(block(1));
-    assert_eq!(desk.effects(), [Effect::Repaired { name: block(1).name }]);
+    assert_eq!(desk.effects(), [ExchangeEffect::Repaired { name: block(1).name }]);
 }

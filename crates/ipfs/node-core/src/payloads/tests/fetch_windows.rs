@@ -1,29 +1,29 @@
 //! The number of fetches in each round trip of a catch-up.
 
-use super::desk::{B, C, Desk, block, config, fetches, ticket_of};
-use crate::payloads::message::{Fetch, Message, Missing, MissingReason};
-use crate::payloads::{BulkHeader, Effect, Input, Named};
+use super::desk::{B, C, Fixture, block, config, fetches, ticket_of};
+use crate::payloads::message::{PayloadRequest, ExchangeMessage, PayloadMissing, MissingReason};
+use crate::payloads::{BulkHeader, ExchangeEffect, ExchangeInput, BlockDescriptor};
 
-impl Desk {
+impl Fixture {
     /// Takes all fetches, answers `served_max` of them after `ticks`, and refuses the others. Returns the number of fetches.
     pub(super) fn round_trip(&mut self, ticks: u64, served_max: usize) -> usize {
         let asked = fetches(&self.store_knows_nothing());
         self.ticks(ticks);
         for &(from, ticket, name) in asked.iter().skip(served_max) {
-            let message = Message::Missing(Missing { ticket, name, reason: MissingReason::Busy });
-            self.step(Input::Message { from, message });
+            let message = ExchangeMessage::Missing(PayloadMissing { ticket, name, reason: MissingReason::Busy });
+            self.step(ExchangeInput::Message { from, message });
         }
         for &(from, ticket, name) in asked.iter().take(served_max) {
-            let (header, payload) = (BulkHeader::Fetched { ticket, name }, Named { name, length: 100 });
-            self.step(Input::Arrived { from, header, payload });
+            let (header, payload) = (BulkHeader::Fetched { ticket, name }, BlockDescriptor { name, length: 100 });
+            self.step(ExchangeInput::Arrived { from, header, payload });
         }
-        asked.iter().take(served_max).for_each(|&(_, _, name)| self.stored(Named { name, length: 100 }));
+        asked.iter().take(served_max).for_each(|&(_, _, name)| self.stored(BlockDescriptor { name, length: 100 }));
         asked.len()
     }
 }
 
-fn behind(blocks: u64) -> Desk {
-    let mut desk = Desk::led_by(B);
+fn behind(blocks: u64) -> Fixture {
+    let mut desk = Fixture::led_by(B);
     desk.offer(1, &(0..blocks).map(block).collect::<Vec<_>>());
     desk
 }
@@ -45,7 +45,7 @@ fn late_answers_and_time_outs_narrow_the_window() {
 
 #[test]
 fn single_fetches_leave_the_window_narrow() {
-    let mut desk = Desk::led_by(B);
+    let mut desk = Fixture::led_by(B);
     for index in 1..100 {
         desk.offer(index, &[block(index)]);
         assert_eq!(desk.round_trip(0, 1), 1);
@@ -65,10 +65,10 @@ fn a_busy_peer_is_not_flooded() {
 
 #[test]
 fn the_widest_windows_of_two_peers_are_served() {
-    let (mut desk, window) = (Desk::led_by(B), config().gate_fetches_max);
+    let (mut desk, window) = (Fixture::led_by(B), config().gate_fetches_max);
     for (from, number) in (0..window as u64).flat_map(|number| [(B, number), (C, number)]) {
-        let fetch = Fetch { ticket: ticket_of(from, number), name: block(number).name, length: 100 };
-        desk.step(Input::Message { from, message: Message::Fetch(fetch) });
+        let fetch = PayloadRequest { ticket: ticket_of(from, number), name: block(number).name, length: 100 };
+        desk.step(ExchangeInput::Message { from, message: ExchangeMessage::Fetch(fetch) });
     }
-    assert_eq!(desk.effects().iter().filter(|effect| matches!(effect, Effect::Serve { .. })).count(), 2 * window);
+    assert_eq!(desk.effects().iter().filter(|effect| matches!(effect, ExchangeEffect::Serve { .. })).count(), 2 * window);
 }

@@ -2,13 +2,13 @@
 
 use blockraft_test_inputs::rounds;
 
-use super::world::{Coverage, World};
+use super::world::{Coverage, SimulatedCluster};
 #[cfg(mutations)]
 use crate::mutations;
 
 fn run(seed: u64) -> Result<Coverage, String> {
     let nodes = [3, 3, 5, 1][seed as usize % 4];
-    let mut world = World::new(seed, nodes);
+    let mut world = SimulatedCluster::new(seed, nodes);
     world.run(2500).map_err(|broken| format!("seed {seed}: {broken}"))?;
     Ok(world.coverage)
 }

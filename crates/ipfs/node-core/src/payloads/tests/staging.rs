@@ -2,16 +2,16 @@
 
 use blockraft_types::LogIndex;
 
-use crate::payloads::message::{RefusalReason, Verdict};
-use crate::payloads::tests::desk::{B, Desk, at, block, config, deletes, receipts};
-use crate::payloads::{Config, Effect, Input, Named};
+use crate::payloads::message::{RefusalReason, PushVerdict};
+use crate::payloads::tests::desk::{B, Fixture, at, block, config, deletes, receipts};
+use crate::payloads::{ExchangeConfig, ExchangeEffect, ExchangeInput, BlockDescriptor};
 
 #[test]
 fn blocks_deleted_before_a_restart_block_no_put_and_the_surplus_is_evicted() {
-    for config in [Config { staged_bytes_max: 300, ..small() }, Config { staged_blocks_max: 3, ..small() }] {
-        let mut desk = Desk::starting(config);
-        desk.step(Input::Replayed { position: at(1, 1), names: many() });
-        desk.step(Input::ReplayFinished { applied: LogIndex(1) });
+    for config in [ExchangeConfig { staged_bytes_max: 300, ..small() }, ExchangeConfig { staged_blocks_max: 3, ..small() }] {
+        let mut desk = Fixture::starting(config);
+        desk.step(ExchangeInput::Replayed { position: at(1, 1), names: many() });
+        desk.step(ExchangeInput::ReplayFinished { applied: LogIndex(1) });
         desk.compacted(1);
         assert_eq!(deletes(&desk.rows_are_absent(1)), []);
         assert_surplus_is_evicted(&mut desk);
@@ -20,7 +20,7 @@ fn blocks_deleted_before_a_restart_block_no_put_and_the_surplus_is_evicted() {
 
 #[test]
 fn blocks_of_refused_entries_block_no_put_and_the_surplus_is_evicted() {
-    let mut desk = Desk::with(B, Config { staged_bytes_max: 300, ..small() });
+    let mut desk = Fixture::with(B, ExchangeConfig { staged_bytes_max: 300, ..small() });
     for (index, block) in (1..).zip(many()) {
         desk.staged(block);
         desk.appended(index, &[block]);
@@ -32,60 +32,60 @@ fn blocks_of_refused_entries_block_no_put_and_the_surplus_is_evicted() {
 
 #[test]
 fn blocks_of_truncated_entries_block_no_put_and_the_surplus_is_evicted() {
-    let mut desk = Desk::with(B, Config { staged_bytes_max: 300, ..small() });
+    let mut desk = Fixture::with(B, ExchangeConfig { staged_bytes_max: 300, ..small() });
     desk.appended(1, &many());
-    desk.step(Input::Truncated { from: LogIndex(1) });
-    desk.step(Input::Appended { position: at(2, 1), names: Vec::new() });
-    desk.step(Input::Persisted { position: at(2, 1) });
+    desk.step(ExchangeInput::Truncated { from: LogIndex(1) });
+    desk.step(ExchangeInput::Appended { position: at(2, 1), names: Vec::new() });
+    desk.step(ExchangeInput::Persisted { position: at(2, 1) });
     assert_surplus_is_evicted(&mut desk);
 }
 
 #[test]
 fn orphans_block_no_put_and_keep_their_grace_period() {
-    let mut desk = Desk::starting(Config { staged_bytes_max: 300, staged_blocks_max: 20, ..small() });
-    desk.step(Input::ReplayFinished { applied: LogIndex::ZERO });
+    let mut desk = Fixture::starting(ExchangeConfig { staged_bytes_max: 300, staged_blocks_max: 20, ..small() });
+    desk.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
     desk.ticks(1);
     desk.effects();
-    desk.step(Input::StoreListed { entries: many(), next: Some(block(20).name) });
+    desk.step(ExchangeInput::StoreListed { entries: many(), next: Some(block(20).name) });
     desk.rows_are_absent(0);
     assert_eq!(desk.exchange.status().staged_bytes, 300);
     assert!(desk.exchange.has_room_for_put(100));
     assert_eq!(desk.rows_are_absent(small().grace_ticks - 1), [], "the sweep pauses, and nothing is deleted");
     assert_eq!(deletes(&desk.rows_are_absent(1)).len(), 20);
     desk.ticks(1);
-    assert!(matches!(desk.effects()[..], [Effect::ListStore { .. }]));
+    assert!(matches!(desk.effects()[..], [ExchangeEffect::ListStore { .. }]));
 }
 
 #[test]
 fn recent_surplus_blocks_dont_delay_the_eviction_of_an_old_block() {
-    let mut desk = Desk::with(B, Config { staged_bytes_max: 100, ..small() });
+    let mut desk = Fixture::with(B, ExchangeConfig { staged_bytes_max: 100, ..small() });
     desk.staged(block(0));
     desk.ticks(EVICT_TICKS);
     desk.appended(1, &many());
-    desk.step(Input::Truncated { from: LogIndex(1) });
-    desk.step(Input::Persisted { position: at(2, 1) });
+    desk.step(ExchangeInput::Truncated { from: LogIndex(1) });
+    desk.step(ExchangeInput::Persisted { position: at(2, 1) });
     desk.pushed(B, block(21), 1);
-    assert_eq!(receipts(&desk.effects()), [(B, Verdict::Refused(RefusalReason::Full))]);
+    assert_eq!(receipts(&desk.effects()), [(B, PushVerdict::Refused(RefusalReason::Full))]);
     assert_eq!(deletes(&desk.rows_are_absent(1)), [block(0).name]);
 }
 
 #[test]
 fn an_eviction_frees_counted_space_although_older_surplus_blocks_wait() {
-    let mut desk = Desk::starting(Config { staged_bytes_max: 100, staged_blocks_max: 20, ..small() });
-    desk.step(Input::ReplayFinished { applied: LogIndex::ZERO });
+    let mut desk = Fixture::starting(ExchangeConfig { staged_bytes_max: 100, staged_blocks_max: 20, ..small() });
+    desk.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
     desk.ticks(1);
     desk.effects();
-    desk.step(Input::StoreListed { entries: many(), next: Some(block(20).name) });
+    desk.step(ExchangeInput::StoreListed { entries: many(), next: Some(block(20).name) });
     desk.rows_are_absent(0);
     desk.ticks(EVICT_TICKS);
     desk.pushed(B, block(21), 1);
-    assert_eq!(receipts(&desk.effects()), [(B, Verdict::Refused(RefusalReason::Full))]);
+    assert_eq!(receipts(&desk.effects()), [(B, PushVerdict::Refused(RefusalReason::Full))]);
     assert_eq!(deletes(&desk.rows_are_absent(1)).len(), 1);
     assert_eq!(desk.exchange.status().staged_bytes, 0);
 }
 
 /// Expects that 20 blocks have just become staged, of which 3 fit.
-fn assert_surplus_is_evicted(desk: &mut Desk) {
+fn assert_surplus_is_evicted(desk: &mut Fixture) {
     assert_eq!(desk.exchange.status().staged_bytes, 300);
     assert!(desk.exchange.has_room_for_put(100));
     assert_eq!(deletes(&desk.rows_are_absent(EVICT_TICKS - 1)), [], "a peer may rely on a receipt");
@@ -94,11 +94,11 @@ fn assert_surplus_is_evicted(desk: &mut Desk) {
     assert_eq!(desk.exchange.status().staged_bytes, 0);
 }
 
-fn small() -> Config {
-    Config { puts_max: 2, put_bytes_max: 200, evict_ticks_min: EVICT_TICKS, ..config() }
+fn small() -> ExchangeConfig {
+    ExchangeConfig { puts_max: 2, put_bytes_max: 200, evict_ticks_min: EVICT_TICKS, ..config() }
 }
 
-fn many() -> Vec<Named> {
+fn many() -> Vec<BlockDescriptor> {
     (1..=20).map(block).collect()
 }
 

@@ -23,7 +23,7 @@ use rand_chacha::ChaCha8Rng;
 use self::event::Event;
 use self::log::{Entry, Log};
 use self::node::{Catalog, Life, Node};
-use crate::payloads::Named;
+use crate::payloads::BlockDescriptor;
 
 /// Counters of a run, so that a test can check whether the intended cases occurred.
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,7 +41,7 @@ pub(super) struct Coverage {
 }
 
 #[derive(Debug)]
-pub(super) struct World {
+pub(super) struct SimulatedCluster {
     rng: ChaCha8Rng,
     nodes: Vec<Node>,
     term: u64,
@@ -51,7 +51,7 @@ pub(super) struct World {
     /// Links that are up, by the smaller and the greater node, with the number of the connection.
     links: BTreeMap<(usize, usize), u64>,
     last_number: u64,
-    blocks: Vec<Named>,
+    blocks: Vec<BlockDescriptor>,
     faults: Faults,
     pub(super) coverage: Coverage,
 }
@@ -62,11 +62,11 @@ enum Faults {
     Off,
 }
 
-impl World {
+impl SimulatedCluster {
     pub(super) fn new(seed: u64, nodes: usize) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let blocks = (0..24_u64)
-            .map(|number| Named {
+            .map(|number| BlockDescriptor {
                 name: Multihash::of(HashCode::Sha2_256, &number.to_le_bytes()),
                 length: rng.random_range(40..160),
             })

@@ -17,22 +17,22 @@
 use core::time::Duration;
 
 use blockraft_catalog::audit::AUDIT_ROUND;
-use blockraft_catalog::cold::{Checkpoint, Stamp};
+use blockraft_catalog::cold::{Checkpoint, CommandPosition};
 use blockraft_types::Position;
 use tracing::warn;
 
 use crate::packs::layout::{MANIFESTS, POINTS};
-use crate::packs::manifest::{self, Backup};
+use crate::packs::manifest::{self, BackupManifest};
 use crate::tiering::error::ColdError;
 use crate::tiering::folder::checkpoint_id;
-use crate::tiering::parents::{Chunks, find_manifest, read_manifest, unless_refused};
-use crate::tiering::work::Round;
+use crate::tiering::parents::{ChunkChecker, find_manifest, read_manifest, unless_refused};
+use crate::tiering::work::TaskRound;
 
 /// The result of the leader's last check of the published checkpoints and the newest restore point.
 #[derive(Debug, Default)]
-pub(super) struct Survey {
+pub(super) struct CheckpointSurvey {
     /// Newest first.
-    found: Vec<Found>,
+    found: Vec<SurveyedCheckpoint>,
     /// The key of a missing or damaged object that the newest checkpoint or restore point needs.
     pub(super) damage: Option<String>,
     hashed_at: Option<Duration>,
@@ -41,7 +41,7 @@ pub(super) struct Survey {
 }
 
 #[derive(Debug)]
-struct Found {
+struct SurveyedCheckpoint {
     checkpoint: Checkpoint,
     /// The time of the full dump; `None` unless the checkpoint is intact.
     base: Option<u64>,
@@ -49,9 +49,9 @@ struct Found {
     has_gaps: bool,
 }
 
-impl Survey {
+impl CheckpointSurvey {
     /// Repeats the check after each checkpoint and each scrub, and periodically.
-    pub(super) async fn refresh(&mut self, round: &Round<'_>, chunks: &mut Chunks) -> Result<(), ColdError> {
+    pub(super) async fn refresh(&mut self, round: &TaskRound<'_>, chunks: &mut ChunkChecker) -> Result<(), ColdError> {
         let tier = &round.tier;
         self.found.retain(|found| tier.checkpoints.contains(&found.checkpoint));
         let Some(newest) = tier.published().next_back() else { return Ok(()) };
@@ -77,7 +77,7 @@ impl Survey {
             return Err(ColdError::Outdated);
         }
         (self.found, self.damage) = (Vec::new(), None);
-        for State { checkpoint, key, manifest } in states {
+        for SurveyTarget { checkpoint, key, manifest } in states {
             let lost = manifest.as_ref().map_or_else(|| Some(key.clone()), |it| it.missing_chunk(&listing));
             if let Some(lost) = lost.as_ref().filter(|_| checkpoint.is_none_or(|it| it.epoch == tier.epoch)) {
                 warn!(state = key, key = folder.path(lost), "saved_state_damaged");
@@ -87,7 +87,7 @@ impl Survey {
             }
             let has_gaps = manifest.as_ref().is_some_and(|it| 0 < it.lost_blocks);
             let base = manifest.filter(|_| lost.is_none()).map(|it| it.base());
-            self.found.extend(checkpoint.map(|checkpoint| Found { checkpoint, base, has_gaps }));
+            self.found.extend(checkpoint.map(|checkpoint| SurveyedCheckpoint { checkpoint, base, has_gaps }));
         }
         if hashes {
             (self.hashed_at, self.occasion) = (Some(round.host.now()), occasion);
@@ -96,12 +96,12 @@ impl Survey {
     }
 
     /// Whether a full checkpoint is due at once: the newest state is damaged, or all states depend on one dump.
-    pub(super) fn lacks_dump(&self, round: &Round<'_>) -> bool {
+    pub(super) fn lacks_dump(&self, round: &TaskRound<'_>) -> bool {
         self.damage.is_some() || wants_spare(round) && !self.found.is_empty() && self.spare(round).is_none()
     }
 
     /// Whether the next checkpoint should be full, so that the spare stops holding deleted blocks.
-    pub(super) fn has_old_spare(&self, round: &Round<'_>) -> bool {
+    pub(super) fn has_old_spare(&self, round: &TaskRound<'_>) -> bool {
         self.extra_spare(round).is_some_and(|spare| {
             let time = Some(Duration::from_secs(spare.time));
             spare.begun < round.tier.changed && round.has_passed(time, round.policy.beat * SPARE_BEATS)
@@ -109,7 +109,7 @@ impl Survey {
     }
 
     /// Whether a checkpoint is damaged, or may hold deleted blocks. An idle cluster continues until none is left.
-    pub(super) fn has_outdated(&self, round: &Round<'_>) -> bool {
+    pub(super) fn has_outdated(&self, round: &TaskRound<'_>) -> bool {
         let may_wait = !self.has_old_spare(round) && self.found.iter().all(|found| !found.has_gaps);
         let excused = self.extra_spare(round).filter(|_| may_wait);
         let mut others = self.found.iter().filter(|found| Some(found.checkpoint) != excused);
@@ -118,7 +118,7 @@ impl Survey {
 
     /// Whether a checkpoint stays although it has enough successors: the newest intact one, the spare, and the last one
     /// from before a loss of blocks. A purge drops these too.
-    pub(super) fn keeps(&self, round: &Round<'_>, begun: Stamp) -> bool {
+    pub(super) fn keeps(&self, round: &TaskRound<'_>, begun: CommandPosition) -> bool {
         let intact = self.found.iter().find(|found| found.base.is_some());
         // An unreadable checkpoint may or may not lack blocks, so it neither is dropped nor displaces a readable one.
         let mut gapless = self.found.iter().filter(|it| !it.has_gaps && round.tier.purge_wanted <= round.tier.purged);
@@ -127,43 +127,43 @@ impl Survey {
     }
 
     /// The newest intact checkpoint of this epoch that shares no chunk with the newest intact one.
-    fn spare(&self, round: &Round<'_>) -> Option<&Found> {
+    fn spare(&self, round: &TaskRound<'_>) -> Option<&SurveyedCheckpoint> {
         let mut intact = self.found.iter().filter(|it| it.base.is_some() && it.checkpoint.epoch == round.tier.epoch);
         let newest = intact.next().filter(|_| wants_spare(round))?;
         intact.find(|found| found.base != newest.base)
     }
 
     /// The spare, if it is kept in addition to the configured number of checkpoints.
-    fn extra_spare(&self, round: &Round<'_>) -> Option<Checkpoint> {
+    fn extra_spare(&self, round: &TaskRound<'_>) -> Option<Checkpoint> {
         let spare = self.spare(round)?.checkpoint;
         self.found.iter().skip(round.policy.checkpoints_kept).any(|found| found.checkpoint == spare).then_some(spare)
     }
 }
 
-const fn wants_spare(round: &Round<'_>) -> bool {
+const fn wants_spare(round: &TaskRound<'_>) -> bool {
     1 < round.policy.checkpoints_kept
 }
 
 /// A checkpoint, or else a restore point, with the key of its manifest.
-struct State {
+struct SurveyTarget {
     checkpoint: Option<Checkpoint>,
     key: String,
-    manifest: Option<Backup>,
+    manifest: Option<BackupManifest>,
 }
 
 /// The published checkpoints, newest first, and the newest restore point if it is later than all of them.
-async fn read_states(round: &Round<'_>, newest: &Checkpoint) -> Result<Vec<State>, ColdError> {
+async fn read_states(round: &TaskRound<'_>, newest: &Checkpoint) -> Result<Vec<SurveyTarget>, ColdError> {
     let (tier, folder, mut states) = (&round.tier, round.folder().await?, Vec::new());
     let lengths = folder.list(MANIFESTS, manifest::parse_id).await?;
     for checkpoint in tier.published().rev().copied().collect::<Vec<_>>() {
         let id = checkpoint_id(&checkpoint);
         let read = read_manifest(&folder, MANIFESTS, &id, lengths.get(&id).copied().unwrap_or(0)).await;
-        states.push(State { checkpoint: Some(checkpoint), key: manifest::key(&id), manifest: unless_refused(read)? });
+        states.push(SurveyTarget { checkpoint: Some(checkpoint), key: manifest::key(&id), manifest: unless_refused(read)? });
     }
     if let Some(history) = tier.history.filter(|it| newest.epoch == tier.epoch && newest.time < it.newest.time) {
         let id = manifest::id(history.newest.time, tier.epoch.0);
         let read = find_manifest(&folder, POINTS, &id).await;
-        states.push(State { checkpoint: None, key: manifest::point_key(&id), manifest: unless_refused(read)? });
+        states.push(SurveyTarget { checkpoint: None, key: manifest::point_key(&id), manifest: unless_refused(read)? });
     }
     Ok(states)
 }

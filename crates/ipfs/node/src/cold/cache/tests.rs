@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits};
-use blockraft_catalog::cold::{Amount, ColdChange, ColdCommand, Pack, Stamp};
-use blockraft_catalog::{Catalog, GraphCommand, Label, MemoryTable};
-use blockraft_node_core::tiering::Folder;
+use blockraft_catalog::cold::{BlockTotals, ColdChange, ColdCommand, PackRecord, CommandPosition};
+use blockraft_catalog::{Catalog, DagCommand, Label, MemoryTable};
+use blockraft_node_core::tiering::BucketPrefix;
 use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
 use bytes::Bytes;
@@ -16,7 +16,7 @@ use futures::future::join_all;
 use futures::stream::{self, BoxStream};
 use tokio::time::{Instant, sleep};
 
-use super::Cache;
+use super::BucketReadCache;
 
 /// A bucket behind one line, which carries a KiB at a time. All times are virtual.
 #[derive(Debug, Default)]
@@ -68,21 +68,21 @@ impl ObjectStore for Line {
 }
 
 struct Bench {
-    cache: Arc<Cache>,
+    cache: Arc<BucketReadCache>,
     line: Arc<Line>,
-    folder: Folder,
-    packs: Vec<Pack>,
+    folder: BucketPrefix,
+    packs: Vec<PackRecord>,
 }
 
 impl Bench {
     async fn new(millis_per_kib: u64) -> Self {
         let line = Arc::new(Line { millis_per_kib: millis_per_kib.into(), ..Line::default() });
-        let folder = Folder::create(Arc::<Line>::clone(&line), "f".into()).await.unwrap();
+        let folder = BucketPrefix::create(Arc::<Line>::clone(&line), "f".into()).await.unwrap();
         Self { cache: Arc::default(), line, folder, packs: packs() }
     }
 
     /// Each pack has a thousand blocks.
-    fn place(&self, number: u64) -> (Pack, Range<u64>) {
+    fn place(&self, number: u64) -> (PackRecord, Range<u64>) {
         let start = number % 1_000 * (BLOCK_BYTES + 40);
         (self.packs[number as usize / 1_000], start..start + BLOCK_BYTES)
     }
@@ -113,19 +113,19 @@ fn content(range: Range<u64>) -> Bytes {
     range.map(|offset| (offset % 251) as u8).collect()
 }
 
-fn packs() -> Vec<Pack> {
+fn packs() -> Vec<PackRecord> {
     let (genesis, mut batch) = (ChainDigest::from_bytes([0; 16]), BatchBuilder::new(BatchLimits::default()));
-    let (length, written) = (PACK_BYTES as u32, Amount::default());
-    let reserve = ColdChange::Reserve { nonce: 0, length, written, seen: Stamp::ZERO, time: 0 };
-    let attach = [ColdChange::Propose(Label::default()), ColdChange::Attach(Stamp::of(LogIndex(1), 0))];
+    let (length, written) = (PACK_BYTES as u32, BlockTotals::default());
+    let reserve = ColdChange::Reserve { nonce: 0, length, written, seen: CommandPosition::ZERO, time: 0 };
+    let attach = [ColdChange::Propose(Label::default()), ColdChange::Attach(CommandPosition::of(LogIndex(1), 0))];
     for change in attach.into_iter().chain(vec![reserve; 4]) {
-        batch.push(GraphCommand::Cold(ColdCommand { tier: 0, change })).unwrap();
+        batch.push(DagCommand::Cold(ColdCommand { tier: 0, change })).unwrap();
     }
     let (body, position) = (batch.finish(), Position { term: Term(1), index: LogIndex(1) });
     let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, BodyDigest::of(&body));
     let mut catalog = Catalog::open(MemoryTable::new(), GroupId(0), genesis).unwrap();
     catalog.apply(&[Entry { head, body }], |_| None).unwrap();
-    catalog.reader().packs(Stamp::ZERO, 4).unwrap()
+    catalog.reader().packs(CommandPosition::ZERO, 4).unwrap()
 }
 
 #[tokio::test(start_paused = true)]

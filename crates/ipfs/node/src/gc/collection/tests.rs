@@ -4,13 +4,13 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::{Completeness, Label, Links, Outcome, PinMode, PinPhase};
+use blockraft_catalog::{DagCompleteness, Label, DagLinks, Outcome, PinMode, PinPhase};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_types::{Sequence, Turn};
+use blockraft_types::{Sequence, RequestId};
 use tokio::time::Instant;
 
-use super::{Collector, LONG_PAUSE, Pause, Walk};
-use crate::gc::collection_policy::{Collection, CollectionMode, CollectionPolicy};
+use super::{GarbageCollector, LONG_PAUSE, GcPause, GcWalk};
+use crate::gc::collection_policy::{GcState, GcMode, GcPolicy};
 use crate::node::Node;
 use crate::pins::graph::tests::{HOUR, attempt, block, file, is_there, leaf, lone_node, open, pin, root, unpin};
 use crate::pins::linking::LINK_READS_MAX;
@@ -18,8 +18,8 @@ use crate::pins::pin_set::Pinning;
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
 
-const CONTINUOUS: CollectionPolicy =
-    CollectionPolicy { mode: CollectionMode::Continuous, grace: Duration::ZERO, blocks_per_second: 1_000 };
+const CONTINUOUS: GcPolicy =
+    GcPolicy { mode: GcMode::Continuous, grace: Duration::ZERO, blocks_per_second: 1_000 };
 
 async fn put(node: &Node, seeds: impl IntoIterator<Item = u8>) {
     for seed in seeds {
@@ -41,7 +41,7 @@ async fn an_import_keeps_what_it_put_or_asked_for_and_all_else_is_collected() {
     let name = |seed| leaf(seed).multihash;
 
     assert_eq!(node.put(block(0)).await.expect("put").outcome, Outcome::AlreadyPresent);
-    let turn = Turn { session, sequence: Sequence(1), first_unanswered: Sequence(1) };
+    let turn = RequestId { session, sequence: Sequence(1), first_unanswered: Sequence(1) };
     assert_eq!(node.put_in(turn, block(1)).await.expect("put").outcome, Outcome::AlreadyPresent);
     assert!(node.has(name(2), Consistency::default()).await.expect("answered").value);
     assert!(node.get(name(3), Consistency::default()).await.expect("answered").value.is_some());
@@ -65,14 +65,14 @@ async fn an_import_keeps_what_it_put_or_asked_for_and_all_else_is_collected() {
 #[tokio::test(crate = "virtual_time")]
 async fn a_leader_collects_old_blocks_once_it_is_told_to() {
     let node = lone_node(HOUR).await;
-    assert_eq!(node.collection_policy().mode, CollectionMode::Off);
+    assert_eq!(node.collection_policy().mode, GcMode::Off);
     put(&node, 0..5).await;
     pin(&node, leaf(0), PinMode::Direct).await.expect("pinned");
     let sees = |name: Multihash| node.shared.rows.visible(&name).expect("readable").value.is_some();
     let survey = node.survey(None, 1_000).await.expect("listed");
     assert_eq!((survey.unpinned.blocks, survey.unpinned.bytes, survey.old_blocks), (4, 1_200, 0));
 
-    node.set_collection_policy(CollectionPolicy { mode: CollectionMode::Off, ..CONTINUOUS });
+    node.set_collection_policy(GcPolicy { mode: GcMode::Off, ..CONTINUOUS });
     let survey = async || node.survey(None, 1_000).await.expect("listed");
     until(async || 4 <= survey().await.old_blocks).await;
     assert_eq!(survey().await.old_bytes, 1_200);
@@ -94,17 +94,17 @@ async fn a_leader_collects_old_blocks_once_it_is_told_to() {
 
 /// A collector that looks when the test says so, and the place of its walk. The collector of the node itself is off.
 struct Steps {
-    collector: Collector,
-    walk: Walk,
+    collector: GarbageCollector,
+    walk: GcWalk,
 }
 
 impl Steps {
     fn of(node: &Node) -> Self {
         let shared = &node.shared;
-        let collection = Collection::begin();
+        let collection = GcState::begin();
         *collection.policy.lock() = CONTINUOUS;
-        let collector = Collector { collection: Arc::new(collection), ..Collector::of(shared) };
-        Self { collector, walk: Walk::default() }
+        let collector = GarbageCollector { collection: Arc::new(collection), ..GarbageCollector::of(shared) };
+        Self { collector, walk: GcWalk::default() }
     }
 
     fn note(&self) {
@@ -212,7 +212,7 @@ async fn a_put_of_a_present_block_renews_its_age_unless_the_block_is_young() {
     put(&node, [1]).await;
     assert_eq!(created(&node, 1).await, renewed);
 
-    node.set_collection_policy(CollectionPolicy { grace: Duration::ZERO, ..CollectionPolicy::default() });
+    node.set_collection_policy(GcPolicy { grace: Duration::ZERO, ..GcPolicy::default() });
     assert_eq!(node.put(block(1)).await.expect("put").outcome, Outcome::AlreadyPresent);
     let again = created(&node, 1).await;
     assert!(renewed < again);
@@ -233,10 +233,10 @@ async fn an_import_keeps_what_is_not_among_the_missing_blocks() {
     let node = lone_node(HOUR).await;
     assert_eq!(collect(&node).await, 0);
     put(&node, [0, 1, 9]).await;
-    node.link(root(), Links::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
+    node.link(root(), DagLinks::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
     let import = node.open_import().await.expect("opened");
     let found = node.reach(root(), Consistency::default()).await.expect("answered").value;
-    assert!(matches!(found, Completeness::Incomplete { missing } if missing.len() == 1));
+    assert!(matches!(found, DagCompleteness::Incomplete { missing } if missing.len() == 1));
     assert_eq!(collect(&node).await, 1);
     put(&node, [2]).await;
     pin(&node, root(), PinMode::Recursive).await.expect("pinned");
@@ -286,7 +286,7 @@ async fn a_graph_stays_whose_links_are_read_for_a_pin() {
 
 #[test]
 fn a_long_pause_is_reported_once_in_each_period() {
-    let (mut pause, begun) = (Pause::default(), Instant::now());
+    let (mut pause, begun) = (GcPause::default(), Instant::now());
     let reported = [0_u32, 1, 2, 3, 4].map(|halves| pause.overdue(begun + LONG_PAUSE / 2 * halves));
     assert_eq!(reported, [None, None, Some(LONG_PAUSE), None, Some(LONG_PAUSE * 2)]);
 }

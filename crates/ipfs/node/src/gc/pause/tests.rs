@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_catalog::{GraphCommand, Label, Links, Notes, Owner, OwnerUpdate, PinId, PinRoot, Vertex};
-use blockraft_node_core::keeper::{Guard, KeeperError, Replica, Rows};
+use blockraft_catalog::{DagCommand, Label, DagLinks, Notes, Owner, OwnerUpdate, PinId, PinRoot, DagNodeId};
+use blockraft_node_core::keeper::{GcGuard, KeeperError, KeeperReplica, KeeperCatalog};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_objects::{ErrorKind, MemoryObjects, ObjectError, ObjectStore};
 use blockraft_protocol::client::PinOptions;
@@ -27,14 +27,14 @@ use crate::testing::settle::until;
 use crate::testing::virtual_time;
 use crate::{BucketOpener, BucketOperation, ColdPolicy};
 
-async fn put_json(node: &Node, text: String) -> Vertex {
+async fn put_json(node: &Node, text: String) -> DagNodeId {
     let block = Block::hash(HashCode::Sha2_256, text);
     let multihash = *block.multihash();
     node.put(block).await.expect("put");
-    Vertex { multihash, codec: Codec::DAG_JSON }
+    DagNodeId { multihash, codec: Codec::DAG_JSON }
 }
 
-async fn put_parent(node: &Node, child: Vertex) -> Vertex {
+async fn put_parent(node: &Node, child: DagNodeId) -> DagNodeId {
     put_json(node, format!(r#"[{{"/":"{}"}}]"#, cid(child))).await
 }
 
@@ -82,7 +82,7 @@ async fn a_collection_deletes_the_blocks_of_a_pin_whose_release_was_interrupted(
         }
         let pin = node.pin_set().place(order(root)).await.expect("placed");
         node.pin_set().fill(pin).await.expect("complete");
-        node.graph_command(GraphCommand::ReleasePin { pin }).await.expect("removed");
+        node.graph_command(DagCommand::ReleasePin { pin }).await.expect("removed");
         if uses_sweep {
             node.sweep(None, 1_000).await.expect("swept");
         } else {
@@ -112,9 +112,9 @@ async fn large_pin(node: &Node, name: Label) -> PinId {
 
 async fn large_pin_in(node: &Node, pins: &PinSet, name: Label) -> PinId {
     let multihash = |number: u32| *Block::hash(HashCode::Blake3, number.to_string()).multihash();
-    let children = (0..300).map(|number| Vertex { multihash: multihash(number), codec: Codec::DAG_JSON });
+    let children = (0..300).map(|number| DagNodeId { multihash: multihash(number), codec: Codec::DAG_JSON });
     node.put(block(1)).await.expect("put");
-    node.link(root(), Links::new(children).expect("few")).await.expect("linked");
+    node.link(root(), DagLinks::new(children).expect("few")).await.expect("linked");
     pins.order(PinRoot::for_cid(&cid(root())), name, Notes::default()).await.expect("opened").pin
 }
 
@@ -151,11 +151,11 @@ async fn a_small_change_of_the_mutable_folders_stops_no_collection() {
 }
 
 /// A replica at a time in seconds, whose blocks can't be read.
-struct At(Rows, u64);
+struct At(KeeperCatalog, u64);
 
 #[async_trait]
-impl Replica for At {
-    fn rows(&self) -> &Rows {
+impl KeeperReplica for At {
+    fn rows(&self) -> &KeeperCatalog {
         &self.0
     }
 
@@ -167,21 +167,21 @@ impl Replica for At {
         work();
     }
 
-    async fn read_links(&self, _: Vertex) -> Result<Links, KeeperError> {
+    async fn read_links(&self, _: DagNodeId) -> Result<DagLinks, KeeperError> {
         Err(KeeperError::new("down"))
     }
 }
 
 #[tokio::test(crate = "virtual_time")]
 async fn a_pause_ends_after_a_standstill_and_returns_with_progress() {
-    let (node, guard) = (node_with_block().await, Guard::default());
+    let (node, guard) = (node_with_block().await, GcGuard::default());
     let pin = node.pin_set().place(order(root())).await.expect("placed");
     let pause = async |seconds| {
         let (replica, mut garbage) = (At(node.shared.reader.rows.clone(), seconds), [leaf(1).multihash].into());
         guard.spare(&replica, &mut garbage).await.expect("readable").map(|pause| pause.pin)
     };
     assert_eq!([pause(0).await, pause(119).await, pause(120).await], [Some(pin), Some(pin), None]);
-    node.graph_command(GraphCommand::AdvancePin { pin }).await.expect("advanced");
+    node.graph_command(DagCommand::AdvancePin { pin }).await.expect("advanced");
     assert_eq!([pause(200).await, pause(320).await], [Some(pin), None]);
     node.shutdown().await;
 }
@@ -211,7 +211,7 @@ async fn a_pin_that_stands_still_counts_while_the_bucket_fails() {
     node.bucket(BucketOperation::Attach("s3://bucket/prefix".into())).await.expect("attached");
     let no_reads = node.shared.link_reads.acquire_many(LINK_READS_MAX as u32).await.expect("open");
     let pin = node.pin_set().place(order(put_parent(&node, leaf(0)).await)).await.expect("placed");
-    node.graph_command(GraphCommand::AdvancePin { pin }).await.expect("advanced");
+    node.graph_command(DagCommand::AdvancePin { pin }).await.expect("advanced");
     let is_spared = async || node.shared.reader.unneeded([leaf(0).multihash].into()).await == Ok(Some([].into()));
     assert!(is_spared().await);
     time::advance(Duration::from_secs(120)).await;

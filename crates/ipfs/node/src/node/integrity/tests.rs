@@ -1,6 +1,6 @@
 //! Pins of DAGs with a lost block.
 
-use blockraft_catalog::{Lack, Missing, PinMode, Vertex};
+use blockraft_catalog::{MissingPart, MissingDagNode, PinMode, DagNodeId};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::PinOutcome;
 use futures::future::join_all;
@@ -8,7 +8,7 @@ use futures::future::join_all;
 use crate::node::Node;
 use crate::pins::graph::PinError;
 use crate::pins::graph::tests::{block, file, leaf, pin};
-use crate::pins::order::OrderError;
+use crate::pins::order::PinRequestError;
 use crate::pins::placing::tests::order;
 use crate::scrub::state::ScrubPolicy;
 use crate::scrub::tests::cluster;
@@ -37,10 +37,10 @@ async fn a_lost_block_fails_only_its_own_pins_and_replaces_no_pin() {
     let Err(PinError::Incomplete { missing, .. }) = pinned else { panic!("{pinned:?}") };
     assert!(matches!(
         missing[..],
-        [Missing { vertex: Vertex { multihash, .. }, lack: Lack::Block }] if multihash == *lost.multihash()
+        [MissingDagNode { vertex: DagNodeId { multihash, .. }, lack: MissingPart::Block }] if multihash == *lost.multihash()
     ));
     let replaced = pins.place_instead(old, order(root)).await;
-    assert!(matches!(replaced, Err(OrderError::Pin(PinError::Incomplete { .. }))), "{replaced:?}");
+    assert!(matches!(replaced, Err(PinRequestError::Pin(PinError::Incomplete { .. }))), "{replaced:?}");
     assert!(pins.get(old, Consistency::Linearizable).await.unwrap().is_some());
 
     assert!(node.put_many_once(vec![lost]).await[0].is_ok());

@@ -1,10 +1,10 @@
 //! The block reads and log entries that a first pin needs for its links.
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
-use blockraft_catalog::{Lack, Missing, Vertex};
+use blockraft_catalog::{MissingPart, MissingDagNode, DagNodeId};
 use blockraft_files::dag::dag_pb::{PbLink, PbNode};
 use blockraft_files::dag::file::FileBuilder;
-use blockraft_files::dag::profile::{Leaves, Profile};
+use blockraft_files::dag::profile::{LeafFormat, Profile};
 use blockraft_protocol::client::PinOptions;
 use tokio::time::Instant;
 
@@ -15,11 +15,11 @@ use crate::pins::graph::tests::{HOUR, lone_node};
 use crate::testing::virtual_time;
 use crate::write::writer::recent_leaves::{GENERATION_MAX, RecentLeaves};
 
-fn vertex(codec: Codec, block: &Block) -> Vertex {
-    Vertex { multihash: *block.multihash(), codec }
+fn vertex(codec: Codec, block: &Block) -> DagNodeId {
+    DagNodeId { multihash: *block.multihash(), codec }
 }
 
-fn cid(vertex: Vertex) -> Cid {
+fn cid(vertex: DagNodeId) -> Cid {
     Cid::v1(vertex.codec, vertex.multihash)
 }
 
@@ -28,7 +28,7 @@ fn pb_leaf(number: usize) -> Block {
 }
 
 /// A DAG-CBOR list of up to 23 links.
-fn list(links: &[Vertex]) -> Block {
+fn list(links: &[DagNodeId]) -> Block {
     let mut bytes = vec![0x80 + links.len() as u8];
     for link in links {
         let cid = cid(*link).to_bytes();
@@ -68,14 +68,14 @@ async fn the_pin_of_a_chain_reads_each_block_once_and_takes_few_entries() {
 #[tokio::test(crate = "virtual_time")]
 async fn the_pin_of_an_upload_reads_no_leaf_even_beyond_the_limit_of_a_walk() {
     let node = lone_node(HOUR).await;
-    let profile = Profile { chunk_bytes: 4, leaves: Leaves::DagPb, ..Profile::default() };
+    let profile = Profile { chunk_bytes: 4, leaves: LeafFormat::DagPb, ..Profile::default() };
     let (mut builder, leaves) = (FileBuilder::new(profile), VERTICES_MAX as u32 + 100);
     let mut blocks = builder.push((0..leaves).flat_map(u32::to_le_bytes).collect::<Vec<u8>>());
     let built = builder.finish();
     blocks.extend(built.blocks);
     let parents = blocks.len() as u64 - u64::from(leaves);
     upload(&node, blocks.into_iter().map(|named| named.block).collect()).await;
-    node.record_below(Vec::from_iter(Vertex::of(&built.cid)), Instant::now() + HOUR).await.expect("recorded");
+    node.record_below(Vec::from_iter(DagNodeId::of(&built.cid)), Instant::now() + HOUR).await.expect("recorded");
     node.pin_set().add(&built.cid, &PinOptions::default()).await.expect("pinned");
     assert_eq!(node.gets(), parents);
     node.shutdown().await;
@@ -88,7 +88,7 @@ async fn a_remembered_leaf_that_was_deleted_is_missing() {
     upload(&node, vec![pb_leaf(0), parent.clone()]).await;
     node.delete(leaf.multihash).await.expect("deleted");
     match node.pin_set().add(&cid(vertex(Codec::DAG_CBOR, &parent)), &PinOptions::default()).await {
-        Err(PinError::Incomplete { missing, .. }) => assert_eq!(missing, [Missing { vertex: leaf, lack: Lack::Block }]),
+        Err(PinError::Incomplete { missing, .. }) => assert_eq!(missing, [MissingDagNode { vertex: leaf, lack: MissingPart::Block }]),
         other => panic!("{other:?}"),
     }
     node.shutdown().await;

@@ -3,11 +3,11 @@
 use core::time::Duration;
 
 use blockraft_blocks::{Cid, Codec};
-use blockraft_catalog::{Label, Outcome, OwnerUpdate, ReferenceChange, RequestCommand, Target};
+use blockraft_catalog::{Label, Outcome, OwnerUpdate, ReferenceChange, RequestCommand, ReferenceTarget};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::UnpinOptions;
 
-use crate::gc::collection_policy::{CollectionMode, CollectionPolicy};
+use crate::gc::collection_policy::{GcMode, GcPolicy};
 use crate::node::Node;
 use crate::pins::graph::tests::{block, file, is_there, leaf, lone_node};
 use crate::testing::settle::until;
@@ -73,7 +73,7 @@ async fn a_deletion_waits_for_the_incomplete_pin_of_a_reference() {
     for content in blocks {
         node.put(content).await.unwrap();
     }
-    let target = Some(Target(Cid::v1(root.codec, root.multihash)));
+    let target = Some(ReferenceTarget(Cid::v1(root.codec, root.multihash)));
     let change = ReferenceChange { name: label("www"), expected: None, target };
     node.once(None, RequestCommand::ChangeReference(change).into()).await.unwrap();
     // The mark opens the pin, and leaves the filling to the leader.
@@ -88,7 +88,7 @@ async fn continuous_garbage_collection_spares_the_references_of_an_earlier_relea
     let node = node_with_blocks().await;
     set_without_pin(&node, "www", 1).await;
     let grace = Duration::from_secs(1);
-    node.set_collection_policy(CollectionPolicy { mode: CollectionMode::Continuous, grace, blocks_per_second: 100 });
+    node.set_collection_policy(GcPolicy { mode: GcMode::Continuous, grace, blocks_per_second: 100 });
     until(async || !is_there(&node, leaf(2)).await && !is_there(&node, leaf(3)).await).await;
     assert!(is_there(&node, leaf(1)).await);
     node.shutdown().await;
@@ -135,7 +135,7 @@ async fn survivors(node: &Node) -> [bool; 3] {
 }
 
 fn change(name: &str, expected: Option<u8>, target: Option<u8>) -> ReferenceChange {
-    let target_of = |seed| Target(cid(seed));
+    let target_of = |seed| ReferenceTarget(cid(seed));
     ReferenceChange { name: label(name), expected: expected.map(target_of), target: target.map(target_of) }
 }
 

@@ -8,15 +8,15 @@ use bytes::Bytes;
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio::time::{Instant, advance};
 
-use super::{CommitNotices, Dispatch, HOLD, Outbox};
+use super::{CommitNotices, SendOutcome, HOLD, Outbox};
 
 #[derive(Debug)]
 struct Recorder(UnboundedSender<Message>);
 
 impl Outbox for Recorder {
-    fn send(&self, _: NodeId, _: GroupId, message: Message, _: Vec<Bytes>) -> Dispatch {
+    fn send(&self, _: NodeId, _: GroupId, message: Message, _: Vec<Bytes>) -> SendOutcome {
         self.0.send(message).unwrap();
-        Dispatch::Queued
+        SendOutcome::Queued
     }
 }
 
@@ -38,7 +38,7 @@ impl Leader {
     /// The messages that leave at once.
     fn send(&mut self, messages: &[Message]) -> Vec<Message> {
         for message in messages {
-            assert_eq!(self.outbox.send(NodeId(2), GroupId(0), message.clone(), Vec::new()), Dispatch::Queued);
+            assert_eq!(self.outbox.send(NodeId(2), GroupId(0), message.clone(), Vec::new()), SendOutcome::Queued);
         }
         core::iter::from_fn(|| self.sent.try_recv().ok()).collect()
     }

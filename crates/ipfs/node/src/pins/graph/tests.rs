@@ -4,11 +4,11 @@ use core::time::Duration;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_catalog::{
-    Command, GraphCommand, GraphOutcome, Label, Lack, Links, ListedPin, Missing, NewPin, Notes, Outcome, PinId,
-    PinMode, PinPhase, PinRoot, ReferenceChange, Target, Vertex,
+    Command, DagCommand, DagOutcome, Label, MissingPart, DagLinks, ListedPin, MissingDagNode, NewPin, Notes, Outcome, PinId,
+    PinMode, PinPhase, PinRoot, ReferenceChange, ReferenceTarget, DagNodeId,
 };
 use blockraft_files::dag::file::FileBuilder;
-use blockraft_files::dag::profile::{Leaves, Profile};
+use blockraft_files::dag::profile::{LeafFormat, Profile};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::graph::PinExtent;
 use blockraft_protocol::client::{PinOptions, PinOutcome, UnpinOptions};
@@ -22,7 +22,7 @@ use crate::pins::gradual_pins::{OpenedPin, PinProgress, ReleaseProgress};
 use crate::pins::options::extent_of;
 use crate::pins::pin_set::Pinning;
 use crate::pins::placing::tests::cid;
-use crate::pins::references::{Publication, PublishError, ReferenceError};
+use crate::pins::references::{PublishRequest, PublishError, ReferenceError};
 use crate::start::tests::{Kept, lone};
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
@@ -37,49 +37,49 @@ pub(crate) fn block(seed: u8) -> Block {
     Block::hash(HashCode::Blake3, vec![seed; 300])
 }
 
-pub(crate) fn leaf(seed: u8) -> Vertex {
-    Vertex { multihash: *block(seed).multihash(), codec: Codec::RAW }
+pub(crate) fn leaf(seed: u8) -> DagNodeId {
+    DagNodeId { multihash: *block(seed).multihash(), codec: Codec::RAW }
 }
 
-pub(crate) fn root() -> Vertex {
-    Vertex { multihash: *block(0).multihash(), codec: Codec::DAG_PB }
+pub(crate) fn root() -> DagNodeId {
+    DagNodeId { multihash: *block(0).multihash(), codec: Codec::DAG_PB }
 }
 
-pub(crate) async fn is_there(node: &Node, vertex: Vertex) -> bool {
+pub(crate) async fn is_there(node: &Node, vertex: DagNodeId) -> bool {
     node.stat(vertex.multihash, Consistency::Linearizable).await.expect("stat").value.is_some()
 }
 
-pub(crate) async fn pin(node: &Node, root: Vertex, mode: PinMode) -> Result<PinOutcome, PinError> {
+pub(crate) async fn pin(node: &Node, root: DagNodeId, mode: PinMode) -> Result<PinOutcome, PinError> {
     Ok(node.pin_set().add(&cid(root), &PinOptions::new(extent_of(mode))).await?.value)
 }
 
 /// Removes the pins without a name, and returns their widest extent.
-pub(crate) async fn unpin(node: &Node, root: Vertex) -> Option<PinExtent> {
+pub(crate) async fn unpin(node: &Node, root: DagNodeId) -> Option<PinExtent> {
     node.pin_set().remove(&cid(root), &UnpinOptions::default().named("")).await.expect("removed").value
 }
 
 /// Works on a recursive pin without a name, for about `time_max` and one step at least.
-pub(crate) async fn attempt(node: &Node, root: Vertex, time_max: Duration) -> Result<Pinning, PinError> {
+pub(crate) async fn attempt(node: &Node, root: DagNodeId, time_max: Duration) -> Result<Pinning, PinError> {
     let request = NewPin::new(PinRoot::any(root), PinMode::Recursive, Label::default(), Notes::default());
     node.pin_set().attempt_pin(None, request, Instant::now() + time_max).await
 }
 
 /// Opens a pin that waits for its blocks.
-pub(crate) async fn open(node: &Node, root: Vertex, mode: PinMode, name: Label) -> OpenedPin {
+pub(crate) async fn open(node: &Node, root: DagNodeId, mode: PinMode, name: Label) -> OpenedPin {
     node.pin_set().open_waiting(NewPin::new(PinRoot::any(root), mode, name, Notes::default())).await.expect("opened")
 }
 
 /// Opens a recursive pin as release 0.1.0 did: without a spelling, and with private holds.
-async fn open_old_pin(node: &Node, root: Vertex, name: Label, notes: Notes) -> PinId {
-    let command = GraphCommand::OpenPin { root, mode: PinMode::Recursive, name, notes };
+async fn open_old_pin(node: &Node, root: DagNodeId, name: Label, notes: Notes) -> PinId {
+    let command = DagCommand::OpenPin { root, mode: PinMode::Recursive, name, notes };
     match node.graph_command(command).await {
-        Ok((GraphOutcome::PinOpened { pin }, _)) => pin,
+        Ok((DagOutcome::PinOpened { pin }, _)) => pin,
         other => panic!("{other:?}"),
     }
 }
 
 /// The roots of the complete recursive pins.
-async fn pinned_roots(node: &Node) -> Vec<Vertex> {
+async fn pinned_roots(node: &Node) -> Vec<DagNodeId> {
     let mut roots = Vec::new();
     let mut after = None;
     loop {
@@ -99,10 +99,10 @@ async fn a_pin_names_what_it_lacks_and_holds_all_that_it_covers_once_that_is_the
     for seed in [0, 1, 9] {
         node.put(block(seed)).await.expect("put");
     }
-    node.link(root(), Links::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
+    node.link(root(), DagLinks::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
     match pin(&node, root(), PinMode::Recursive).await {
         Err(PinError::Incomplete { missing, .. }) => {
-            assert_eq!(missing, [Missing { vertex: leaf(2), lack: Lack::Block }]);
+            assert_eq!(missing, [MissingDagNode { vertex: leaf(2), lack: MissingPart::Block }]);
         }
         other => panic!("{other:?}"),
     }
@@ -125,14 +125,14 @@ async fn a_pin_names_what_it_lacks_and_holds_all_that_it_covers_once_that_is_the
 }
 
 /// A file of 40 chunks, as `blockraft-graph` makes it, with two levels of nodes.
-pub(crate) fn file() -> (Vertex, Vec<Block>) {
+pub(crate) fn file() -> (DagNodeId, Vec<Block>) {
     let profile = Profile { chunk_bytes: 100, links_per_node: 8, ..Profile::default() };
     let mut builder = FileBuilder::new(profile);
     let bytes: Vec<u8> = (0..40_u8).flat_map(|chunk| [chunk; 100]).collect();
     let mut blocks = builder.push(bytes);
     let built = builder.finish();
     blocks.extend(built.blocks);
-    let root = Vertex::of(&built.cid).expect("a file of many chunks is no inline CID");
+    let root = DagNodeId::of(&built.cid).expect("a file of many chunks is no inline CID");
     (root, blocks.into_iter().map(|named| named.block).collect())
 }
 
@@ -146,8 +146,8 @@ async fn a_node_reads_the_links_of_a_graph_to_be_pinned() {
     }
     match attempt(&node, root, HOUR).await {
         Err(PinError::Incomplete { missing, .. }) => {
-            let vertex = Vertex { multihash: *lacking.multihash(), codec: Codec::RAW };
-            assert_eq!(missing, [Missing { vertex, lack: Lack::Block }]);
+            let vertex = DagNodeId { multihash: *lacking.multihash(), codec: Codec::RAW };
+            assert_eq!(missing, [MissingDagNode { vertex, lack: MissingPart::Block }]);
         }
         other => panic!("{other:?}"),
     }
@@ -175,7 +175,7 @@ async fn a_large_graph_is_pinned_and_released_in_steps() {
     let mut blocks = builder.push((0..70_000_u32).flat_map(u32::to_le_bytes).collect::<Vec<u8>>());
     let built = builder.finish();
     blocks.extend(built.blocks);
-    let root = Vertex::of(&built.cid).expect("a file of many chunks is no inline CID");
+    let root = DagNodeId::of(&built.cid).expect("a file of many chunks is no inline CID");
     let blocks: Vec<Block> = blocks.into_iter().map(|named| named.block).collect();
     let (leaf, count) = (*blocks.first().expect("a leaf").multihash(), blocks.len() as u64);
     assert!(70_000 < count);
@@ -226,8 +226,8 @@ async fn a_gradual_pin_names_what_it_lacks_and_goes_on_when_that_is_there() {
     assert_eq!((again.pin, opened.existed, again.existed), (opened.pin, false, true));
     match node.advance_pin(opened.pin, HOUR).await {
         Err(PinError::Incomplete { missing, .. }) => {
-            let vertex = Vertex { multihash: *lacking.multihash(), codec: Codec::RAW };
-            assert_eq!(missing, [Missing { vertex, lack: Lack::Block }]);
+            let vertex = DagNodeId { multihash: *lacking.multihash(), codec: Codec::RAW };
+            assert_eq!(missing, [MissingDagNode { vertex, lack: MissingPart::Block }]);
         }
         other => panic!("{other:?}"),
     }
@@ -247,12 +247,12 @@ async fn a_gradual_pin_names_what_it_lacks_and_goes_on_when_that_is_there() {
 #[tokio::test(crate = "virtual_time")]
 async fn few_steps_are_in_vain_while_links_are_read() {
     let node = lone_node(HOUR).await;
-    let profile = Profile { chunk_bytes: 4, links_per_node: 5_000, leaves: Leaves::DagPb, ..Profile::default() };
+    let profile = Profile { chunk_bytes: 4, links_per_node: 5_000, leaves: LeafFormat::DagPb, ..Profile::default() };
     let mut builder = FileBuilder::new(profile);
     let mut blocks = builder.push((0..5_000_u32).flat_map(u32::to_le_bytes).collect::<Vec<u8>>());
     let built = builder.finish();
     blocks.extend(built.blocks);
-    let root = Vertex::of(&built.cid).expect("a file of many chunks is no inline CID");
+    let root = DagNodeId::of(&built.cid).expect("a file of many chunks is no inline CID");
     for written in node.put_many(blocks.into_iter().map(|named| named.block).collect()).await {
         written.expect("put");
     }
@@ -299,15 +299,15 @@ async fn a_publication_ends_an_import_and_moves_a_reference_together_or_not_at_a
     let import = node.open_import().await.expect("opened");
     node.put(block(1)).await.expect("put");
     let opened = open(&node, leaf(1), PinMode::Direct, Label::default()).await;
-    let (name, target) = (Label::new("latest").expect("short"), Target(Cid::v1(Codec::RAW, leaf(1).multihash)));
-    let change = |expected: &Option<Target>, target: &Option<Target>| ReferenceChange {
+    let (name, target) = (Label::new("latest").expect("short"), ReferenceTarget(Cid::v1(Codec::RAW, leaf(1).multihash)));
+    let change = |expected: &Option<ReferenceTarget>, target: &Option<ReferenceTarget>| ReferenceChange {
         name: name.clone(),
         expected: expected.clone(),
         target: target.clone(),
     };
-    let publish = |expected: Option<Target>| {
+    let publish = |expected: Option<ReferenceTarget>| {
         let reference = Some(change(&expected, &Some(target.clone())));
-        node.publish(Publication { import: Some(import.id()), pin: Some(opened.pin), reference })
+        node.publish(PublishRequest { import: Some(import.id()), pin: Some(opened.pin), reference })
     };
     assert_eq!(publish(None).await, Err(PublishError::PinIncomplete));
     node.advance_pin(opened.pin, HOUR).await.expect("complete");
@@ -331,9 +331,9 @@ async fn publications_have_times_that_no_page_of_all_references_shows() {
     let node = lone_node(HOUR).await;
     let names = ["a", "b", "c", "d", "e"];
     for name in names {
-        let target = Some(Target(Cid::v1(Codec::RAW, leaf(1).multihash)));
+        let target = Some(ReferenceTarget(Cid::v1(Codec::RAW, leaf(1).multihash)));
         let reference = Some(ReferenceChange { name: Label::new(name).expect("short"), expected: None, target });
-        node.publish(Publication { reference, ..Publication::default() }).await.expect("published");
+        node.publish(PublishRequest { reference, ..PublishRequest::default() }).await.expect("published");
     }
     let list = async |prefix: &str, after, limit| {
         node.references(prefix.into(), after, limit, Consistency::default()).await.expect("listed").value
@@ -356,7 +356,7 @@ async fn publications_have_times_that_no_page_of_all_references_shows() {
 async fn a_block_that_its_codec_does_not_explain_is_named() {
     let node = lone_node(HOUR).await;
     node.put(block(1)).await.expect("put");
-    let vertex = Vertex { multihash: *block(1).multihash(), codec: Codec::DAG_PB };
+    let vertex = DagNodeId { multihash: *block(1).multihash(), codec: Codec::DAG_PB };
     match attempt(&node, vertex, HOUR).await {
         Err(PinError::Links { vertex: named, .. }) => assert_eq!(named, vertex),
         other => panic!("{other:?}"),
@@ -396,7 +396,7 @@ async fn an_import_whose_keeper_was_away_for_too_long_is_told_so() {
 async fn a_pin_takes_hold_of_a_block_that_came_while_others_are_absent() {
     let node = lone_node(HOUR).await;
     node.put(block(0)).await.expect("put");
-    node.link(root(), Links::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
+    node.link(root(), DagLinks::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
     let opened = open(&node, root(), PinMode::Recursive, Label::default()).await;
     assert!(matches!(node.advance_pin(opened.pin, HOUR).await, Err(PinError::Incomplete { .. })));
     node.put(block(1)).await.expect("put");
@@ -411,9 +411,9 @@ async fn the_leader_converts_an_earlier_pin_and_a_pin_above_gets_its_exact_size(
     for seed in 0..4 {
         node.put(block(seed)).await.expect("put");
     }
-    let above = Vertex { codec: Codec::DAG_PB, ..leaf(3) };
-    node.link(root(), Links::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
-    node.link(above, Links::new([root(), leaf(1)]).expect("few")).await.expect("linked");
+    let above = DagNodeId { codec: Codec::DAG_PB, ..leaf(3) };
+    node.link(root(), DagLinks::new([leaf(1), leaf(2)]).expect("few")).await.expect("linked");
+    node.link(above, DagLinks::new([root(), leaf(1)]).expect("few")).await.expect("linked");
     let old = open_old_pin(&node, root(), Label::default(), Notes::default()).await;
     node.advance_pin(old, HOUR).await.expect("complete");
     let is_private = || node.shared.rows.gradual_pin(&old).expect("readable").value.expect("set").needs_converting();
@@ -434,7 +434,7 @@ async fn a_stored_immediate_pin_is_listed_keeps_its_blocks_and_can_be_removed() 
     for seed in 0..2 {
         node.put(block(seed)).await.expect("put");
     }
-    node.link(root(), Links::new([leaf(1)]).expect("few")).await.expect("linked");
+    node.link(root(), DagLinks::new([leaf(1)]).expect("few")).await.expect("linked");
     let stored = node.command_once(None, Command::Pin { root: root(), mode: PinMode::Recursive }).await;
     assert_eq!(stored.expect("applied").outcome, Outcome::Pinned);
 

@@ -2,13 +2,13 @@
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{
-    GraphOutcome, Label, Links, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, Vertex,
+    DagOutcome, Label, DagLinks, NewPin, Notes, PinId, PinMode, PinPhase, PinRoot, RequestCommand, DagNodeId,
 };
 use blockraft_protocol::client::PinOptions;
 
 use crate::node::Node;
 use crate::pins::graph::tests::{HOUR, block, leaf, lone_node, root};
-use crate::pins::order::{Order, OrderError};
+use crate::pins::order::{PinRequest, PinRequestError};
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
 
@@ -18,12 +18,12 @@ pub(crate) async fn node_with_block() -> Node {
     node
 }
 
-pub(crate) fn cid(vertex: Vertex) -> Cid {
+pub(crate) fn cid(vertex: DagNodeId) -> Cid {
     Cid::v1(vertex.codec, vertex.multihash)
 }
 
-pub(crate) fn order(vertex: Vertex) -> Order {
-    Order::new(cid(vertex), Label::new("site").expect("short"), [].into(), 1).expect("valid")
+pub(crate) fn order(vertex: DagNodeId) -> PinRequest {
+    PinRequest::new(cid(vertex), Label::new("site").expect("short"), [].into(), 1).expect("valid")
 }
 
 fn phase(node: &Node, pin: PinId) -> Option<PinPhase> {
@@ -77,14 +77,14 @@ async fn a_pin_that_is_requested_again_outlasts_earlier_replacements() {
             }
             "refused order" => {
                 let name = Label::new("site").expect("short");
-                let other = Order::new(root, name.clone(), [(name.clone(), name)].into(), 1).expect("valid");
-                assert!(matches!(pins.place(other).await, Err(OrderError::OtherMeta(_))));
+                let other = PinRequest::new(root, name.clone(), [(name.clone(), name)].into(), 1).expect("valid");
+                assert!(matches!(pins.place(other).await, Err(PinRequestError::OtherMeta(_))));
             }
             _ => {}
         }
         // The command of a leader that hasn't seen the request.
         let finish = || node.request(None, RequestCommand::FinishReplacement { old: second, new: third });
-        assert_eq!(finish().await.expect("applied").0, GraphOutcome::PinIncomplete);
+        assert_eq!(finish().await.expect("applied").0, DagOutcome::PinIncomplete);
         node.put(block(2)).await.expect("put");
         pins.fill(third).await.expect("complete");
         finish().await.expect("applied");
@@ -97,11 +97,11 @@ async fn a_pin_that_is_requested_again_outlasts_earlier_replacements() {
 #[tokio::test(crate = "virtual_time")]
 async fn the_leader_abandons_the_pin_of_a_broken_request_and_keeps_an_order() {
     let node = node_with_block().await;
-    node.link(root(), Links::new([leaf(1)]).expect("few")).await.expect("linked");
+    node.link(root(), DagLinks::new([leaf(1)]).expect("few")).await.expect("linked");
     let ordered = node.pin_set().place(order(root())).await.expect("placed");
     let request = NewPin::new(PinRoot::for_cid(&cid(root())), PinMode::Recursive, Label::default(), Notes::default());
     let (opened, _) = node.request(None, RequestCommand::AddPin(request)).await.expect("applied");
-    let GraphOutcome::PinOpened { pin } = opened else { panic!("{opened:?}") };
+    let DagOutcome::PinOpened { pin } = opened else { panic!("{opened:?}") };
     until(async || phase(&node, pin).is_none()).await;
     assert_eq!(phase(&node, ordered), Some(PinPhase::Filling));
     node.shutdown().await;

@@ -5,12 +5,12 @@ use futures::FutureExt;
 
 use super::*;
 
-fn store(bytes: impl Into<Bytes>, space: Space) -> Effect<VouchedBlock> {
-    Effect::Store { payload: Block::hash(HashCode::Sha2_256, bytes).into(), intent: StoreIntent::Keep, space }
+fn store(bytes: impl Into<Bytes>, space: WriteSpace) -> ExchangeEffect<VouchedBlock> {
+    ExchangeEffect::Store { payload: Block::hash(HashCode::Sha2_256, bytes).into(), intent: StoreIntent::Keep, space }
 }
 
-fn ready(op: u64) -> Effect<VouchedBlock> {
-    Effect::PutReady { op: PutId(op), holders: [].into() }
+fn ready(op: u64) -> ExchangeEffect<VouchedBlock> {
+    ExchangeEffect::PutReady { op: PutId(op), holders: [].into() }
 }
 
 #[test]
@@ -47,9 +47,9 @@ fn held_effects_wake_the_receiver_once_at_their_release() {
 #[test]
 fn only_small_blocks_outside_the_reserve_share_a_write() {
     for (length, space, shares) in [
-        (SMALL_BYTES_MAX, Space::Common, true),
-        (SMALL_BYTES_MAX + 1, Space::Common, false),
-        (1, Space::Reserve, false),
+        (SMALL_BYTES_MAX, WriteSpace::Common, true),
+        (SMALL_BYTES_MAX + 1, WriteSpace::Common, false),
+        (1, WriteSpace::Reserve, false),
     ] {
         let (mut sender, mut receiver) = new();
         sender.send(|push| push(store(vec![0; length], space)));
@@ -61,10 +61,10 @@ fn only_small_blocks_outside_the_reserve_share_a_write() {
 #[test]
 fn no_payload_is_kept_without_a_receiver() {
     let ((mut sender, receiver), bytes) = (new(), Bytes::from(vec![0; 10]));
-    sender.send(|push| push(store(bytes.clone(), Space::Common)));
+    sender.send(|push| push(store(bytes.clone(), WriteSpace::Common)));
     assert!(!bytes.is_unique());
     drop(receiver);
-    sender.send(|push| push(store(bytes.clone(), Space::Common)));
+    sender.send(|push| push(store(bytes.clone(), WriteSpace::Common)));
     assert!(bytes.is_unique());
 }
 
@@ -72,6 +72,6 @@ fn no_payload_is_kept_without_a_receiver() {
 fn deletes_share_a_write() {
     let (mut sender, mut receiver) = new();
     let names = ["a", "b"].map(|text| *Block::hash(HashCode::Sha2_256, text).multihash());
-    sender.send(|push| names.into_iter().for_each(|name| push(Effect::Delete { name })));
+    sender.send(|push| names.into_iter().for_each(|name| push(ExchangeEffect::Delete { name })));
     assert_eq!(receiver.take().now_or_never().unwrap().unwrap().deletes, names);
 }

@@ -5,8 +5,8 @@ use core::pin::pin;
 use core::time::Duration;
 use std::sync::Arc;
 
-use blockraft_node_core::member::replay::Spoken;
-use blockraft_node_core::payloads::Named;
+use blockraft_node_core::member::replay::ReferencedBlock;
+use blockraft_node_core::payloads::BlockDescriptor;
 use tokio::time::timeout;
 
 use super::{CHECKED_AT_ONCE, LogRepair};
@@ -30,8 +30,8 @@ fn repair_of(node: &Node) -> LogRepair {
 async fn the_repair_ends_for_a_block_that_was_renewed_and_collected_after_the_start() {
     let node = lone_node(HOUR).await;
     node.put(block(1)).await.expect("put");
-    let named = Named { name: leaf(2).multihash, length: 300 };
-    let gone = Spoken { named, index: node.status().last_applied().index };
+    let named = BlockDescriptor { name: leaf(2).multihash, length: 300 };
+    let gone = ReferencedBlock { named, index: node.status().last_applied().index };
     timeout(Duration::from_secs(30), repair_of(&node).run(vec![gone])).await.expect("in time");
     node.shutdown().await;
 }
@@ -40,8 +40,8 @@ async fn the_repair_ends_for_a_block_that_was_renewed_and_collected_after_the_st
 async fn the_check_of_a_long_log_lets_other_tasks_run() {
     let node = lone_node(HOUR).await;
     node.put(block(1)).await.expect("put");
-    let named = Named { name: leaf(2).multihash, length: 300 };
-    let gone = Spoken { named, index: node.status().last_applied().index };
+    let named = BlockDescriptor { name: leaf(2).multihash, length: 300 };
+    let gone = ReferencedBlock { named, index: node.status().last_applied().index };
     let (mut check, mut polls) = (pin!(repair_of(&node).run(vec![gone; 5 * CHECKED_AT_ONCE])), 0);
     poll_fn(|context| {
         polls += 1;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use blockraft_blocks::internal::{Hooked, Hooks};
+use blockraft_blocks::internal::{HookedStore, StoreHooks};
 use blockraft_blocks::store::{LIST_LIMIT_MAX, ReadError};
 use blockraft_blocks::{Block, BlockStore, HashCode, MemoryStore, Multihash};
 use blockraft_driver::config::CompactionPolicy;
@@ -121,7 +121,7 @@ impl Pair {
             CompactionPolicy { entries_max: 4, entries_kept: 0, ..CompactionPolicy::default() };
         let transport = Arc::new(self.network.endpoint(Peer { node, incarnation, boot }));
         transport.set_peer(ids[1 - place], Some(self.network.address()));
-        let blocks = Arc::new(Hooked(CountsReads(Arc::clone(&kept.blocks), Arc::clone(&self.reads))));
+        let blocks = Arc::new(HookedStore(CountsReads(Arc::clone(&kept.blocks), Arc::clone(&self.reads))));
         let parts = Parts { log: Box::new(kept.disk.open()), transport, blocks, table: Arc::clone(&kept.table) as _ };
         start(config, parts).await.expect("started")
     }
@@ -130,7 +130,7 @@ impl Pair {
 #[derive(Debug)]
 struct CountsReads(Arc<MemoryStore>, Arc<AtomicUsize>);
 
-impl Hooks for CountsReads {
+impl StoreHooks for CountsReads {
     async fn inner(&self) -> &dyn BlockStore {
         &*self.0
     }

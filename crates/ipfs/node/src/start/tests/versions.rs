@@ -6,7 +6,7 @@ use blockraft_blocks::{Block, HashCode, MemoryStore};
 use blockraft_catalog::{AnyCommand, ClusterVersion, MemoryTable, Owner, OwnerUpdate, RequestCommand, batch};
 use blockraft_log::{LogReader, LogStore, MemoryDisk};
 use blockraft_node_core::member::config::{Identity, NodeConfig};
-use blockraft_node_core::member::write_error::{Obstacle, WriteError};
+use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 use blockraft_transport::internal::{Hooked, Hooks};
 use blockraft_transport::network::endpoint::Endpoint;
 use blockraft_transport::{Network, Peer, Transport};
@@ -104,7 +104,7 @@ async fn without_a_quorum_the_version_stays_and_requests_may_be_repeated() {
     let waited = node.require_version(ClusterVersion::NEWEST).await;
     let put = node.put(Block::hash(HashCode::Sha2_256, "hello")).await.map(drop);
     for result in [waited, put] {
-        assert!(matches!(result, Err(WriteError::NotProposed { reason: Obstacle::NoLeader, .. })), "{result:?}");
+        assert!(matches!(result, Err(WriteError::NotProposed { reason: NotProposedReason::NoLeader, .. })), "{result:?}");
     }
     assert_eq!(node.cluster_version(), ClusterVersion::Initial);
     node.shutdown().await;

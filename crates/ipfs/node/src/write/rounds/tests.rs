@@ -9,24 +9,24 @@ use futures::future::join_all;
 use tokio::task::yield_now;
 use tokio::time::{Instant, advance};
 
-use super::{Distance, Rounds};
+use super::{PeerRoundTrip, WriteRounds};
 
-async fn wait_of(rounds: &Rounds, writes: usize) -> Duration {
+async fn wait_of(rounds: &WriteRounds, writes: usize) -> Duration {
     let begun = Instant::now();
     rounds.join(writes).await.unwrap();
     begun.elapsed()
 }
 
 /// How long `writes` wait beside a round of `open` writes that never ends.
-async fn wait_beside(distance: Distance, open: usize, writes: usize) -> Duration {
-    let rounds = Rounds::start(distance);
+async fn wait_beside(distance: PeerRoundTrip, open: usize, writes: usize) -> Duration {
+    let rounds = WriteRounds::start(distance);
     let _open = rounds.join(open).await.unwrap();
     wait_of(&rounds, writes).await
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_round_that_hangs_holds_up_the_next_for_a_bounded_time() {
-    let rounds = Rounds::start(Distance::default());
+    let rounds = WriteRounds::start(PeerRoundTrip::default());
     let _hanging = rounds.join(WRITES_MIN).await;
     assert_eq!(wait_of(&rounds, 1).await, WAIT_MAX);
     assert_eq!(wait_of(&rounds, 1).await, Duration::ZERO);
@@ -35,7 +35,7 @@ async fn a_round_that_hangs_holds_up_the_next_for_a_bounded_time() {
 #[tokio::test(start_paused = true)]
 async fn only_the_last_caller_of_a_round_wakes_the_consensus_loop() {
     for (callers, expected) in [(1, &[true][..]), (3, &[false, false, true][..])] {
-        let rounds = Rounds::start(Distance::default());
+        let rounds = WriteRounds::start(PeerRoundTrip::default());
         let joined = join_all((0..callers).map(|_| rounds.join(1))).await;
         assert_eq!(joined.iter().flatten().map(|round| round.start_caller()).collect::<Vec<_>>(), expected);
     }
@@ -43,25 +43,25 @@ async fn only_the_last_caller_of_a_round_wakes_the_consensus_loop() {
 
 #[tokio::test(start_paused = true)]
 async fn other_commands_than_small_writes_never_wait() {
-    assert_eq!(wait_beside(Distance::default(), WRITES_MIN, 0).await, Duration::ZERO);
+    assert_eq!(wait_beside(PeerRoundTrip::default(), WRITES_MIN, 0).await, Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]
 async fn few_writes_and_a_full_round_never_wait() {
-    assert_eq!(wait_beside(Distance::default(), WRITES_MIN - 2, 1).await, Duration::ZERO);
-    assert_eq!(wait_beside(Distance::default(), WRITES_MIN, WRITES_MAX).await, Duration::ZERO);
+    assert_eq!(wait_beside(PeerRoundTrip::default(), WRITES_MIN - 2, 1).await, Duration::ZERO);
+    assert_eq!(wait_beside(PeerRoundTrip::default(), WRITES_MIN, WRITES_MAX).await, Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]
 async fn on_a_long_line_no_write_waits() {
-    let distance = Distance::default();
+    let distance = PeerRoundTrip::default();
     assert!(!distance.judge(|| Some(WAIT_MAX)));
     assert_eq!(wait_beside(distance, WRITES_MIN, 1).await, Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]
 async fn waiting_and_returning_callers_share_the_next_round() {
-    let rounds = Rounds::start(Distance::default());
+    let rounds = WriteRounds::start(PeerRoundTrip::default());
     let first = rounds.join(10).await;
     let mut waiting = Box::pin(rounds.join(1));
     assert!((&mut waiting).now_or_never().is_none());
@@ -78,7 +78,7 @@ async fn waiting_and_returning_callers_share_the_next_round() {
 #[tokio::test(start_paused = true)]
 async fn callers_that_stay_away_are_awaited_once_and_only_after_a_slow_round() {
     for (took, waited) in [(Duration::ZERO, Duration::ZERO), (WAIT_MAX, LINGER_MAX)] {
-        let rounds = Rounds::start(Distance::default());
+        let rounds = WriteRounds::start(PeerRoundTrip::default());
         let first = rounds.join(10).await;
         advance(took).await;
         drop(first);

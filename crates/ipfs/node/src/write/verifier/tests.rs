@@ -3,17 +3,17 @@ use bytes::Bytes;
 use futures::future::join_all;
 
 use super::{
-    APART_BYTES_MIN, APART_IN_HARDWARE_BYTES_MIN, Instant, LONE_BYTES_MAX, LONE_PAUSE, Queue, Said, Verifier, is_quick,
+    APART_BYTES_MIN, APART_IN_HARDWARE_BYTES_MIN, Instant, LONE_BYTES_MAX, LONE_PAUSE, VerifyQueue, ClaimedBlock, HashVerifier, is_quick,
 };
 
-fn said(seed: u8, length: usize) -> Said {
+fn said(seed: u8, length: usize) -> ClaimedBlock {
     let bytes = Bytes::from(vec![seed; length]);
     (Multihash::of(HashCode::Sha2_256, &bytes), bytes)
 }
 
 #[tokio::test]
 async fn everybody_gets_their_own_blocks_however_many_ask_at_once() {
-    let verifier = Verifier::new();
+    let verifier = HashVerifier::new();
     let ask = async |seed: u8| {
         let (first, mut second) = (said(seed, APART_IN_HARDWARE_BYTES_MIN), said(seed, 100));
         second.1 = Bytes::from_static(b"other");
@@ -28,7 +28,7 @@ async fn everybody_gets_their_own_blocks_however_many_ask_at_once() {
 
 #[tokio::test]
 async fn who_has_lost_patience_keeps_nobody_waiting() {
-    let verifier = Verifier::new();
+    let verifier = HashVerifier::new();
     let asked: Vec<_> =
         (0..10).map(|seed| Box::pin(verifier.verify(vec![said(seed, APART_IN_HARDWARE_BYTES_MIN)]))).collect();
     let mut asked = asked;
@@ -52,7 +52,7 @@ fn only_a_hash_in_hardware_makes_a_whole_chunk_quick() {
 
 #[test]
 fn only_a_short_request_after_a_pause_is_lone() {
-    let (mut queue, begun) = (Queue::default(), Instant::now());
+    let (mut queue, begun) = (VerifyQueue::default(), Instant::now());
     let (short, long) = ([said(1, LONE_BYTES_MAX)], [said(1, LONE_BYTES_MAX + 1)]);
     assert!(queue.is_lone(&short, begun));
     assert!(!queue.is_lone(&short, begun + LONE_PAUSE / 2));

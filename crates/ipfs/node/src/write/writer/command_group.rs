@@ -1,18 +1,18 @@
 //! Queues many commands at once, so that they share a log entry.
 
 use blockraft_catalog::Command;
-use blockraft_node_core::member::write_course::{Done, Step, WriteCourse};
+use blockraft_node_core::member::write_course::{CompletedWrite, WriteStep, WriteMachine};
 use blockraft_node_core::member::write_error::WriteError;
 use futures::future::join_all;
 use tokio::time::timeout_at;
 
-use crate::write::writer::{LATE, STOPPED, Writer, submission};
+use crate::write::writer::{LATE, STOPPED, CommandWriter, submission};
 
-impl Writer {
+impl CommandWriter {
     /// Carries out commands without session or payload, in any order. The results are in the order of `commands`.
     ///
     /// After an error, any of the commands may have been carried out.
-    pub(crate) async fn run_many(&self, commands: &[Command]) -> Result<Vec<Done>, WriteError> {
+    pub(crate) async fn run_many(&self, commands: &[Command]) -> Result<Vec<CompletedWrite>, WriteError> {
         let mut done = Vec::with_capacity(commands.len());
         // Most places stay free for other writes.
         for group in commands.chunks((self.limits.puts_max / 4).max(1)) {
@@ -21,7 +21,7 @@ impl Writer {
         Ok(done)
     }
 
-    async fn run_group(&self, commands: &[Command]) -> Result<Vec<Done>, WriteError> {
+    async fn run_group(&self, commands: &[Command]) -> Result<Vec<CompletedWrite>, WriteError> {
         self.pass_fences().await?;
         let _places = self.puts.acquire_many(commands.len() as u32).await.map_err(|_| WriteError::Stopping)?;
         let now = self.now();
@@ -29,9 +29,9 @@ impl Writer {
         let mut slots = self.commands.try_reserve_many(commands.len()).ok();
         let (mut begun, mut ready) = (Vec::with_capacity(commands.len()), Vec::with_capacity(commands.len()));
         for command in commands {
-            let (mut course, _admit) = WriteCourse::command(None, command.clone(), &self.limits);
+            let (mut course, _admit) = WriteMachine::command(None, command.clone(), &self.limits);
             let (step, mut fate) = (course.admitted(now), None);
-            if let Step::Submit(request) = &step
+            if let WriteStep::Submit(request) = &step
                 && let Some(slot) = slots.as_mut().and_then(Iterator::next)
             {
                 let (queued, receiver) = submission(request.clone(), None);

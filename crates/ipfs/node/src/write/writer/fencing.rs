@@ -2,12 +2,12 @@
 
 use core::time::Duration;
 
-use blockraft_node_core::member::write_course::Done;
-use blockraft_node_core::member::write_error::{Obstacle, WriteError};
+use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 
-use crate::write::writer::Writer;
+use crate::write::writer::CommandWriter;
 
-impl Writer {
+impl CommandWriter {
     /// Fails if this node is superseded, or if its cluster was replaced.
     pub(super) async fn pass_fences(&self) -> Result<(), WriteError> {
         match self.removal_fence.superseded_by() {
@@ -17,7 +17,7 @@ impl Writer {
     }
 
     /// The result of a write as its caller may see it.
-    pub(super) fn unless_superseded(&self, result: Result<Done, WriteError>) -> Result<Done, WriteError> {
+    pub(super) fn unless_superseded(&self, result: Result<CompletedWrite, WriteError>) -> Result<CompletedWrite, WriteError> {
         match (self.removal_fence.superseded_by(), result) {
             (Some(_), Ok(_) | Err(WriteError::Unknown { .. })) => {
                 Err(WriteError::Unknown { reason: "a voter reports that this node was removed from the cluster" })
@@ -29,4 +29,4 @@ impl Writer {
 }
 
 const SUPERSEDED: WriteError =
-    WriteError::NotProposed { within: Duration::ZERO, reason: Obstacle::Superseded, leader: None };
+    WriteError::NotProposed { within: Duration::ZERO, reason: NotProposedReason::Superseded, leader: None };

@@ -8,21 +8,21 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_node_core::member::freshness::Moment;
+use blockraft_node_core::member::freshness::MonotonicTime;
 use blockraft_node_core::member::pacing::rounds::SMALL_BYTES_MAX;
-use blockraft_node_core::member::write_course::{CommandFate, Copy, Done, Step, WriteCourse};
+use blockraft_node_core::member::write_course::{CommandOutcome, LocalCopyState, CompletedWrite, WriteStep, WriteMachine};
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::Turn;
+use blockraft_types::RequestId;
 use blockraft_types::frames::node::NotProposed;
 use futures::future::{BoxFuture, join, join_all};
 use futures::{FutureExt, StreamExt, stream};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::{Hold, LATE, OpenPut, Put, STOPPED, Submission, Writer, not_proposed, submission};
+use super::{PayloadHold, LATE, OpenPut, PutRequest, STOPPED, QueuedWrite, CommandWriter, not_proposed, submission};
 use crate::answer::Written;
-use crate::read::reader::Reader;
-use crate::write::rounds::Round;
+use crate::read::reader::BlockReader;
+use crate::write::rounds::RoundGuard;
 
 /// The most operations of one call that are under way at once. Small and long puts count separately.
 ///
@@ -33,30 +33,30 @@ pub(crate) const SIDE_BY_SIDE_MAX: usize = 64;
 const TOGETHER_TIME_MAX: Duration = Duration::from_millis(100);
 
 /// One put of a call.
-struct Item {
+struct PutItem {
     /// The position among the call's blocks.
     index: usize,
-    turn: Option<Turn>,
+    turn: Option<RequestId>,
     block: Block,
 }
 
 /// Admitted puts, of which all or none replicate a payload first.
 #[derive(Default)]
-struct Part {
-    items: Vec<Item>,
+struct AdmittedPuts {
+    items: Vec<PutItem>,
     /// The course and the next step of each item.
-    courses: Vec<(WriteCourse, Step)>,
+    courses: Vec<(WriteMachine, WriteStep)>,
 }
 
-/// The result of the put with this [index](Item::index).
-type Reply = (usize, Result<Written, WriteError>);
+/// The result of the put with this [index](PutItem::index).
+type PutReply = (usize, Result<Written, WriteError>);
 
-impl Writer {
+impl CommandWriter {
     /// Puts blocks concurrently, the first in `turn` and the others in the turns behind.
     pub(crate) fn put_many<'a>(
         &'a self,
-        reader: &'a Reader,
-        turn: Option<Turn>,
+        reader: &'a BlockReader,
+        turn: Option<RequestId>,
         blocks: Vec<Block>,
     ) -> BoxFuture<'a, Vec<Result<Written, WriteError>>> {
         Box::pin(async move {
@@ -64,10 +64,10 @@ impl Writer {
                 return vec![self.put(reader, turn, block.clone()).await];
             }
             let item =
-                |(index, block): (usize, Block)| Item { index, turn: turn.map(|turn| turn.plus(index as u64)), block };
+                |(index, block): (usize, Block)| PutItem { index, turn: turn.map(|turn| turn.plus(index as u64)), block };
             // A block above the node's limit is refused alone.
             let is_small = |length: usize| length <= SMALL_BYTES_MAX && self.limits.blocks.check(length as u64).is_ok();
-            let (small, long): (Vec<Item>, Vec<Item>) =
+            let (small, long): (Vec<PutItem>, Vec<PutItem>) =
                 blocks.into_iter().enumerate().map(item).partition(|item| is_small(item.block.bytes().len()));
             let mut replies = both(self.put_small(reader, small), self.put_each(reader, long)).await;
             replies.sort_by_key(|(index, _)| *index);
@@ -76,16 +76,16 @@ impl Writer {
     }
 
     /// Puts each block alone.
-    async fn put_each(&self, reader: &Reader, items: Vec<Item>) -> Vec<Reply> {
+    async fn put_each(&self, reader: &BlockReader, items: Vec<PutItem>) -> Vec<PutReply> {
         if items.is_empty() {
             return Vec::new();
         }
-        let put = |Item { index, turn, block }| async move { (index, self.put(reader, turn, block).await) };
+        let put = |PutItem { index, turn, block }| async move { (index, self.put(reader, turn, block).await) };
         stream::iter(items).map(put).buffered(SIDE_BY_SIDE_MAX).collect().await
     }
 
     /// Puts small blocks in consecutive groups, each of which fits the node's limits.
-    async fn put_small(&self, reader: &Reader, items: Vec<Item>) -> Vec<Reply> {
+    async fn put_small(&self, reader: &BlockReader, items: Vec<PutItem>) -> Vec<PutReply> {
         let fitting = self.limits.puts_max.min(self.limits.put_bytes_max as usize / SMALL_BYTES_MAX);
         let mut replies = Vec::with_capacity(items.len());
         let mut items = items.into_iter();
@@ -94,9 +94,9 @@ impl Writer {
                 replies.extend(refused(items.as_slice(), &error));
                 break;
             }
-            let mut new: Vec<Item> = items.by_ref().take(fitting.clamp(1, SIDE_BY_SIDE_MAX)).collect();
+            let mut new: Vec<PutItem> = items.by_ref().take(fitting.clamp(1, SIDE_BY_SIDE_MAX)).collect();
             let mut seen = reader.sees_each(&names(&new)).into_iter();
-            let present: Vec<Item> = new.extract_if(.., |_| seen.next() == Some(true)).collect();
+            let present: Vec<PutItem> = new.extract_if(.., |_| seen.next() == Some(true)).collect();
             replies.extend(if present.is_empty() {
                 self.put_group(reader, new, Vec::new(), Instant::now()).await
             } else {
@@ -108,7 +108,7 @@ impl Writer {
         replies
     }
 
-    async fn put_present(&self, reader: &Reader, items: Vec<Item>) -> Vec<Reply> {
+    async fn put_present(&self, reader: &BlockReader, items: Vec<PutItem>) -> Vec<PutReply> {
         // Without a session, these puts need only a read index, and no log entry.
         if items.iter().any(|item| item.turn.is_none()) {
             return self.put_each(reader, items).await;
@@ -119,7 +119,7 @@ impl Writer {
     }
 
     /// Admits and performs the puts of a group. `copies` has the state of each block's copy, and is empty for new blocks.
-    async fn put_group(&self, reader: &Reader, items: Vec<Item>, copies: Vec<Copy>, begun: Instant) -> Vec<Reply> {
+    async fn put_group(&self, reader: &BlockReader, items: Vec<PutItem>, copies: Vec<LocalCopyState>, begun: Instant) -> Vec<PutReply> {
         let Some(longest) = items.iter().map(|item| item.block.bytes().len()).max() else { return Vec::new() };
         let bytes: usize = items.iter().map(|item| item.block.bytes().len().max(1)).sum();
         // The load that the last of these puts would meet.
@@ -131,14 +131,14 @@ impl Writer {
         };
         self.put_timer.room.end_many(waiting_since, items.len());
         let (now, mut copies) = (self.now(), copies.into_iter());
-        let (mut direct, mut spreading) = (Part::default(), Part::default());
+        let (mut direct, mut spreading) = (AdmittedPuts::default(), AdmittedPuts::default());
         for item in items {
             let copy = copies.next();
-            let (mut course, _step) = WriteCourse::put(item.turn, item.block.clone(), copy.is_some(), &self.limits);
+            let (mut course, _step) = WriteMachine::put(item.turn, item.block.clone(), copy.is_some(), &self.limits);
             let _admit = copy.map(|copy| course.checked(copy));
             course.divert_above(inline_bytes_max);
             let step = course.admitted(now);
-            let part = if matches!(step, Step::Spread(_)) { &mut spreading } else { &mut direct };
+            let part = if matches!(step, WriteStep::Spread(_)) { &mut spreading } else { &mut direct };
             part.items.push(item);
             part.courses.push((course, step));
         }
@@ -146,24 +146,24 @@ impl Writer {
     }
 
     /// Takes all steps after the admission.
-    async fn put_part(&self, reader: &Reader, part: Part, admitted: Moment, begun: Instant) -> Vec<Reply> {
-        let Part { items, mut courses } = part;
+    async fn put_part(&self, reader: &BlockReader, part: AdmittedPuts, admitted: MonotonicTime, begun: Instant) -> Vec<PutReply> {
+        let AdmittedPuts { items, mut courses } = part;
         if items.is_empty() {
             return Vec::new();
         }
         // The round and the data plane's leases last until the puts are over.
         let (_round, _hold, mut open) = self.spread_group(&mut courses).await;
-        if !courses.iter().any(|(_, step)| matches!(step, Step::Spread(_))) {
+        if !courses.iter().any(|(_, step)| matches!(step, WriteStep::Spread(_))) {
             self.submit_group(&mut courses, &items).await;
         }
-        let answers: Vec<_> = if courses.iter().all(|(_, step)| matches!(step, Step::Answer(_))) {
-            let answer = |(_, step)| if let Step::Answer(answer) = step { Some(answer) } else { None };
+        let answers: Vec<_> = if courses.iter().all(|(_, step)| matches!(step, WriteStep::Answer(_))) {
+            let answer = |(_, step)| if let WriteStep::Answer(answer) = step { Some(answer) } else { None };
             courses.into_iter().filter_map(answer).map(|answer| self.unless_superseded(answer)).collect()
         } else {
             let mut open = open.iter_mut();
             let rest = courses.into_iter().zip(&items);
-            join_all(rest.map(|(course, Item { block, .. })| {
-                self.go_on(course, open.next(), Put { block, reader, queued: None }, admitted)
+            join_all(rest.map(|(course, PutItem { block, .. })| {
+                self.go_on(course, open.next(), PutRequest { block, reader, queued: None }, admitted)
             }))
             .await
         };
@@ -174,15 +174,15 @@ impl Writer {
     /// Begins all steps that spread a block, and replaces those that end soon with the next steps.
     async fn spread_group(
         &self,
-        courses: &mut [(WriteCourse, Step)],
-    ) -> (Option<Arc<Round>>, Option<Hold<'_>>, Vec<OpenPut<'_>>) {
-        if !courses.iter().all(|(_, step)| matches!(step, Step::Spread(_))) {
+        courses: &mut [(WriteMachine, WriteStep)],
+    ) -> (Option<Arc<RoundGuard>>, Option<PayloadHold<'_>>, Vec<OpenPut<'_>>) {
+        if !courses.iter().all(|(_, step)| matches!(step, WriteStep::Spread(_))) {
             return (None, None, Vec::new());
         }
         let begun = Instant::now();
         let round = self.transfers.join(courses.len()).await;
-        let block = |(_, step): &(WriteCourse, Step)| match step {
-            Step::Spread(block) => Some(block.clone()),
+        let block = |(_, step): &(WriteMachine, WriteStep)| match step {
+            WriteStep::Spread(block) => Some(block.clone()),
             _ => None,
         };
         let (hold, mut open) = self.open_puts(courses.iter().filter_map(block).collect(), round.as_deref());
@@ -204,12 +204,12 @@ impl Writer {
     /// Takes the remaining steps of a put alone. `open` is the put's place in the data plane, if its group has spread blocks.
     async fn go_on(
         &self,
-        (mut course, mut step): (WriteCourse, Step),
+        (mut course, mut step): (WriteMachine, WriteStep),
         open: Option<&mut OpenPut<'_>>,
-        put: Put<'_>,
-        admitted: Moment,
-    ) -> Result<Done, WriteError> {
-        if let (Step::Spread(_), Some(open)) = (&step, open) {
+        put: PutRequest<'_>,
+        admitted: MonotonicTime,
+    ) -> Result<CompletedWrite, WriteError> {
+        if let (WriteStep::Spread(_), Some(open)) = (&step, open) {
             let (outcome, view) = self.spread(open, put.block.multihash(), self.instant(admitted)).await;
             self.put_timer.copies.end(self.instant(admitted));
             step = course.spread(outcome, view);
@@ -218,14 +218,14 @@ impl Writer {
     }
 
     /// Performs all steps that submit a command, and replaces them with the next steps.
-    async fn submit_group(&self, courses: &mut [(WriteCourse, Step)], items: &[Item]) {
+    async fn submit_group(&self, courses: &mut [(WriteMachine, WriteStep)], items: &[PutItem]) {
         let begun = Instant::now();
-        let command = |((_, step), item): (&(WriteCourse, Step), &Item)| match step {
-            Step::Submit(request) => Some(submission(request.clone(), Some(&item.block))),
+        let command = |((_, step), item): (&(WriteMachine, WriteStep), &PutItem)| match step {
+            WriteStep::Submit(request) => Some(submission(request.clone(), Some(&item.block))),
             _ => None,
         };
         let (submissions, awaited) = courses.iter().zip(items).filter_map(command).unzip();
-        let mut submitting: Vec<_> = courses.iter_mut().filter(|(_, step)| matches!(step, Step::Submit(_))).collect();
+        let mut submitting: Vec<_> = courses.iter_mut().filter(|(_, step)| matches!(step, WriteStep::Submit(_))).collect();
         let Some(deadline) = submitting.iter().map(|(course, _)| self.instant(course.deadline())).max() else { return };
         let fates = self.fates_of(submissions, awaited, deadline).await;
         self.put_timer.entry.end_many(begun, fates.len());
@@ -238,10 +238,10 @@ impl Writer {
     /// Adds commands to the next batch, and waits for their fates.
     async fn fates_of(
         &self,
-        submissions: Vec<Submission>,
-        mut awaited: Vec<oneshot::Receiver<CommandFate>>,
+        submissions: Vec<QueuedWrite>,
+        mut awaited: Vec<oneshot::Receiver<CommandOutcome>>,
         deadline: Instant,
-    ) -> Vec<CommandFate> {
+    ) -> Vec<CommandOutcome> {
         let places = match timeout_at(deadline, self.commands.reserve_many(submissions.len())).await {
             Ok(Ok(places)) => places,
             Ok(Err(_)) => return vec![not_proposed(NotProposed::Stopping); submissions.len()],
@@ -264,19 +264,19 @@ impl Writer {
 
 /// Runs two sets of puts concurrently. An `async fn` would store each future twice.
 fn both(
-    one: impl Future<Output = Vec<Reply>>,
-    other: impl Future<Output = Vec<Reply>>,
-) -> impl Future<Output = Vec<Reply>> {
+    one: impl Future<Output = Vec<PutReply>>,
+    other: impl Future<Output = Vec<PutReply>>,
+) -> impl Future<Output = Vec<PutReply>> {
     join(one, other).map(|(mut replies, others)| {
         replies.extend(others);
         replies
     })
 }
 
-fn names(items: &[Item]) -> Vec<Multihash> {
+fn names(items: &[PutItem]) -> Vec<Multihash> {
     items.iter().map(|item| *item.block.multihash()).collect()
 }
 
-fn refused(items: &[Item], error: &WriteError) -> Vec<Reply> {
+fn refused(items: &[PutItem], error: &WriteError) -> Vec<PutReply> {
     items.iter().map(|item| (item.index, Err(error.clone()))).collect()
 }

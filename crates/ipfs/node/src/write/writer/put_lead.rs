@@ -4,26 +4,26 @@ use core::pin::pin;
 
 use blockraft_blocks::Block;
 use blockraft_catalog::AnyCommand;
-use blockraft_node_core::member::write_course::Done;
+use blockraft_node_core::member::write_course::CompletedWrite;
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_types::Turn;
+use blockraft_types::RequestId;
 use futures::future::{BoxFuture, join, try_join_all};
 use tokio::sync::Notify;
 
-use super::{Put, Writer};
-use crate::read::reader::Reader;
+use super::{PutRequest, CommandWriter};
+use crate::read::reader::BlockReader;
 
-type PutsAndCommand = (Result<(), WriteError>, Option<Result<Done, WriteError>>);
+type PutsAndCommand = (Result<(), WriteError>, Option<Result<CompletedWrite, WriteError>>);
 
-impl Writer {
+impl CommandWriter {
     /// Puts blocks from `turn` on, and carries out a command in the turn behind them. Mostly the command shares the entry
     /// of the last put, but the command may be applied without a put, or before.
     ///
     /// Returns the first error of a put, and the result of the command, unless that error came before the command began.
     pub(crate) fn put_all_before<'a>(
         &'a self,
-        reader: &'a Reader,
-        turn: Turn,
+        reader: &'a BlockReader,
+        turn: RequestId,
         blocks: &'a [Block],
         command: AnyCommand,
     ) -> BoxFuture<'a, PutsAndCommand> {
@@ -34,7 +34,7 @@ impl Writer {
                 // The command would find a present block even after a failed put, and the copies may be damaged.
                 let queued = (!reader.sees(block.multihash())).then_some(signal);
                 puts.push(async move {
-                    self.perform(Some(turn), Put { block, reader, queued }).await.map(|_| signal.notify_one())
+                    self.perform(Some(turn), PutRequest { block, reader, queued }).await.map(|_| signal.notify_one())
                 });
                 turn = turn.plus(1);
             }

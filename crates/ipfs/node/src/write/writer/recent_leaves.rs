@@ -7,16 +7,16 @@ use std::collections::HashSet;
 use std::{fmt, mem};
 
 use blockraft_blocks::{Block, Codec, Multihash};
-use blockraft_catalog::Vertex;
+use blockraft_catalog::DagNodeId;
 use blockraft_files::dag::dag_pb::PbNode;
 use parking_lot::Mutex;
 
 /// The last [`GENERATION_MAX`] leaves at least, and twice as many at most.
 #[derive(Default)]
-pub(crate) struct RecentLeaves(Mutex<Generations>);
+pub(crate) struct RecentLeaves(Mutex<LeafGenerations>);
 
 #[derive(Default)]
-struct Generations {
+struct LeafGenerations {
     newer: HashSet<Multihash>,
     older: HashSet<Multihash>,
 }
@@ -25,7 +25,7 @@ impl RecentLeaves {
     /// Remembers the leaves among `blocks`.
     pub(crate) fn note(&self, blocks: &[Block]) {
         for leaf in blocks.iter().filter(|block| is_leaf(block)) {
-            let Generations { newer, older } = &mut *self.0.lock();
+            let LeafGenerations { newer, older } = &mut *self.0.lock();
             if GENERATION_MAX <= newer.len() {
                 mem::swap(newer, older);
                 newer.clear();
@@ -35,8 +35,8 @@ impl RecentLeaves {
     }
 
     /// Whether `vertex` is known to have no links.
-    pub(crate) fn contains(&self, vertex: &Vertex) -> bool {
-        let Generations { newer, older } = &*self.0.lock();
+    pub(crate) fn contains(&self, vertex: &DagNodeId) -> bool {
+        let LeafGenerations { newer, older } = &*self.0.lock();
         vertex.codec == Codec::DAG_PB && (newer.contains(&vertex.multihash) || older.contains(&vertex.multihash))
     }
 }

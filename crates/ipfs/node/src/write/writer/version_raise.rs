@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits};
 use blockraft_catalog::{ClusterVersion, Request, RequestCommand};
-use blockraft_node_core::member::forwarding::BatchFate;
-use blockraft_node_core::member::write_batch::Submission;
-use blockraft_peers::Repeat;
+use blockraft_node_core::member::forwarding::BatchOutcome;
+use blockraft_node_core::member::write_batch::QueuedCommand;
+use blockraft_peers::RetrySafety;
 use blockraft_types::Role;
 use blockraft_types::frames::node::NotProposed;
 use bytes::Bytes;
@@ -19,7 +19,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use crate::peers::proposer::Proposer;
+use crate::peers::proposer::BatchProposer;
 use crate::runtime;
 
 /// Returns once the newest version is committed, or the queue is closed. Commands wait in `gathered` and in the queue.
@@ -28,10 +28,10 @@ use crate::runtime;
 /// 0.7.0, or this node may be behind. After a failure, the waiting commands are refused through `tell`,
 /// and retry until their timeouts.
 pub(super) async fn raise_version<T>(
-    queue: &mut mpsc::Receiver<Submission<T>>,
-    gathered: &mut Vec<Submission<T>>,
-    tell: fn(Vec<T>, &BatchFate),
-    proposer: &Proposer,
+    queue: &mut mpsc::Receiver<QueuedCommand<T>>,
+    gathered: &mut Vec<QueuedCommand<T>>,
+    tell: fn(Vec<T>, &BatchOutcome),
+    proposer: &BatchProposer,
     limits: BatchLimits,
 ) {
     let mut roles = proposer.requests.driver().roles();
@@ -51,19 +51,19 @@ pub(super) async fn raise_version<T>(
             continue;
         }
         let place = Arc::clone(&places).acquire_owned().await.expect("the semaphore is never closed");
-        let refusal = match proposer.commit(raise(limits), &[], Repeat::Safe, place).await {
-            BatchFate::Committed { .. } => return info!("all_members_upgraded"),
+        let refusal = match proposer.commit(raise(limits), &[], RetrySafety::Safe, place).await {
+            BatchOutcome::Committed { .. } => return info!("all_members_upgraded"),
             // A leader of 0.7.0 raises the version only while all members are connected.
-            BatchFate::NotProposed { reason: NotProposed::Invalid, leader } => {
+            BatchOutcome::NotProposed { reason: NotProposed::Invalid, leader } => {
                 if Instant::now() >= next_warning {
                     next_warning = Instant::now() + WARNING_PERIOD;
                     warn!(member = leader.map(|leader| leader.0), "upgrade_waits_for_member");
                 }
-                BatchFate::NotProposed { reason: NotProposed::Transferring, leader }
+                BatchOutcome::NotProposed { reason: NotProposed::Transferring, leader }
             }
-            refusal @ BatchFate::NotProposed { .. } => refusal,
+            refusal @ BatchOutcome::NotProposed { .. } => refusal,
             // Whatever became of the raise, the commands weren't sent.
-            BatchFate::Unknown { .. } => BatchFate::unsent(roles.borrow().leader),
+            BatchOutcome::Unknown { .. } => BatchOutcome::unsent(roles.borrow().leader),
         };
         gathered.extend(core::iter::from_fn(|| queue.try_recv().ok()));
         tell(gathered.drain(..).map(|submission| submission.asker).collect(), &refusal);

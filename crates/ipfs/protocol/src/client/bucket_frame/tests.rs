@@ -4,7 +4,7 @@ use blockraft_types::NodeId;
 use blockraft_types::frames::frame::PRELUDE_BYTES;
 
 use crate::client::bucket::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
-use crate::client::bucket_answer::BucketAnswer;
+use crate::client::bucket_answer::BucketResult;
 
 fn status() -> BucketStatus {
     BucketStatus {
@@ -81,16 +81,16 @@ fn requests_have_golden_bytes() {
 #[test]
 fn answers_have_golden_bytes() {
     for (answer, golden) in [
-        (BucketAnswer::Status(status().into()), [vec![0], STATUS.concat()].concat()),
-        (BucketAnswer::failed("a"), vec![1, 1, b'a']),
-        (BucketAnswer::unknown("a"), vec![2, 1, b'a']),
+        (BucketResult::Status(status().into()), [vec![0], STATUS.concat()].concat()),
+        (BucketResult::failed("a"), vec![1, 1, b'a']),
+        (BucketResult::unknown("a"), vec![2, 1, b'a']),
     ] {
         let (head, tail) = answer.clone().encode().unwrap().into_parts();
         assert_eq!(head[PRELUDE_BYTES..], [vec![0, 0, 0, 13], golden].concat());
-        assert_eq!(BucketAnswer::decode_parts(head, tail).unwrap(), answer);
+        assert_eq!(BucketResult::decode_parts(head, tail).unwrap(), answer);
     }
-    let (head, tail) = BucketAnswer::failed(&"€".repeat(9_999)).encode().unwrap().into_parts();
-    assert!(matches!(BucketAnswer::decode_parts(head, tail), Ok(BucketAnswer::Failed(_))));
+    let (head, tail) = BucketResult::failed(&"€".repeat(9_999)).encode().unwrap().into_parts();
+    assert!(matches!(BucketResult::decode_parts(head, tail), Ok(BucketResult::Failed(_))));
 }
 
 #[test]

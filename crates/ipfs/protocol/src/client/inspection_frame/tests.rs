@@ -5,7 +5,7 @@ use blockraft_types::NodeId;
 
 use crate::client::cluster_time::ClusterTime;
 use crate::client::health::{NodeHealth, StoreHealth};
-use crate::client::inspection::{Inspection, InspectionAnswer, ScrubCursor, ScrubPage, SettingStatus};
+use crate::client::inspection::{InspectionRequest, InspectionResult, ScrubCursor, ScrubPage, SettingStatus};
 use crate::client::leadership::{LeaderTransfer, TransferRefusal};
 
 const HEALTH: NodeHealth = NodeHealth {
@@ -28,51 +28,51 @@ fn inspections_and_answers_have_golden_bytes() {
     let key = Multihash::wrap(HashCode::Sha2_256, &[7; 32]).unwrap();
     let setting = [&[14_u8, 9, 34, 0x12, 32][..], &[7; 32]].concat();
     for (request, golden) in [
-        (Inspection::Health, &[0][..]),
-        (Inspection::Scrub(next), &[1, 1, 7, 8, 0]),
-        (Inspection::Bucket, &[14, 2]),
-        (Inspection::BucketFailure(None), &[14, 3, 0]),
-        (Inspection::Time, &[14, 5]),
-        (Inspection::Report, &[14, 6]),
-        (Inspection::TransferLeadership(None), &[14, 7, 0]),
-        (Inspection::TransferLeadership(Some(NodeId(7))), &[14, 7, 1, 7]),
-        (Inspection::TrustsLoopback, &[14, 8]),
-        (Inspection::Setting(key), &setting[..]),
+        (InspectionRequest::Health, &[0][..]),
+        (InspectionRequest::Scrub(next), &[1, 1, 7, 8, 0]),
+        (InspectionRequest::Bucket, &[14, 2]),
+        (InspectionRequest::BucketFailure(None), &[14, 3, 0]),
+        (InspectionRequest::Time, &[14, 5]),
+        (InspectionRequest::Report, &[14, 6]),
+        (InspectionRequest::TransferLeadership(None), &[14, 7, 0]),
+        (InspectionRequest::TransferLeadership(Some(NodeId(7))), &[14, 7, 1, 7]),
+        (InspectionRequest::TrustsLoopback, &[14, 8]),
+        (InspectionRequest::Setting(key), &setting[..]),
     ] {
         let (head, tail) = request.encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");
-        assert_eq!(Inspection::decode_parts(head, tail).unwrap(), request);
+        assert_eq!(InspectionRequest::decode_parts(head, tail).unwrap(), request);
     }
     let page = ScrubPage { checked: 5, repaired: 4, unrepairable: Vec::new(), next };
     for (answer, golden) in [
-        (InspectionAnswer::Health(HEALTH), &[0, 9, 1, 2, 1, 3, 1, 4, 1, 5, 1, 6, 1, 1, 1, 7, 0, 1, 8][..]),
-        (InspectionAnswer::Health(NodeHealth { is_shutting_down: true, ..HEALTH }), &[1, 7, 0, 1, 8, 1, 1]),
-        (InspectionAnswer::Health(NodeHealth { unrepairable_digest: Some(9), ..HEALTH }), &[1, 7, 0, 1, 8, 0, 1, 9]),
-        (InspectionAnswer::Scrubbed(page), &[1, 5, 4, 0, 1, 7, 8, 0]),
-        (InspectionAnswer::failed("a"), &[2, 1, b'a']),
-        (InspectionAnswer::failed(&"€".repeat(9_999)), &[]),
-        (InspectionAnswer::Bucket(Box::default()), &[]),
-        (InspectionAnswer::bucket_failure("a"), &[12, 4, 1, b'a']),
-        (InspectionAnswer::Time(Some(ClusterTime::new(7, 8))), &[12, 6, 1, 7, 8]),
-        (InspectionAnswer::Leadership(Ok(LeaderTransfer::Changed(NodeId(7)))), &[12, 8, 0, 0, 7]),
-        (InspectionAnswer::Leadership(Ok(LeaderTransfer::AlreadySo(NodeId(7)))), &[12, 8, 0, 1, 7]),
-        (InspectionAnswer::Leadership(Err(TransferRefusal::NotLeader)), &[12, 8, 1, 0]),
-        (InspectionAnswer::Leadership(Err(TransferRefusal::NotAMember(NodeId(7)))), &[12, 8, 1, 1, 7]),
-        (InspectionAnswer::Leadership(Err(TransferRefusal::NotAVoter(NodeId(7)))), &[12, 8, 1, 2, 7]),
-        (InspectionAnswer::Leadership(Err(TransferRefusal::Down(NodeId(7)))), &[12, 8, 1, 3, 7]),
-        (InspectionAnswer::Leadership(Err(TransferRefusal::DiskFull(NodeId(7)))), &[12, 8, 1, 4, 7]),
-        (InspectionAnswer::Leadership(Err(TransferRefusal::Behind(NodeId(7)))), &[12, 8, 1, 5, 7]),
-        (InspectionAnswer::Leadership(Err(TransferRefusal::NoCandidate)), &[12, 8, 1, 6]),
-        (InspectionAnswer::Leadership(Err(TransferRefusal::NotElected(NodeId(7)))), &[12, 8, 1, 7, 7]),
-        (InspectionAnswer::TrustsLoopback(true), &[12, 9, 1]),
-        (InspectionAnswer::Setting(SettingStatus::InForce), &[12, 10, 0]),
-        (InspectionAnswer::Setting(SettingStatus::Loading), &[12, 10, 1]),
-        (InspectionAnswer::Setting(SettingStatus::Unusable), &[12, 10, 2]),
-        (InspectionAnswer::Setting(SettingStatus::Unconfirmed), &[12, 10, 3]),
+        (InspectionResult::Health(HEALTH), &[0, 9, 1, 2, 1, 3, 1, 4, 1, 5, 1, 6, 1, 1, 1, 7, 0, 1, 8][..]),
+        (InspectionResult::Health(NodeHealth { is_shutting_down: true, ..HEALTH }), &[1, 7, 0, 1, 8, 1, 1]),
+        (InspectionResult::Health(NodeHealth { unrepairable_digest: Some(9), ..HEALTH }), &[1, 7, 0, 1, 8, 0, 1, 9]),
+        (InspectionResult::Scrubbed(page), &[1, 5, 4, 0, 1, 7, 8, 0]),
+        (InspectionResult::failed("a"), &[2, 1, b'a']),
+        (InspectionResult::failed(&"€".repeat(9_999)), &[]),
+        (InspectionResult::Bucket(Box::default()), &[]),
+        (InspectionResult::bucket_failure("a"), &[12, 4, 1, b'a']),
+        (InspectionResult::Time(Some(ClusterTime::new(7, 8))), &[12, 6, 1, 7, 8]),
+        (InspectionResult::Leadership(Ok(LeaderTransfer::Changed(NodeId(7)))), &[12, 8, 0, 0, 7]),
+        (InspectionResult::Leadership(Ok(LeaderTransfer::AlreadySo(NodeId(7)))), &[12, 8, 0, 1, 7]),
+        (InspectionResult::Leadership(Err(TransferRefusal::NotLeader)), &[12, 8, 1, 0]),
+        (InspectionResult::Leadership(Err(TransferRefusal::NotAMember(NodeId(7)))), &[12, 8, 1, 1, 7]),
+        (InspectionResult::Leadership(Err(TransferRefusal::NotAVoter(NodeId(7)))), &[12, 8, 1, 2, 7]),
+        (InspectionResult::Leadership(Err(TransferRefusal::Down(NodeId(7)))), &[12, 8, 1, 3, 7]),
+        (InspectionResult::Leadership(Err(TransferRefusal::DiskFull(NodeId(7)))), &[12, 8, 1, 4, 7]),
+        (InspectionResult::Leadership(Err(TransferRefusal::Behind(NodeId(7)))), &[12, 8, 1, 5, 7]),
+        (InspectionResult::Leadership(Err(TransferRefusal::NoCandidate)), &[12, 8, 1, 6]),
+        (InspectionResult::Leadership(Err(TransferRefusal::NotElected(NodeId(7)))), &[12, 8, 1, 7, 7]),
+        (InspectionResult::TrustsLoopback(true), &[12, 9, 1]),
+        (InspectionResult::Setting(SettingStatus::InForce), &[12, 10, 0]),
+        (InspectionResult::Setting(SettingStatus::Loading), &[12, 10, 1]),
+        (InspectionResult::Setting(SettingStatus::Unusable), &[12, 10, 2]),
+        (InspectionResult::Setting(SettingStatus::Unconfirmed), &[12, 10, 3]),
     ] {
         let (head, tail) = answer.clone().encode().unwrap().into_parts();
         assert!(head.ends_with(golden), "{head:?}");
-        assert_eq!(InspectionAnswer::decode_parts(head, tail).unwrap(), answer);
+        assert_eq!(InspectionResult::decode_parts(head, tail).unwrap(), answer);
     }
 }
 

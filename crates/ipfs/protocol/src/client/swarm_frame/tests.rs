@@ -8,7 +8,7 @@ use crate::client::graph::{PinId, PinProgress};
 use crate::client::owner::PinTerms;
 use crate::client::pin_options::PinOptions;
 use crate::client::swarm::{
-    FetchPhase, FetchStatus, IpnsKey, ORIGINS_MAX, PRIVATE_KEY_BYTES_MAX, PrivateKey, SwarmAnswer, SwarmFault,
+    FetchPhase, FetchStatus, IpnsKey, ORIGINS_MAX, PRIVATE_KEY_BYTES_MAX, PrivateKey, SwarmResult, SwarmFailureKind,
     SwarmOperation,
 };
 
@@ -74,7 +74,7 @@ fn requests_have_golden_bytes() {
 
 #[test]
 fn answers_have_golden_bytes() {
-    let fetch = |phase| SwarmAnswer::Fetch(Box::new(FetchStatus { phase, ..FetchStatus::default() }));
+    let fetch = |phase| SwarmResult::Fetch(Box::new(FetchStatus { phase, ..FetchStatus::default() }));
     let stuck = FetchStatus {
         phase: FetchPhase::Running(NodeId(3)),
         progress: Some(PinProgress { blocks: 4, bytes: 5, wanted: 6 }),
@@ -82,26 +82,26 @@ fn answers_have_golden_bytes() {
         asked: vec!["p".into()],
     };
     for (answer, golden) in [
-        (SwarmAnswer::failed(SwarmFault::Invalid, "a"), &[0, 0, 1, b'a'][..]),
-        (SwarmAnswer::failed(SwarmFault::Off, ""), &[0, 1, 0]),
-        (SwarmAnswer::failed(SwarmFault::Absent, ""), &[0, 2, 0]),
-        (SwarmAnswer::failed(SwarmFault::Unreachable, ""), &[0, 3, 0]),
-        (SwarmAnswer::failed(SwarmFault::Failed, ""), &[0, 4, 0]),
-        (SwarmAnswer::Ordered(PIN), &[1, 7, 8]),
+        (SwarmResult::failed(SwarmFailureKind::Invalid, "a"), &[0, 0, 1, b'a'][..]),
+        (SwarmResult::failed(SwarmFailureKind::Off, ""), &[0, 1, 0]),
+        (SwarmResult::failed(SwarmFailureKind::Absent, ""), &[0, 2, 0]),
+        (SwarmResult::failed(SwarmFailureKind::Unreachable, ""), &[0, 3, 0]),
+        (SwarmResult::failed(SwarmFailureKind::Failed, ""), &[0, 4, 0]),
+        (SwarmResult::Ordered(PIN), &[1, 7, 8]),
         (fetch(FetchPhase::Gone), &[2, 0, 0, 0, 0]),
         (fetch(FetchPhase::Complete), &[2, 1, 0, 0, 0]),
         (fetch(FetchPhase::Unordered), &[2, 2, 0, 0, 0]),
-        (SwarmAnswer::Fetch(Box::new(stuck)), &[2, 3, 3, 1, 4, 5, 6, 1, 4, 1, 0x55, 0, 0, 1, 1, b'p']),
+        (SwarmResult::Fetch(Box::new(stuck)), &[2, 3, 3, 1, 4, 5, 6, 1, 4, 1, 0x55, 0, 0, 1, 1, b'p']),
         (fetch(FetchPhase::Failed("a".into())), &[2, 4, 1, b'a', 0, 0, 0]),
-        (SwarmAnswer::Keys(vec![key()]), &[3, 1, 1, 1, b'a', 1, b'k', 0]),
-        (SwarmAnswer::Key(key()), &[4, 1, 1, b'a', 1, b'k', 0]),
-        (SwarmAnswer::PrivateKey(PrivateKey::new(vec![200]).unwrap()), &[5, 1, 200]),
-        (SwarmAnswer::Resolved { path: "p".into(), ttl_seconds: 9 }, &[6, 1, b'p', 9]),
+        (SwarmResult::Keys(vec![key()]), &[3, 1, 1, 1, b'a', 1, b'k', 0]),
+        (SwarmResult::Key(key()), &[4, 1, 1, b'a', 1, b'k', 0]),
+        (SwarmResult::PrivateKey(PrivateKey::new(vec![200]).unwrap()), &[5, 1, 200]),
+        (SwarmResult::Resolved { path: "p".into(), ttl_seconds: 9 }, &[6, 1, b'p', 9]),
     ] {
         let position = Position { term: Term(1), index: LogIndex(1) };
         let (head, tail) = answer.clone().encode(position).unwrap().into_parts();
         assert_eq!(head[PRELUDE_BYTES..], [&[0, 1, 1, 14], golden].concat());
-        assert_eq!(SwarmAnswer::decode_parts(head, tail).unwrap(), (position, answer));
+        assert_eq!(SwarmResult::decode_parts(head, tail).unwrap(), (position, answer));
     }
 }
 

@@ -7,9 +7,9 @@ use crate::client::StoreHealth;
 use crate::health::tests::cluster::{
     LAST, LOST_TAIL, attach, cluster, disconnect, group, health, report, set_clock, stop,
 };
-use crate::health::{Observations, StopVerdict, Verdict, can_stop};
+use crate::health::{ClusterObservations, StopVerdict, HealthVerdict, can_stop};
 
-type Fault = fn(&mut Observations, usize);
+type Fault = fn(&mut ClusterObservations, usize);
 
 /// The verdict while the last member has a fault.
 fn verdict(kinds: &[MemberKind], fault: Fault) -> StopVerdict {
@@ -60,7 +60,7 @@ fn the_others_must_be_enough_and_connected() {
 }
 
 /// The members that may stop.
-fn allowed(seen: &Observations) -> Vec<u64> {
+fn allowed(seen: &ClusterObservations) -> Vec<u64> {
     let nodes = seen.members.iter().map(|member| member.node);
     nodes.filter(|node| can_stop(seen, *node, LAST.index) == StopVerdict::Yes).map(|node| node.0).collect()
 }
@@ -119,7 +119,7 @@ fn a_member_without_the_bucket_counts_only_with_local_copies_of_all_blocks() {
     let failing = |change| {
         let mut seen = cluster(&[Voter; 3]);
         attach(&mut seen, Some("denied"), change);
-        (allowed(&seen), Verdict::of(&seen).tolerates)
+        (allowed(&seen), HealthVerdict::of(&seen).tolerates)
     };
     assert_eq!(failing(|_| {}), (vec![1, 2, 3], 1));
     assert_eq!(failing(|it| (it.cold_blocks, it.lacking_bytes) = (1, Some(0))), (vec![1, 2, 3], 1));

@@ -8,14 +8,14 @@ use crate::client::{
     BucketMember, BucketStatus, Connection, GroupStatus, MemberKind, MemberReport, MemberStatus, NodeHealth,
     NodeStatus, PeerReport, StoreHealth,
 };
-use crate::health::{ClockOffset, NoReport, Observation, Observations};
+use crate::health::{ClockOffset, NoReport, NodeObservation, ClusterObservations};
 
 pub(super) const LAST: Position = Position { term: Term(5), index: LogIndex(30) };
 
 pub(super) const LOST_TAIL: Option<LostTail> = Some(LostTail { term: Term(5), index: LogIndex(31) });
 
 /// A healthy cluster with members 1, 2, …, which node 1 leads.
-pub(super) fn cluster(kinds: &[MemberKind]) -> Observations {
+pub(super) fn cluster(kinds: &[MemberKind]) -> ClusterObservations {
     let observation = |own: u64| {
         let member = |(id, &kind)| MemberStatus {
             node: NodeId(id),
@@ -49,25 +49,25 @@ pub(super) fn cluster(kinds: &[MemberKind]) -> Observations {
             MemberReport::new(NodeStatus { cluster, node, incarnation, release, uptime_ms: 40_000, groups });
         health.store = StoreHealth::Working;
         (report.health, report.peers, report.is_replaced) = (Some(health), peers, Some(false));
-        Observation { clock: Some(ClockOffset::ZERO), ..Observation::new(node, Ok(report)) }
+        NodeObservation { clock: Some(ClockOffset::ZERO), ..NodeObservation::new(node, Ok(report)) }
     };
-    Observations { members: (1..=kinds.len() as u64).map(observation).collect(), has_read_failed: false }
+    ClusterObservations { members: (1..=kinds.len() as u64).map(observation).collect(), has_read_failed: false }
 }
 
-pub(super) fn report(seen: &mut Observations, node: usize) -> &mut MemberReport {
+pub(super) fn report(seen: &mut ClusterObservations, node: usize) -> &mut MemberReport {
     seen.members[node - 1].report.as_mut().unwrap()
 }
 
-pub(super) fn group(seen: &mut Observations, node: usize) -> &mut GroupStatus {
+pub(super) fn group(seen: &mut ClusterObservations, node: usize) -> &mut GroupStatus {
     &mut report(seen, node).status.groups[0]
 }
 
-pub(super) fn health(seen: &mut Observations, node: usize) -> &mut NodeHealth {
+pub(super) fn health(seen: &mut ClusterObservations, node: usize) -> &mut NodeHealth {
     report(seen, node).health.as_mut().unwrap()
 }
 
 /// The observer gets no report, and the other members lose their connections to the node.
-pub(super) fn lose(seen: &mut Observations, node: usize, why: NoReport) {
+pub(super) fn lose(seen: &mut ClusterObservations, node: usize, why: NoReport) {
     hide(seen, node, why);
     for report in seen.members.iter_mut().filter_map(|it| it.report.as_mut().ok()) {
         report.status.groups[0].members[node - 1].connection = Connection::Down;
@@ -75,34 +75,34 @@ pub(super) fn lose(seen: &mut Observations, node: usize, why: NoReport) {
 }
 
 /// Only the observer gets no report.
-pub(super) fn hide(seen: &mut Observations, node: usize, why: NoReport) {
-    seen.members[node - 1] = Observation::new(NodeId(node as u64), Err(why));
+pub(super) fn hide(seen: &mut ClusterObservations, node: usize, why: NoReport) {
+    seen.members[node - 1] = NodeObservation::new(NodeId(node as u64), Err(why));
 }
 
-pub(super) fn stop(seen: &mut Observations, node: usize) {
+pub(super) fn stop(seen: &mut ClusterObservations, node: usize) {
     lose(seen, node, NoReport::Unreachable(None));
 }
 
-pub(super) fn disconnect(seen: &mut Observations, one: usize, other: usize) {
+pub(super) fn disconnect(seen: &mut ClusterObservations, one: usize, other: usize) {
     group(seen, one).members[other - 1].connection = Connection::Down;
     group(seen, other).members[one - 1].connection = Connection::Down;
 }
 
-pub(super) fn set_leader(seen: &mut Observations, node: usize, term: u64, leader: Option<u64>) {
+pub(super) fn set_leader(seen: &mut ClusterObservations, node: usize, term: u64, leader: Option<u64>) {
     let own = group(seen, node);
     (own.term, own.leader) = (Term(term), leader.map(NodeId));
     own.role = if leader == Some(node as u64) { Role::Leader } else { Role::Follower };
 }
 
 /// The node's clock reads `clock` in a report that was requested at 1,000 and arrived `round_trip` seconds later.
-pub(super) fn set_clock(seen: &mut Observations, node: usize, clock: u64, round_trip: u64) {
+pub(super) fn set_clock(seen: &mut ClusterObservations, node: usize, clock: u64, round_trip: u64) {
     report(seen, node).clock = Some(clock);
     let [sent, received] = [1_000, 1_000 + round_trip].map(Duration::from_secs);
     seen.members[node - 1].clock = ClockOffset::of(report(seen, node), sent, received);
 }
 
 /// Gives all members a bucket, which fails for node 2 with `trouble`.
-pub(super) fn attach(seen: &mut Observations, trouble: Option<&str>, change: fn(&mut BucketStatus)) {
+pub(super) fn attach(seen: &mut ClusterObservations, trouble: Option<&str>, change: fn(&mut BucketStatus)) {
     let mut bucket = BucketStatus::default();
     let member = |node| BucketMember::new(node, true, trouble.filter(|_| node == NodeId(2)).map(str::to_owned));
     bucket.members = seen.members.iter().map(|it| member(it.node)).collect();
@@ -111,7 +111,7 @@ pub(super) fn attach(seen: &mut Observations, trouble: Option<&str>, change: fn(
 }
 
 /// Node 1 continues alone after a forced recovery, and nodes 2 and 3 have elected node 2.
-pub(super) fn recover(seen: &mut Observations, have_heard: bool) {
+pub(super) fn recover(seen: &mut ClusterObservations, have_heard: bool) {
     set_leader(seen, 1, 1_000_000_005, Some(1));
     group(seen, 1).members.truncate(1);
     report(seen, 1).peers.retain(|_| have_heard);

@@ -3,11 +3,11 @@
 use blockraft_types::NodeId;
 
 use crate::client::MemberKind::Voter;
-use crate::client::{KeyReport, LackingKey};
+use crate::client::{KeyReport, MissingKey};
 use crate::health::tests::cluster::{LAST, cluster, report, stop};
-use crate::health::{NextStep, Observations, State, StopVerdict, Verdict, can_stop};
+use crate::health::{NextStep, ClusterObservations, HealthState, StopVerdict, HealthVerdict, can_stop};
 
-fn with(reports: [Option<KeyReport>; 3]) -> Observations {
+fn with(reports: [Option<KeyReport>; 3]) -> ClusterObservations {
     let mut seen = cluster(&[Voter; 3]);
     for (node, keys) in (1..).zip(reports) {
         report(&mut seen, node).keys = keys;
@@ -16,19 +16,19 @@ fn with(reports: [Option<KeyReport>; 3]) -> Observations {
 }
 
 fn lacks(is_published: bool) -> KeyReport {
-    KeyReport::Lacks(vec![LackingKey::new("k51".to_owned(), is_published)])
+    KeyReport::Lacks(vec![MissingKey::new("k51".to_owned(), is_published)])
 }
 
 const HAS_ALL: KeyReport = KeyReport::Lacks(Vec::new());
 
 #[test]
 fn a_key_is_a_problem_only_if_no_member_can_have_it() {
-    let verdict = Verdict::of(&with([lacks(true), KeyReport::NoSwarm, lacks(true)].map(Some)));
-    assert_eq!((verdict.state, verdict.step()), (State::Degraded, Some(&NextStep::ImportKeys)));
+    let verdict = HealthVerdict::of(&with([lacks(true), KeyReport::NoSwarm, lacks(true)].map(Some)));
+    assert_eq!((verdict.state, verdict.step()), (HealthState::Degraded, Some(&NextStep::ImportKeys)));
     assert_eq!(verdict.summary(), "no responding member has the key of the IPNS name k51");
-    assert_eq!(Verdict::of(&with([lacks(false), lacks(false), lacks(true)].map(Some))), verdict);
+    assert_eq!(HealthVerdict::of(&with([lacks(false), lacks(false), lacks(true)].map(Some))), verdict);
     for healthy in [[lacks(true), HAS_ALL, lacks(true)].map(Some), [Some(lacks(true)), None, Some(lacks(true))]] {
-        assert_eq!(Verdict::of(&with(healthy)).state, State::Healthy);
+        assert_eq!(HealthVerdict::of(&with(healthy)).state, HealthState::Healthy);
     }
 }
 
@@ -36,29 +36,29 @@ fn a_key_is_a_problem_only_if_no_member_can_have_it() {
 fn a_damaged_copy_is_a_problem_until_it_is_repaired() {
     let mut seen = with([HAS_ALL, lacks(true), HAS_ALL].map(Some));
     report(&mut seen, 2).damaged_key = Some("k51".to_owned());
-    let verdict = Verdict::of(&seen);
-    assert_eq!((verdict.state, verdict.step()), (State::Degraded, Some(&NextStep::RepairKey)));
+    let verdict = HealthVerdict::of(&seen);
+    assert_eq!((verdict.state, verdict.step()), (HealthState::Degraded, Some(&NextStep::RepairKey)));
     assert_eq!(verdict.summary(), "node 2 has a damaged or unreadable key file for the IPNS name k51");
 
     for node in [1, 3] {
         report(&mut seen, node).keys = Some(lacks(true));
     }
-    assert_eq!(Verdict::of(&seen).summary(), "no responding member has the key of the IPNS name k51");
+    assert_eq!(HealthVerdict::of(&seen).summary(), "no responding member has the key of the IPNS name k51");
 }
 
 #[test]
 fn a_full_list_hides_no_lost_key() {
-    let full = KeyReport::Lacks((0..KeyReport::LACKING_MAX).map(|id| LackingKey::new(id.to_string(), false)).collect());
-    assert!(Verdict::of(&with([full.clone(), lacks(false), full.clone()].map(Some))).summary().ends_with("k51"));
-    assert_eq!(Verdict::of(&with([full.clone(), HAS_ALL, full].map(Some))).state, State::Healthy);
+    let full = KeyReport::Lacks((0..KeyReport::LACKING_MAX).map(|id| MissingKey::new(id.to_string(), false)).collect());
+    assert!(HealthVerdict::of(&with([full.clone(), lacks(false), full.clone()].map(Some))).summary().ends_with("k51"));
+    assert_eq!(HealthVerdict::of(&with([full.clone(), HAS_ALL, full].map(Some))).state, HealthState::Healthy);
 }
 
 #[test]
 fn a_name_of_several_keys_is_a_problem() {
     let mut seen = with([HAS_ALL; 3].map(Some));
     report(&mut seen, 2).key_conflict = Some("blog".to_owned());
-    let verdict = Verdict::of(&seen);
-    assert_eq!((verdict.state, verdict.step()), (State::Degraded, Some(&NextStep::RenameKey)));
+    let verdict = HealthVerdict::of(&seen);
+    assert_eq!((verdict.state, verdict.step()), (HealthState::Degraded, Some(&NextStep::RenameKey)));
     assert_eq!(verdict.summary(), "several IPNS keys have the name \"blog\"");
 }
 
@@ -66,7 +66,7 @@ fn a_name_of_several_keys_is_a_problem() {
 fn a_member_that_is_down_is_started_before_its_key_is_imported() {
     let mut seen = with([lacks(true), lacks(true), HAS_ALL].map(Some));
     stop(&mut seen, 3);
-    let verdict = Verdict::of(&seen);
+    let verdict = HealthVerdict::of(&seen);
     assert!(matches!(verdict.step(), Some(NextStep::Start { .. })) && verdict.summary().contains("k51"), "{verdict}");
 }
 

@@ -4,29 +4,29 @@ use blockraft_types::NodeId;
 
 use crate::client::MemberKind::{Learner, Voter};
 use crate::health::tests::cluster::{LAST, cluster, lose};
-use crate::health::{Names, NoReport, StopVerdict, Verdict, can_stop_named};
+use crate::health::{NodeNames, NoReport, StopVerdict, HealthVerdict, can_stop_named};
 
 /// Node 2 has no name.
-fn names() -> Names {
+fn names() -> NodeNames {
     [(1, "db-1"), (3, "db-3"), (4, "spare")].map(|(node, name)| (NodeId(node), name.to_owned())).into_iter().collect()
 }
 
 #[test]
 fn the_verdict_names_members_and_its_commands_keep_the_ids() {
     let mut seen = cluster(&[Voter, Voter, Voter, Learner]);
-    let verdict = Verdict::of(&seen).with_names(names());
+    let verdict = HealthVerdict::of(&seen).with_names(names());
     assert_eq!(verdict.summary(), "all 4 members are up, and db-1 (node 1) is the leader");
 
     [3, 4].into_iter().for_each(|node| lose(&mut seen, node, NoReport::Unreachable(None)));
-    let verdict = Verdict::of(&seen).with_names(names());
+    let verdict = HealthVerdict::of(&seen).with_names(names());
     assert_eq!(verdict.summary(), "db-3 (node 3) does not respond; spare (node 4, a learner) does not respond");
     let step = verdict.next_step.unwrap();
     assert!(step.starts_with("Start db-3 (node 3), or") && step.contains("`blockraft members remove 3`"), "{step}");
 
     lose(&mut seen, 2, NoReport::Unreachable(None));
-    let step = Verdict::of(&seen).with_names(names()).next_step.unwrap();
+    let step = HealthVerdict::of(&seen).with_names(names()).next_step.unwrap();
     assert!(step.starts_with("Start or reconnect node 2 and db-3 (node 3). "), "{step}");
-    assert_eq!(Verdict::of(&seen).with_names(Names::default()), Verdict::of(&seen));
+    assert_eq!(HealthVerdict::of(&seen).with_names(NodeNames::default()), HealthVerdict::of(&seen));
 }
 
 #[test]

@@ -3,13 +3,13 @@
 use blockraft_types::NodeId;
 
 use crate::client::{Connection, MemberKind, StoreHealth};
-use crate::health::ReadyFacts;
+use crate::health::ReadinessInputs;
 use crate::health::tests::cluster::{cluster, group};
 
-type Fault = fn(&mut ReadyFacts);
+type Fault = fn(&mut ReadinessInputs);
 
 fn check(fault: Fault) -> Result<(), String> {
-    let mut facts = ReadyFacts {
+    let mut facts = ReadinessInputs {
         group: group(&mut cluster(&[MemberKind::Voter; 3]), 3).clone(),
         superseded_by: None,
         store: StoreHealth::Working,

@@ -3,16 +3,16 @@
 use blockraft_types::{LogIndex, NodeId};
 
 use crate::client::MemberKind::Voter;
-use crate::client::{KeyReport, LackingKey};
+use crate::client::{KeyReport, MissingKey};
 use crate::health::RemovalVerdict::{LastCopy, Safe, Undecided};
 use crate::health::tests::cluster::{LAST, cluster, group, health, report, stop};
-use crate::health::{Observations, RemovalVerdict, can_remove};
+use crate::health::{ClusterObservations, RemovalVerdict, can_remove};
 
-fn verdict(seen: &Observations) -> RemovalVerdict {
+fn verdict(seen: &ClusterObservations) -> RemovalVerdict {
     can_remove(seen, &[NodeId(3)].into(), LAST.index)
 }
 
-fn without_swarms() -> Observations {
+fn without_swarms() -> ClusterObservations {
     let mut seen = cluster(&[Voter; 3]);
     for node in 1..=3 {
         report(&mut seen, node).keys = Some(KeyReport::NoSwarm);
@@ -20,7 +20,7 @@ fn without_swarms() -> Observations {
     seen
 }
 
-fn lose_block(seen: &mut Observations, node: usize) {
+fn lose_block(seen: &mut ClusterObservations, node: usize) {
     let health = health(seen, node);
     health.unrepairable = 1;
     health.lacks_copies = true;
@@ -61,7 +61,7 @@ fn members_that_still_search_for_missing_blocks_decide_nothing() {
 
 #[test]
 fn a_key_that_the_others_lack_counts_unless_the_member_lacks_it_too() {
-    let lacks = || Some(KeyReport::Lacks(vec![LackingKey::new("k51".to_owned(), true)]));
+    let lacks = || Some(KeyReport::Lacks(vec![MissingKey::new("k51".to_owned(), true)]));
     let refusal = LastCopy("node 3 may have the last copy of the key of the IPNS name k51".to_owned());
     let mut seen = without_swarms();
     report(&mut seen, 1).keys = lacks();
@@ -78,7 +78,7 @@ fn a_key_that_the_others_lack_counts_unless_the_member_lacks_it_too() {
 
 #[test]
 fn a_member_without_a_key_report_is_not_trusted_to_have_a_key() {
-    let lacks = || Some(KeyReport::Lacks(vec![LackingKey::new("k51".to_owned(), true)]));
+    let lacks = || Some(KeyReport::Lacks(vec![MissingKey::new("k51".to_owned(), true)]));
     let has_all = || Some(KeyReport::Lacks(Vec::new()));
     for (reports, expected) in [
         ([None, None, has_all()], Undecided),

@@ -9,18 +9,18 @@ use crate::health::NextStep::{
     CompareCatalogs, Connect, ConnectToLeader, FixBucket, FreeSpace, RebuildCatalog, RestoreVolumes, SetClock, Start,
     StartCluster, StartVoters, StopRemoved, UseSuccessor,
 };
-use crate::health::State::{self, Degraded, Healthy, NoQuorum};
+use crate::health::HealthState::{self, Degraded, Healthy, NoQuorum};
 use crate::health::tests::cluster::{
     LOST_TAIL, attach, cluster, disconnect, group, health, hide, lose, recover, report, set_clock, set_leader, stop,
 };
-use crate::health::{NoReport, Observations, Verdict};
+use crate::health::{NoReport, ClusterObservations, HealthVerdict};
 
-type Fault = fn(&mut Observations);
+type Fault = fn(&mut ClusterObservations);
 
-fn verdict(kinds: &[MemberKind], fault: impl Fn(&mut Observations)) -> Verdict {
+fn verdict(kinds: &[MemberKind], fault: impl Fn(&mut ClusterObservations)) -> HealthVerdict {
     let mut seen = cluster(kinds);
     fault(&mut seen);
-    Verdict::of(&seen)
+    HealthVerdict::of(&seen)
 }
 
 const THIRD: NodeId = NodeId(3);
@@ -35,7 +35,7 @@ fn stop_removed(by: Option<NodeId>) -> NextStep {
 
 /// Each row has a fault of three voters, the tolerated failures, the start of the summary and the step.
 #[track_caller]
-fn assert_rows(state: State, rows: &[(Fault, u64, &str, NextStep)]) {
+fn assert_rows(state: HealthState, rows: &[(Fault, u64, &str, NextStep)]) {
     for (fault, tolerates, summary, step) in rows {
         let verdict = verdict(&[Voter; 3], fault);
         assert_eq!((verdict.state, verdict.tolerates), (state, *tolerates), "{summary}: {verdict}");
@@ -200,7 +200,7 @@ fn harmless_differences_leave_a_cluster_healthy() {
 
 #[test]
 fn both_sides_of_a_membership_change_count_and_learners_do_not() {
-    let rows: [(&[MemberKind], &[usize], State, u64); 11] = [
+    let rows: [(&[MemberKind], &[usize], HealthState, u64); 11] = [
         (&[Voter], &[], Healthy, 0),
         (&[Voter, Voter, Learner], &[], Healthy, 0),
         (&[Voter; 5], &[], Healthy, 2),
@@ -232,9 +232,9 @@ fn a_stale_leader_is_no_quorum_and_a_partial_view_is_no_outage() {
     hide(&mut seen, 1, NoReport::Unreachable(None));
     assert!(!seen.needs_read());
     hide(&mut seen, 3, NoReport::Unreachable(None));
-    assert_eq!((seen.needs_read(), Verdict::of(&seen).state), (true, Degraded));
+    assert_eq!((seen.needs_read(), HealthVerdict::of(&seen).state), (true, Degraded));
     seen.has_read_failed = true;
-    assert_eq!(Verdict::of(&seen).state, NoQuorum);
+    assert_eq!(HealthVerdict::of(&seen).state, NoQuorum);
 }
 
 #[test]
@@ -242,8 +242,8 @@ fn the_members_supply_a_cause_that_can_be_hidden() {
     let mut seen = cluster(&[Voter; 3]);
     stop(&mut seen, 3);
     report(&mut seen, 2).peers[2].connect_failure = Some("its name doesn't resolve".to_owned());
-    assert_eq!(Verdict::of(&seen).summary(), "node 3 does not respond (its name doesn't resolve)");
-    assert_eq!(Verdict::of(&seen.without_causes()).summary(), "node 3 does not respond");
+    assert_eq!(HealthVerdict::of(&seen).summary(), "node 3 does not respond (its name doesn't resolve)");
+    assert_eq!(HealthVerdict::of(&seen.without_causes()).summary(), "node 3 does not respond");
 }
 
 #[test]
@@ -260,7 +260,7 @@ fn optional_sentences_of_a_step_appear_only_where_they_apply() {
 #[test]
 fn an_undone_recovery_is_never_started_or_preferred() {
     let first = NodeId(1);
-    let undo = |it: &mut Observations| {
+    let undo = |it: &mut ClusterObservations| {
         recover(it, false);
         report(it, 2).undone_recoveries = vec![first];
     };
@@ -289,7 +289,7 @@ fn an_undone_recovery_is_never_started_or_preferred() {
 
 #[test]
 fn a_node_that_has_fenced_itself_is_told_to_rejoin_the_original_cluster() {
-    let split = |it: &mut Observations| {
+    let split = |it: &mut ClusterObservations| {
         recover(it, false);
         report(it, 1).superseded_by = Some(NodeId(2));
     };

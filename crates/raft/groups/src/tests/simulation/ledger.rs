@@ -6,13 +6,13 @@ use std::sync::{Arc, Weak};
 use blockraft_raft::{App, Snapshot, SnapshotReader};
 use parking_lot::Mutex;
 
-use crate::tests::simulation::world::World;
+use crate::tests::simulation::world::RunState;
 
 /// The commands of one group, as the first member has applied each.
 pub(crate) type Ledger = Arc<Mutex<Vec<u64>>>;
 
 pub(crate) struct Replica {
-    pub(crate) world: Weak<World>,
+    pub(crate) world: Weak<RunState>,
     pub(crate) group: &'static str,
     pub(crate) ledger: Ledger,
     pub(crate) applied: Vec<u64>,

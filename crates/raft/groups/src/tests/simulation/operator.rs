@@ -13,17 +13,17 @@ use crate::error::Error;
 use crate::host::HostId;
 use crate::tests::line::address;
 use crate::tests::simulation::ledger::{Ledger, Replica};
-use crate::tests::simulation::world::{HOSTS, Member, Sabotage, Stage, World};
+use crate::tests::simulation::world::{HOSTS, Member, Sabotage, Stage, RunState};
 
 pub(crate) struct Operator {
-    world: Arc<World>,
+    world: Arc<RunState>,
     group: &'static str,
     ledger: Ledger,
     acknowledged: Mutex<BTreeSet<u64>>,
 }
 
 impl Operator {
-    pub(crate) fn new(world: &Arc<World>, group: &'static str) -> Self {
+    pub(crate) fn new(world: &Arc<RunState>, group: &'static str) -> Self {
         Self { world: Arc::clone(world), group, ledger: Ledger::default(), acknowledged: Mutex::default() }
     }
 

@@ -7,10 +7,10 @@ use tokio::time::sleep;
 
 use crate::host::HostId;
 use crate::tests::line::address;
-use crate::tests::simulation::world::{Stage, World};
+use crate::tests::simulation::world::{Stage, RunState};
 
 /// This cuts other groups off from their peers, so they must have been checked.
-pub(crate) async fn recover_by_force(world: &Arc<World>, group: &'static str) -> Result<(), String> {
+pub(crate) async fn recover_by_force(world: &Arc<RunState>, group: &'static str) -> Result<(), String> {
     let members = world.wanted(group);
     if members.len() < 2 {
         return Ok(());

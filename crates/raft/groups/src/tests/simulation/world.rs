@@ -32,7 +32,7 @@ pub(crate) enum Sabotage {
     AcknowledgeEarly,
 }
 
-pub(crate) struct World {
+pub(crate) struct RunState {
     pub(crate) tasks: Tasks,
     pub(crate) sabotage: Option<Sabotage>,
     pub(crate) members: Mutex<BTreeMap<MemberName, Member>>,
@@ -77,7 +77,7 @@ pub(crate) struct Process {
     crashed: CancellationToken,
 }
 
-impl World {
+impl RunState {
     pub(crate) fn new(
         seed: u64,
         sabotage: Option<Sabotage>,

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use crate::backend::PAGE_KEYS;
 use crate::key::Key;
 
-pub(crate) struct Held<Block> {
-    pub(crate) blocks: BTreeMap<Key, Entry<Block>>,
+pub(crate) struct PendingWrites<Block> {
+    pub(crate) blocks: BTreeMap<Key, PendingWrite<Block>>,
     /// The keys by their numbers, which is the order of their puts.
     pub(crate) order: BTreeMap<u64, Key>,
     pub(crate) next_number: u64,
@@ -16,13 +16,13 @@ pub(crate) struct Held<Block> {
     pub(crate) batch_blocks: usize,
 }
 
-pub(crate) struct Entry<Block> {
+pub(crate) struct PendingWrite<Block> {
     pub(crate) number: u64,
     pub(crate) bytes: usize,
     pub(crate) block: Block,
 }
 
-impl<Block> Held<Block> {
+impl<Block> PendingWrites<Block> {
     pub(crate) const fn new() -> Self {
         Self {
             blocks: BTreeMap::new(),
@@ -56,7 +56,7 @@ impl<Block> Held<Block> {
         if self.blocks.contains_key(key) {
             return;
         }
-        self.blocks.insert(key.clone(), Entry { number: self.next_number, bytes, block });
+        self.blocks.insert(key.clone(), PendingWrite { number: self.next_number, bytes, block });
         self.order.insert(self.next_number, key.clone());
         self.next_number += 1;
         self.bytes += bytes;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// What the member's directory says about its store. Later releases may append fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Record {
+pub(crate) struct OwnershipRecord {
     /// The label that the store had after the last claim.
     pub(crate) label: Option<String>,
     pub(crate) claims: u64,
@@ -22,7 +22,7 @@ pub(crate) struct Record {
     pub(crate) may_delete_untracked: bool,
 }
 
-impl Record {
+impl OwnershipRecord {
     /// `None` for a new directory.
     pub(crate) fn decode(saved: Option<&[u8]>) -> io::Result<Option<Self>> {
         let unknown = || io::Error::other("the file `store-record` is from a newer release: upgrade this member");
@@ -69,16 +69,16 @@ pub(crate) fn is_taken_over(label: &str) -> bool {
 }
 
 #[derive(Default)]
-pub(crate) struct Ownership {
+pub(crate) struct StoreOwnership {
     /// As it is saved.
-    pub(crate) record: Record,
-    pub(crate) verdict: Verdict,
+    pub(crate) record: OwnershipRecord,
+    pub(crate) verdict: OwnershipVerdict,
     /// Whether a connected voter has a recognised store.
     pub(crate) has_recognised_peer: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum OwnershipVerdict {
     /// Also without a member, and if the saved states contain the blocks.
     #[default]
     Recognised,
@@ -88,17 +88,17 @@ pub(crate) enum Verdict {
     Unrecognised,
 }
 
-impl Ownership {
+impl StoreOwnership {
     pub(crate) const fn is_recognised(&self) -> bool {
-        matches!(self.verdict, Verdict::Recognised)
+        matches!(self.verdict, OwnershipVerdict::Recognised)
     }
 
     pub(crate) fn is_undecided(&self) -> bool {
-        self.verdict == Verdict::Undecided
+        self.verdict == OwnershipVerdict::Undecided
     }
 
     pub(crate) fn is_unrecognised(&self) -> bool {
-        self.verdict == Verdict::Unrecognised
+        self.verdict == OwnershipVerdict::Unrecognised
     }
 
     /// A volume that returns has missed the puts with which the log would have replaced them.

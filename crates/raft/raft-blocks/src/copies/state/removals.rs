@@ -6,13 +6,13 @@ use crate::key::Key;
 
 pub(crate) struct Removals {
     /// Deleted since the last save began.
-    pub(crate) unsaved: Multihashes,
+    pub(crate) unsaved: BoundedMultihashSet,
     /// Deleted before the running save began.
-    pub(crate) saving: Multihashes,
+    pub(crate) saving: BoundedMultihashSet,
     /// No saved state lists these, and they haven't been looked at since.
-    pub(crate) saved: Multihashes,
+    pub(crate) saved: BoundedMultihashSet,
     /// Where the look at all deleted keys continues.
-    pub(crate) scan: Option<Scan>,
+    pub(crate) scan: Option<RemovalScan>,
     /// Whether the saved state names files as deleted that are gone. A start would delete them again, even if someone has put
     /// them back to adopt them.
     pub(crate) has_stale_rows: bool,
@@ -20,18 +20,18 @@ pub(crate) struct Removals {
     pub(crate) events: u64,
 }
 
-pub(crate) struct Scan {
+pub(crate) struct RemovalScan {
     pub(crate) after: Option<Key>,
 }
 
 /// A set in limited memory. Once it has overflowed, it contains everything.
 #[derive(Default)]
-pub(crate) struct Multihashes {
+pub(crate) struct BoundedMultihashSet {
     pub(crate) known: BTreeSet<Key>,
     pub(crate) has_overflowed: bool,
 }
 
-impl Multihashes {
+impl BoundedMultihashSet {
     pub(crate) fn is_empty(&self) -> bool {
         self.known.is_empty() && !self.has_overflowed
     }
@@ -56,10 +56,10 @@ impl Multihashes {
 impl Removals {
     pub(crate) fn new() -> Self {
         Self {
-            unsaved: Multihashes::default(),
-            saving: Multihashes::default(),
-            saved: Multihashes::default(),
-            scan: Some(Scan { after: None }),
+            unsaved: BoundedMultihashSet::default(),
+            saving: BoundedMultihashSet::default(),
+            saved: BoundedMultihashSet::default(),
+            scan: Some(RemovalScan { after: None }),
             has_stale_rows: false,
             events: 0,
         }
@@ -72,7 +72,7 @@ impl Removals {
     }
 
     pub(crate) fn request_scan(&mut self) {
-        self.scan = Some(Scan { after: None });
+        self.scan = Some(RemovalScan { after: None });
     }
 }
 

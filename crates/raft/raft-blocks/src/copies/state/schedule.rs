@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 /// Batches of repairs run beside these.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Job {
+pub(crate) enum StoreJob {
     /// Put held blocks into the store.
     Store,
     /// Delete files.
@@ -32,41 +32,41 @@ pub(crate) enum Job {
     Retry,
 }
 
-pub(crate) const JOBS: [Job; 11] = [
-    Job::Store,
-    Job::Remove,
-    Job::Flush,
-    Job::Save,
-    Job::Identify,
-    Job::CatchUp,
-    Job::Check,
-    Job::Join,
-    Job::Claim,
-    Job::Relay,
-    Job::Retry,
+pub(crate) const JOBS: [StoreJob; 11] = [
+    StoreJob::Store,
+    StoreJob::Remove,
+    StoreJob::Flush,
+    StoreJob::Save,
+    StoreJob::Identify,
+    StoreJob::CatchUp,
+    StoreJob::Check,
+    StoreJob::Join,
+    StoreJob::Claim,
+    StoreJob::Relay,
+    StoreJob::Retry,
 ];
 
 #[derive(Default)]
-pub(crate) struct Schedule {
+pub(crate) struct JobSchedule {
     /// When each running job began.
-    pub(crate) running: BTreeMap<Job, Instant>,
+    pub(crate) running: BTreeMap<StoreJob, Instant>,
     /// When each job may run again.
-    pub(crate) pauses: BTreeMap<Job, Instant>,
+    pub(crate) pauses: BTreeMap<StoreJob, Instant>,
     /// How often each job was tried in vain, in a row.
-    pub(crate) failures: BTreeMap<Job, u32>,
+    pub(crate) failures: BTreeMap<StoreJob, u32>,
 }
 
-impl Schedule {
-    pub(crate) fn end_pause(&mut self, job: Job) {
+impl JobSchedule {
+    pub(crate) fn end_pause(&mut self, job: StoreJob) {
         self.pauses.remove(&job);
     }
 
-    pub(crate) fn is_free(&self, job: Job, now: Instant) -> bool {
+    pub(crate) fn is_free(&self, job: StoreJob, now: Instant) -> bool {
         !self.running.contains_key(&job) && self.pauses.get(&job).is_none_or(|end| *end <= now)
     }
 
     /// Doubles with each failure.
-    pub(crate) fn backoff(&self, job: Job) -> Duration {
+    pub(crate) fn backoff(&self, job: StoreJob) -> Duration {
         let failures = self.failures.get(&job).copied().unwrap_or(0);
         BACKOFF_MAX.min(BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(failures)))
     }

@@ -9,9 +9,9 @@ use blockraft_testkit::rand::{RngExt, SeedableRng};
 use bytes::Bytes;
 use cid::Cid;
 
-use crate::backend::Effect;
+use crate::backend::BlockEffect;
 use crate::state::dry_run::DryRun;
-use crate::state::transaction::Access;
+use crate::state::transaction::ErasedBlocks;
 use crate::{ByMultihash, CidBlocks, CidCommand, cid_of};
 
 /// Three CIDs with one multihash.
@@ -20,12 +20,12 @@ fn names() -> [Cid; 3] {
 }
 
 /// Makes the same calls for the same seed.
-fn replies(state: &dyn Access, seed: u64) -> Vec<(bool, [bool; 3])> {
+fn replies(state: &dyn ErasedBlocks, seed: u64) -> Vec<(bool, [bool; 3])> {
     let mut chance = StdRng::seed_from_u64(seed);
     let call = |_| {
         let name = names()[chance.random_range(0..3)];
         let reply =
-            if chance.random_bool(0.4) { state.hold_block(&name) } else { state.change_block(&name, Effect::Delete) };
+            if chance.random_bool(0.4) { state.hold_block(&name) } else { state.change_block(&name, BlockEffect::Delete) };
         (reply.unwrap(), names().map(|name| state.has_block(&name)))
     };
     (0..8).map(call).collect()
@@ -42,7 +42,7 @@ pub(crate) fn holds_and_deletes_reply_as_in_the_real_run() {
                 0 => _ = blocks.apply(CidCommand::ignore_codecs()),
                 1 => _ = blocks.apply(CidCommand::adopt_multihash(names()[0], 1)),
                 2..4 => _ = blocks.apply(CidCommand::put(name, Bytes::from_static(BYTES)).unwrap()),
-                4..7 => _ = blocks.change_block(&name, Effect::Put((name, Bytes::from_static(BYTES)))).unwrap(),
+                4..7 => _ = blocks.change_block(&name, BlockEffect::Put((name, Bytes::from_static(BYTES)))).unwrap(),
                 7 => blocks.set_entry(b"key", Some(Vec::new())).unwrap(),
                 _ => blocks.0.copies.write().record_holds().unwrap(),
             }

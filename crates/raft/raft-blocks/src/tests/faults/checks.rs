@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::cid_blocks::{CidBackend, key};
 use crate::replica::Replica;
-use crate::rows::Set;
+use crate::rows::KeySet;
 use crate::tests::faults::clients::Known;
 use crate::tests::faults::nemesis::{Nemesis, SLOW_WRITE_MAX};
 use crate::tests::group::{TestApp, pass, until};
@@ -119,7 +119,7 @@ impl<A: TestApp> Nemesis<'_, A> {
         let store = &self.group.stores[&id];
         let mut cids = Vec::from_iter(store.0.lock().repaired_in_place.clone());
         if store.0.lock().may_hide_torn_copies {
-            cids.extend(self.processes.borrow()[&id].replica.list(Set::Listed, None));
+            cids.extend(self.processes.borrow()[&id].replica.list(KeySet::Listed, None));
         }
         self.read_copies(id, &cids).await;
     }

@@ -10,7 +10,7 @@ use cid::Cid;
 use tokio::time::Instant;
 
 use crate::cid_blocks::key;
-use crate::rows::Set;
+use crate::rows::KeySet;
 use crate::tests::faults::checks::{Process, number_in};
 use crate::tests::faults::nemesis::Nemesis;
 use crate::tests::group::{Group, TestApp};
@@ -46,7 +46,7 @@ impl<A: TestApp> Nemesis<'_, A> {
                 return;
             }
             let mut deletions = deletions.lock();
-            if copies.list().first_alias(Set::Listed, &key(file)).unwrap().is_some() {
+            if copies.list().first_alias(KeySet::Listed, &key(file)).unwrap().is_some() {
                 deletions.of_listed_blocks.push((id, number));
             }
             let capture =

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use blockraft_raft::internal::Work;
+use blockraft_raft::internal::StorageWork;
 use blockraft_raft::{Builder, Error, ErrorKind, NodeId};
 use blockraft_table::memory;
 use blockraft_testkit::rand::rngs::StdRng;
@@ -24,7 +24,7 @@ use crate::tests::faults::deletions::Deletions;
 use crate::tests::faults::growth::Notes;
 use crate::tests::faults::operations::happens;
 use crate::tests::group::{Group, TestApp, assert_says, pass};
-use crate::tests::store::{FAILED_SYNC, Fate, Store, data};
+use crate::tests::store::{FAILED_SYNC, WriteOutcome, Store, data};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
@@ -140,7 +140,7 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
         let has_slow_writes = Arc::clone(self.slow_writes.entry(id).or_default());
         let has_slow_work = self.has_slow_work;
         self.group.storages.entry(id).or_default().delay_work(move |work| {
-            let is_slow_write = matches!(work, Work::Store) && has_slow_writes.load(Ordering::Relaxed);
+            let is_slow_write = matches!(work, StorageWork::Store) && has_slow_writes.load(Ordering::Relaxed);
             let limit = if is_slow_write { Some(SLOW_WRITE_MAX) } else { has_slow_work.then_some(20) };
             let delay = limit.map(|limit| pass(chance.lock().random_range(0..limit)));
             OptionFuture::from(delay).map(drop)
@@ -452,7 +452,7 @@ pub(super) const SLOW_WRITE_MAX: u64 = 2_000;
 
 const SHARES: [f64; 3] = [0.0, 0.5, 1.0];
 
-const FATES: [Fate; 3] = [Fate::Kept, Fate::Lost, Fate::Torn];
+const FATES: [WriteOutcome; 3] = [WriteOutcome::Kept, WriteOutcome::Lost, WriteOutcome::Torn];
 
 const INTERRUPTIONS: &[Fault] =
     &[Fault::Crash, Fault::PowerCut, Fault::LaterPowerCut, Fault::PowerCutInFlush, Fault::FailedSync, Fault::Partition];

@@ -10,7 +10,7 @@ use crate::tests::faults::checks::{assert_majority_has, has_flushed, number_in};
 use crate::tests::faults::nemesis::Nemesis;
 use crate::tests::faults::replacements::succeeds;
 use crate::tests::group::{TestApp, assert_says, pass};
-use crate::tests::store::{Fate, Store, cid, data};
+use crate::tests::store::{WriteOutcome, Store, cid, data};
 
 impl<A: TestApp> Nemesis<'_, A> {
     /// The member may refill its empty mount point before its volume returns.
@@ -130,7 +130,7 @@ impl<A: TestApp> Nemesis<'_, A> {
             self.cut_power(id).await;
         } else {
             self.group.crash(id).await;
-            volume.cut_power(|| Fate::Kept);
+            volume.cut_power(|| WriteOutcome::Kept);
         }
         // An earlier fault may have torn a copy whose put the member has yet to replay.
         let is_rotten = |file: &Cid| self.rotten.iter().any(|(_, number)| cid(*number).hash() == file.hash());

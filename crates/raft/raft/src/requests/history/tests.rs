@@ -2,7 +2,7 @@
 
 use blockraft_types::LogIndex;
 
-use crate::requests::history::History;
+use crate::requests::history::RequestHistory;
 use crate::requests::request::{Key, RequestError};
 use crate::requests::stamp::Stamp;
 
@@ -64,7 +64,7 @@ fn requests_without_a_stamp_are_neither_refused_nor_kept_for_ever() {
     assert_eq!(ids(&history), [5, 6, 7, 8, 9, 10, 11, 12]);
 }
 
-type Small = History<2, 8>;
+type Small = RequestHistory<2, 8>;
 
 fn full(start: u8) -> Small {
     let mut history = Small::default();

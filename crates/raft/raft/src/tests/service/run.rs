@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::error::ErrorKind;
-use crate::storage::delays::Work;
+use crate::storage::delays::StorageWork;
 use crate::tests::group::{Group, soon, until};
 use crate::tests::list::Command;
 use crate::tests::service::workload::{Load, Member, TASK_PERIOD, Workload, pick};
@@ -83,7 +83,7 @@ async fn start(workload: &Workload) -> Group {
         let blocked_until = Arc::new(Mutex::new(Instant::now()));
         let blocked = Arc::clone(&blocked_until);
         group.storages.entry(id).or_default().delay_work(move |work| {
-            let commands = if let Work::Apply(commands) = work { commands } else { 0 };
+            let commands = if let StorageWork::Apply(commands) = work { commands } else { 0 };
             sleep_until(Instant::now().max(*blocked.lock()) + seconds(fixed + per_command * commands as f64))
         });
         let network = group.network.clone();

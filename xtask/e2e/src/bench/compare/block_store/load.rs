@@ -9,8 +9,8 @@ use clap::ValueEnum;
 use xtask::live::event::value_of;
 
 use crate::bench::compare::block_store::group::Group;
-use crate::bench::compare::block_store::results::{CatchUp, Turn};
-use crate::bench::compare::contestant::{Contestant, Servers};
+use crate::bench::compare::block_store::results::{CatchUp, SystemRun};
+use crate::bench::compare::contestant::{SystemUnderTest, Servers};
 use crate::bench::compare::etcd::Etcd;
 use crate::bench::compare::plan::Cell;
 use crate::bench::compare::rounds;
@@ -35,12 +35,12 @@ pub(super) enum Work {
 }
 
 impl Load<'_> {
-    pub(super) fn on_etcd(self, stage: &mut Stage, etcd: &Etcd, directory: &Path, round: usize) -> Result<Turn> {
+    pub(super) fn on_etcd(self, stage: &mut Stage, etcd: &Etcd, directory: &Path, round: usize) -> Result<SystemRun> {
         let mut servers = etcd.start(directory, stage.network)?;
         self.run(stage, servers.as_mut(), directory, round)
     }
 
-    pub(super) fn on_group(self, stage: &mut Stage, mut group: Group, directory: &Path, round: usize) -> Result<Turn> {
+    pub(super) fn on_group(self, stage: &mut Stage, mut group: Group, directory: &Path, round: usize) -> Result<SystemRun> {
         let mut turn = self.run(stage, &mut group, directory, round)?;
         let puts = turn.rounds.iter().filter(|(cell, _)| cell.kind == Kind::Put);
         let puts = puts.map(|(_, round)| value_of(&round.events, "acknowledged blocks")).sum::<Result<f64>>()?;
@@ -57,7 +57,7 @@ impl Load<'_> {
     }
 
     /// Runs all cells on the same servers. A single failed operation is an error.
-    fn run(self, stage: &mut Stage, servers: &mut dyn Servers, directory: &Path, round: usize) -> Result<Turn> {
+    fn run(self, stage: &mut Stage, servers: &mut dyn Servers, directory: &Path, round: usize) -> Result<SystemRun> {
         servers.seat_client(round)?;
         if 0 < self.fill_blocks {
             rounds::fill(stage, servers, directory, self.fill_blocks)?;
@@ -72,7 +72,7 @@ impl Load<'_> {
             Ok((cell, round))
         };
         let rounds = self.cells().map(measure).collect::<Result<Vec<(Cell, Round)>>>()?;
-        Ok(Turn { fill_blocks: self.fill_blocks, rounds, catch_up: None })
+        Ok(SystemRun { fill_blocks: self.fill_blocks, rounds, catch_up: None })
     }
 
     fn cells(self) -> impl Iterator<Item = Cell> {

@@ -17,7 +17,7 @@ use crate::bench::samples::Samples;
 
 /// The measurements of one system from a start with new stores.
 #[derive(Debug)]
-pub(super) struct Turn {
+pub(super) struct SystemRun {
     /// The blocks that were put before the measurements.
     pub(super) fill_blocks: u64,
     pub(super) rounds: Vec<(Cell, Round)>,
@@ -70,7 +70,7 @@ impl Results {
         Self { entrants: entrants.to_vec(), tables: BTreeMap::new() }
     }
 
-    pub(super) fn add(&mut self, entrant: Entrant, turn: &Turn) -> Result<()> {
+    pub(super) fn add(&mut self, entrant: Entrant, turn: &SystemRun) -> Result<()> {
         for (cell, Round { events, before, after, .. }) in &turn.rounds {
             let count = value_of(events, "acknowledged blocks")?;
             ensure!(0.0 < count, "no {} was acknowledged", cell.kind.name());
@@ -207,13 +207,13 @@ const TITLE_WIDTH: usize = 29;
 mod tests {
     use xtask::live::event::Event;
 
-    use super::{Build, Cell, Entrant, Kind, Results, Round, System, Turn};
+    use super::{Build, Cell, Entrant, Kind, Results, Round, System, SystemRun};
 
-    fn turn(fill_blocks: u64, rate: f64) -> Turn {
+    fn turn(fill_blocks: u64, rate: f64) -> SystemRun {
         let names = ["acknowledged blocks", "throughput", "median latency", "latency of 99 %"];
         let events = names.map(|name| Event::Measured { name: name.to_owned(), value: rate, unit: String::new() });
         let cell = Cell { kind: Kind::Put, block_bytes: 4 << 10, clients: 64 };
-        Turn {
+        SystemRun {
             fill_blocks,
             rounds: vec![(cell, Round { events: events.to_vec(), ..Round::default() })],
             catch_up: None,

@@ -8,7 +8,7 @@ use cid::Version::{V0, V1};
 use xtask::live::wait;
 
 use crate::cluster::control::Control;
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 use crate::cluster::features::pins::checker::{self, Filter, Operation, Outcome, Pin, Request};
 use crate::cluster::features::pins::requests::{Interface, SharedFile};
 use crate::cluster::model::clock::Clock;
@@ -88,7 +88,7 @@ impl Race<'_> {
         })
     }
 
-    fn draw(&self, dice: &mut Dice, interface: Interface) -> Request {
+    fn draw(&self, dice: &mut SeededRng, interface: Interface) -> Request {
         let version = if dice.below(2) == 0 { V0 } else { V1 };
         let pin = Pin { version, is_named: dice.below(2) == 0 };
         // The RPC selects pins by their CID version, and the command line by their name.

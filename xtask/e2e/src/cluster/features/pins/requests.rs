@@ -10,18 +10,18 @@ use xtask::live::wait;
 
 use crate::cluster::features::pins::checker::{Filter, Outcome, Pin, Request};
 use crate::cluster::model::endpoint::{Endpoint, first, unless};
-use crate::cluster::model::graph::Graph;
-use crate::cluster::model::world::{ABSENT, Case, Fact, World};
+use crate::cluster::model::graph::Dag;
+use crate::cluster::model::world::{ABSENT, Case, Fact, RunState};
 
 /// A file of one case, which has chunks in common with the files of other cases.
 pub(crate) struct SharedFile<'a> {
-    world: &'a World,
+    world: &'a RunState,
     /// Of the named pins.
     name: String,
     bytes: Vec<u8>,
     path: String,
     /// With the root as a CIDv0.
-    graph: Graph,
+    graph: Dag,
     root_v1: Cid,
     /// The unnamed and the named pin, as facts. `pin ls` doesn't tell CID versions apart.
     pub(crate) pins: [(Filter, Fact); 2],
@@ -38,8 +38,8 @@ impl<'a> SharedFile<'a> {
         let number = case.shared_number();
         let chunk = |number: u64| format!("chunk {number};").into_bytes().into_iter().cycle().take(CHUNK_BYTES);
         let bytes: Vec<u8> = chunk(number).chain(chunk(number + 1)).chain(case.name.bytes()).collect();
-        let v0 = Graph::file(&bytes, CHUNK_BYTES)?;
-        let v1 = Graph { root: v0.root.into_v1()?, ..v0.clone() };
+        let v0 = Dag::file(&bytes, CHUNK_BYTES)?;
+        let v1 = Dag { root: v0.root.into_v1()?, ..v0.clone() };
         let pins = [(Filter::of_name(false), case.pin(&v1, "")), (Filter::of_name(true), case.pin(&v1, &case.name))];
         let directory = case.world.folder.join("uploads");
         let path = directory.join(&case.name);

@@ -8,9 +8,9 @@ use crate::cluster::control::Control;
 use crate::cluster::features::references::checker::{self, Access, Kind};
 use crate::cluster::model::clock::Clock;
 use crate::cluster::model::endpoint::{Endpoint, first, unless};
-use crate::cluster::model::graph::Graph;
+use crate::cluster::model::graph::Dag;
 use crate::cluster::model::judge;
-use crate::cluster::model::world::{Case, Fact, World};
+use crate::cluster::model::world::{Case, Fact, RunState};
 
 pub(crate) fn race(case: &mut Case<'_>) -> Result<()> {
     let race = Race { world: case.world, name: case.name.clone(), clock: Clock::default(), history: Mutex::default() };
@@ -47,7 +47,7 @@ pub(crate) fn race(case: &mut Case<'_>) -> Result<()> {
 }
 
 struct Race<'a> {
-    world: &'a World,
+    world: &'a RunState,
     name: String,
     clock: Clock,
     history: Mutex<Vec<Access>>,
@@ -87,7 +87,7 @@ impl Race<'_> {
     }
 
     fn cid(&self, target: u64) -> String {
-        Graph::leaf(format!("{} target {target}", self.name)).root.to_string()
+        Dag::leaf(format!("{} target {target}", self.name)).root.to_string()
     }
 }
 

@@ -5,7 +5,7 @@ use std::process::Command;
 use anyhow::Result;
 
 use super::{Clients, Request};
-use crate::cluster::dice::Dice;
+use crate::cluster::dice::SeededRng;
 use crate::cluster::key_value::member::Member;
 
 /// A key-value store that responds to every write with an error. With `apply`, the write takes effect anyway.
@@ -26,8 +26,8 @@ fn check(action: &str, error: &str) -> [Result<()>; 2] {
     command.args(["-c", PROGRAM]).env("ACTION", action).env("ERROR", error).current_dir(directory.path());
     let member = Member::start(&mut command, directory.path().join("log")).unwrap();
     let clients = Clients { is_over: true.into(), ..Clients::default() };
-    let mut history = clients.work((1, &member), &[Request::Set], Dice::new(1));
-    history.extend(clients.work((1, &member), &[Request::Get], Dice::new(1)));
+    let mut history = clients.work((1, &member), &[Request::Set], SeededRng::new(1));
+    history.extend(clients.work((1, &member), &[Request::Get], SeededRng::new(1)));
     let contents = clients.protocol.check_contents(1, &member, &clients.contents());
     [clients.protocol.check_history(&history), contents]
 }

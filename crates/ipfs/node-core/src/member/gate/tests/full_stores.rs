@@ -13,15 +13,15 @@ use super::{batch_of, put};
 use crate::member::gate::NodeGate;
 use crate::member::inline_pending::InlinePending;
 use crate::member::payload::BlockPayload;
-use crate::payloads::effect::Space;
+use crate::payloads::effect::WriteSpace;
 use crate::payloads::input::StoreFailure;
 use crate::payloads::status::StoreStatus;
-use crate::payloads::{Config, Effect, Exchange, Identity, Input, PutId};
+use crate::payloads::{ExchangeConfig, ExchangeEffect, Exchange, ProcessIdentity, ExchangeInput, PutId};
 
 struct Member {
     id: NodeId,
     gate: NodeGate,
-    effects: mpsc::UnboundedReceiver<Effect<BlockPayload>>,
+    effects: mpsc::UnboundedReceiver<ExchangeEffect<BlockPayload>>,
     /// The longest new block that fits outside the reserve.
     room: usize,
     stored: BTreeSet<Multihash>,
@@ -31,11 +31,11 @@ struct Member {
 impl Member {
     fn new(id: NodeId) -> Self {
         let incarnation = |id: NodeId| Incarnation::from_bytes([id.0 as u8; 16]);
-        let identity = Identity { node: id, incarnation: incarnation(id), boot: BootNonce(1) };
-        let mut exchange = Exchange::new(identity, Config::for_ticks_of(10)).unwrap();
-        exchange.step(Input::Membership { membership: Membership::of_voters(IDS.map(|id| (id, incarnation(id)))) });
-        exchange.step(Input::ReplayFinished { applied: LogIndex::ZERO });
-        IDS.into_iter().for_each(|peer| exchange.step(Input::PeerConnected { peer }));
+        let identity = ProcessIdentity { node: id, incarnation: incarnation(id), boot: BootNonce(1) };
+        let mut exchange = Exchange::new(identity, ExchangeConfig::for_ticks_of(10)).unwrap();
+        exchange.step(ExchangeInput::Membership { membership: Membership::of_voters(IDS.map(|id| (id, incarnation(id)))) });
+        exchange.step(ExchangeInput::ReplayFinished { applied: LogIndex::ZERO });
+        IDS.into_iter().for_each(|peer| exchange.step(ExchangeInput::PeerConnected { peer }));
         let ((sender, effects), (status, _)) = (mpsc::unbounded_channel(), watch::channel(exchange.status()));
         let inline = Arc::new(InlinePending::new(1_000));
         let gate = NodeGate::new(exchange, LogIndex::ZERO, inline, sender, status, Arc::default());
@@ -43,7 +43,7 @@ impl Member {
     }
 
     fn put(&mut self, length: usize) {
-        self.gate.step(Input::Put { op: PutId(length as u64), payload: payload(length) });
+        self.gate.step(ExchangeInput::Put { op: PutId(length as u64), payload: payload(length) });
     }
 
     fn state(&self) -> StoreStatus {
@@ -51,26 +51,26 @@ impl Member {
     }
 
     /// Ticks, performs the effects, and returns the resulting inputs with their receivers. Transfers get lost.
-    fn tick(&mut self) -> Vec<(NodeId, Input<BlockPayload>)> {
+    fn tick(&mut self) -> Vec<(NodeId, ExchangeInput<BlockPayload>)> {
         drop(self.gate.tick());
         let mut inputs = Vec::new();
         while let Ok(effect) = self.effects.try_recv() {
             inputs.push(match effect {
-                Effect::Send { to, message } => (to, Input::Message { from: self.id, message }),
-                Effect::Store { payload: BlockPayload(block), space, .. } => {
+                ExchangeEffect::Send { to, message } => (to, ExchangeInput::Message { from: self.id, message }),
+                ExchangeEffect::Store { payload: BlockPayload(block), space, .. } => {
                     let name = *block.multihash();
                     self.writes += 1;
-                    if space == Space::Reserve || block.bytes().len() <= self.room {
+                    if space == WriteSpace::Reserve || block.bytes().len() <= self.room {
                         self.stored.insert(name);
                     }
                     let result = self.stored.contains(&name).then_some(()).ok_or(StoreFailure::Full);
-                    (self.id, Input::Stored { name, result })
+                    (self.id, ExchangeInput::Stored { name, result })
                 }
-                Effect::Delete { name } => {
+                ExchangeEffect::Delete { name } => {
                     self.stored.remove(&name);
-                    (self.id, Input::Removed { name, result: Ok(()) })
+                    (self.id, ExchangeInput::Removed { name, result: Ok(()) })
                 }
-                Effect::CheckRows { ticket, names } => (self.id, Input::RowsChecked { ticket, absent: names }),
+                ExchangeEffect::CheckRows { ticket, names } => (self.id, ExchangeInput::RowsChecked { ticket, absent: names }),
                 _ => continue,
             });
         }
@@ -135,7 +135,7 @@ fn a_store_that_is_assumed_full_says_so_without_a_put_until_a_probe_fits() {
 #[test]
 fn a_write_to_the_reserve_is_no_sign_of_room() {
     let mut members = IDS.map(Member::new);
-    members[0].gate.step(Input::InlineApplied { index: LogIndex(1), payload: payload(1) });
+    members[0].gate.step(ExchangeInput::InlineApplied { index: LogIndex(1), payload: payload(1) });
     assert_eq!(run(&mut members, 500, is_full), 500);
     assert_eq!(members[0].stored.len(), 1);
 }

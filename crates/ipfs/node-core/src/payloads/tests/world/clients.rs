@@ -2,12 +2,12 @@
 
 use rand::RngExt;
 
-use super::World;
+use super::SimulatedCluster;
 use super::event::{Event, What};
 use super::log::{Command, Entry};
-use crate::payloads::{Admission, Input, Named, ProposalTicket, PutId};
+use crate::payloads::{ProposalAdmission, ExchangeInput, BlockDescriptor, ProposalTicket, PutId};
 
-impl World {
+impl SimulatedCluster {
     pub(super) fn client_put(&mut self) -> Result<(), String> {
         let Some(node) = self.any_up() else { return Ok(()) };
         let named = self.blocks[self.rng.random_range(0..self.blocks.len())];
@@ -17,7 +17,7 @@ impl World {
         let op = PutId(self.number());
         let closes = self.life(node).ticks + self.rng.random_range(5..80);
         self.life(node).puts.insert(op, (named, closes));
-        self.step(node, Input::Put { op, payload: named })
+        self.step(node, ExchangeInput::Put { op, payload: named })
     }
 
     pub(super) fn client_inline(&mut self) -> Result<(), String> {
@@ -37,34 +37,34 @@ impl World {
         }
     }
 
-    pub(super) fn forwarded(&mut self, node: usize, named: Named, origin: Option<usize>) -> Result<(), String> {
+    pub(super) fn forwarded(&mut self, node: usize, named: BlockDescriptor, origin: Option<usize>) -> Result<(), String> {
         if !self.life(node).believes_leader {
             return Ok(());
         }
         let ticket = ProposalTicket(self.number());
         let origin = origin.map(|origin| self.nodes[origin].id);
         match self.life(node).exchange.reserve_proposal(ticket, &[named], origin) {
-            Admission::Enter => self.enter_later(node, ticket, vec![named]),
-            Admission::Wait => {
+            ProposalAdmission::Enter => self.enter_later(node, ticket, vec![named]),
+            ProposalAdmission::Wait => {
                 self.life(node).proposals.insert(ticket, vec![named]);
             }
-            Admission::Refuse(_) => {}
+            ProposalAdmission::Refuse(_) => {}
         }
         self.perform(node)
     }
 
     /// Delays a proposal on its way to the core; meanwhile only the leases protect the payloads.
-    pub(super) fn enter_later(&mut self, node: usize, ticket: ProposalTicket, names: Vec<Named>) {
+    pub(super) fn enter_later(&mut self, node: usize, ticket: ProposalTicket, names: Vec<BlockDescriptor>) {
         let boot = self.nodes[node].boot;
         self.pending.push(Event { node, boot, what: What::Enter(ticket, names) });
     }
 
     /// Appends an admitted proposal at the proposer's core; a former leader appends to its own log in its own term.
-    pub(super) fn enter(&mut self, node: usize, ticket: ProposalTicket, names: Vec<Named>) -> Result<(), String> {
+    pub(super) fn enter(&mut self, node: usize, ticket: ProposalTicket, names: Vec<BlockDescriptor>) -> Result<(), String> {
         if self.life(node).believes_leader {
             let term = if self.leader == Some(node) { self.term } else { self.life(node).log.last().0 };
             self.append_at(node, Entry { term, command: Command::Put(names) })?;
         }
-        self.step(node, Input::ProposalClosed { ticket })
+        self.step(node, ExchangeInput::ProposalClosed { ticket })
     }
 }

@@ -3,12 +3,12 @@
 use blockraft_types::{LogIndex, Term};
 use rand::RngExt;
 
-use super::World;
+use super::SimulatedCluster;
 use super::event::{Event, What};
 use super::log::{Command, Entry, position};
-use crate::payloads::{EntryNames, Input};
+use crate::payloads::{EntryBlocks, ExchangeInput};
 
-impl World {
+impl SimulatedCluster {
     pub(super) fn elect(&mut self) -> Result<(), String> {
         let up: Vec<usize> = self.up();
         if up.len() * 2 <= self.nodes.len() {
@@ -44,7 +44,7 @@ impl World {
             life.believes_leader = node == leader;
         }
         self.drop_offered(node)?;
-        self.step(node, Input::Leader { term: Term(term), leader: Some(leader_id) })
+        self.step(node, ExchangeInput::Leader { term: Term(term), leader: Some(leader_id) })
     }
 
     /// Appends at the leader, or at a node still believing to be the leader. A former leader keeps its last term, so
@@ -53,7 +53,7 @@ impl World {
         let Some(life) = &mut self.nodes[node].life else { return Ok(()) };
         life.log.entries.push(entry.clone());
         let position = life.log.last_position();
-        self.step(node, Input::Appended { position, names: entry.all_names() })
+        self.step(node, ExchangeInput::Appended { position, names: entry.all_names() })
     }
 
     pub(super) fn replicate_one(&mut self) -> Result<(), String> {
@@ -79,9 +79,9 @@ impl World {
         if entries.is_empty() {
             return Ok(());
         }
-        let names: Vec<EntryNames> = entries
+        let names: Vec<EntryBlocks> = entries
             .iter()
-            .map(|(index, entry)| EntryNames { position: position(entry.term, *index), names: entry.payload_names() })
+            .map(|(index, entry)| EntryBlocks { position: position(entry.term, *index), names: entry.payload_names() })
             .collect();
         let truncates = to.log.end() > common;
         let life = self.life(follower);
@@ -97,7 +97,7 @@ impl World {
         if truncates {
             self.coverage.truncations += 1;
             self.life(follower).log.truncate(common);
-            self.step(follower, Input::Truncated { from: LogIndex(common as u64 + 1) })?;
+            self.step(follower, ExchangeInput::Truncated { from: LogIndex(common as u64 + 1) })?;
         }
         for (_, entry) in entries.into_iter().take(admitted) {
             self.append_at(follower, entry)?;
@@ -114,7 +114,7 @@ impl World {
     pub(super) fn drop_offered(&mut self, node: usize) -> Result<(), String> {
         let Some(life) = &mut self.nodes[node].life else { return Ok(()) };
         let positions = core::mem::take(&mut life.offered);
-        self.step(node, Input::AppendDropped { positions })
+        self.step(node, ExchangeInput::AppendDropped { positions })
     }
 
     pub(super) fn sync_one(&mut self) -> Result<(), String> {
@@ -177,9 +177,9 @@ impl World {
                 life.catalog.rows.remove(&name);
                 deleted.push(name);
             }
-            self.step(node, Input::Applied { index: log_index, created, deleted })?;
+            self.step(node, ExchangeInput::Applied { index: log_index, created, deleted })?;
             if let Command::PutInline(named) = entry.command {
-                self.step(node, Input::InlineApplied { index: log_index, payload: named })?;
+                self.step(node, ExchangeInput::InlineApplied { index: log_index, payload: named })?;
             }
         }
     }

@@ -3,9 +3,9 @@
 use blockraft_blocks::Multihash;
 
 use super::log::Log;
-use crate::payloads::message::Message;
+use crate::payloads::message::ExchangeMessage;
 use crate::payloads::ticket::{CheckTicket, ExportTicket, ServeTicket};
-use crate::payloads::{BulkHeader, Chunk, Manifest, Named, ProposalTicket};
+use crate::payloads::{BulkHeader, SnapshotChunk, SnapshotManifest, BlockDescriptor, ProposalTicket};
 
 #[derive(Clone, Debug)]
 pub(super) struct Event {
@@ -16,7 +16,7 @@ pub(super) struct Event {
 
 #[derive(Clone, Debug)]
 pub(super) enum What {
-    Store(Named),
+    Store(BlockDescriptor),
     Stat(Multihash),
     Delete(Multihash),
     List(Option<Multihash>, usize),
@@ -33,17 +33,17 @@ pub(super) enum What {
     Message {
         from: usize,
         link: u64,
-        message: Message,
+        message: ExchangeMessage,
     },
     Bulk {
         from: usize,
         link: u64,
         header: BulkHeader,
-        payload: Named,
+        payload: BlockDescriptor,
     },
     Forward {
         from: usize,
-        named: Named,
+        named: BlockDescriptor,
     },
     OpenExport(ExportTicket),
     SendChunk {
@@ -57,14 +57,14 @@ pub(super) enum What {
         from: usize,
         link: u64,
         export: blockraft_types::RemoteTicket,
-        chunk: Chunk,
+        chunk: SnapshotChunk,
     },
-    Import(Chunk),
-    Seal(Manifest),
-    Complete(Manifest),
+    Import(SnapshotChunk),
+    Seal(SnapshotManifest),
+    Complete(SnapshotManifest),
     ClearImport,
     /// The reset of the durable log to the catalog's applied index.
     Reset(usize),
     Lead(u64, usize),
-    Enter(ProposalTicket, Vec<Named>),
+    Enter(ProposalTicket, Vec<BlockDescriptor>),
 }

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, VecDeque};
 use blockraft_types::{BootNonce, LogIndex, Membership};
 use rand::RngExt;
 
-use super::World;
+use super::SimulatedCluster;
 use super::event::{Event, What};
 use super::log::{Command, position};
 use super::node::{Life, incarnation};
-use crate::payloads::{Config, Exchange, Identity, Input, PutId};
+use crate::payloads::{ExchangeConfig, Exchange, ProcessIdentity, ExchangeInput, PutId};
 
-impl World {
+impl SimulatedCluster {
     pub(super) fn tick_one(&mut self) -> Result<(), String> {
         match self.any_up() {
             Some(node) => self.tick(node),
@@ -22,13 +22,13 @@ impl World {
     fn tick(&mut self, node: usize) -> Result<(), String> {
         self.life(node).ticks += 1;
         let now = self.life(node).ticks;
-        self.step(node, Input::Tick)?;
+        self.step(node, ExchangeInput::Tick)?;
         self.replay(node)?;
         let over: Vec<PutId> =
             self.life(node).puts.iter().filter(|(_, (_, closes))| *closes <= now).map(|(op, _)| *op).collect();
         for op in over {
             self.life(node).puts.remove(&op);
-            self.step(node, Input::PutClosed { op })?;
+            self.step(node, ExchangeInput::PutClosed { op })?;
         }
         Ok(())
     }
@@ -38,13 +38,13 @@ impl World {
         while let Some(mut backlog) = self.life(node).backlog.take() {
             if backlog.is_empty() {
                 let applied = LogIndex(self.life(node).catalog.applied as u64);
-                return self.step(node, Input::ReplayFinished { applied });
+                return self.step(node, ExchangeInput::ReplayFinished { applied });
             }
             let has_room = self.life(node).exchange.has_room_for_inline();
             let body = if has_room { backlog.pop_front() } else { None };
             self.life(node).backlog = Some(backlog);
             match body {
-                Some((index, payload)) => self.step(node, Input::InlineApplied { index, payload })?,
+                Some((index, payload)) => self.step(node, ExchangeInput::InlineApplied { index, payload })?,
                 None => return Ok(()),
             }
         }
@@ -72,7 +72,7 @@ impl World {
             self.links.insert((a.min(b), a.max(b)), number);
             for (node, peer) in [(a, b), (b, a)] {
                 let peer = self.nodes[peer].id;
-                self.life(node).exchange.step(Input::PeerConnected { peer });
+                self.life(node).exchange.step(ExchangeInput::PeerConnected { peer });
             }
         }
     }
@@ -82,7 +82,7 @@ impl World {
             for (node, peer) in [(a, b), (b, a)] {
                 let peer = self.nodes[peer].id;
                 if let Some(life) = &mut self.nodes[node].life {
-                    life.exchange.step(Input::PeerDisconnected { peer });
+                    life.exchange.step(ExchangeInput::PeerDisconnected { peer });
                 }
             }
         }
@@ -125,7 +125,7 @@ impl World {
         let number = self.number();
         self.reconcile(node);
         let membership = Membership::of_voters(self.nodes.iter().map(|node| (node.id, incarnation(node.id))));
-        let config = Config {
+        let config = ExchangeConfig {
             lane_bytes_max: 300,
             puts_max: 12,
             put_bytes_max: 1200,
@@ -170,13 +170,13 @@ impl World {
         };
         let here = &mut self.nodes[node];
         here.boot = number;
-        let identity = Identity { node: here.id, incarnation: incarnation(here.id), boot: BootNonce(number) };
+        let identity = ProcessIdentity { node: here.id, incarnation: incarnation(here.id), boot: BootNonce(number) };
         let mut exchange = Exchange::new(identity, config).expect("the world's bounds fit together");
-        exchange.step(Input::Membership { membership });
+        exchange.step(ExchangeInput::Membership { membership });
         let mut backlog = VecDeque::new();
         for (index, entry) in here.log.after(here.log.base) {
             let names = entry.all_names();
-            exchange.step(Input::Replayed { position: position(entry.term, index), names });
+            exchange.step(ExchangeInput::Replayed { position: position(entry.term, index), names });
             if let Command::PutInline(payload) = entry.command
                 && index <= here.catalog.applied
             {

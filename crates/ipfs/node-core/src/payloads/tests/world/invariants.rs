@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use blockraft_blocks::Multihash;
 
-use super::World;
+use super::SimulatedCluster;
 use super::log::{Command, Entry, Log};
 use super::node::{Catalog, Node};
-use crate::payloads::message::Message;
+use crate::payloads::message::ExchangeMessage;
 use crate::payloads::status::{SnapshotImportStatus, SweepStatus};
 
-impl World {
+impl SimulatedCluster {
     pub(super) fn check(&self) -> Result<(), String> {
         (0..self.nodes.len()).try_for_each(|node| self.check_node(node))
     }
@@ -61,9 +61,9 @@ impl World {
         here.has_rows_of(&here.catalog, &here.log, "its durable catalog")
     }
 
-    pub(super) fn check_message(&self, node: usize, message: &Message) -> Result<(), String> {
+    pub(super) fn check_message(&self, node: usize, message: &ExchangeMessage) -> Result<(), String> {
         match message {
-            Message::Receipt(receipt) if receipt.verdict == crate::payloads::message::Verdict::Durable => {
+            ExchangeMessage::Receipt(receipt) if receipt.verdict == crate::payloads::message::PushVerdict::Durable => {
                 let held = self.nodes[node].store.contains_key(&receipt.name);
                 let id = self.nodes[node].id;
                 if held { Ok(()) } else { Err(format!("{id} gave a receipt for {} that it hasn't", receipt.name)) }

@@ -3,7 +3,7 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, Position, Term};
 
-use crate::payloads::Named;
+use crate::payloads::BlockDescriptor;
 
 /// A log with its first entry at index `base + 1`.
 #[derive(Clone, Debug, Default)]
@@ -22,8 +22,8 @@ pub(super) struct Entry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Command {
     Blank,
-    Put(Vec<Named>),
-    PutInline(Named),
+    Put(Vec<BlockDescriptor>),
+    PutInline(BlockDescriptor),
     Delete(Multihash),
 }
 
@@ -79,14 +79,14 @@ impl Log {
 }
 
 impl Entry {
-    pub(super) fn payload_names(&self) -> Vec<Named> {
+    pub(super) fn payload_names(&self) -> Vec<BlockDescriptor> {
         match &self.command {
             Command::Put(names) => names.clone(),
             Command::Blank | Command::PutInline(_) | Command::Delete(_) => Vec::new(),
         }
     }
 
-    pub(super) fn all_names(&self) -> Vec<Named> {
+    pub(super) fn all_names(&self) -> Vec<BlockDescriptor> {
         match &self.command {
             Command::Put(names) => names.clone(),
             Command::PutInline(named) => vec![*named],

@@ -7,7 +7,7 @@ use blockraft_types::{Incarnation, LogIndex, NodeId, Position};
 
 use super::log::Log;
 use crate::payloads::ticket::ExportTicket;
-use crate::payloads::{Exchange, Named, ProposalTicket, PutId};
+use crate::payloads::{Exchange, BlockDescriptor, ProposalTicket, PutId};
 
 #[derive(Debug)]
 pub(super) struct Node {
@@ -22,16 +22,16 @@ pub(super) struct Node {
 /// The state lost in a power cut.
 #[derive(Debug)]
 pub(super) struct Life {
-    pub(super) exchange: Exchange<Named>,
+    pub(super) exchange: Exchange<BlockDescriptor>,
     pub(super) log: Log,
     pub(super) catalog: Catalog,
     pub(super) believes_leader: bool,
     /// Positions offered to the gate since the last complete drop.
     pub(super) offered: Vec<Position>,
-    pub(super) puts: BTreeMap<PutId, (Named, u64)>,
-    pub(super) proposals: BTreeMap<ProposalTicket, Vec<Named>>,
+    pub(super) puts: BTreeMap<PutId, (BlockDescriptor, u64)>,
+    pub(super) proposals: BTreeMap<ProposalTicket, Vec<BlockDescriptor>>,
     /// Inlined bodies to be reported again after a start; `None` after the replay.
-    pub(super) backlog: Option<VecDeque<(LogIndex, Named)>>,
+    pub(super) backlog: Option<VecDeque<(LogIndex, BlockDescriptor)>>,
     pub(super) ticks: u64,
     /// Open snapshot exports.
     pub(super) exports: BTreeMap<ExportTicket, Rows>,

@@ -4,15 +4,15 @@ use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 use rand::RngExt;
 
-use super::World;
+use super::SimulatedCluster;
 use super::event::{Event, What};
 use super::node::{Catalog, index_of};
 use crate::payloads::input::{PushOutcome, ServeOutcome, StoreFailure};
-use crate::payloads::message::Message;
-use crate::payloads::{BulkHeader, Effect, Input, Named, PutId};
+use crate::payloads::message::ExchangeMessage;
+use crate::payloads::{BulkHeader, ExchangeEffect, ExchangeInput, BlockDescriptor, PutId};
 
-impl World {
-    pub(super) fn step(&mut self, node: usize, input: Input<Named>) -> Result<(), String> {
+impl SimulatedCluster {
+    pub(super) fn step(&mut self, node: usize, input: ExchangeInput<BlockDescriptor>) -> Result<(), String> {
         self.life(node).exchange.step(input);
         self.perform(node)
     }
@@ -21,69 +21,69 @@ impl World {
         let boot = self.nodes[node].boot;
         for effect in self.life(node).exchange.take_effects() {
             let what = match effect {
-                Effect::Store { payload, .. } => What::Store(payload),
-                Effect::Stat { name } => What::Stat(name),
-                Effect::Delete { name } => What::Delete(name),
-                Effect::ListStore { after, limit } => What::List(after, limit),
-                Effect::CheckRows { ticket, names } => What::Rows(ticket, names),
-                Effect::Serve { to, serve, ticket, name } => What::Serve { to: index_of(to), serve, ticket, name },
-                Effect::Send { to, message } => {
+                ExchangeEffect::Store { payload, .. } => What::Store(payload),
+                ExchangeEffect::Stat { name } => What::Stat(name),
+                ExchangeEffect::Delete { name } => What::Delete(name),
+                ExchangeEffect::ListStore { after, limit } => What::List(after, limit),
+                ExchangeEffect::CheckRows { ticket, names } => What::Rows(ticket, names),
+                ExchangeEffect::Serve { to, serve, ticket, name } => What::Serve { to: index_of(to), serve, ticket, name },
+                ExchangeEffect::Send { to, message } => {
                     self.check_message(node, &message)?;
-                    if matches!(message, Message::Receipt(receipt) if receipt.verdict != crate::payloads::message::Verdict::Durable)
+                    if matches!(message, ExchangeMessage::Receipt(receipt) if receipt.verdict != crate::payloads::message::PushVerdict::Durable)
                     {
                         self.coverage.refused_pushes += 1;
                     }
                     self.send(node, index_of(to), |from, link| What::Message { from, link, message });
                     continue;
                 }
-                Effect::Push { to, ticket, payload } => {
+                ExchangeEffect::Push { to, ticket, payload } => {
                     let header = BulkHeader::Push { ticket, name: payload.name };
                     self.send(node, index_of(to), |from, link| What::Bulk { from, link, header, payload });
                     continue;
                 }
-                Effect::PutReady { op, holders } => {
+                ExchangeEffect::PutReady { op, holders } => {
                     if holders.len() * 2 <= self.nodes.len() {
                         return Err(format!("{op:?} is ready with the holders {holders:?}"));
                     }
                     self.put_ready(node, op)?;
                     continue;
                 }
-                Effect::PutFailed { op, .. } => {
+                ExchangeEffect::PutFailed { op, .. } => {
                     self.coverage.puts_failed += 1;
                     self.life(node).puts.remove(&op);
                     continue;
                 }
-                Effect::ProposalReady { ticket } => {
+                ExchangeEffect::ProposalReady { ticket } => {
                     if let Some(names) = self.life(node).proposals.remove(&ticket) {
                         self.enter_later(node, ticket, names);
                     }
                     continue;
                 }
-                Effect::ProposalRefused { ticket, .. } => {
+                ExchangeEffect::ProposalRefused { ticket, .. } => {
                     self.life(node).proposals.remove(&ticket);
                     continue;
                 }
-                Effect::OpenExport { export } => What::OpenExport(export),
-                Effect::SendChunk { to, export, remote, after, rows_max, .. } => {
+                ExchangeEffect::OpenExport { export } => What::OpenExport(export),
+                ExchangeEffect::SendChunk { to, export, remote, after, rows_max, .. } => {
                     What::SendChunk { to: index_of(to), export, remote, after, rows_max }
                 }
-                Effect::CloseExport { export } => {
+                ExchangeEffect::CloseExport { export } => {
                     self.life(node).exports.remove(&export);
                     continue;
                 }
-                Effect::ImportChunk { chunk } => What::Import(chunk),
-                Effect::SealImport { manifest } => What::Seal(manifest),
-                Effect::SnapshotComplete { manifest } => What::Complete(manifest),
-                Effect::ClearImport => What::ClearImport,
-                Effect::SnapshotStuck { name, position } => {
+                ExchangeEffect::ImportChunk { chunk } => What::Import(chunk),
+                ExchangeEffect::SealImport { manifest } => What::Seal(manifest),
+                ExchangeEffect::SnapshotComplete { manifest } => What::Complete(manifest),
+                ExchangeEffect::ClearImport => What::ClearImport,
+                ExchangeEffect::SnapshotStuck { name, position } => {
                     return Err(format!(
                         "nobody has {name} of the snapshot at {position}, although nothing is ever lost"
                     ));
                 }
-                Effect::GateMoved
-                | Effect::InlineStored { .. }
-                | Effect::Repaired { .. }
-                | Effect::RepairFailed { .. } => continue,
+                ExchangeEffect::GateMoved
+                | ExchangeEffect::InlineStored { .. }
+                | ExchangeEffect::Repaired { .. }
+                | ExchangeEffect::RepairFailed { .. } => continue,
             };
             self.pending.push(Event { node, boot, what });
         }
@@ -124,55 +124,55 @@ impl World {
                 if result.is_ok() {
                     self.nodes[node].store.insert(named.name, named.length);
                 }
-                self.step(node, Input::Stored { name: named.name, result })
+                self.step(node, ExchangeInput::Stored { name: named.name, result })
             }
             What::Stat(name) => {
                 let length = self.nodes[node].store.get(&name).copied();
-                self.step(node, Input::Statted { name, length })
+                self.step(node, ExchangeInput::Statted { name, length })
             }
             What::Delete(name) => {
                 self.nodes[node].store.remove(&name);
-                self.step(node, Input::Removed { name, result: Ok(()) })
+                self.step(node, ExchangeInput::Removed { name, result: Ok(()) })
             }
             What::List(after, limit) => {
-                let listed = |(name, length): (&Multihash, &u32)| Named { name: *name, length: *length };
+                let listed = |(name, length): (&Multihash, &u32)| BlockDescriptor { name: *name, length: *length };
                 let rest = self.nodes[node].store.iter().filter(|(name, _)| after.is_none_or(|after| **name > after));
-                let entries: Vec<Named> = rest.map(listed).take(limit).collect();
+                let entries: Vec<BlockDescriptor> = rest.map(listed).take(limit).collect();
                 let next = (entries.len() == limit).then(|| entries.last().map(|named| named.name)).flatten();
-                self.step(node, Input::StoreListed { entries, next })
+                self.step(node, ExchangeInput::StoreListed { entries, next })
             }
             What::Rows(ticket, names) => {
                 let Catalog { rows, beside, .. } = &self.life(node).catalog;
                 let is_named = |name: &Multihash| rows.contains_key(name) || beside.contains_key(name);
                 let absent = names.into_iter().filter(|name| !is_named(name)).collect();
-                self.step(node, Input::RowsChecked { ticket, absent })
+                self.step(node, ExchangeInput::RowsChecked { ticket, absent })
             }
             What::Serve { to, serve, ticket, name } => {
-                let held = self.nodes[node].store.get(&name).map(|length| Named { name, length: *length });
+                let held = self.nodes[node].store.get(&name).map(|length| BlockDescriptor { name, length: *length });
                 let outcome = if held.is_some() { ServeOutcome::Sent } else { ServeOutcome::Absent };
                 if let Some(payload) = held.filter(|_| !self.unlucky(0.1)) {
                     let header = BulkHeader::Fetched { ticket, name };
                     self.send(node, to, |from, link| What::Bulk { from, link, header, payload });
                 }
-                self.step(node, Input::Served { ticket: serve, outcome })
+                self.step(node, ExchangeInput::Served { ticket: serve, outcome })
             }
             What::Synced(log) => {
                 self.nodes[node].write_log(&log);
                 let position = self.nodes[node].log.last_position();
-                self.step(node, Input::Persisted { position })?;
+                self.step(node, ExchangeInput::Persisted { position })?;
                 self.commit_and_apply()
             }
             What::Compact(through) => {
                 self.nodes[node].log.compact(through);
                 self.life(node).log.compact(through);
-                self.step(node, Input::Compacted { through: LogIndex(through as u64) })
+                self.step(node, ExchangeInput::Compacted { through: LogIndex(through as u64) })
             }
             What::Message { from, link, message } => {
                 if !self.is_link(from, node, link) || self.unlucky(0.04) {
                     return Ok(());
                 }
                 let from = self.nodes[from].id;
-                self.step(node, Input::Message { from, message })
+                self.step(node, ExchangeInput::Message { from, message })
             }
             What::Bulk { from, link, header, payload } => self.deliver(node, (from, link), header, payload),
             What::OpenExport(export) => self.open_export(node, export),
@@ -184,14 +184,14 @@ impl World {
                     return Ok(());
                 }
                 let from = self.nodes[from].id;
-                self.step(node, Input::ChunkArrived { from, export, chunk })
+                self.step(node, ExchangeInput::ChunkArrived { from, export, chunk })
             }
             What::Import(chunk) => self.import(node, &chunk),
             What::Seal(manifest) => self.seal(node, &manifest),
             What::Complete(manifest) => self.complete(node, &manifest),
             What::ClearImport => {
                 let had = !core::mem::take(&mut self.life(node).catalog.beside).is_empty();
-                if had { self.step(node, Input::ImportCleared) } else { Ok(()) }
+                if had { self.step(node, ExchangeInput::ImportCleared) } else { Ok(()) }
             }
             What::Reset(index) => {
                 self.reset_log(node, index);
@@ -208,7 +208,7 @@ impl World {
         node: usize,
         (from, link): (usize, u64),
         header: BulkHeader,
-        payload: Named,
+        payload: BlockDescriptor,
     ) -> Result<(), String> {
         if !self.is_link(from, node, link) {
             return Ok(());
@@ -217,13 +217,13 @@ impl World {
         if let BulkHeader::Push { ticket, .. } = header {
             let outcome = if is_lost { PushOutcome::Failed } else { PushOutcome::Sent };
             let to = self.nodes[node].id;
-            self.step(from, Input::PushEnded { to, ticket, outcome })?;
+            self.step(from, ExchangeInput::PushEnded { to, ticket, outcome })?;
         }
         if is_lost {
             return Ok(());
         }
         self.coverage.fetched += u64::from(matches!(header, BulkHeader::Fetched { .. }));
         let from = self.nodes[from].id;
-        self.step(node, Input::Arrived { from, header, payload })
+        self.step(node, ExchangeInput::Arrived { from, header, payload })
     }
 }

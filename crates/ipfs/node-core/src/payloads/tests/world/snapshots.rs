@@ -6,19 +6,19 @@ use blockraft_blocks::Multihash;
 use blockraft_types::{ChainDigest, LogIndex, Membership, RemoteTicket};
 use bytes::Bytes;
 
-use super::World;
+use super::SimulatedCluster;
 use super::event::{Event, What};
 use super::log::{Command, Log, position};
 use super::node::{Catalog, Rows};
 use crate::payloads::ticket::ExportTicket;
-use crate::payloads::{Chunk, Input, Manifest, ManifestRow, Named, Rest, Sealed};
+use crate::payloads::{SnapshotChunk, ExchangeInput, SnapshotManifest, ManifestRow, BlockDescriptor, MoreRows, SealOutcome};
 
-impl World {
+impl SimulatedCluster {
     /// Offers a snapshot from a leader without the entries needed by the follower.
     pub(super) fn offer_snapshot(&mut self, leader: usize, follower: usize) -> Result<(), String> {
         let Some(life) = &self.nodes[leader].life else { return Ok(()) };
         let (from, least) = (self.nodes[leader].id, LogIndex(life.log.base as u64));
-        self.step(follower, Input::SnapshotOffered { from, least })
+        self.step(follower, ExchangeInput::SnapshotOffered { from, least })
     }
 
     /// The length of the committed prefix of a log.
@@ -44,12 +44,12 @@ impl World {
         let catalog = self.life(node).catalog.clone();
         let manifest = self.manifest(&catalog);
         self.life(node).exports.insert(export, catalog.rows);
-        self.step(node, Input::ExportReady { export, manifest })
+        self.step(node, ExchangeInput::ExportReady { export, manifest })
     }
 
-    fn manifest(&self, catalog: &Catalog) -> Option<Manifest> {
+    fn manifest(&self, catalog: &Catalog) -> Option<SnapshotManifest> {
         let last = self.committed.get(catalog.applied.checked_sub(1)?)?;
-        Some(Manifest {
+        Some(SnapshotManifest {
             position: position(last.term, catalog.applied),
             chain: ChainDigest::from_bytes([catalog.applied as u8; 16]),
             blocks: catalog.rows.len() as u64,
@@ -70,54 +70,54 @@ impl World {
         if let Some(all) = self.life(node).exports.get(&export) {
             let behind = all.iter().filter(|(name, _)| after.is_none_or(|after| after < **name));
             let row = |(name, length): (&Multihash, &u32)| ManifestRow {
-                named: Named { name: *name, length: *length },
+                named: BlockDescriptor { name: *name, length: *length },
                 created: position(1, 1),
                 bond: Bytes::new(),
             };
             let mut rows: Vec<ManifestRow> = behind.map(row).take(rows_max + 1).collect();
-            let rest = if rows_max < rows.len() { Rest::More } else { Rest::Nothing };
+            let rest = if rows_max < rows.len() { MoreRows::More } else { MoreRows::Nothing };
             rows.truncate(rows_max);
-            let chunk = Chunk { after, rows, rest, clients: Bytes::new() };
+            let chunk = SnapshotChunk { after, rows, rest, clients: Bytes::new() };
             self.send(node, to, |from, link| What::Chunk { from, link, export: remote, chunk });
         }
-        self.step(node, Input::ChunkSent { export })
+        self.step(node, ExchangeInput::ChunkSent { export })
     }
 
-    pub(super) fn import(&mut self, node: usize, chunk: &Chunk) -> Result<(), String> {
+    pub(super) fn import(&mut self, node: usize, chunk: &SnapshotChunk) -> Result<(), String> {
         let store: BTreeSet<Multihash> = self.nodes[node].store.keys().copied().collect();
         if let Some(row) = chunk.rows.iter().find(|row| !store.contains(&row.named.name)) {
             return Err(format!("{} imports a row for {} without its payload", self.nodes[node].id, row.named.name));
         }
         let last = chunk.rows.last().map(|row| row.named.name);
         let is_before = |name: &Multihash| chunk.after.is_some_and(|after| *name <= after);
-        let is_behind = |name: &Multihash| chunk.rest == Rest::More && last.is_some_and(|last| last < *name);
+        let is_behind = |name: &Multihash| chunk.rest == MoreRows::More && last.is_some_and(|last| last < *name);
         let beside = &mut self.life(node).catalog.beside;
         beside.retain(|name, _| is_before(name) || is_behind(name));
         beside.extend(chunk.rows.iter().map(|row| (row.named.name, row.named.length)));
-        self.step(node, Input::ChunkImported)
+        self.step(node, ExchangeInput::ChunkImported)
     }
 
-    pub(super) fn seal(&mut self, node: usize, manifest: &Manifest) -> Result<(), String> {
+    pub(super) fn seal(&mut self, node: usize, manifest: &SnapshotManifest) -> Result<(), String> {
         let catalog = self.life(node).catalog.clone();
         let is_whole = catalog.beside.len() as u64 == manifest.blocks;
-        let outcome = if is_whole { Sealed::Whole } else { Sealed::Broken };
+        let outcome = if is_whole { SealOutcome::Whole } else { SealOutcome::Broken };
         self.nodes[node].catalog = catalog;
-        self.step(node, Input::ImportSealed { outcome })
+        self.step(node, ExchangeInput::ImportSealed { outcome })
     }
 
     /// Installs the snapshot if the log lacks its last entry: the catalog switches durably, then the log is reset, at
     /// once or a little later.
-    pub(super) fn complete(&mut self, node: usize, manifest: &Manifest) -> Result<(), String> {
+    pub(super) fn complete(&mut self, node: usize, manifest: &SnapshotManifest) -> Result<(), String> {
         let (position, index) = (manifest.position, manifest.position.index.0 as usize);
         let life = self.life(node);
         let (leads, log) = (life.believes_leader, life.log.clone());
         if leads || index <= self.committed_prefix(&log) {
             self.coverage.snapshots_unneeded += 1;
-            return self.step(node, Input::SnapshotUnneeded { position });
+            return self.step(node, ExchangeInput::SnapshotUnneeded { position });
         }
         self.coverage.snapshots_installed += 1;
         self.drop_offered(node)?;
-        self.step(node, Input::Truncated { from: position.index.next() })?;
+        self.step(node, ExchangeInput::Truncated { from: position.index.next() })?;
         let expected = self.model(index);
         let life = self.life(node);
         let catalog = &mut life.catalog;
@@ -132,7 +132,7 @@ impl World {
         self.pending.retain(|event| event.node != node || !matches!(event.what, What::Synced(_) | What::Compact(_)));
         let boot = self.nodes[node].boot;
         self.pending.push(Event { node, boot, what: What::Reset(index) });
-        self.step(node, Input::SnapshotInstalled { position })
+        self.step(node, ExchangeInput::SnapshotInstalled { position })
     }
 
     /// Completes an installation interrupted by a power cut: resets a log that ends before the catalog's applied index.
