@@ -21,7 +21,7 @@ use crate::aged_transport::{AgedTransport, Versions};
 use crate::bucket::TestBucket;
 use crate::distant_transport::{Delays, DistantTransport};
 use crate::settle::eventually;
-use crate::troubled_store::{StoreFault, ControlledStore};
+use crate::controlled_store::{StoreFault, ControlledStore};
 use crate::tuning::{calm, settle_timeout};
 use crate::virtual_time::runtime::delay;
 

@@ -15,11 +15,11 @@ pub mod bucket;
 pub mod cluster;
 mod distant_transport;
 pub mod settle;
-pub mod troubled_store;
+pub mod controlled_store;
 pub mod tuning;
 pub mod virtual_time;
 
 pub use aged_transport::Versions;
 pub use cluster::{Cluster, Member};
 pub use settle::{PATIENCE, WATCHDOG, eventually, settle, until};
-pub use troubled_store::{StoreFault, ControlledStore};
+pub use controlled_store::{StoreFault, ControlledStore};

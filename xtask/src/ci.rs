@@ -13,7 +13,7 @@ mod providers;
 mod report;
 mod runs;
 mod schedule;
-mod seeded;
+mod mutations;
 mod steps;
 mod workspaces;
 

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 
 use crate::ci::dependents::readme;
-use crate::trials::E2eCommand;
+use crate::e2e::E2eCommand;
 use crate::workspace::Workspace;
 use crate::{ci, demo, deps, dist, janitor, manifests, publish, setup, sim, test, tidy};
 

@@ -7,7 +7,7 @@
 
 pub(crate) mod library;
 mod report;
-mod scene;
+mod steps;
 mod screen;
 
 use std::fs;
@@ -17,7 +17,7 @@ use anyhow::{Context, Result, bail};
 use clap::Args;
 
 use crate::demo::library::{LibraryDemo, Log};
-use crate::demo::scene::DemoRun;
+use crate::demo::steps::DemoRun;
 use crate::demo::screen::Screen;
 use crate::live::members::{Lifetime, Members};
 use crate::live::programs::{Choice, Programs};

@@ -17,7 +17,7 @@ mod publish;
 mod sim;
 mod test;
 mod tidy;
-mod trials;
+mod e2e;
 
 pub mod advice;
 pub mod apt;
@@ -32,9 +32,9 @@ pub mod workspace;
 
 mod graph;
 mod layer;
-mod mistakes;
-mod planting;
+mod mutations;
+mod inject;
 mod rustdoc;
-mod seeded;
+mod mutated_build;
 mod skipped;
 mod source;

@@ -15,4 +15,4 @@ pub mod scratch;
 pub mod signal;
 pub mod tls;
 pub mod wait;
-pub mod words;
+pub mod number_format;

@@ -8,9 +8,9 @@ mod determinism;
 mod finding;
 mod links;
 mod manifests;
-mod mistakes;
+mod mutations;
 mod paths;
-mod proofs;
+mod test_hygiene;
 mod publishing;
 mod shapes;
 mod tree;
@@ -47,13 +47,13 @@ fn findings(tree: &Tree) -> Vec<Finding> {
         manifests::check,
         publishing::check,
         shapes::check,
-        proofs::check,
+        test_hygiene::check,
         absence::check,
         banned::check,
         determinism::check,
         links::check,
         paths::check,
-        mistakes::check,
+        mutations::check,
         warnings::check,
     ];
     checks.iter().flat_map(|check| check(tree)).collect()

@@ -52,8 +52,8 @@ use crate::help_groups::{HELP_COLUMNS_MAX, with_groups};
 use crate::output::OutputFormat;
 use crate::streams::StandardStream;
 use crate::trace_fields::EscapedFields;
-use crate::typed::without_secrets;
-use crate::{ipfs_habits, variables};
+use crate::value_parsers::without_secrets;
+use crate::{ipfs_hints, variables};
 
 /// One virtual IPFS node made of many machines: blocks, files and pins, replicated with Raft.
 #[derive(Debug, Parser)]
@@ -204,7 +204,7 @@ impl Invocation {
         let manual = clap::Command::new(WRITE_MANUAL).hide(true).arg(folder);
         let mut program = variables::with_rules(with_groups(program()).subcommand(manual));
         let matches = program.try_get_matches_from_mut(line).map_err(without_secrets);
-        let matches = matches.map_err(|refusal| ipfs_habits::explain(&program, line, &refusal).unwrap_or(refusal))?;
+        let matches = matches.map_err(|refusal| ipfs_hints::explain(&program, line, &refusal).unwrap_or(refusal))?;
         if let Some((WRITE_MANUAL, arguments)) = matches.subcommand()
             && let Some(folder) = arguments.get_one::<PathBuf>("DIR")
         {

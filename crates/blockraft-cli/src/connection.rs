@@ -19,20 +19,20 @@ use clap::{Args, ValueEnum};
 
 use crate::exit::{CommandError, causes};
 use crate::member_name::IdOrName;
-use crate::typed;
+use crate::value_parsers;
 
 /// The cluster to connect to, and the time limit of requests.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ConnectionArguments {
     /// The client directory, which holds the credentials and the cluster's addresses
-    #[arg(long = "client", value_name = "DIR", env = "BLOCKRAFT_CLIENT", default_value = "blockraft-data/client", value_parser = typed::path())]
+    #[arg(long = "client", value_name = "DIR", env = "BLOCKRAFT_CLIENT", default_value = "blockraft-data/client", value_parser = value_parsers::path())]
     dir: PathBuf,
     /// The node to contact first, by id or name. Any node can serve any request
     #[arg(long, value_name = "MEMBER")]
     node: Option<IdOrName>,
     /// The timeout for connecting and for each request, including retries, such as 30 or 5m. It is extended on slow
     /// links and when disks are full
-    #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = typed::seconds(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 30, value_parser = value_parsers::seconds(1..=86_400))]
     timeout: u64,
 }
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use blockraft_client::{Client, KeySet, NodeId, PrivateKey, SELF_KEY, SwarmError, SwarmFailureKind};
 use blockraft_input::shell::ShellCommand;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_input::text;
 use blockraft_swarm::{check_key_name, ipns_name_of};
 use clap::Args;
@@ -17,15 +17,15 @@ use serde_json::{Value, json};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, CommandError, causes};
 use crate::member_name::IdOrName;
-use crate::migration::carrier::{RunMode, admin_refusal};
+use crate::migration::block_copier::{RunMode, admin_refusal};
 use crate::output::Output;
 use crate::swarm_failure::{nodes, swarm_failure};
-use crate::{key_file, typed};
+use crate::{key_file, value_parsers};
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct KuboKeys {
     /// Copy the IPNS keys of a Kubo repository, such as ~/.ipfs, to all members
-    #[arg(long, value_name = "REPOSITORY", value_parser = typed::path(), conflicts_with_all = ["files", "no_pin", "reference", "keep"])]
+    #[arg(long, value_name = "REPOSITORY", value_parser = value_parsers::path(), conflicts_with_all = ["files", "no_pin", "reference", "keep"])]
     keys: Option<PathBuf>,
     /// Give that repository's key `self` to this member. It takes over Kubo's default IPNS name and, after a restart,
     /// Kubo's peer id

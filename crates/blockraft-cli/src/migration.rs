@@ -8,18 +8,18 @@ use std::path::Path;
 use blockraft_server::internal::typed;
 
 use crate::exit::{Exit, CommandError};
-use crate::migration::carrier::BlockCopier;
+use crate::migration::block_copier::BlockCopier;
 use crate::migration::kubo::PinSource;
-use crate::migration::remainder::KeyReporting;
+use crate::migration::not_migrated::KeyReporting;
 use crate::output::Output;
 
-pub(crate) mod carrier;
+pub(crate) mod block_copier;
 mod comparison;
 pub(crate) mod credentials;
 pub(crate) mod denylists;
-mod descent;
+mod dag_copier;
 mod flatfs;
-pub(crate) mod folders;
+pub(crate) mod mfs;
 mod foreign_pin;
 mod json_objects;
 mod keep_list;
@@ -27,7 +27,7 @@ mod kubo;
 mod pin_list;
 mod pinset;
 mod preview;
-pub(crate) mod remainder;
+pub(crate) mod not_migrated;
 mod rpc;
 mod sources;
 
@@ -66,7 +66,7 @@ pub(crate) async fn run(
         }
     };
     if keys == KeyReporting::Unreported {
-        output.warn(remainder::INVISIBLE_OVER_RPC);
+        output.warn(not_migrated::INVISIBLE_OVER_RPC);
     }
     Box::pin(kubo::run(carrier, &rpcs, pins, keys, output)).await
 }

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use blockraft_input::shown::{escaped, replace_hidden};
+use blockraft_input::escape::{escaped, replace_hidden};
 use serde_json::Value;
 
 use crate::exit::{Exit, CommandError, timeout_behind};

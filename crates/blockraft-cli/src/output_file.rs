@@ -8,7 +8,7 @@ use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 
 use blockraft_files::disk::Existing;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 
 use crate::exit::{Exit, CommandError};
 use crate::output::{OutputFormat, Output};

@@ -10,7 +10,7 @@ use blockraft_catalog::VERSION_PINS;
 use blockraft_catalog::reference::HISTORY_MAX;
 use blockraft_client::{Client, Consistency, NamedPin};
 use blockraft_input::shell::{quoted, word};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_protocol::client::PinSearch;
 
 use crate::commands::pin::outcome::extent_name;

@@ -2,7 +2,7 @@
 
 use blockraft_client::types::GiveUpReason;
 use blockraft_client::{DagError, NodeId, SELF_KEY, SwarmError, SwarmFailureKind};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 
 use crate::exit::{Exit, CommandError, causes, of_graph};
 

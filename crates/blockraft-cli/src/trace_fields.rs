@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::fmt::format::{DefaultFields, FormatFields, Writer};
 

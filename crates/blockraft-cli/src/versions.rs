@@ -6,7 +6,7 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::{ReferenceRetention, VERSION_PINS, VERSIONS_MAX};
 use blockraft_client::{Client, Consistency, DagError, PinOptions, PinSet, Reference, UnpinOptions};
 use blockraft_input::shell::ShellCommand;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use clap::builder::RangedI64ValueParser;
 
 use crate::output::Output;

@@ -9,7 +9,7 @@ use blockraft_types::NodeId;
 use rand::RngExt;
 use tokio::time::{Instant, sleep_until};
 
-use crate::slot::MemberHandle;
+use crate::member_handle::MemberHandle;
 use crate::unavailable::{MemberFailure, MemberFailureKind, Unavailable};
 
 /// The attempts of an operation so far.

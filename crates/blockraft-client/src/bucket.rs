@@ -13,7 +13,7 @@ use crate::attempts::RetryState;
 use crate::client::Client;
 use crate::old_node::UPGRADE_NODE;
 use crate::pool::{MemberResponse, AskError, RequestKind};
-use crate::question::{TypedRequest, DecodedResponse};
+use crate::typed_request::{TypedRequest, DecodedResponse};
 use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// Why a request about the bucket failed. Every request may be repeated.

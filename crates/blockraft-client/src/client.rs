@@ -18,7 +18,7 @@ use crate::dial::{Dialer, QuicDialer};
 use crate::first_member::{self, NoFirstMember};
 use crate::leader_route::LeaderRoute;
 use crate::pool::{END_PATIENCE, MemberPool};
-use crate::roster::KnownMembers;
+use crate::known_members::KnownMembers;
 use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// A client of one cluster, whose clones share connections and the highest position seen.

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use blockraft_blocks::Cid;
-use blockraft_blocks::stand_in::IdentityPlaceholder;
-use blockraft_protocol::client::graph::{self, PinId, PinProgress};
+use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
+use blockraft_protocol::client::dag::{self, PinId, PinProgress};
 use blockraft_protocol::client::{DagResult, DagOperation};
 
 use crate::pin_list::NamedPin;
@@ -45,7 +45,7 @@ impl PinSet {
         let stand_in = IdentityPlaceholder::of(block);
         let stored = stand_in.as_ref().map(|stand_in| stand_in.block.multihash());
         let Some(&multihash) = stored.or_else(|| block.multihash()) else { return Ok(CoverPage::default()) };
-        let own = stand_in.map(|stand_in| graph::DagNodeId { multihash, codec: stand_in.codec });
+        let own = stand_in.map(|stand_in| dag::DagNodeId { multihash, codec: stand_in.codec });
         match self.client.ask_graph(DagOperation::Cover { multihash, after }).await? {
             // A listing that doesn't advance would never end.
             MemberResponse { answer: DagResult::Cover { pins, untraced, next }, .. } if next.is_none() || after < next => {
@@ -61,8 +61,8 @@ impl PinSet {
     }
 }
 
-fn covering(root: Cid, told: graph::CoveringPin) -> CoveringPin {
-    let graph::NamedPin { extent, name, is_complete, .. } = told.pin;
+fn covering(root: Cid, told: dag::CoveringPin) -> CoveringPin {
+    let dag::NamedPin { extent, name, is_complete, .. } = told.pin;
     CoveringPin {
         pin: NamedPin { root, extent, name, is_complete },
         meta: told.notes.into_iter().map(|note| (note.key, note.value)).collect(),

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::attempts::{RetryState, LAST_ANSWER_PATIENCE};
 use crate::client::Client;
-use crate::gathering::BatchedWriteKind;
+use crate::write_batcher::BatchedWriteKind;
 use crate::pool::AskError;
 use crate::stat::of_names;
 use crate::target::BlockKey;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use crate::client::Client;
 use crate::pins::{DagError, failure};
 use crate::pool::{AskError, RequestKind};
-use crate::question::{TypedRequest, DecodedResponse};
+use crate::typed_request::{TypedRequest, DecodedResponse};
 
 impl Client {
     /// Sends one request of a backup, as `blockraft_server::backup::ClusterSource` does. Only the client `admin` may.

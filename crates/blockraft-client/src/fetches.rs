@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_blocks::Cid;
-use blockraft_protocol::client::graph::PinId;
+use blockraft_protocol::client::dag::PinId;
 use blockraft_protocol::client::swarm::{FetchPhase, FetchStatus, SwarmResult, SwarmOperation};
 use blockraft_protocol::client::{PinOptions, PinOutcome, PinTerms};
 use tokio::time::sleep;

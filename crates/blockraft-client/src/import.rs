@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_files::inlines_links;
-use blockraft_protocol::client::graph::PinExtent;
+use blockraft_protocol::client::dag::PinExtent;
 use blockraft_protocol::client::{DagResult, DagChange, DagOperation, OpenImport, ReferenceChange};
 use blockraft_types::ImportId;
 use tokio::task::AbortHandle;

@@ -15,9 +15,9 @@ use blockraft_types::{NodeId, Term};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::question::SMALL_BYTES_MAX;
-use crate::roster::KnownMembers;
-use crate::slot::MemberHandle;
+use crate::typed_request::SMALL_BYTES_MAX;
+use crate::known_members::KnownMembers;
+use crate::member_handle::MemberHandle;
 
 /// The leader as the members report it, and the client's recent requests.
 #[derive(Debug)]

@@ -1,7 +1,7 @@
 //! Changes of a pin in place, and references that keep their versions pinned.
 
 use blockraft_blocks::Cid;
-use blockraft_protocol::client::graph::NOTES_MAX;
+use blockraft_protocol::client::dag::NOTES_MAX;
 use blockraft_protocol::client::reference::KeptVersions;
 use blockraft_protocol::client::{DagResult, DagChange, DagOperation, PinEdit, PinOptions};
 

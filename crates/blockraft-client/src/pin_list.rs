@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use blockraft_blocks::{Cid, Multihash};
-use blockraft_protocol::client::graph::{self, Pin, PinExtent, PinId};
+use blockraft_protocol::client::dag::{self, Pin, PinExtent, PinId};
 use blockraft_protocol::client::{DagResult, DagOperation};
 
 use crate::client::Client;
@@ -15,7 +15,7 @@ use crate::pool::MemberResponse;
 #[derive(Debug)]
 pub struct PinList {
     client: Client,
-    found: VecDeque<graph::NamedPin>,
+    found: VecDeque<dag::NamedPin>,
     next: NextPage,
 }
 
@@ -68,7 +68,7 @@ impl PinList {
             if let Some(pin) = self.found.front() {
                 let root = self.client.pinned_cid(pin.root).await?;
                 let named =
-                    |graph::NamedPin { extent, name, is_complete, .. }| NamedPin { root, extent, name, is_complete };
+                    |dag::NamedPin { extent, name, is_complete, .. }| NamedPin { root, extent, name, is_complete };
                 return Ok(self.found.pop_front().map(named));
             }
             self.next = match self.next {
@@ -84,7 +84,7 @@ impl PinList {
             // A listing that doesn't advance would never end.
             MemberResponse { answer: DagResult::Pins { pins, next }, .. } if next.is_none() || after < next => {
                 let nameless =
-                    |Pin { root, extent }| graph::NamedPin { root, extent, name: String::new(), is_complete: true };
+                    |Pin { root, extent }| dag::NamedPin { root, extent, name: String::new(), is_complete: true };
                 self.found.extend(pins.into_iter().map(nameless));
                 Ok(if next.is_some() { NextPage::Nameless { after: next } } else { NextPage::Named { after: None } })
             }

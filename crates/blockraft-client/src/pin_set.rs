@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use blockraft_blocks::Cid;
 use blockraft_files::PinTarget;
-use blockraft_protocol::client::graph::{NOTES_MAX, PinExtent};
+use blockraft_protocol::client::dag::{NOTES_MAX, PinExtent};
 use blockraft_protocol::client::{DagResult, DagChange, PinOptions, PinOutcome, PinTerms, UnpinOptions};
 
 use crate::client::Client;

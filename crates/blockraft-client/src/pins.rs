@@ -1,9 +1,9 @@
 //! Garbage collection, and what all requests about pins, imports and references share.
 
-use blockraft_blocks::stand_in::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
 use blockraft_blocks::{Cid, Multihash};
 pub use blockraft_protocol::client::PinOutcome;
-use blockraft_protocol::client::graph::{CollectPurpose, GarbageSurvey, GcSweep, DagNodeId};
+use blockraft_protocol::client::dag::{CollectPurpose, GarbageSurvey, GcSweep, DagNodeId};
 use blockraft_protocol::client::reference::NAME_BYTES_MAX;
 use blockraft_protocol::client::{Consistency, GiveUpReason, DagResult, DagChange, DagOperation};
 use blockraft_types::NodeId;

@@ -20,15 +20,15 @@ use crate::attempts::RetryState;
 use crate::config::{ClientOptions, UnlistedMembers};
 use crate::delete::outcome::{DeleteError, DeleteOutcome};
 use crate::duplicates::DuplicatePredictor;
-use crate::gathering::WriteBatcher;
+use crate::write_batcher::WriteBatcher;
 use crate::leader_route::LeaderRoute;
 use crate::progress::until_stalled;
 use crate::put::error::PutError;
-use crate::question::{TypedRequest, DecodedResponse};
+use crate::typed_request::{TypedRequest, DecodedResponse};
 use crate::read_failure;
-use crate::roster::{ASKED_EVERY, KnownMembers};
+use crate::known_members::{ASKED_EVERY, KnownMembers};
 use crate::session::CurrentSession;
-use crate::slot::MemberHandle;
+use crate::member_handle::MemberHandle;
 use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// The members, the current member, and the client's sessions, writes and positions.

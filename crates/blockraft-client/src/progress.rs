@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::attempts::RetryState;
 use crate::dial::MemberConnection;
-use crate::question::TypedRequest;
+use crate::typed_request::TypedRequest;
 
 /// Resolves when `overdue` has resolved and the deadline of `attempts` has passed. Meanwhile the deadline moves while
 /// blocks travel from the node to its peers, or from the bucket to the node, and while a put waits for uploads.

@@ -1,7 +1,7 @@
 //! Putting blocks.
 
 pub(crate) mod error;
-mod settlement;
+mod partial_outcomes;
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Multihash};
@@ -14,11 +14,11 @@ use tokio::time::Instant;
 use crate::attempts::{RetryState, LAST_ANSWER_PATIENCE};
 use crate::batches::{self, RequestWeight};
 use crate::client::Client;
-use crate::gathering::BatchedWriteKind;
+use crate::write_batcher::BatchedWriteKind;
 use crate::pool::{AskError, RequestKind};
 use crate::progress::BUCKET_DELAY_MAX;
-use crate::put::settlement::{SETTLEMENT_TIME, PartialPutOutcomes};
-use crate::question::SMALL_BYTES_MAX;
+use crate::put::partial_outcomes::{SETTLEMENT_TIME, PartialPutOutcomes};
+use crate::typed_request::SMALL_BYTES_MAX;
 use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// What to do when the answer to a put is lost.

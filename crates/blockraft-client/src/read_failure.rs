@@ -6,7 +6,7 @@ use blockraft_blocks::Multihash;
 use blockraft_protocol::client::{InspectionRequest, InspectionResult};
 use tokio::time::timeout;
 
-use crate::slot::MemberHandle;
+use crate::member_handle::MemberHandle;
 use crate::unavailable::MemberFailureKind;
 
 /// The failure of the bucket behind an unreadable block, or else behind a refusal. `None` for another cause, and if the

@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout};
 use crate::client::Client;
 use crate::config::{MemberAddress, UnlistedMembers};
 use crate::pool::{AttemptError, RequestKind};
-use crate::slot::MemberHandle;
+use crate::member_handle::MemberHandle;
 use crate::unavailable::{MemberFailure, MemberFailureKind};
 
 /// Why a node's status isn't known.

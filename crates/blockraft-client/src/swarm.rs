@@ -16,7 +16,7 @@ use crate::attempts::RetryState;
 use crate::client::Client;
 use crate::pins::{DagError, failure};
 use crate::pool::{MemberResponse, AskError, AttemptError, RequestKind};
-use crate::question::{TypedRequest, DecodedResponse};
+use crate::typed_request::{TypedRequest, DecodedResponse};
 use crate::unavailable::{MemberFailureKind, Unavailable};
 
 /// Why a request about fetches, IPNS keys or names failed.

@@ -9,7 +9,7 @@ use tokio::time::timeout_at;
 
 use crate::attempts::RetryState;
 use crate::pool::{MemberResponse, AskError, MemberPool, RequestKind};
-use crate::question::TypedRequest;
+use crate::typed_request::TypedRequest;
 use crate::session::{PendingCommands, Session};
 
 impl MemberPool {

@@ -13,7 +13,7 @@ use blockraft_node::internal::{ConsensusLoop, start_with_fence};
 use blockraft_node::{BucketOpener, ColdPolicy, Identity, Node, NodeConfig, Origin, Parts, StartError, WIRE_VERSIONS};
 use blockraft_peers::guarded::GuardedTransport;
 use blockraft_peers::known_members::{KnownMembers, membership_at_start};
-use blockraft_peers::{RemovalFence, witness_file};
+use blockraft_peers::{RemovalFence, high_water_file};
 use blockraft_table_rocksdb::DatabaseHealth;
 use blockraft_transport::{IdentityRefusal, Peer, Transport};
 use blockraft_transport_quic::{ClientListener, KeyFingerprint, QuicConfig, QuicLimits, QuicTransport};
@@ -36,8 +36,8 @@ use crate::rehearsal::{self, ReadOnly};
 use crate::scrub_file::ScrubFile;
 use crate::settings::{INLINE_BYTES_MAX, Settings};
 use crate::stored_fence::StoredFence;
-use crate::whereabouts::MemberAddresses;
-use crate::{lost_keys, whereabouts};
+use crate::address_file::MemberAddresses;
+use crate::{revoked_keys, address_file};
 
 /// A started node and its surroundings.
 pub(crate) struct AssembledNode {
@@ -98,7 +98,7 @@ pub(crate) async fn assemble(
     let reached = file.members.iter().filter(|member| !member.address.ip().is_unspecified());
     let addresses: BTreeMap<NodeId, SocketAddr> = reached.map(|member| (member.node, member.address)).collect();
     let mut peers: MemberAddresses = addresses.iter().map(|(node, address)| (*node, (*address).into())).collect();
-    peers.extend(whereabouts::read(directory.path()).or_kind(ErrorKind::Storage)?);
+    peers.extend(address_file::read(directory.path()).or_kind(ErrorKind::Storage)?);
     let membership = stored_membership(&config, log.as_ref(), &table).unwrap_or_else(|| file.genesis());
     peers.retain(|peer, _| *peer != node && !membership.is_removed(*peer));
 
@@ -119,7 +119,7 @@ pub(crate) async fn assemble(
         limits: QuicLimits::default(),
     });
     let (quic, clients) = bound.or_kind(ErrorKind::Network)?;
-    let refused_keys = lost_keys::read(&directory.lost_keys());
+    let refused_keys = revoked_keys::read(&directory.lost_keys());
     quic.refuse_keys(refused_keys.clone());
     let quic = Arc::new(quic);
 
@@ -204,7 +204,7 @@ fn node_config(directory: &DataDir, settings: &Settings, raft: Option<RaftConfig
     }
     config.limits.inline_bytes_max = INLINE_BYTES_MAX;
     settings.apply_over(raft, &mut config).or_kind(ErrorKind::Configuration)?;
-    config.witness = witness_file::read(&directory.witness());
+    config.witness = high_water_file::read(&directory.witness());
     Ok(config)
 }
 

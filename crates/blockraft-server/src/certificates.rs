@@ -17,10 +17,10 @@ use blockraft_transport_quic::{Authority, ClientName, Credentials, KeyFingerprin
 use blockraft_types::{ClusterId, NodeId};
 use thiserror::Error;
 
-use crate::birth::{BootstrapRecord, BootstrapRecordError};
+use crate::bootstrap_record::{BootstrapRecord, BootstrapRecordError};
 use crate::client_records::record::{COPY, CopiedRecord, KeyRecord, decode_copy};
 use crate::data_dir::{DataDirError, NODE_CERTIFICATE, NODE_KEY, NodeFile};
-use crate::{durable_file, file_access, whereabouts};
+use crate::{durable_file, file_access, address_file};
 
 /// The folder that `init` made, with the authority's key.
 #[derive(Debug)]
@@ -270,7 +270,7 @@ impl CaDirectory {
             return Err(CertificateError::NameTaken { name: name.clone() });
         }
         let cluster = self.birth.cluster;
-        let named = whereabouts::read(&self.path)?;
+        let named = address_file::read(&self.path)?;
         let born = || {
             self.birth.members.iter().map(|member| {
                 let address = named.get(&member.node).cloned().unwrap_or_else(|| member.address.into());

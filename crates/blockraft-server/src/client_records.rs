@@ -25,7 +25,7 @@ use blockraft_types::NodeId;
 
 use crate::certificates::CaDirectory;
 use crate::client_records::record::{ADMIN, IN_USE, KEYS, KeyRecord};
-use crate::formation::volume::MemberVolume;
+use crate::bootstrap::volume::MemberVolume;
 use crate::own_references::list_through;
 
 /// The unexpired keys that any member has issued under `name`, except the `admin` keys that members' volumes hold now.

@@ -7,7 +7,7 @@ pub(crate) mod denylists;
 mod differences;
 pub(crate) mod follower;
 mod in_force;
-mod kept;
+mod cache;
 mod list_file;
 mod list_load;
 pub(crate) mod operations;

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use tracing::{debug, info, warn};
 
 use crate::file_access::{is_absent, is_present};
-use crate::{durable_file, typed};
+use crate::{durable_file, input_rules};
 
 const MARKER_FILE: &str = "had-denylist";
 
@@ -125,7 +125,7 @@ impl FileVersion {
 fn read(path: &Path) -> Result<Option<Denylist>, anyhow::Error> {
     let text = fs::File::open(path).and_then(|file| text::read(file, BYTES_MAX));
     let text = text.with_context(|| format!("reading http_denylist, {}", path.display()))?;
-    let list = (!text.trim().is_empty()).then(|| typed::denylist(&text)).transpose();
+    let list = (!text.trim().is_empty()).then(|| input_rules::denylist(&text)).transpose();
     let list = list.with_context(|| format!("http_denylist, {}, can't be used", path.display()))?;
     for problem in list.iter().flat_map(|list| list.warnings(&text)) {
         warn!(path = %path.display(), problem, "http_denylist_rule_ineffective");

@@ -41,7 +41,7 @@ pub enum HttpTokenError {
     #[error("there is a token called {0} already")]
     Exists(TokenName),
     /// The reference with this name is no token of this release.
-    #[error("{}: made by a later release, and can't be read", blockraft_input::shown::escaped(.0))]
+    #[error("{}: made by a later release, and can't be read", blockraft_input::escape::escaped(.0))]
     Foreign(String),
     /// A request failed.
     #[error(transparent)]

@@ -15,10 +15,10 @@ use rand::random;
 use thiserror::Error;
 
 use crate::address::{ip_of, is_one_host, listening_for};
-use crate::birth::BootstrapRecord;
+use crate::bootstrap_record::BootstrapRecord;
 use crate::data_dir::{DataDir, DataDirError, FORMAT, MemberEntry, NodeFile, make_new};
 use crate::file_access::is_present;
-use crate::whereabouts::{self, MemberAddresses};
+use crate::address_file::{self, MemberAddresses};
 
 /// The options of `init`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -154,7 +154,7 @@ pub(crate) fn form_with(
     let birth = BootstrapRecord { format: FORMAT, cluster, members: members.clone() };
     secret(dir.join("cluster.toml"), birth.to_text().as_bytes())?;
     if has_names {
-        whereabouts::write(&dir, &told)?;
+        address_file::write(&dir, &told)?;
     }
 
     let mut formed = Vec::with_capacity(members.len());
@@ -165,7 +165,7 @@ pub(crate) fn form_with(
         let data_dir = dir.join(format!("node-{node}"));
         DataDir::format(&data_dir, &identity, &credentials, &draw_reset_key())?;
         if has_names {
-            whereabouts::write(&data_dir, &told)?;
+            address_file::write(&data_dir, &told)?;
         }
         formed.push(InitializedMember { node, address, data_dir });
     }

@@ -2,9 +2,9 @@
 
 pub use crate::backup::repository::source::SwarmKey;
 pub use crate::cluster_settings::denylists::{appended_rules, denylist_blocks};
-pub use crate::cure::cure_for;
-pub use crate::formation::name_records::recorded_names;
-pub use crate::formation::names::MemberNames;
+pub use crate::repair_advice::cure_for;
+pub use crate::bootstrap::name_records::recorded_names;
+pub use crate::bootstrap::names::MemberNames;
 pub use crate::native::{NodeInfo, OutgoingResponse, Service};
 pub use crate::rebuild::replacement::request_rebuild;
 pub use crate::recover::{bucket_prefix, fenced_by, is_rehearsal, starts_with_secret};
@@ -17,5 +17,5 @@ pub mod client_records {
 
 /// Checks the paths and secrets that users enter.
 pub mod typed {
-    pub use crate::typed::*;
+    pub use crate::input_rules::*;
 }

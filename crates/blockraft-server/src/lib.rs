@@ -55,7 +55,7 @@
 
 pub mod address;
 pub mod backup;
-pub mod birth;
+pub mod bootstrap_record;
 pub mod certificates;
 pub mod cluster_settings;
 pub mod data_dir;
@@ -63,25 +63,25 @@ pub mod http_tokens;
 pub mod init;
 #[doc(hidden)]
 pub mod internal;
-pub mod lost_keys;
+pub mod revoked_keys;
 pub mod recover;
 pub mod renewal_token;
 pub mod settings;
 pub mod token;
-pub mod whereabouts;
+pub mod address_file;
 
 mod assembly;
 mod bucket;
 mod builder;
 mod client_records;
-mod cure;
+mod repair_advice;
 mod denylist_file;
 mod durable_file;
 mod error;
 mod expiry_pause;
 mod file_access;
-mod folders;
-mod formation;
+mod files_api;
+mod bootstrap;
 mod history;
 mod http_server;
 mod location;
@@ -100,7 +100,7 @@ mod stored_fence;
 mod supervisor;
 mod swarm;
 mod tasks;
-mod typed;
+mod input_rules;
 
 pub use blockraft_blocks as blocks;
 pub use blockraft_client as client;
@@ -115,10 +115,10 @@ pub use blockraft_transport as transport;
 pub use blockraft_types as types;
 pub use builder::ServerBuilder;
 pub use error::{ErrorKind, Removed, ServerError};
-pub use folders::AddError;
-pub use formation::admission::{AdmitError, AdmittedMember, admit};
-pub use formation::plan::{ClusterPlan, PlanError};
-pub use formation::secret::{ClusterSecret, SecretError};
+pub use files_api::AddError;
+pub use bootstrap::admission::{AdmitError, AdmittedMember, admit};
+pub use bootstrap::plan::{ClusterPlan, PlanError};
+pub use bootstrap::secret::{ClusterSecret, SecretError};
 pub use parts::custom::{PartError, StoreContext, TransportContext};
 pub use server::Server;
 

@@ -19,14 +19,14 @@
 //!    full, a request is rejected as overloaded. Blocks that don't fit in one response are omitted.
 
 mod actions;
-mod answer_room;
+mod response_budget;
 mod audit;
 mod buckets;
 mod dumps;
-mod graphs;
+mod dags;
 mod inspections;
 mod lifetimes;
-mod names;
+mod host_cache;
 mod operations;
 mod owners;
 mod pin_lists;
@@ -34,12 +34,12 @@ mod pinning;
 mod read_failures;
 mod reads;
 mod references;
-mod served;
+mod served_node;
 mod service;
 mod status;
 mod swarm;
 
-pub use served::NodeInfo;
+pub use served_node::NodeInfo;
 pub use service::{OutgoingResponse, Service};
 
 #[cfg(test)]

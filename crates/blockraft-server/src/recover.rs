@@ -12,7 +12,7 @@ use anyhow::{Context, anyhow, bail};
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
 use blockraft_catalog::Catalog;
-use blockraft_catalog::cold::BucketTier;
+use blockraft_catalog::tiering::BucketTier;
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_driver::SurvivorState;
 use blockraft_driver::forced_recovery::RecoveryPlan;
@@ -28,9 +28,9 @@ use crate::backup::repository::{BackupManifest, Repository, IntactSearchOptions}
 use crate::bucket::opener::DefaultOpener;
 use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
 use crate::file_access::is_present;
-use crate::formation::volume::MemberVolume;
+use crate::bootstrap::volume::MemberVolume;
 use crate::history::former_members;
-use crate::rebuild::kept;
+use crate::rebuild::previous_stores;
 use crate::stored_fence::{self, StoredFence};
 use crate::{durable_file, expiry_pause, location, rehearsal, rollback_verdict};
 
@@ -131,8 +131,8 @@ fn before_rebuild<'a>(
     directory: &DataDir,
     genesis: &'a Membership,
 ) -> Result<Option<(StoppedMember<'a>, RocksLog)>, anyhow::Error> {
-    kept::finish_return(directory).context("finishing a recovery")?;
-    let aside = kept::aside(directory.path());
+    previous_stores::finish_return(directory).context("finishing a recovery")?;
+    let aside = previous_stores::aside(directory.path());
     if !aside.try_exists()? || survey_present(directory, genesis)?.remnant.lost_tail.is_none() {
         return Ok(None);
     }
@@ -222,7 +222,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<RecoveryOut
     opened.take_place(&directory)?;
     drop(stopped);
     if goes_back {
-        kept::put_back(&directory).context("going back to the files from before the rebuild")?;
+        previous_stores::put_back(&directory).context("going back to the files from before the rebuild")?;
     }
     durable_file::remove(&verdict).context("clearing the data directory's rollback marker")?;
     stored_fence::lift(&directory)?;

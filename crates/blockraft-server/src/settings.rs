@@ -3,7 +3,7 @@
 //! Every setting has a default; a file may be empty or missing. A [`Report`] lists all settings. [`Settings`] has those
 //! of the node's configuration, and gets no new fields, since programs may name them all.
 
-mod beside;
+mod services;
 mod forms;
 mod keys;
 mod memory;
@@ -15,7 +15,7 @@ pub(crate) mod sources;
 mod stored_amount;
 pub(crate) mod swarm;
 
-pub(crate) use beside::ServiceSettings;
+pub(crate) use services::ServiceSettings;
 pub(crate) use node::INLINE_BYTES_MAX;
 pub use node::{Settings, SettingsError};
 pub use report::{Report, ReportedSetting, SettingSource};

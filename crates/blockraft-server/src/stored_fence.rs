@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use blockraft_node::Node;
-use blockraft_peers::{RemovalFence, fence_file, undone_file};
+use blockraft_peers::{RemovalFence, fence_file, lifted_fence_file};
 use blockraft_types::NodeId;
 use tokio::task::spawn_blocking;
 
@@ -26,8 +26,8 @@ impl StoredFence {
     pub(crate) fn read(directory: &DataDir) -> Result<Self, anyhow::Error> {
         let path = directory.path().join(fence_file::NAME);
         let by = fence_file::decode(fs::read(&path)).with_context(|| format!("reading {}", path.display()))?;
-        let other = path.with_file_name(undone_file::NAME);
-        let undone = undone_file::decode(fs::read(&other)).with_context(|| format!("reading {}", other.display()))?;
+        let other = path.with_file_name(lifted_fence_file::NAME);
+        let undone = lifted_fence_file::decode(fs::read(&other)).with_context(|| format!("reading {}", other.display()))?;
         Ok(Self { by, path, undone })
     }
 
@@ -35,7 +35,7 @@ impl StoredFence {
     pub(crate) fn restore(&self, fence: &RemovalFence) {
         let path = self.path.clone();
         fence.restore(self.by, move |bytes| durable_file::replace(&path, bytes));
-        let path = self.path.with_file_name(undone_file::NAME);
+        let path = self.path.with_file_name(lifted_fence_file::NAME);
         fence.restore_undone(self.undone.clone(), move |bytes| durable_file::replace(&path, bytes));
     }
 }
@@ -52,8 +52,8 @@ pub(crate) async fn raise(node: &Node, by: NodeId) {
 pub(crate) fn lift(directory: &DataDir) -> Result<bool, anyhow::Error> {
     let path = directory.path().join(fence_file::NAME);
     if let Ok(Some(by)) = fence_file::decode(fs::read(&path)) {
-        let path = path.with_file_name(undone_file::NAME);
-        let recorded = undone_file::add(fs::read(&path), by).and_then(|bytes| durable_file::replace(&path, &bytes));
+        let path = path.with_file_name(lifted_fence_file::NAME);
+        let recorded = lifted_fence_file::add(fs::read(&path), by).and_then(|bytes| durable_file::replace(&path, &bytes));
         recorded.with_context(|| format!("writing {}", path.display()))?;
     }
     let lifted = path.try_exists().and_then(|existed| durable_file::remove(&path).map(|()| existed));

@@ -10,7 +10,7 @@ use anyhow::anyhow;
 use blockraft_http::ConnectionDrain;
 use blockraft_node::{Node, MembershipStatus, StopReason};
 use blockraft_peers::known_members::{ExitReason, KnownMembers};
-use blockraft_peers::witness_file::keep_marks;
+use blockraft_peers::high_water_file::keep_marks;
 use blockraft_transport::Transport;
 use blockraft_transport_quic::ClientListener;
 use blockraft_types::{LogIndex, NodeId};
@@ -22,15 +22,15 @@ use tracing::{info, warn};
 use crate::assembly::{AssembledNode, refused_as_copy};
 use crate::data_dir::DataDir;
 use crate::error::{CatalogDamage, ErrorKind, Removed, ServerError};
-use crate::formation::{inquiry, newcomer};
+use crate::bootstrap::{inquiry, unfinished_data_dir};
 use crate::history::second_cluster;
 use crate::native::{NodeInfo, Service};
 use crate::rebuild::watch::{demand_rebuild, follow, rebuild_is_due, scan};
 use crate::side_threads::SideThreads;
 use crate::swarm::RunningSwarm;
 use crate::tasks::BackgroundTasks;
-use crate::whereabouts::{AddressReporter, MemberAddresses};
-use crate::{durable_file, lost_keys, rollback_verdict, shown_certificate, whereabouts};
+use crate::address_file::{AddressReporter, MemberAddresses};
+use crate::{durable_file, revoked_keys, rollback_verdict, shown_certificate, address_file};
 
 /// The owner of a running node.
 pub(crate) struct Supervisor {
@@ -61,10 +61,10 @@ impl Supervisor {
         tasks.spawn("membership file", follow(node.clone(), path.to_owned()));
         tasks.spawn("witness file", keep_witness(node.clone(), directory.witness()));
         // An unreadable file has stopped the start.
-        let (pending, pending_addresses) = watch::channel(whereabouts::read(path).unwrap_or_default());
+        let (pending, pending_addresses) = watch::channel(address_file::read(path).unwrap_or_default());
         tasks.spawn_finite(
             "own address",
-            whereabouts::spread(AddressReporter {
+            address_file::spread(AddressReporter {
                 path: path.to_owned(),
                 node: node.clone(),
                 ourselves: (file.node, file.incarnation),
@@ -74,13 +74,13 @@ impl Supervisor {
         );
         tasks.spawn(
             "lost keys",
-            lost_keys::follow(node.clone(), Arc::downgrade(quic), directory.lost_keys(), refused_keys.clone()),
+            revoked_keys::follow(node.clone(), Arc::downgrade(quic), directory.lost_keys(), refused_keys.clone()),
         );
         tasks.spawn(
             "certificate",
             shown_certificate::keep(path.to_owned(), renew_from, Arc::downgrade(quic), directory.credentials.clone()),
         );
-        tasks.spawn_finite("promotion", newcomer::become_voter(node.clone(), file.node, path.to_owned()));
+        tasks.spawn_finite("promotion", unfinished_data_dir::become_voter(node.clone(), file.node, path.to_owned()));
         Self {
             assembled,
             service,

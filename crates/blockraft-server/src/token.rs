@@ -17,7 +17,7 @@ use rand::random;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::birth::BootstrapRecord;
+use crate::bootstrap_record::BootstrapRecord;
 use crate::data_dir::{DataDir, DataDirError, FORMAT, MemberEntry, NodeFile, hex};
 use crate::init::draw_reset_key;
 

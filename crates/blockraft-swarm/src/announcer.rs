@@ -24,7 +24,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use crate::backlog::{AnnounceBacklog, BacklogKey, AnnouncePriority};
 use crate::counters::SwarmCounters;
-use crate::dht::atlas::KeyspaceMap;
+use crate::dht::keyspace_map::KeyspaceMap;
 use crate::dht::space::{KeyspacePoint, point_of};
 use crate::dht::sweep::ProvideSweep;
 use crate::filter::DialFilter;

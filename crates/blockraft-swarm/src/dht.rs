@@ -9,7 +9,7 @@
 //! restarted server forgets provider addresses and readers ask those peers. Without bootstrap peers, it joins through
 //! any DHT server in `swarm_peers` or added by hand.
 
-pub(crate) mod atlas;
+pub(crate) mod keyspace_map;
 pub(crate) mod lookup;
 pub(crate) mod message;
 mod requests;

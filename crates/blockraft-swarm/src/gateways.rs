@@ -24,10 +24,10 @@ use tokio::sync::{AcquireError, Semaphore, SemaphorePermit, watch};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use crate::bitswap::asking::FetchFailure;
+use crate::bitswap::requester::FetchFailure;
 use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, BitswapInbox};
-use crate::bitswap::intake::ReceiveBudget;
-use crate::bitswap::pulse::SenderLiveness;
+use crate::bitswap::receive_budget::ReceiveBudget;
+use crate::bitswap::liveness::SenderLiveness;
 use crate::bitswap::wants::{ReceivedBlock, WantType};
 use crate::read_ahead::{CarDownload, ReadAhead};
 use crate::tasks::SwarmTasks;

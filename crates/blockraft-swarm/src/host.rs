@@ -26,7 +26,7 @@ use tokio::time::interval;
 use crate::address::socket_of;
 use crate::bitswap::exchange::BitswapExchange;
 use crate::bitswap::peer::BitswapPeer;
-use crate::bitswap::places::{INCOMING_MAX, surplus};
+use crate::bitswap::connection_slots::{INCOMING_MAX, surplus};
 use crate::bitswap::protocol::Bitswap;
 use crate::counters::SwarmCounters;
 use crate::dht::streams::DhtStreams;

@@ -2,7 +2,7 @@
 
 mod contact;
 pub(crate) mod dispatch;
-mod pace;
+mod supplier_rate;
 pub(crate) mod schedule;
 mod search;
 

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use blockraft_blocks::Cid;
 use reqwest::Url;
 
-use crate::bitswap::asking::FetchFailure;
+use crate::bitswap::requester::FetchFailure;
 use crate::bitswap::wants::{ReceivedBlock, WantType};
 use crate::gateways::GatewaySupplier;
 

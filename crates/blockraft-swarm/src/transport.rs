@@ -1,6 +1,6 @@
 //! Connections to peers, behind DNS and the dial filter.
 
-pub(crate) mod arrivals;
+pub(crate) mod handshakes;
 pub(crate) mod layers;
 mod socket;
 mod websocket;
@@ -23,7 +23,7 @@ use crate::address::{AddressParts, id_of, is_supported, socket_of, without_id};
 use crate::dial_failure::DialFailure;
 use crate::dns::DnsResolver;
 use crate::filter::DialFilter;
-use crate::transport::arrivals::PendingHandshakes;
+use crate::transport::handshakes::PendingHandshakes;
 use crate::transport::layers::{MuxedConnection, ConnectionLayers};
 
 pub(crate) fn filtered(layers: ConnectionLayers, filter: DialFilter, dns: DnsResolver) -> Boxed<MuxedConnection> {

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use blockraft_types::{Membership, MembershipChange, NodeId};
 
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 use crate::fault::Fault;
-use crate::marks::CoveragePoint;
+use crate::coverage::CoveragePoint;
 use crate::member::{Disks, Member};
-use crate::place::{incarnation, node_at, place_of};
+use crate::node_index::{incarnation, node_at, place_of};
 use crate::shadow::is_quorum;
-use crate::stage::Environment;
+use crate::environment::Environment;
 
 /// Adds, promotes, replaces and removes nodes, and wipes as many disks as every configuration can bear.
 #[derive(Debug)]

@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use crate::fault::Fault;
-use crate::law::Violation;
+use crate::invariant::Violation;
 use crate::limits::Limits;
-use crate::marks::{CoveragePoint, Coverage};
-use crate::mistake::ActiveMutation;
+use crate::coverage::{CoveragePoint, Coverage};
+use crate::active_mutation::ActiveMutation;
 use crate::run::{Report, run};
 use crate::trace::Lines;
 

@@ -14,15 +14,15 @@ use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{LogIndex, MembershipChange, NodeId};
 use bytes::Bytes;
 
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 use crate::fault::Faults;
-use crate::law::{Violation, Invariant};
-use crate::marks::CoveragePoint;
-use crate::place::incarnation;
+use crate::invariant::{Violation, Invariant};
+use crate::coverage::CoveragePoint;
+use crate::node_index::incarnation;
 use crate::trace::Lines;
-use crate::wanted::ClientOperation;
-use crate::weather::{Mix, Span, RunParameters};
-use crate::world::Simulation;
+use crate::client_operation::ClientOperation;
+use crate::parameters::{Mix, Span, RunParameters};
+use crate::simulation::Simulation;
 
 /// The size of the group's state, and the moment of the power cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,24 +3,24 @@
 use blockraft_blocks::{Block, HashCode, Multihash};
 use blockraft_catalog::{DagOutcome, Outcome, RecordedOutcome};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::{Position, SessionId};
 
-use crate::chance::SeededRng;
-use crate::happening::EventKind;
+use crate::rng::SeededRng;
+use crate::event_queue::EventKind;
 use crate::importer::Importer;
-use crate::law::Verdict;
+use crate::invariant::Verdict;
 use crate::listing::{ListingProgress, Listing};
-use crate::marks::CoveragePoint;
+use crate::coverage::CoveragePoint;
 use crate::member::Member;
 use crate::oracle::Oracle;
 use crate::pinner::Pinner;
-use crate::place::place_of;
+use crate::node_index::place_of;
 use crate::requester::Requester;
 use crate::session::Session;
-use crate::stage::{End, Heard, Environment};
-use crate::wanted::ClientOperation;
-use crate::weather::RunParameters;
+use crate::environment::{End, Heard, Environment};
+use crate::client_operation::ClientOperation;
+use crate::parameters::RunParameters;
 
 /// All clients of a world.
 #[derive(Debug)]

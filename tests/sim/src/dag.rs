@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::{Codec, Multihash};
-use blockraft_catalog::bond::CODECS_MAX;
+use blockraft_catalog::block_refs::CODECS_MAX;
 use blockraft_catalog::{
     BlockRefs, SnapshotBlockRefs, DagOutcome, ImportLimits, DagLinks, Outcome, PinId, PinLimits, PinMode, PinPhase, BlockRecord,
     StepLimits, DagNodeId,

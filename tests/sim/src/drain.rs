@@ -1,14 +1,14 @@
 //! The end of a healed world with a bucket: the chores have to finish their work.
 
-use blockraft_catalog::cold::{BackfillProgress, TierPhase, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BackfillProgress, TierPhase, CommandPosition, BucketTier};
 use blockraft_types::LogIndex;
 
 use crate::bucket::operation::Operation;
-use crate::bucket::truth::records;
-use crate::law::{Violation, Invariant};
+use crate::bucket::model::records;
+use crate::invariant::{Violation, Invariant};
 use crate::operator;
-use crate::place::place_of;
-use crate::world::Simulation;
+use crate::node_index::place_of;
+use crate::simulation::Simulation;
 
 /// Demands that a detachment ends, or that the queue drains and a last purge ends.
 pub(crate) fn drain(world: &mut Simulation, patience: u64) -> Result<(), Violation> {

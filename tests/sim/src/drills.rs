@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_catalog::cold::{TierPhase, CommandPosition};
+use blockraft_catalog::tiering::{TierPhase, CommandPosition};
 use blockraft_node::internal::simulation::{self, SimulatedProcess};
 use blockraft_node::{
     BucketOperation, ColdPolicy, GcMode, GcPolicy, NodeConfig, Parts, WriteError, start,
@@ -19,14 +19,14 @@ use tokio::time::sleep;
 
 use crate::bucket::client::Opener;
 use crate::bucket::objects::is_probe;
-use crate::chance::SeededRng;
-use crate::law::{Violation, Invariant, Verdict, demand};
-use crate::marks::CoveragePoint;
-use crate::place::{node_at, place_of};
+use crate::rng::SeededRng;
+use crate::invariant::{Violation, Invariant, Verdict, demand};
+use crate::coverage::CoveragePoint;
+use crate::node_index::{node_at, place_of};
 use crate::real::host::Host;
-use crate::stage::Environment;
-use crate::weather::Span;
-use crate::world::Simulation;
+use crate::environment::Environment;
+use crate::parameters::Span;
+use crate::simulation::Simulation;
 
 /// Draws a drill for a healed cluster whose members all run. Both drills rely on the node's fixed timeouts, so its clock
 /// must run at normal speed.

@@ -4,17 +4,17 @@ use blockraft_catalog::{Command, GradualPin, DagCommand, OwnerChange, OwnerUpdat
 use blockraft_node_core::keeper::KeeperCatalog;
 use blockraft_types::LogIndex;
 
-use crate::law::{Violation, Invariant, demand};
+use crate::invariant::{Violation, Invariant, demand};
 use crate::oracle::{Oracle, Presence};
 use crate::owner_audit::judge_owners;
 use crate::pins::Pin;
-use crate::place::place_of;
+use crate::node_index::place_of;
 use crate::upkeep::alarm::unresolved;
 use crate::upkeep::clocks::HORIZON;
 use crate::upkeep::library::WorkloadData;
 use crate::upkeep::setting_audit::judge_setting;
-use crate::wanted::ClientOperation;
-use crate::world::Simulation;
+use crate::client_operation::ClientOperation;
+use crate::simulation::Simulation;
 
 /// Demands that the keeper finishes all pins without a client's help, and that garbage is collected.
 pub(crate) fn finish_upkeep(world: &mut Simulation, patience: u64) -> Result<(), Violation> {

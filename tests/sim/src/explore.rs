@@ -6,12 +6,12 @@
 mod bounds;
 mod configuration;
 mod image;
-mod law;
+mod invariant;
 mod member;
 mod space;
 mod voter_space;
 mod voters;
-mod world;
+mod state;
 
 use std::collections::HashSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -21,11 +21,11 @@ use blockraft_types::ChangeRefusal;
 use thiserror::Error;
 
 pub use bounds::{Begin, Bounds, Change, Disk, Order};
-pub use law::Broken;
+pub use invariant::Broken;
 pub use space::{STATES_MAX, Size, Space};
 pub use voter_space::VoterSpace;
 pub use voters::VoterCoverage;
-use world::{Action, Setting, ExploredState};
+use state::{Action, Setting, ExploredState};
 
 /// The result of an exploration.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

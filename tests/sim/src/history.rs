@@ -5,7 +5,7 @@ use blockraft_catalog::RowPage;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_types::{LogIndex, Position};
 
-use crate::law::{Invariant, Verdict, demand};
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::oracle::{Oracle, Presence};
 use crate::time::Time;
 

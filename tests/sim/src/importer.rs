@@ -2,13 +2,13 @@
 
 use blockraft_blocks::{Block, Codec, Multihash};
 use blockraft_catalog::{Command, DagCommand, DagOutcome, DagLinks, Names, Outcome, PinMode, DagNodeId};
-use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::{ImportId, LogIndex};
 
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 use crate::oracle::Oracle;
-use crate::stage::End;
-use crate::wanted::ClientOperation;
+use crate::environment::End;
+use crate::client_operation::ClientOperation;
 
 /// The state of an importing client, with a single open import at a time.
 #[derive(Clone, Debug, Default)]

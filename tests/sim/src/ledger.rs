@@ -6,7 +6,7 @@ use blockraft_catalog::{Outcome, Session, SessionLimits, RecordedOutcome};
 use blockraft_types::session::UNANSWERED_MAX;
 use blockraft_types::{Position, Sequence, SessionId, RequestId};
 
-use crate::law::{Invariant, Verdict, demand};
+use crate::invariant::{Invariant, Verdict, demand};
 
 /// The session table that every catalog must have, with the outcomes of expired sessions.
 #[derive(Clone, Debug)]

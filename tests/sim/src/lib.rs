@@ -64,14 +64,14 @@
 //!    checks, meets [lost blocks, a clone, or a returning old majority](fault::Fault::OF_SCENARIOS). A few
 //!    other runs end with a new cluster of three nodes whose [uploads are interrupted](fault::Fault::InterruptedUploads).
 //!
-//! The [invariants](law::Invariant) are checked after every event. The same seed gives the same [trace
+//! The [invariants](invariant::Invariant) are checked after every event. The same seed gives the same [trace
 //! hash](run::Report::hash) on every build of the same sources.
 //!
 //! # Examples
 //!
 //! ```
 //! use blockraft_sim::limits::Limits;
-//! use blockraft_sim::mistake::ActiveMutation;
+//! use blockraft_sim::active_mutation::ActiveMutation;
 //! use blockraft_sim::run::run;
 //! use blockraft_sim::trace::Lines;
 //!
@@ -163,15 +163,15 @@ pub mod setbacks;
 
 pub mod fault;
 #[cfg(mutations)]
-pub mod known;
-pub mod law;
+pub mod mutation_list;
+pub mod invariant;
 pub mod limits;
-pub mod marks;
-pub mod mistake;
+pub mod coverage;
+pub mod active_mutation;
 pub mod trace;
-pub mod weather;
+pub mod parameters;
 
-pub mod chance;
+pub mod rng;
 pub mod time;
 
 pub mod explore;
@@ -186,10 +186,10 @@ mod dag;
 mod drain;
 mod drills;
 mod ending;
-mod happening;
+mod event_queue;
 mod history;
 mod importer;
-mod leaning;
+mod bias;
 mod ledger;
 mod listing;
 mod member;
@@ -203,7 +203,7 @@ mod pin_audit;
 mod pin_rules;
 mod pinner;
 mod pins;
-mod place;
+mod node_index;
 mod promises;
 mod real;
 mod references;
@@ -212,13 +212,13 @@ mod requester;
 mod scenario;
 mod session;
 mod shadow;
-mod shared_graph;
-mod stage;
+mod shared_dag;
+mod environment;
 mod tenancy;
-mod testimony;
+mod high_water_model;
 mod upkeep;
-mod wanted;
-mod world;
+mod client_operation;
+mod simulation;
 
 #[cfg(test)]
 mod tests;

@@ -6,7 +6,7 @@ use blockraft_blocks::Multihash;
 use blockraft_catalog::RowPage;
 use blockraft_types::Position;
 
-use crate::law::{Invariant, Verdict, demand};
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::oracle::{Oracle, Presence};
 
 /// An unfinished listing.

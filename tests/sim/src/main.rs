@@ -13,10 +13,10 @@ use blockraft_sim::catch_up::{Backlog, CaughtUp, catch_up};
 use blockraft_sim::explore::{Census, STATES_MAX, Space, VoterSpace, explore, explore_voters};
 use blockraft_sim::fault::{Fault, Faults};
 #[cfg(mutations)]
-use blockraft_sim::known::{DetectingTests, Mutation, known};
+use blockraft_sim::mutation_list::{DetectingTests, Mutation, known};
 use blockraft_sim::limits::Limits;
-use blockraft_sim::marks::CoveragePoint;
-use blockraft_sim::mistake::ActiveMutation;
+use blockraft_sim::coverage::CoveragePoint;
+use blockraft_sim::active_mutation::ActiveMutation;
 use blockraft_sim::run::run;
 #[cfg(mutations)]
 use blockraft_sim::score::{Score, Verdict};

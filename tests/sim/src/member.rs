@@ -19,15 +19,15 @@ use blockraft_node_core::member::start_error::StartError;
 use blockraft_types::{BootNonce, Membership, NodeId};
 
 use crate::block_disk::BlockDisk;
-use crate::chance::SeededRng;
-use crate::happening::{ScheduledEvent, EventKind};
-use crate::law::Invariant;
-use crate::marks::CoveragePoint;
-use crate::place::{CLUSTER, incarnation, node_at, peer, place_of};
+use crate::rng::SeededRng;
+use crate::event_queue::{ScheduledEvent, EventKind};
+use crate::invariant::Invariant;
+use crate::coverage::CoveragePoint;
+use crate::node_index::{CLUSTER, incarnation, node_at, peer, place_of};
 use crate::real::running::{FailingDisk, Running};
-use crate::stage::Environment;
+use crate::environment::Environment;
 use crate::time::Time;
-use crate::wanted::ClientOperation;
+use crate::client_operation::ClientOperation;
 
 /// A node.
 #[derive(Debug)]

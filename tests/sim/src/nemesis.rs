@@ -6,17 +6,17 @@ use blockraft_driver::high_water::HighWaterMark;
 use blockraft_types::NodeId;
 
 use crate::admin::Admin;
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 use crate::fault::Fault;
-use crate::happening::EventKind;
-use crate::marks::CoveragePoint;
+use crate::event_queue::EventKind;
+use crate::coverage::CoveragePoint;
 use crate::member::Member;
-use crate::place::{genesis, node_at};
+use crate::node_index::{genesis, node_at};
 use crate::real::running::{FailingDisk, Running};
 use crate::shadow::is_quorum;
-use crate::stage::Environment;
-use crate::testimony::RollbackKind;
-use crate::weather::Span;
+use crate::environment::Environment;
+use crate::high_water_model::RollbackKind;
+use crate::parameters::Span;
 
 /// Draws strokes among the faults of a world.
 #[derive(Debug)]

@@ -1,7 +1,7 @@
 //! The simulated network: links, connections and delays.
 
-use crate::chance::SeededRng;
-use crate::weather::RunParameters;
+use crate::rng::SeededRng;
+use crate::parameters::RunParameters;
 
 /// The links between all nodes, by place.
 #[derive(Debug)]

@@ -1,14 +1,14 @@
 //! The operator of a world's bucket, and the faults that strike the bucket at a moment.
 
-use blockraft_catalog::cold::{TierPhase, BucketTier};
+use blockraft_catalog::tiering::{TierPhase, BucketTier};
 use blockraft_node_core::packs::layout::MANIFESTS;
 
-use crate::bucket::climate::BucketFaults;
+use crate::bucket::parameters::BucketFaults;
 use crate::bucket::operation::Operation;
 use crate::call::Author;
-use crate::happening::EventKind;
+use crate::event_queue::EventKind;
 use crate::member::Member;
-use crate::stage::{Bucket, Environment};
+use crate::environment::{Bucket, Environment};
 
 /// Draws a request for the bucket's state, and a fault. The visits end with the trouble.
 pub(crate) fn visit(stage: &mut Environment, members: &[Member]) {

@@ -1,6 +1,6 @@
 //! The committed history that every replica must agree with, and the catalog derived from it.
 
-mod folders;
+mod mfs;
 mod lifetimes;
 mod owners;
 mod requests;
@@ -18,9 +18,9 @@ use blockraft_catalog::{
 use blockraft_types::{ChainDigest, Entry, EntryKind, ImportId, LogIndex, Membership, Position, SessionId, Term, RequestId};
 
 use crate::dag::Dag;
-use crate::law::{Invariant, Verdict, demand};
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::ledger::{Ledger, is_refusal};
-use crate::marks::CoveragePoint;
+use crate::coverage::CoveragePoint;
 use crate::origins::Origins;
 use crate::pins::{Pin, PinPicture, PinRequest, Pins};
 use crate::promises::AcknowledgedPins;

@@ -10,7 +10,7 @@ use blockraft_node::internal::simulation::{TaskEvent, TaskId};
 use blockraft_types::{LogIndex, Position};
 use bytes::Bytes;
 
-use crate::law::{Invariant, Verdict, demand};
+use crate::invariant::{Invariant, Verdict, demand};
 
 /// The origins of the commands of a run.
 #[derive(Clone, Debug, Default)]

@@ -6,7 +6,7 @@ use blockraft_catalog::{Label, ListedPin, Owner, PinPhase, PinQuery};
 use blockraft_node_core::keeper::KeeperCatalog;
 
 use crate::accounts::pinned;
-use crate::law::{Invariant, Verdict, demand};
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::oracle::Oracle;
 use crate::pin_audit::unreadable;
 

@@ -7,7 +7,7 @@ use blockraft_catalog::{
     CatalogReader, GradualPin, Label, ListedPin, PinId, PinMode, PinPhase, RowError, Table, DagNodeId,
 };
 
-use crate::law::{Invariant, Verdict, demand};
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::pins::{PinPicture, PinRequest};
 
 /// The records of gradual pins in a catalog. The few pins of a world fit into one page.

@@ -11,7 +11,7 @@ use blockraft_catalog::{
 };
 
 use crate::dag::Dag;
-use crate::marks::CoveragePoint;
+use crate::coverage::CoveragePoint;
 use crate::pins::{Pin, PinRequest};
 use crate::promises::AcknowledgedPins;
 

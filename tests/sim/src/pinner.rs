@@ -9,10 +9,10 @@ use blockraft_catalog::{
 };
 use blockraft_types::LogIndex;
 
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 use crate::oracle::{Oracle, Presence};
 use crate::pins::Pin;
-use crate::wanted::ClientOperation;
+use crate::client_operation::ClientOperation;
 
 /// The client of gradual pins. It sees the committed pins, so it goes on after any lost answer.
 ///

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use blockraft_catalog::{PinId, PinPhase};
 
-use crate::law::{Invariant, Verdict, demand};
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::pins::Pins;
 
 /// Acknowledgements and removals. An answer may reach its client after the pin is gone, so the order doesn't count.

@@ -7,7 +7,7 @@ use blockraft_catalog::reference::HISTORY_MAX;
 use blockraft_catalog::{CatalogReader, DagOutcome, Label, Reference, ReferenceChange, Table, ReferenceTarget};
 use blockraft_types::Position;
 
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 
 /// The references after the last entry.
 #[derive(Clone, Debug)]

@@ -4,7 +4,7 @@ use core::ops::Range;
 use std::sync::Arc;
 
 use blockraft_blocks::{DeleteOutcome, Multihash};
-use blockraft_catalog::cold::TierPhase;
+use blockraft_catalog::tiering::TierPhase;
 use blockraft_catalog::{AnyOutcome, CatalogState, DagOutcome, RecordedOutcome};
 use blockraft_driver::status::DriverStatus;
 use blockraft_node_core::keeper::KeeperCatalog;
@@ -14,14 +14,14 @@ use blockraft_node_core::payloads::message::{self, ExchangeMessage};
 use blockraft_types::{Entry, EntryKind, LogIndex, Position, Term};
 
 use crate::block_disk::BlockDisk;
-use crate::law::Invariant;
-use crate::marks::CoveragePoint;
+use crate::invariant::Invariant;
+use crate::coverage::CoveragePoint;
 use crate::oracle::{News, Presence};
 use crate::owner_audit::judge_owners;
 use crate::pin_audit::PinAudit;
-use crate::place::node_at;
+use crate::node_index::node_at;
 use crate::real::coverage;
-use crate::stage::Environment;
+use crate::environment::Environment;
 use crate::upkeep::setting_audit::judge_setting;
 
 #[derive(Debug)]

@@ -7,16 +7,16 @@ use std::collections::VecDeque;
 use blockraft_catalog::{
     Command, DagCommand, DagOutcome, ImportHolder, NewPin, PinId, PinPhase, RequestCommand, ReferenceTarget,
 };
-use blockraft_node_core::member::pin_course::{PinFillOutcome, PinAttemptOutcome, PinMachine, PinStep};
-use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::pin_machine::{PinFillOutcome, PinAttemptOutcome, PinMachine, PinStep};
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::{SessionId, RequestSequencer};
 
-use crate::chance::SeededRng;
-use crate::law::Verdict;
+use crate::rng::SeededRng;
+use crate::invariant::Verdict;
 use crate::oracle::{Oracle, Presence};
-use crate::shared_graph::SharedDag;
-use crate::stage::End;
-use crate::wanted::ClientOperation;
+use crate::shared_dag::SharedDag;
+use crate::environment::End;
+use crate::client_operation::ClientOperation;
 
 /// The state of a client that requests pins.
 #[derive(Clone, Debug)]

@@ -5,27 +5,27 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use blockraft_blocks::Multihash;
 use blockraft_node_core::member::consistency::Consistency;
 
-use crate::bucket::climate::BucketParameters;
-use crate::chance::SeededRng;
+use crate::bucket::parameters::BucketParameters;
+use crate::rng::SeededRng;
 use crate::clients::Load;
 use crate::drain::{drain, judge_records};
 use crate::drills;
 use crate::ending::{audit_catalogs, finish_upkeep};
 use crate::fault::Fault;
-use crate::law::{Violation, Invariant};
+use crate::invariant::{Violation, Invariant};
 use crate::limits::Limits;
-use crate::marks::{CoveragePoint, Coverage};
-use crate::mistake::ActiveMutation;
+use crate::coverage::{CoveragePoint, Coverage};
+use crate::active_mutation::ActiveMutation;
 use crate::operator;
-use crate::place::place_of;
+use crate::node_index::place_of;
 use crate::scenario::{self, Record};
-use crate::stage::End;
+use crate::environment::End;
 use crate::time::Time;
 use crate::trace::Lines;
 use crate::upkeep::plan::{OWNERS_PERMILLE, Upkeep, WORLDS_PERMILLE};
-use crate::wanted::ClientOperation;
-use crate::weather::RunParameters;
-use crate::world::Simulation;
+use crate::client_operation::ClientOperation;
+use crate::parameters::RunParameters;
+use crate::simulation::Simulation;
 
 /// The result of a run.
 #[derive(Clone, Debug)]

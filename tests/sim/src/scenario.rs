@@ -18,7 +18,7 @@ use blockraft_node::internal::simulation;
 use tokio::runtime::Builder;
 use tokio::time::sleep;
 
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 use crate::fault::{Fault, Faults};
 use crate::limits::Limits;
 use crate::real::alarms::AlarmChecker;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crate::campaign::{Campaign, Failure};
-use crate::known::Mutation;
-use crate::law::{Violation, Invariant};
-use crate::mistake::ActiveMutation;
+use crate::mutation_list::Mutation;
+use crate::invariant::{Violation, Invariant};
+use crate::active_mutation::ActiveMutation;
 use crate::run::run;
 use crate::trace::Lines;
 

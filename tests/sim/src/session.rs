@@ -3,14 +3,14 @@
 use std::collections::VecDeque;
 
 use blockraft_catalog::RecordedOutcome;
-use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::{LogIndex, Sequence, SessionId, RequestSequencer};
 
-use crate::chance::SeededRng;
-use crate::law::{Invariant, Verdict, demand};
+use crate::rng::SeededRng;
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::oracle::Oracle;
-use crate::stage::End;
-use crate::wanted::ClientOperation;
+use crate::environment::End;
+use crate::client_operation::ClientOperation;
 
 /// An open session of a client, with a single write under way at a time.
 ///

@@ -5,12 +5,12 @@
 use blockraft_blocks::{Block, HashCode};
 
 use crate::catch_up::{NEW, fair, join, leader};
-use crate::chance::SeededRng;
-use crate::marks::CoveragePoint;
-use crate::stage::End;
+use crate::rng::SeededRng;
+use crate::coverage::CoveragePoint;
+use crate::environment::End;
 use crate::trace::Lines;
-use crate::wanted::ClientOperation;
-use crate::world::Simulation;
+use crate::client_operation::ClientOperation;
+use crate::simulation::Simulation;
 
 fn simulate(seed: u64, script: impl FnOnce(Simulation, SeededRng)) {
     let (mut weather, mut chance) = (fair(), SeededRng::new(seed, 20));

@@ -11,8 +11,8 @@ use blockraft_types::{
     ChainDigest, Entry, EntryKind, HardState, LogIndex, Membership, Message, NodeId, Position, Term,
 };
 
-use crate::law::{Invariant, Verdict, demand};
-use crate::place::node_at;
+use crate::invariant::{Invariant, Verdict, demand};
+use crate::node_index::node_at;
 
 /// The logs of all members, never compacted.
 #[derive(Clone, Debug)]

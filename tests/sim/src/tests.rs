@@ -7,26 +7,26 @@ use blockraft_blocks::{HashCode, Multihash};
 use blockraft_catalog::batch::{self, BatchLimits};
 use blockraft_catalog::{Command, Outcome, Request, BlockRecord, RowPage, SessionLimits, RecordedOutcome, StepLimits};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::{
     BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, LogIndex, Position, Sequence, SessionId, Term, RequestId,
 };
 
 use crate::admin::Admin;
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 use crate::history::{ReadResponse, Survey, SurveyResponse};
-use crate::law::Invariant;
+use crate::invariant::Invariant;
 use crate::limits::Limits;
 use crate::listing::Listing;
 use crate::member::Member;
 use crate::oracle::{Oracle, Presence};
-use crate::place::genesis;
+use crate::node_index::genesis;
 use crate::session::Session;
-use crate::stage::{End, Environment};
+use crate::environment::{End, Environment};
 use crate::time::Time;
 use crate::trace::Lines;
-use crate::wanted::ClientOperation;
-use crate::weather::RunParameters;
+use crate::client_operation::ClientOperation;
+use crate::parameters::RunParameters;
 
 #[test]
 fn an_admin_asks_for_no_more_than_the_disks_can_bear() {

@@ -4,7 +4,7 @@ pub(crate) mod alarm;
 pub(crate) mod checker;
 pub(crate) mod client;
 pub(crate) mod clocks;
-pub(crate) mod folders;
+pub(crate) mod mfs;
 pub(crate) mod library;
 pub(crate) mod plan;
 pub(crate) mod setting_audit;

@@ -9,7 +9,7 @@ mod compare;
 mod far_bucket;
 mod jobs;
 mod kind;
-mod lines;
+mod slow_links;
 mod pairs;
 pub(crate) mod process_table;
 mod rafts;

@@ -14,7 +14,7 @@
 pub(crate) mod kit;
 
 mod adoption;
-mod answer;
+mod response;
 mod browser;
 mod cases;
 mod client;
@@ -22,7 +22,7 @@ mod compare;
 mod daemon;
 mod denylist_case;
 mod denylists;
-mod folders;
+mod mfs;
 pub(crate) mod kubo;
 pub(crate) mod lineup;
 #[cfg(test)]
@@ -65,7 +65,7 @@ use crate::clients::browser::Browser;
 use crate::clients::client::Task;
 use crate::clients::compare::Comparison;
 use crate::clients::denylists::Denylists;
-use crate::clients::folders::MfsChecks;
+use crate::clients::mfs::MfsChecks;
 use crate::clients::kit::{Dependencies, Kit, WRONG_CID};
 use crate::clients::kubo::{Kubo, LACKING};
 use crate::clients::lineup::{CAR_READER, Installed, Lineup, or_skip};

@@ -14,10 +14,10 @@
 
 mod blocks;
 mod bucket;
-mod chronicle;
+mod membership_costs;
 mod control;
-mod course;
-pub(crate) mod dice;
+mod membership_plan;
+pub(crate) mod rng;
 mod disasters;
 mod faults;
 mod features;
@@ -57,12 +57,12 @@ use xtask::workspace::Workspace;
 use crate::cluster::blocks::Blocks;
 use crate::cluster::bucket::BucketRun;
 use crate::cluster::control::Control;
-use crate::cluster::course::MembershipPlan;
+use crate::cluster::membership_plan::MembershipPlan;
 use crate::cluster::faults::Fault;
 use crate::cluster::key_value::KeyValueRun;
 use crate::cluster::key_value::protocol::Protocol;
 use crate::cluster::model::clients::Clients;
-use crate::cluster::model::world::RunState;
+use crate::cluster::model::run_state::RunState;
 use crate::cluster::nemesis::Nemesis;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::plan::{Load, Pattern, Plan, Selection, Setting};

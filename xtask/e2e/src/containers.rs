@@ -19,7 +19,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use xtask::live::programs;
 use xtask::live::scratch::Scratch;
-use xtask::live::words;
+use xtask::live::number_format;
 use xtask::workspace::Workspace;
 
 use crate::containers::engine::Engine;
@@ -78,7 +78,7 @@ fn run_stages(project: &mut Project) -> Result<()> {
         println!("== {name}");
         let begun = Instant::now();
         stage(project).and_then(|()| writes::read_back(project)).and_then(|()| project.exits.check()).context(*name)?;
-        let (blocks, time) = (project.acknowledged.len(), words::time(begun.elapsed()));
+        let (blocks, time) = (project.acknowledged.len(), number_format::time(begun.elapsed()));
         println!("ok: {name} ({time}); every member has all {blocks} acknowledged blocks");
     }
     project.stop()?;

@@ -1,7 +1,7 @@
 //! `cargo xtask drill`: runs each disaster recovery procedure with the commands from its page in the manual.
 
 mod all_disks;
-mod course;
+mod timeline;
 mod disaster;
 mod hosts;
 mod listings;
@@ -69,7 +69,7 @@ impl Drills {
                 Disaster::AllDisks => all_disks::run(site, &commands, self.control),
                 Disaster::Names => names::run(site, &backup, &commands, self.control),
                 Disaster::Planned => planned::run(site, &commands),
-                _ => course::run(site, disaster, &backup, &commands, self.control),
+                _ => timeline::run(site, disaster, &backup, &commands, self.control),
             };
             let verdict = judge(outcome, self.control);
             match &verdict {

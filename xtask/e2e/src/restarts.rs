@@ -12,7 +12,7 @@ use xtask::live::ports::free_address;
 use xtask::live::programs::{Choice, Profile, Programs};
 use xtask::live::scratch::Scratch;
 use xtask::live::signal::Signal;
-use xtask::live::{wait, words};
+use xtask::live::{wait, number_format};
 use xtask::workspace::Workspace;
 
 use crate::clients::lineup::or_skip;
@@ -98,7 +98,7 @@ fn restart(members: &mut Members, place: usize, signal: Signal) -> Result<()> {
     let begun = Instant::now();
     members.node(place).context("the node doesn't run")?.signal(signal)?;
     let (status, last_line) = members.end(place, TIMEOUT)?;
-    println!("node {node} stopped after {} ({status})", words::time(begun.elapsed()));
+    println!("node {node} stopped after {} ({status})", number_format::time(begun.elapsed()));
     ensure!(status.success() || matches!(signal, Signal::Kill), "node {node} failed: {last_line}");
     members.start(place)?;
     wait::for_listener(TIMEOUT, members.api_address(place)?)?;

@@ -3,7 +3,7 @@
 mod backup;
 pub(crate) mod content;
 mod links;
-pub(crate) mod lone;
+pub(crate) mod single_node;
 pub(crate) mod objects;
 pub(crate) mod server;
 pub(crate) mod tenant;

@@ -14,7 +14,7 @@
 //!
 //! ```
 //! use blockraft_history::history::Operation;
-//! use blockraft_history::judge::{Fault, judge};
+//! use blockraft_history::checker::{Fault, judge};
 //!
 //! let lines = [
 //!     r#"{"client":1,"action":"put","key":"12ab","bytes":5,"invoked":0,"returned":9,
@@ -44,7 +44,7 @@ pub mod clock;
 pub mod commands;
 pub mod gaps;
 pub mod history;
-pub mod judge;
+pub mod checker;
 pub mod material;
 pub mod recorded_client;
 pub mod report;

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::clock::Clock;
 use crate::gaps::Gap;
 use crate::history::{Operation, Outcome};
-use crate::judge::Verdict;
+use crate::checker::Verdict;
 
 /// A progress report or a result of a command.
 #[derive(Clone, Debug, PartialEq, Serialize)]

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 use crate::clock::Clock;
 use crate::history::{self, Consistency, Continuation, HistoryWriter, Key, Observation, Operation};
-use crate::judge::{FinalState, linearizable};
+use crate::checker::{FinalState, linearizable};
 use crate::material;
 use crate::recorded_client::{Reach, RecordedClient};
 use crate::report::Event;
@@ -166,7 +166,7 @@ mod tests {
     use super::{Found, ends};
     use crate::history::story::HistoryBuilder;
     use crate::history::{Consistency, Observation};
-    use crate::judge::FinalState;
+    use crate::checker::FinalState;
 
     #[test]
     fn loss_resurrection_and_wrong_bytes_are_told_apart() {

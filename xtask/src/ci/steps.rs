@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 
-use crate::ci::{bare, deny, dependents, features, package, platforms, providers, runs, seeded, workspaces};
+use crate::ci::{bare, deny, dependents, features, package, platforms, providers, runs, mutations, workspaces};
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
 use crate::{apt, kubo, process, rustdoc};
@@ -132,7 +132,7 @@ pub(crate) const STEPS: &[Step] = &[
     .only(Tier::Full),
     Step::new("random", "both simulators violate no invariant from a random first seed", runs::random_seeds)
         .only(Tier::Full),
-    Step::new("mutations", "tests and simulated clusters detect every injected bug", seeded::check).only(Tier::Full),
+    Step::new("mutations", "tests and simulated clusters detect every injected bug", mutations::check).only(Tier::Full),
     Step::new("facade", "the crate blockraft compiles without features, and with single ones", features::check_facade)
         .only(Tier::Full),
     Step::new("first-command", "the README's first command builds and works", runs::first_command).only(Tier::Full),

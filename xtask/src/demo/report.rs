@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use crate::live::event::{HistoryVerdict, Verified};
-use crate::live::words;
+use crate::live::number_format;
 
 /// The results of the demo.
 #[derive(Clone, Debug, Default)]
@@ -49,13 +49,13 @@ impl Report {
         let rate = self.bytes as f64 / self.writing.as_secs_f64().max(1e-3);
         line(
             "written",
-            format!("{} in {}, {}/s", words::bytes(self.bytes), words::time(self.writing), words::bytes(rate as u64)),
+            format!("{} in {}, {}/s", number_format::bytes(self.bytes), number_format::time(self.writing), number_format::bytes(rate as u64)),
         );
-        line("caught up after restart", format!("node {} in {}", self.killed + 1, words::time(self.caught_up)));
+        line("caught up after restart", format!("node {} in {}", self.killed + 1, number_format::time(self.caught_up)));
         for node in &self.verified {
             line(
                 &format!("read from node {}", node.node),
-                format!("{} blocks, all bytes compared with their hash", words::count(node.present)),
+                format!("{} blocks, all bytes compared with their hash", number_format::count(node.present)),
             );
         }
         if !self.judged.is_clean() {
@@ -63,12 +63,12 @@ impl Report {
         }
         let unreadable = self.sum(|node| node.unreadable);
         if unreadable > 0 {
-            line("unreadable", words::count(unreadable));
+            line("unreadable", number_format::count(unreadable));
         }
-        line("blocks acknowledged", words::count(self.acknowledged()));
-        line("lost", words::count(self.sum(|node| node.lost)));
-        line("wrong", words::count(self.sum(|node| node.wrong)));
-        line("write gap after the kill", words::time(self.gap));
+        line("blocks acknowledged", number_format::count(self.acknowledged()));
+        line("lost", number_format::count(self.sum(|node| node.lost)));
+        line("wrong", number_format::count(self.sum(|node| node.wrong)));
+        line("write gap after the kill", number_format::time(self.gap));
         writeln!(text, "\n{next}").expect("a string takes any text");
         text
     }

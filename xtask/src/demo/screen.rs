@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal, Write};
 
-use crate::live::words;
+use crate::live::number_format;
 
 /// A terminal, or a file without progress lines.
 #[derive(Debug)]
@@ -37,9 +37,9 @@ impl Screen {
         let bar: String = (0..BAR_CELLS).map(|cell| if cell < share { '━' } else { '─' }).collect();
         print!(
             "\r\x1b[K  {word:<10} {bar} {} blocks, {} of {}",
-            words::count(blocks),
-            words::bytes(bytes),
-            words::bytes(bytes_all)
+            number_format::count(blocks),
+            number_format::bytes(bytes),
+            number_format::bytes(bytes_all)
         );
         // A line that is not drawn is no loss.
         let _ = io::stdout().flush();

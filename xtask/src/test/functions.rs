@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 
-use crate::seeded::selection::items;
+use crate::mutated_build::selection::items;
 use crate::workspace::Workspace;
 
 #[derive(Debug)]

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
 
-use crate::seeded::selection::Selection;
+use crate::mutated_build::selection::Selection;
 use crate::test::fast_suite;
 use crate::test::functions::{self, Seeds, TestFunction};
 use crate::test::runner::{CompiledTest, Runner};

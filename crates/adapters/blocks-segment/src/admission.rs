@@ -9,7 +9,7 @@ use blockraft_blocks::{Multihash, VouchedBlock, WriteError};
 
 use crate::active::{SpaceCheck, room_for};
 use crate::batch::IndexBatch;
-use crate::bound::SizeLimit;
+use crate::size_limit::SizeLimit;
 use crate::compaction::CompactionThreshold;
 use crate::failure::StoreFailure;
 use crate::format::RecordKind;

@@ -5,10 +5,10 @@
 
 mod directory;
 mod memory;
-mod seam;
+mod traits;
 mod streaming;
 
 pub use directory::DirectoryDisk;
 pub use memory::{DiskCounters, MemoryDisk, SyncBehavior};
-pub use seam::{Disk, DiskFile};
-pub(crate) use seam::{are_too_many_open, is_full};
+pub use traits::{Disk, DiskFile};
+pub(crate) use traits::{are_too_many_open, is_full};

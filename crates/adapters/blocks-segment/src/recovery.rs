@@ -35,7 +35,7 @@ use crate::active::{ActiveSegment, file_name, segment_of};
 use crate::backfill::backfill;
 use crate::batch::IndexBatch;
 use crate::disk::{Disk, DiskFile};
-use crate::ends::{read_any_header, read_table, read_trailer};
+use crate::header_footer::{read_any_header, read_table, read_trailer};
 use crate::failure::StoreFailure;
 use crate::files::SegmentFiles;
 use crate::format::record::FIXED_BYTES;
@@ -44,7 +44,7 @@ use crate::format::{FooterEntry, RecordMagic, RecordHeader, RecordKind, SegmentH
 use crate::index::{IndexCheckpoint, BlockIndex, BlockLocation, RecordPosition, DeadRecordTracking};
 use crate::options::{InvalidOption, OpenFiles, Options};
 use crate::reader::SegmentReader;
-use crate::recovered::{DamagedBlock, DamagedRange, RecoveryReport};
+use crate::recovery_report::{DamagedBlock, DamagedRange, RecoveryReport};
 use crate::retrying::RetryingFile;
 use crate::scan::{BodyStatus, ScannedRegion, SegmentScan, scan};
 use crate::segments::{SegmentsInit, Segments};

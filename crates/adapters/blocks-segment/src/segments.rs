@@ -12,16 +12,16 @@ use tracing::warn;
 
 use crate::active::{ActiveSegment, SpaceCheck};
 use crate::batch::IndexBatch;
-use crate::bound::SizeLimit;
+use crate::size_limit::SizeLimit;
 use crate::disk::{Disk, are_too_many_open};
-use crate::emptying::CompactionSource;
+use crate::compaction_source::CompactionSource;
 use crate::failure::StoreFailure;
 use crate::format::RecordKind;
 use crate::format::segment::RECORDS_FROM;
 use crate::index::{BlockIndex, BlockLocation};
 use crate::options::Options;
 use crate::reader::SegmentReader;
-use crate::recovered::RecoveryReport;
+use crate::recovery_report::RecoveryReport;
 use crate::space::SpaceAccounting;
 use crate::status::Status;
 

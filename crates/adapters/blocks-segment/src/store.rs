@@ -18,12 +18,12 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Semaphore, mpsc as bounded, oneshot};
 
 use crate::active::segment_of;
-use crate::bound::SizeLimit;
+use crate::size_limit::SizeLimit;
 use crate::disk::{DirectoryDisk, Disk};
 use crate::options::{InvalidOption, OpenFiles, Options};
 use crate::reader::SegmentReader;
 use crate::rebuilder::{CurrentReader, IndexRebuilder};
-use crate::recovered::RecoveryReport;
+use crate::recovery_report::RecoveryReport;
 use crate::recovery::OpenError;
 use crate::segments::{Segments, VouchedWrite, Written};
 use crate::status::Status;

@@ -1,4 +1,4 @@
-mod bound;
+mod size_limit;
 mod compaction;
 mod damage;
 mod files;

@@ -11,7 +11,7 @@ use blockraft_blocks::WriteError;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use crate::bound::SizeLimit;
+use crate::size_limit::SizeLimit;
 use crate::compaction::CompactionThreshold;
 use crate::rebuilder::{CurrentReader, IndexRebuilder};
 use crate::segments::{Segments, VouchedWrite, Written};

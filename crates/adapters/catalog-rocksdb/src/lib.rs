@@ -51,11 +51,11 @@
 //! blocks, a look-up of an absent block reads a few KiB. [`RocksTable::open_bounded`] limits the number of open files.
 
 pub mod options;
-pub mod place;
+pub mod directory;
 pub mod table;
 
 pub use options::RocksTableOptions;
-pub use place::{CreateError, OpenError};
+pub use directory::{CreateError, OpenError};
 pub use table::RocksTable;
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use blockraft_table::table::{FlushError, ReadError, View, WriteBatch, WriteError
 use blockraft_table_rocksdb::{BufferedTable, RocksTable as OrderedTable};
 
 use crate::options::{OPEN_FILES_MAX, RocksTableOptions};
-use crate::place::{self, CreateError, OpenError};
+use crate::directory::{self, CreateError, OpenError};
 
 /// A [`Table`] in a separate RocksDB database.
 ///
@@ -27,7 +27,7 @@ impl RocksTable {
     /// # Errors
     /// The place is not empty, or could not be written.
     pub fn create(path: &Path, options: &RocksTableOptions) -> Result<Self, CreateError> {
-        place::create(path, options).map(|table| Self::buffered(table, options))
+        directory::create(path, options).map(|table| Self::buffered(table, options))
     }
 
     /// Opens the table at `path`, formatted by [`create`](Self::create).
@@ -46,7 +46,7 @@ impl RocksTable {
     /// # Errors
     /// As [`open`](Self::open).
     pub fn open_bounded(path: &Path, options: &RocksTableOptions, open_files_max: u32) -> Result<Self, OpenError> {
-        place::open(path, options, open_files_max).map(|table| Self::buffered(table, options))
+        directory::open(path, options, open_files_max).map(|table| Self::buffered(table, options))
     }
 
     fn buffered(table: OrderedTable, options: &RocksTableOptions) -> Self {

@@ -1,4 +1,4 @@
 //! Tests of the table on disk, one file per part.
 
 mod crash;
-mod place;
+mod directory;

@@ -6,7 +6,7 @@ mod golden;
 mod mutated;
 mod open;
 mod salvage;
-mod scribe;
+mod test_writer;
 mod suite;
 mod watermark;
 mod write_failure;

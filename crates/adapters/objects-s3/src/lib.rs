@@ -17,7 +17,7 @@
 mod bucket;
 mod connection;
 mod failure;
-mod folder;
+mod directory;
 mod keys;
 mod listing;
 mod objects;

@@ -11,7 +11,7 @@ use reqwest::Url;
 
 use crate::bucket;
 use crate::failure::refused;
-use crate::folder::DirectoryStore;
+use crate::directory::DirectoryStore;
 use crate::settings::S3Settings;
 
 /// A folder, `file:///folder`, `s3://bucket` or `s3://bucket/prefix`.

@@ -7,7 +7,7 @@ use std::path::{self, Path, PathBuf};
 use blockraft_page_cache::reconcile;
 use blockraft_platform::{VolumeSpace, allocated_bytes, sync_with_ancestors};
 
-use crate::checked::HEADER_END;
+use crate::checksummed_file::HEADER_END;
 
 /// An open file that nobody else can lock, and its directory.
 #[derive(Debug)]

@@ -42,7 +42,7 @@
 //! its keys. On a nearly full volume, `count_reusable_space` reads the whole file, and writes wait for it.
 //! Because of the checksums, other programs can't open the file as a redb database.
 
-mod checked;
+mod checksummed_file;
 mod file;
 mod table;
 mod usage;

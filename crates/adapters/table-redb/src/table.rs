@@ -16,7 +16,7 @@ use redb::{
     StorageBackend, TableDefinition,
 };
 
-use crate::checked::ChecksummedFile;
+use crate::checksummed_file::ChecksummedFile;
 use crate::file::LockedFile;
 use crate::usage::SpaceUsage;
 

@@ -3,4 +3,4 @@
 mod body_queue;
 pub mod connection;
 pub mod listener;
-mod request_room;
+mod request_budget;

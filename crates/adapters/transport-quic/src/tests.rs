@@ -7,7 +7,7 @@ mod distance;
 mod faults;
 mod harness;
 mod line;
-mod lost_keys;
+mod revoked_keys;
 mod mutated;
 mod renewal;
 mod round_trips;

@@ -27,7 +27,7 @@ use crate::client::listener::{ClientAdmission, ClientListener};
 use crate::endpoint::{self, ConnectionPurpose, ResetKey};
 use crate::handshakes::{AddressValidation, HandshakeAdmission, HandshakeLimiter, HandshakePermit};
 use crate::limits::QuicLimits;
-use crate::lost_keys::{KeyFingerprint, RevokedKeys};
+use crate::revoked_keys::{KeyFingerprint, RevokedKeys};
 use crate::peer::dialling::{DialConfigs, DialContext};
 use crate::peer::handshake;
 use crate::peer::handshake::LocalIdentity;

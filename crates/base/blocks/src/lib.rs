@@ -62,7 +62,7 @@ pub mod kubo_layout;
 pub mod limits;
 pub mod memory;
 pub mod multihash;
-pub mod stand_in;
+pub mod identity_placeholder;
 pub mod store;
 pub mod suite;
 pub mod vouched;

@@ -9,7 +9,7 @@ pub mod date;
 pub mod duration;
 mod error;
 pub mod shell;
-pub mod shown;
+pub mod escape;
 pub mod size;
 pub mod text;
 pub mod value;

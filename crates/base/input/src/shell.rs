@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display};
 
-use crate::shown::replace_hidden;
+use crate::escape::replace_hidden;
 
 /// A command for the user to paste into a shell.
 ///

@@ -9,7 +9,7 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::batch::Batch;
 use crate::cause::Cause;
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 use crate::reader::{LogReader, ReadError};
 use crate::state::{Anchor, LogState};
 use crate::store::{CompactError, CreateGroupError, LoadError, LogStore, PersistError, ResetError, WriteTotals};

@@ -62,7 +62,7 @@
 pub mod admission;
 pub mod batch;
 pub mod cause;
-mod chance;
+mod rng;
 #[doc(hidden)]
 pub mod directory;
 pub mod faulty;

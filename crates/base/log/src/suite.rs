@@ -23,7 +23,7 @@
 //! suite can't prove that a store survives a real power cut, a damaged file or a killed process; the store needs its
 //! own tests for such cases.
 
-mod author;
+mod model_log;
 mod claims;
 mod directory;
 mod random;

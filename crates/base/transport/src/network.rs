@@ -4,7 +4,7 @@
 //! proved, since all endpoints belong to the same process. The same calls in the same order give the same events.
 
 pub mod endpoint;
-mod switchboard;
+mod state;
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use blockraft_types::NodeId;
 
 use crate::address::PeerAddress;
 use crate::network::endpoint::Endpoint;
-use crate::network::switchboard::SharedNetworkState;
+use crate::network::state::SharedNetworkState;
 use crate::peer::Peer;
 use crate::policy::IdentityPolicy;
 

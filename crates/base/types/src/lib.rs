@@ -55,7 +55,7 @@ pub mod persist;
 pub mod position;
 pub mod role;
 pub mod session;
-pub mod turns;
+pub mod request_sequencer;
 
 pub use chain::ChainDigest;
 pub use digest::BodyDigest;
@@ -72,7 +72,7 @@ pub use persist::{PersistNumber, PersistReceipt, PersistTicket};
 pub use position::{LogIndex, Position, Term};
 pub use role::Role;
 pub use session::{Sequence, SessionId, RequestId};
-pub use turns::RequestSequencer;
+pub use request_sequencer::RequestSequencer;
 
 #[cfg(test)]
 mod tests;

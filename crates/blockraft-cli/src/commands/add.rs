@@ -13,7 +13,7 @@ use blockraft_files::{
     AddedEntry, AddedTree, BlockAccess, BlockSink, EntryKind, HashOnly, TreeBuilder, TreeError, TreeOptions,
     add_file_with, write,
 };
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use bytes::Bytes;
 use clap::Args;
 use serde_json::json;
@@ -23,14 +23,14 @@ use crate::commands::full_disks;
 use crate::commands::pin::NAME_BYTES_MAX;
 use crate::commands::pin::expiry::{self, Expiry};
 use crate::commands::reference::parse_name;
-use crate::commands::status::asked::has_lost_blocks;
+use crate::commands::status::responses::has_lost_blocks;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, CommandError};
 use crate::file_failure::file_failure;
-use crate::keeping::ImportSession;
+use crate::import_session::ImportSession;
 use crate::output::{OutputFormat, Output};
 use crate::progress::TransferProgress;
-use crate::{size, typed, versions};
+use crate::{size, value_parsers, versions};
 
 /// Add files, directories or standard input, with the same CIDs as `ipfs add --cid-version=1`.
 ///
@@ -76,7 +76,7 @@ pub(crate) struct AddArguments {
     /// and the cluster still has its blocks. While a member reports blocks without a good copy, every file is read.
     /// Don't use a cache where content can change without new timestamps, as with memory-mapped databases or a file
     /// server whose clock is behind. FILE takes 35 bytes per block and about 80 per file, and is safe to delete.
-    #[arg(long, value_name = "FILE", value_parser = typed::path())]
+    #[arg(long, value_name = "FILE", value_parser = value_parsers::path())]
     cache: Option<PathBuf>,
     /// Print only the last CID
     #[arg(short, long, visible_short_alias = 'Q', visible_alias = "quieter")]
@@ -97,7 +97,7 @@ async fn upload(arguments: AddArguments, output: &mut Output) -> Result<Exit, Co
     if arguments.reference.is_some() && 1 < paths.len() && !arguments.wrap_with_directory {
         return Err(CommandError::usage("a reference names one CID: add --wrap-with-directory, or name one path"));
     }
-    typed::check_stdin_once(&paths)?;
+    value_parsers::check_stdin_once(&paths)?;
     let options = arguments.shape.options()?.wrap(arguments.wrap_with_directory).include_hidden(arguments.hidden);
     let bytes = total_bytes(&paths, options).await?;
     if bytes.is_none() && (arguments.shape.preserve_mode || arguments.shape.preserve_mtime) {
@@ -294,7 +294,7 @@ fn print(added: &[AddedEntry], arguments: &AddArguments, output: &mut Output) ->
 }
 
 fn parse_pin_name(text: &str) -> Result<String, String> {
-    typed::check_label(text)?;
+    value_parsers::check_label(text)?;
     let fits = (1..=NAME_BYTES_MAX).contains(&text.len());
     fits.then(|| text.to_owned()).ok_or_else(|| format!("a pin name has 1 to {NAME_BYTES_MAX} bytes"))
 }

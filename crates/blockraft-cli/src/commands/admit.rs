@@ -1,7 +1,7 @@
 //! `blockraft members admit`.
 
 use blockraft_client::{ChangeMembersError, ClientConfig, MemberAddress};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_input::value;
 use blockraft_server::{AdmitError, AdmittedMember, address, admit};
 use blockraft_transport::PeerAddress;

@@ -14,7 +14,7 @@ use serde_json::json;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, CommandError, causes};
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 use crate::validity;
 
 /// Replace the authority that signs the certificates of members and clients, while the cluster runs.
@@ -45,7 +45,7 @@ pub(crate) struct RetireArguments {
 struct AuthorityArgument {
     /// The directory with the CA key: the one that `init` created, or the volume of a member that was started with a
     /// cluster secret
-    #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = value_parsers::path())]
     ca: PathBuf,
 }
 

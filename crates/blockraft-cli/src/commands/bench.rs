@@ -21,7 +21,7 @@ use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::size;
 use crate::stage_times::{self, ms};
-use crate::typed;
+use crate::value_parsers;
 
 use self::bottleneck::{NodeTimes, bottleneck};
 use self::load::{BenchLoad, BenchResult, BenchOperation};
@@ -39,7 +39,7 @@ pub(crate) struct BenchArguments {
     #[arg(long, value_name = "SIZE", default_value = "256KiB", value_parser = parse_block_size)]
     size: usize,
     /// The duration in seconds of each phase: first puts, then gets
-    #[arg(long, default_value_t = 5, value_parser = typed::seconds(1..=3_600))]
+    #[arg(long, default_value_t = 5, value_parser = value_parsers::seconds(1..=3_600))]
     seconds: u64,
     /// The maximum amount of data to write. Every node stores it until the benchmark finishes
     #[arg(long, value_name = "SIZE", default_value = "1GiB", value_parser = size::parse)]

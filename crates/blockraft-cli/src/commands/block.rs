@@ -9,7 +9,7 @@ use crate::commands::get::{RequestedBlocks, get_blocks};
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;
-use crate::{output_file, typed};
+use crate::{output_file, value_parsers};
 
 #[derive(Debug, Subcommand)]
 #[command(after_help = "To store, measure or delete blocks, use `blockraft put`, `blockraft stat` or `blockraft rm`.")]
@@ -21,7 +21,7 @@ pub(crate) enum BlockCommand {
         #[arg(value_name = "CID", required = true, value_parser = parse_cid)]
         cids: Vec<Cid>,
         /// The file to write, or `-` for standard output, which is the default
-        #[arg(short, long, visible_alias = "out", value_name = "FILE", value_parser = typed::path())]
+        #[arg(short, long, visible_alias = "out", value_name = "FILE", value_parser = value_parsers::path())]
         output: Option<PathBuf>,
         /// Overwrite an existing file
         #[arg(short, long)]

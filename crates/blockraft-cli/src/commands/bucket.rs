@@ -8,16 +8,16 @@ use std::path::{Path, PathBuf};
 
 use blockraft_blocks::Cid;
 use blockraft_client::{BucketOperation, Client, Consistency};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::commands::stat::{self, StatResult};
-use crate::commands::status::asked::{buckets, newest_bucket};
+use crate::commands::status::responses::{buckets, newest_bucket};
 use crate::connection::{ConnectionArguments, parse_cid};
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 
 use self::request::ask;
 use self::work::{BucketWork, WorkArguments};
@@ -208,7 +208,7 @@ async fn check_absent(client: &Client, cids: &[Cid], output: &mut Output) -> Res
 
 /// The address in one spelling, since the nodes compare addresses as texts.
 pub(crate) fn parse_target(text: &str) -> Result<String, String> {
-    let target = typed::target(text)?;
+    let target = value_parsers::target(text)?;
     let address = target.to_string();
     if target.is_bucket() {
         return Ok(address);

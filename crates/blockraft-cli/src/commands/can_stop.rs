@@ -12,7 +12,7 @@ use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, CommandError};
 use crate::member_name::IdOrName;
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
@@ -21,7 +21,7 @@ pub(crate) struct CanStopArguments {
     #[arg(value_name = "MEMBER")]
     member: IdOrName,
     /// How long to wait for the member to become safe to stop
-    #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = typed::seconds(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = value_parsers::seconds(1..=86_400))]
     wait: u64,
     #[command(flatten)]
     connection: ConnectionArguments,

@@ -2,7 +2,7 @@
 
 use blockraft_files::dag::path::ContentPath;
 use blockraft_files::{cat, resolve};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use clap::Args;
 use futures::StreamExt;
 

@@ -3,7 +3,7 @@
 use blockraft_blocks::Cid;
 use blockraft_catalog::FOLDERS_REFERENCE;
 use blockraft_client::{Client, Consistency};
-use blockraft_files::mutable::checked_root;
+use blockraft_files::mfs::checked_root;
 use clap::Args;
 use serde_json::json;
 
@@ -11,7 +11,7 @@ use crate::commands::pin::{failure, open_import};
 use crate::connection::{ConnectionArguments, parse_cid};
 use crate::exit::{Exit, CommandError};
 use crate::file_failure::file_failure;
-use crate::migration::folders::{ATTEMPTS_MAX, publish};
+use crate::migration::mfs::{ATTEMPTS_MAX, publish};
 use crate::output::Output;
 
 /// Replace the root of MFS (`ipfs files`), even if the current root is lost.

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 use crate::validity;
 
 /// Make certificates for clients, and see when they end. Only the authority's key is needed, and no running cluster.
@@ -32,7 +32,7 @@ pub(crate) struct IssueArguments {
     #[arg(value_name = "NAME", value_parser = name)]
     name: ClientName,
     /// The directory to create for the client's credentials
-    #[arg(long, visible_alias = "output", value_name = "DIR", value_parser = typed::path())]
+    #[arg(long, visible_alias = "output", value_name = "DIR", value_parser = value_parsers::path())]
     out: PathBuf,
     #[command(flatten)]
     authority: AuthorityArgument,
@@ -41,7 +41,7 @@ pub(crate) struct IssueArguments {
 #[derive(Debug, Args)]
 pub(crate) struct RenewArguments {
     /// The directory with the client's credentials
-    #[arg(long = "client", value_name = "DIR", env = "BLOCKRAFT_CLIENT", default_value = "blockraft-data/client", value_parser = typed::path())]
+    #[arg(long = "client", value_name = "DIR", env = "BLOCKRAFT_CLIENT", default_value = "blockraft-data/client", value_parser = value_parsers::path())]
     dir: PathBuf,
     #[command(flatten)]
     authority: AuthorityArgument,
@@ -57,7 +57,7 @@ pub(crate) struct ListArguments {
 struct AuthorityArgument {
     /// The directory with the CA key: the one that `init` created, or the volume of a member that was started with a
     /// cluster secret
-    #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = value_parsers::path())]
     ca: PathBuf,
 }
 
@@ -100,7 +100,7 @@ pub(crate) fn run(command: &ClientCommand, output: &mut Output) -> Result<Exit, 
 }
 
 fn name(text: &str) -> Result<ClientName, String> {
-    typed::name(text).map_err(|_| "expected 1 to 64 characters from a-z A-Z 0-9 - _ .".to_owned())
+    value_parsers::name(text).map_err(|_| "expected 1 to 64 characters from a-z A-Z 0-9 - _ .".to_owned())
 }
 
 const AFTER_HELP: &str = "\

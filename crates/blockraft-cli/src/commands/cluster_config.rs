@@ -191,7 +191,7 @@ async fn get(client: &Client, key: &str, output: &mut Output) -> Result<Exit, Co
     if matches!(value, Err(ClusterSettingError::Foreign(_) | ClusterSettingError::Block { .. })) {
         // Whoever replaces the unreadable list needs these rules.
         for rule in appended_rules(client, key).await.unwrap_or_default().lines() {
-            output.remark(format_args!("appended rule: {}", blockraft_input::shown::escaped(rule)));
+            output.remark(format_args!("appended rule: {}", blockraft_input::escape::escaped(rule)));
         }
     }
     let value = value.map_err(failure)?;

@@ -10,7 +10,7 @@ use blockraft_files::dag::path::ContentPath;
 use blockraft_files::dag::value::Value;
 use blockraft_files::dag::{codec, dag_jose, dag_json};
 use blockraft_files::{AbsentBlock, BlockAccess, resolve};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_input::text;
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -19,7 +19,7 @@ use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_path};
 use crate::exit::{Exit, CommandError, causes};
 use crate::file_failure::file_failure;
 use crate::output::{Output, visible_json};
-use crate::typed;
+use crate::value_parsers;
 
 /// Commands on structured data.
 #[derive(Debug, Subcommand)]
@@ -50,7 +50,7 @@ pub(crate) struct DagGetArguments {
 #[command(after_help = PUT_AFTER_HELP)]
 pub(crate) struct DagPutArguments {
     /// The file that contains the value, or `-` for standard input
-    #[arg(value_name = "FILE", default_value = "-", value_parser = typed::path())]
+    #[arg(value_name = "FILE", default_value = "-", value_parser = value_parsers::path())]
     file: PathBuf,
     /// The codec of the input: dag-json, dag-cbor, dag-jose, dag-pb or raw
     #[arg(long, default_value = "dag-json", value_parser = codec_named)]
@@ -63,10 +63,10 @@ pub(crate) struct DagPutArguments {
 }
 
 fn codec_named(text: &str) -> Result<Codec, ParseCodecError> {
-    if typed::word::<String>(text).is_ok_and(|name| name == "dag-jose") {
+    if value_parsers::word::<String>(text).is_ok_and(|name| name == "dag-jose") {
         Ok(dag_jose::CODEC)
     } else {
-        typed::word(text)
+        value_parsers::word(text)
     }
 }
 

@@ -19,14 +19,14 @@ use crate::exit::{Exit, CommandError};
 use crate::interrupt::terminate_at_hang_up;
 use crate::local_http::PortArguments;
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 
 /// The options of `dev`.
 #[derive(Debug, Args)]
 #[command(long_about = None, after_help = AFTER_HELP)]
 pub(crate) struct DevArguments {
     /// The directory with the data of all nodes; the first start creates it
-    #[arg(long, default_value = "blockraft-dev", value_parser = typed::path())]
+    #[arg(long, default_value = "blockraft-dev", value_parser = value_parsers::path())]
     dir: PathBuf,
     /// The UDP port of node 1 for members and clients; the other nodes use the following ports [default: 4001]
     #[arg(long, value_name = "PORT", value_parser = value_parser!(u16).range(1..))]

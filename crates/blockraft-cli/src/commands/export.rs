@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal};
 use blockraft_files::dag::path::ContentPath;
 use blockraft_files::internal::{CidMap, MemoryBudget};
 use blockraft_files::{ExportError, export_large, resolve};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use clap::Args;
 use tokio::io::BufWriter;
 

@@ -5,7 +5,7 @@ use blockraft_client::ClientAccess;
 use blockraft_files::dag::entry::Entry;
 use blockraft_files::dag::path::ContentPath;
 use blockraft_files::{Content, OpenError, list, open, resolve};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use clap::{Args, Subcommand};
 use futures::StreamExt;
 use serde_json::json;

@@ -5,7 +5,7 @@
 use blockraft_client::Unavailable;
 use blockraft_protocol::health::{ProblemKind, HealthVerdict};
 
-use crate::commands::status::asked::reports;
+use crate::commands::status::responses::reports;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;

@@ -9,13 +9,13 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use crate::commands::pin::failure;
-use crate::commands::status::asked::{has_lost_blocks, reports};
+use crate::commands::status::responses::{has_lost_blocks, reports};
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::size;
-use crate::tally::BlockCounter;
-use crate::typed;
+use crate::block_counter::BlockCounter;
+use crate::value_parsers;
 
 /// Count the blocks that no pin covers, or remove them.
 ///
@@ -29,7 +29,7 @@ pub(crate) struct GcArguments {
     #[arg(long)]
     remove: bool,
     /// How long to wait each time that pins or imports in progress block garbage collection
-    #[arg(long, value_name = "SECONDS", default_value_t = 300, value_parser = typed::seconds(0..=u64::MAX))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 300, value_parser = value_parsers::seconds(0..=u64::MAX))]
     wait: u64,
     #[command(flatten)]
     connection: ConnectionArguments,

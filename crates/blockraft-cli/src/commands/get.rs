@@ -11,7 +11,7 @@ use blockraft_blocks::{Cid, Codec};
 use blockraft_client::{Client, Consistency, GetError};
 use blockraft_files::dag::path::ContentPath;
 use blockraft_files::disk::{DownloadTarget, Existing, RestoreError};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use clap::Args;
 use futures::StreamExt;
 use serde_json::{Value, json};
@@ -21,8 +21,8 @@ use crate::exit::{Exit, CommandError, causes, of_unavailable};
 use crate::interrupt::interruptible;
 use crate::output::{OutputFormat, Output};
 use crate::output_file::{self, OutputStream};
-use crate::reach::Reachability;
-use crate::typed;
+use crate::reachability::Reachability;
+use crate::value_parsers;
 
 /// Download a file or directory.
 ///
@@ -36,7 +36,7 @@ pub(crate) struct GetArguments {
     wanted: Vec<GetTarget>,
     /// The output path, or `-` for standard output. By default, the file of a bare CID goes to standard output, and
     /// anything else is named after the last component of its path
-    #[arg(short, long, visible_alias = "out", value_name = "FILE", value_parser = typed::path())]
+    #[arg(short, long, visible_alias = "out", value_name = "FILE", value_parser = value_parsers::path())]
     output: Option<PathBuf>,
     /// Overwrite an existing file
     #[arg(short, long)]

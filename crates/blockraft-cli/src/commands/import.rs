@@ -10,26 +10,26 @@ use blockraft_client::Client;
 use blockraft_files::dag::car::{CarError, CarOptions, CarProblem};
 use blockraft_files::dag::links::LinksLimits;
 use blockraft_files::{ImportError, ImportSummary, MissingError, MissingLimits, import, missing};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use clap::{ArgGroup, Args};
 use serde_json::json;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::commands::full_disks;
 use crate::commands::reference::{parse_name, warn_of_redirects};
-use crate::commands::status::asked::has_lost_blocks;
+use crate::commands::status::responses::has_lost_blocks;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, CommandError, causes};
 use crate::file_failure::file_failure;
-use crate::keeping::ImportSession;
+use crate::import_session::ImportSession;
 use crate::kubo_keys::KuboKeys;
 use crate::migration;
-use crate::migration::carrier::{BlockCopier, RunMode};
+use crate::migration::block_copier::{BlockCopier, RunMode};
 use crate::migration::credentials::KuboCredentials;
-use crate::migration::remainder::{self, KeyReporting};
+use crate::migration::not_migrated::{self, KeyReporting};
 use crate::output::Output;
 use crate::progress::TransferProgress;
-use crate::{size, typed, versions};
+use crate::{size, value_parsers, versions};
 
 /// Put the blocks of CAR files, of standard input or of a Kubo, and print the roots.
 ///
@@ -49,7 +49,7 @@ pub(crate) struct ImportArguments {
     credentials: KuboCredentials,
     /// Migrate the pins of an IPFS Cluster instead, from the output of `ipfs-cluster-service state export` (`-` for
     /// standard input). Repeat --from for each of its Kubo nodes
-    #[arg(long, value_name = "FILE", requires = "from", conflicts_with_all = ["files", "no_pin", "reference", "keep"], value_parser = typed::path())]
+    #[arg(long, value_name = "FILE", requires = "from", conflicts_with_all = ["files", "no_pin", "reference", "keep"], value_parser = value_parsers::path())]
     pinset: Option<PathBuf>,
     #[command(flatten)]
     keys: KuboKeys,
@@ -113,7 +113,7 @@ async fn take_over(client: &Client, arguments: &ImportArguments, output: &mut Ou
     let effect = if arguments.dry_run { RunMode::DryRun } else { RunMode::Move };
     // A repository in --from gets both steps later.
     if let Some(repository) = keys.repository().filter(|path| from.iter().all(|from| Path::new(from) != *path)) {
-        remainder::of_restrictions(repository, output);
+        not_migrated::of_restrictions(repository, output);
         Box::pin(migration::denylists::migrate(client, effect, repository, output)).await?;
     }
     let exit = keys.bring(effect, client, connection, output).await?;

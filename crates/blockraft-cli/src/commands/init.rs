@@ -15,14 +15,14 @@ use serde_json::{Value, json};
 use crate::exit::{Exit, CommandError};
 use crate::local_http::{HttpPorts, PortArguments, successive};
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 
 /// The options of `init`.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP, mut_group("PortArguments", |ports| ports.requires("http")))]
 pub(crate) struct InitArguments {
     /// The directory to create; an existing one must be empty
-    #[arg(long, default_value = "blockraft-data", value_parser = typed::path())]
+    #[arg(long, default_value = "blockraft-data", value_parser = value_parsers::path())]
     dir: PathBuf,
     /// How many members the new cluster has: 1, 3, 5 or 7 [default: 3, or the number of addresses]
     #[arg(long)]

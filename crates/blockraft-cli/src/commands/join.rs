@@ -11,17 +11,17 @@ use serde_json::json;
 
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 
 /// Make the data directory of an invited node.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct JoinArguments {
     /// The join token file written by `blockraft members invite`
-    #[arg(long, value_name = "FILE", value_parser = typed::path())]
+    #[arg(long, value_name = "FILE", value_parser = value_parsers::path())]
     token: PathBuf,
     /// The data directory to create. It must be empty or not exist
-    #[arg(long, value_name = "DIR", value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", value_parser = value_parsers::path())]
     data: PathBuf,
 }
 

@@ -5,7 +5,7 @@ mod from_backup;
 use std::path::PathBuf;
 
 use blockraft_client::{ClusterKey, KeyChange, KeySet, NodeId, SELF_KEY, SwarmError, SwarmFailureKind};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -15,7 +15,7 @@ use crate::exit::{Exit, CommandError, causes};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::swarm_failure::{CONFLICT_HINT, exit_of, nodes, swarm_failure};
-use crate::{key_file, kubo_keys, typed};
+use crate::{key_file, kubo_keys, value_parsers};
 
 /// Keys for IPNS names. Each member with a swarm keeps them as files; only encrypted backups include them.
 #[derive(Debug, Subcommand)]
@@ -41,7 +41,7 @@ pub(crate) enum KeyCommand {
 #[derive(Debug, Args)]
 pub(crate) struct GenArguments {
     /// The name of the key
-    #[arg(value_parser = typed::name::<String>)]
+    #[arg(value_parser = value_parsers::name::<String>)]
     name: String,
     #[command(flatten)]
     connection: ConnectionArguments,
@@ -51,10 +51,10 @@ pub(crate) struct GenArguments {
 #[command(after_help = IMPORT_HELP)]
 pub(crate) struct ImportArguments {
     /// The name of the key. With --backup, it may be an IPNS name, and defaults to all keys
-    #[arg(value_parser = typed::name::<String>, required_unless_present = "backup")]
+    #[arg(value_parser = value_parsers::name::<String>, required_unless_present = "backup")]
     name: Option<String>,
     /// The private key file, or `-` for standard input
-    #[arg(value_parser = typed::path(), required_unless_present = "backup")]
+    #[arg(value_parser = value_parsers::path(), required_unless_present = "backup")]
     file: Option<PathBuf>,
     #[command(flatten)]
     saved: BackupArguments,
@@ -65,10 +65,10 @@ pub(crate) struct ImportArguments {
 #[derive(Debug, Args)]
 pub(crate) struct ExportArguments {
     /// The name of the key
-    #[arg(value_parser = typed::name::<String>)]
+    #[arg(value_parser = value_parsers::name::<String>)]
     name: String,
     /// Write to this new file, readable only by its owner, instead of to standard output
-    #[arg(short, long, visible_alias = "out", value_name = "FILE", value_parser = typed::path())]
+    #[arg(short, long, visible_alias = "out", value_name = "FILE", value_parser = value_parsers::path())]
     output: Option<PathBuf>,
     #[command(flatten)]
     keys: KeysArguments,
@@ -77,7 +77,7 @@ pub(crate) struct ExportArguments {
 #[derive(Debug, Args)]
 pub(crate) struct CopyArguments {
     /// The name of the key. Defaults to all keys
-    #[arg(value_parser = typed::name::<String>)]
+    #[arg(value_parser = value_parsers::name::<String>)]
     name: Option<String>,
     #[command(flatten)]
     connection: ConnectionArguments,
@@ -86,10 +86,10 @@ pub(crate) struct CopyArguments {
 #[derive(Debug, Args)]
 pub(crate) struct RenameArguments {
     /// The current name of the key
-    #[arg(value_parser = typed::name::<String>)]
+    #[arg(value_parser = value_parsers::name::<String>)]
     name: String,
     /// The new name
-    #[arg(value_parser = typed::name::<String>)]
+    #[arg(value_parser = value_parsers::name::<String>)]
     new_name: String,
     #[command(flatten)]
     keys: KeysArguments,
@@ -98,7 +98,7 @@ pub(crate) struct RenameArguments {
 #[derive(Debug, Args)]
 pub(crate) struct RmArguments {
     /// The name of the key, or the IPNS name of a lost key
-    #[arg(value_parser = typed::name::<String>)]
+    #[arg(value_parser = value_parsers::name::<String>)]
     name: String,
     #[command(flatten)]
     keys: KeysArguments,

@@ -9,7 +9,7 @@ use blockraft_client::{Client, Consistency, DagError, ReferenceChange};
 use blockraft_input::text;
 use blockraft_server::certificates::CaDirectory;
 use blockraft_server::internal::client_records::{keys_to_revoke, members_without_records};
-use blockraft_server::lost_keys::{LOST_KEYS, LOST_KEYS_MAX, RevokedKeyRecord, holder, key_of, reference_name};
+use blockraft_server::revoked_keys::{LOST_KEYS, LOST_KEYS_MAX, RevokedKeyRecord, holder, key_of, reference_name};
 use blockraft_transport_quic::{ClientName, KeyFingerprint, held_certificates};
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -18,7 +18,7 @@ use crate::commands::pin::failure;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, CommandError, causes};
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 
 /// Refuse keys that somebody else may have, such as those of a stolen laptop.
 #[derive(Debug, Subcommand)]
@@ -38,11 +38,11 @@ pub(crate) struct AddArguments {
     #[arg(value_name = "NAME|FINGERPRINT", required_unless_present = "certificate", value_parser = named)]
     whose: Option<KeySelector>,
     /// Revoke the key of this certificate file, such as a node's node.pem
-    #[arg(long, value_name = "FILE", conflicts_with = "whose", value_parser = typed::path())]
+    #[arg(long, value_name = "FILE", conflicts_with = "whose", value_parser = value_parsers::path())]
     certificate: Option<PathBuf>,
     /// The CA directory that `init` created, or a member's volume. Its client keys are revoked with those that the
     /// cluster has recorded
-    #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = value_parsers::path())]
     ca: PathBuf,
     /// Revoke the key even if a member or this client is using it
     #[arg(long)]
@@ -297,10 +297,10 @@ fn shown(holder: &str) -> Option<&str> {
 }
 
 fn named(text: &str) -> Result<KeySelector, String> {
-    if let Ok(key) = typed::name(text) {
+    if let Ok(key) = value_parsers::name(text) {
         return Ok(KeySelector::Key(key));
     }
-    typed::name(text).map(KeySelector::Client).map_err(|_| "expected a client's name or 64 hexadecimal digits".to_owned())
+    value_parsers::name(text).map(KeySelector::Client).map_err(|_| "expected a client's name or 64 hexadecimal digits".to_owned())
 }
 
 const AFTER_HELP: &str = "\

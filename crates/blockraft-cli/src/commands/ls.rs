@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::connection::{ConnectionArguments, ConsistencyArgument};
 use crate::exit::{Exit, CommandError, causes, of_unavailable};
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 
 /// List all blocks.
 ///
@@ -22,7 +22,7 @@ pub(crate) struct LsArguments {
     #[arg(long, value_name = "COUNT")]
     limit: Option<usize>,
     /// The codec of the printed CIDs. Blocks are stored by hash, without their original codec
-    #[arg(long, default_value = "raw", value_parser = typed::word::<Codec>)]
+    #[arg(long, default_value = "raw", value_parser = value_parsers::word::<Codec>)]
     codec: Codec,
     /// Print only CIDs
     #[arg(short, long)]

@@ -11,7 +11,7 @@ use std::time::Duration;
 use blockraft_client::status::furthest;
 use blockraft_client::{BucketPhase, ChangeMembersError, ChangeMembersOutcome, Client, MemberAddress};
 use blockraft_input::shell::ShellCommand;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_protocol::client::{MemberKind, NodeStatus};
 use blockraft_protocol::health::member_problems;
 use blockraft_server::address::{self, ip_of, is_dialable, listening_for};
@@ -19,7 +19,7 @@ use blockraft_server::certificates::CaDirectory;
 use blockraft_server::data_dir::NodeFile;
 use blockraft_server::internal::recorded_names;
 use blockraft_server::token::JoinToken;
-use blockraft_server::whereabouts::{self, MemberAddresses};
+use blockraft_server::address_file::{self, MemberAddresses};
 use blockraft_transport::PeerAddress;
 use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_types::{ChangeRefusal, Incarnation, MembershipChange, NodeId};
@@ -33,7 +33,7 @@ use crate::commands::can_stop::{self, CanStopArguments};
 use crate::commands::members::data_loss::{DataLoss, LAST_COPY_HINT};
 use crate::commands::relocate::{self, RelocateArguments};
 use crate::commands::renew::{self, RenewArguments};
-use crate::commands::status::asked::{buckets, newest_bucket, of_leader, reports};
+use crate::commands::status::responses::{buckets, newest_bucket, of_leader, reports};
 use crate::commands::transfer::{self, TransferArguments};
 use crate::commands::{copying, listen_setting, only_keys};
 use crate::connection::ConnectionArguments;
@@ -41,7 +41,7 @@ use crate::exit::{Exit, CommandError, causes, of_unavailable};
 use crate::member_name::IdOrName;
 use crate::output::Output;
 use crate::size;
-use crate::typed;
+use crate::value_parsers;
 
 /// Show and change the members of the cluster. Every change is safe to repeat.
 #[derive(Debug, Subcommand)]
@@ -90,13 +90,13 @@ pub(crate) struct InviteArguments {
     address: PeerAddress,
     /// The directory with the CA key: the one that `init` created, or the volume of a member that was started with a
     /// cluster secret
-    #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = value_parsers::path())]
     ca: PathBuf,
     /// The token file to write. Keep it secret: it contains the node's private key
-    #[arg(long, visible_alias = "output", value_name = "FILE", value_parser = typed::path())]
+    #[arg(long, visible_alias = "output", value_name = "FILE", value_parser = value_parsers::path())]
     out: PathBuf,
     /// How long the token is valid, such as 24 (hours) or 7d
-    #[arg(long, value_name = "HOURS", default_value_t = 24, value_parser = typed::hours(1..=8_760))]
+    #[arg(long, value_name = "HOURS", default_value_t = 24, value_parser = value_parsers::hours(1..=8_760))]
     valid: u64,
     #[command(flatten)]
     connection: ConnectionArguments,
@@ -120,7 +120,7 @@ pub(crate) struct AddArguments {
 #[derive(Debug, Args)]
 pub(crate) struct MoveArguments {
     /// The member's data directory. The member may be running
-    #[arg(long, value_name = "DIR", value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", value_parser = value_parsers::path())]
     data: PathBuf,
     /// The member's new address
     #[arg(long, value_name = "HOST:PORT", value_parser = address::parse)]
@@ -317,7 +317,7 @@ async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<E
     if exit == Exit::Done {
         let moved = MemberAddress { node: file.node, address: address.clone() };
         keep_up(&client, connection, Some(moved), output).await;
-        whereabouts::tell(data, &MemberAddresses::from([(file.node, address.clone())])).map_err(|error| {
+        address_file::tell(data, &MemberAddresses::from([(file.node, address.clone())])).map_err(|error| {
             CommandError::failed("the members know the new address, and the data directory doesn't", &error)
                 .hint("run the command again, or set the address with `blockraft serve --listen`")
         })?;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_client::{IpnsKey, KeySet, RecordTimes, SELF_KEY, SwarmError, SwarmFailureKind};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_input::{duration, value};
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -13,7 +13,7 @@ use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, CommandError, causes};
 use crate::output::Output;
 use crate::swarm_failure::{nodes, swarm_failure};
-use crate::typed;
+use crate::value_parsers;
 
 /// An IPNS name follows a reference: each `ref set` reaches the IPFS network within seconds.
 #[derive(Debug, Subcommand)]
@@ -50,7 +50,7 @@ pub(crate) struct PublishArguments {
 #[derive(Debug, Args)]
 pub(crate) struct KeyArguments {
     /// The name of the key, as in `blockraft key list`
-    #[arg(short, long, value_name = "NAME", value_parser = typed::name::<String>)]
+    #[arg(short, long, value_name = "NAME", value_parser = value_parsers::name::<String>)]
     key: String,
     #[command(flatten)]
     keys: KeysArguments,
@@ -97,7 +97,7 @@ pub(crate) async fn run(command: NameCommand, output: &mut Output) -> Result<Exi
 async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Output) -> Result<(), CommandError> {
     let PublishArguments { reference, lifetime, ttl, sequence, allow_offline, key: KeyArguments { key, .. } } =
         arguments;
-    typed::warn_of_label(reference, output);
+    value_parsers::warn_of_label(reference, output);
     let mut lacking = keys.get(key).map_err(|error| swarm_failure(&error))?.lacking.clone();
     if key != SELF_KEY {
         // The warning below covers a failed copy.

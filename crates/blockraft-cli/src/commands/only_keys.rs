@@ -1,7 +1,7 @@
 //! Warns of IPNS keys that leave the cluster with a member.
 
 use blockraft_client::{Client, NodeId, SELF_KEY};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 
 use crate::output::Output;
 

@@ -2,7 +2,7 @@
 
 use blockraft_catalog::Owner;
 use blockraft_client::{ListedOwner, OwnerUpdate};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -12,7 +12,7 @@ use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::size;
-use crate::typed;
+use crate::value_parsers;
 
 /// An owner is a user of the cluster, with pins, tokens and a quota of its own.
 #[derive(Debug, Subcommand)]
@@ -59,7 +59,7 @@ pub(crate) struct LsArguments {
 #[derive(Debug, Args)]
 pub(crate) struct OwnerArguments {
     /// The owner's name: 1 to 64 characters from a-z A-Z 0-9 - . _ @
-    #[arg(value_name = "OWNER", value_parser = typed::name::<Owner>)]
+    #[arg(value_name = "OWNER", value_parser = value_parsers::name::<Owner>)]
     owner: Owner,
     #[command(flatten)]
     connection: ConnectionArguments,

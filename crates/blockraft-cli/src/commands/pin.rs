@@ -16,7 +16,7 @@ use blockraft_client::{
 };
 use blockraft_files::dag::path::ContentPath;
 use blockraft_files::{PinningImport, resolve};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_protocol::client::PinSearch;
 use blockraft_protocol::client::swarm::ORIGINS_MAX;
 use clap::{Args, Subcommand};
@@ -32,10 +32,10 @@ use crate::exit::{Exit, CommandError, causes, of_graph};
 use crate::file_failure::file_failure;
 use crate::interrupt::{await_imports_of, interruptible};
 use crate::output::{OutputFormat, Output};
-use crate::reach::Reachability;
+use crate::reachability::Reachability;
 use crate::removals::{PinRemovals, is_same_root};
-use crate::tally::BlockCounter;
-use crate::typed;
+use crate::block_counter::BlockCounter;
+use crate::value_parsers;
 use crate::versions::remark_on_keeper;
 
 /// Pins protect blocks from deletion and garbage collection. A recursive pin covers a whole DAG.
@@ -101,7 +101,7 @@ pub(crate) struct PinArguments {
     #[arg(long)]
     direct: bool,
     /// The owner of the pins. Without this option, rm leaves the pins of owners alone
-    #[arg(long, value_name = "OWNER", value_parser = typed::name::<Owner>)]
+    #[arg(long, value_name = "OWNER", value_parser = value_parsers::name::<Owner>)]
     owner: Option<Owner>,
     /// A name for the pins; each name makes a separate pin. For rm: remove only the pins with this name
     #[arg(long, value_name = "TEXT", value_parser = parse_name)]
@@ -125,7 +125,7 @@ pub(crate) struct PinLsArguments {
     #[arg(long, value_name = "TEXT", value_parser = parse_name, conflicts_with = "cids")]
     search: Option<String>,
     /// List only the pins of this owner
-    #[arg(long, value_name = "OWNER", value_parser = typed::name::<Owner>, conflicts_with = "cids")]
+    #[arg(long, value_name = "OWNER", value_parser = value_parsers::name::<Owner>, conflicts_with = "cids")]
     owner: Option<Owner>,
     /// List only pins that cannot make progress, in the --long format and with the reason
     #[arg(long, conflicts_with = "cids")]
@@ -144,12 +144,12 @@ pub(crate) async fn run(command: PinCommand, output: &mut Output) -> Result<Exit
     if let PinCommand::Rm { pins: PinArguments { name: Some(name), .. }, .. }
     | PinCommand::Ls(PinLsArguments { name: Some(name), .. }) = &command
     {
-        typed::warn_of_label(name, output);
+        value_parsers::warn_of_label(name, output);
     }
     match command {
         PinCommand::Add(PinAddArguments { meta, expires, fetch, origins, pins }) => {
             let expires = expires.unwrap_or(Expiry::Never);
-            typed::check_label(pins.name.as_deref().unwrap_or_default()).map_err(CommandError::usage)?;
+            value_parsers::check_label(pins.name.as_deref().unwrap_or_default()).map_err(CommandError::usage)?;
             values::warn_of_repeated_keys("--meta", &meta, output);
             let options = PinOptions::new(pins.extent()).named(pins.name.clone().unwrap_or_default());
             let options = meta.into_iter().fold(options, |options, (key, value)| options.with_meta(key, value));

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, Codec, HashCode};
 use blockraft_client::{Client, OnUnknownOutcome, PutError, PutOutcome};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use clap::Args;
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
@@ -21,7 +21,7 @@ use crate::exit::{Exit, CommandError, causes, of_unavailable};
 use crate::output::Output;
 use crate::progress::TransferProgress;
 use crate::size;
-use crate::typed;
+use crate::value_parsers;
 
 use self::batches::{BatchStream, PieceBatch};
 use self::pieces::{FilePiece, PieceError};
@@ -44,10 +44,10 @@ pub(crate) struct PutArguments {
     #[arg(long, value_name = "SIZE", value_parser = size::parse)]
     chunk: Option<u64>,
     /// The codec of the data: raw, dag-pb, dag-cbor, dag-json, cbor, json or a number such as 0x55
-    #[arg(long, default_value = "raw", value_parser = typed::word::<Codec>)]
+    #[arg(long, default_value = "raw", value_parser = value_parsers::word::<Codec>)]
     codec: Codec,
     /// The hash function: sha2-256, sha2-512, sha3-256, blake3 or blake2b-256
-    #[arg(long, default_value = "sha2-256", value_parser = typed::word::<HashCode>)]
+    #[arg(long, default_value = "sha2-256", value_parser = value_parsers::word::<HashCode>)]
     hash: HashCode,
     /// The number of concurrent requests. Each carries one large block or many small ones
     #[arg(short, long, default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=256))]
@@ -213,7 +213,7 @@ impl std::fmt::Display for PutTotals {
 }
 
 fn check(arguments: &PutArguments) -> Result<(), CommandError> {
-    typed::check_stdin_once(&arguments.files)?;
+    value_parsers::check_stdin_once(&arguments.files)?;
     match arguments.chunk {
         Some(0) => Err(CommandError::usage("--chunk must be at least 1 byte")),
         Some(_) if arguments.codec != Codec::RAW => {

@@ -9,13 +9,13 @@ use serde_json::json;
 
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct RebuildCatalogArguments {
     /// The data directory or volume of the stopped node
-    #[arg(long, value_name = "DIR", value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", value_parser = value_parsers::path())]
     data: PathBuf,
 }
 

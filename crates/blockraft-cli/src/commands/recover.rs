@@ -17,7 +17,7 @@ use crate::commands::pin::expiry;
 use crate::exit::{Exit, CommandError};
 use crate::member_name::{IdOrName, legend};
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 
 /// Go on with one stopped node when a majority of the voters is permanently lost; without --accept-data-loss, only compare
 /// data directories.
@@ -25,7 +25,7 @@ use crate::typed;
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct RecoverArguments {
     /// The data directory or volume of a stopped node. Repeat it to compare nodes; give it once to recover
-    #[arg(long, value_name = "DIR", required = true, value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", required = true, value_parser = value_parsers::path())]
     data: Vec<PathBuf>,
     /// The ids or names of the permanently lost nodes, such as 2,3 or db-2,db-3
     #[arg(long, value_name = "MEMBERS", value_delimiter = ',', requires = "accept_data_loss")]

@@ -10,7 +10,7 @@ use blockraft_client::{Client, Consistency, DagError, Import, Reference, Referen
 use blockraft_files::dag::path::ContentPath;
 use blockraft_http::{is_symbolic_link, redirects_warnings};
 use blockraft_input::shell::ShellCommand;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
@@ -20,8 +20,8 @@ use crate::exit::{Exit, CommandError, causes, of_graph};
 use crate::output::{OutputFormat, Output};
 use crate::removals::PinRemovals;
 use crate::span::utc;
-use crate::tally::BlockCounter;
-use crate::typed;
+use crate::block_counter::BlockCounter;
+use crate::value_parsers;
 use crate::versions::{self, StagingPin};
 
 /// A reference is a stable name for a changing CID, like a branch in Git.
@@ -125,7 +125,7 @@ pub(crate) async fn run(command: RefCommand, output: &mut Output) -> Result<Exit
 
 async fn list(arguments: RefLsArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let RefLsArguments { prefix, consistency, connection } = arguments;
-    typed::warn_of_label(&prefix, output);
+    value_parsers::warn_of_label(&prefix, output);
     let client = connection.connect().await?;
     let mut after: Option<String> = None;
     loop {
@@ -157,7 +157,7 @@ enum ReferenceView {
 
 async fn get(arguments: RefGetArguments, shown: ReferenceView, output: &mut Output) -> Result<Exit, CommandError> {
     let RefGetArguments { name, consistency, connection } = arguments;
-    typed::warn_of_label(&name, output);
+    value_parsers::warn_of_label(&name, output);
     let client = connection.connect().await?;
     let found = client.reference(&name, consistency.get()).await.map_err(|error| failure(&error))?;
     let times = match shown {
@@ -284,7 +284,7 @@ async fn pin_and_move(
 
 async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<Exit, CommandError> {
     let RefKeepArguments { name, versions, connection } = arguments;
-    typed::warn_of_label(&name, output);
+    value_parsers::warn_of_label(&name, output);
     let (client, shown) = (connection.connect().await?, escaped(&name));
     let target = current(&client, &name).await?;
     if let Some(versions) = versions {
@@ -324,7 +324,7 @@ async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<Exit, 
     let client = arguments.connection.connect().await?;
     let (mut exit, mut deleted) = (Exit::Done, Vec::new());
     for name in &arguments.names {
-        typed::warn_of_label(name, output);
+        value_parsers::warn_of_label(name, output);
         let removals = PinRemovals::of_versions(&client, name, output).await;
         match change(&client, None, name, ExpectedCid::Anything, None).await {
             Ok(before) => {
@@ -473,7 +473,7 @@ fn object(name: &str, setting: &ReferenceVersion) -> Value {
 
 /// Parses the name of a reference that users may set.
 pub(crate) fn parse_name(text: &str) -> Result<String, String> {
-    typed::check_label(text)?;
+    value_parsers::check_label(text)?;
     parse_stored_name(text)
 }
 

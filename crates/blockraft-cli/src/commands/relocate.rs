@@ -7,7 +7,7 @@ use blockraft_input::value;
 use blockraft_server::address;
 use blockraft_server::data_dir::{DataDir, DataDirError};
 use blockraft_server::recover::survey;
-use blockraft_server::whereabouts::{self, MemberAddresses};
+use blockraft_server::address_file::{self, MemberAddresses};
 use blockraft_transport::PeerAddress;
 use blockraft_types::NodeId;
 use clap::Args;
@@ -16,7 +16,7 @@ use serde_json::json;
 use crate::commands::listen_setting;
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 
 /// Tell stopped nodes and client folders the new addresses of members: for a cluster that moves as a whole.
 #[derive(Debug, Args)]
@@ -26,10 +26,10 @@ pub(crate) struct RelocateArguments {
     #[arg(value_name = "ID=HOST:PORT", value_parser = parse_move, required = true)]
     moves: Vec<(NodeId, PeerAddress)>,
     /// The data directory of a stopped node; may be repeated
-    #[arg(long, value_name = "DIR", required_unless_present = "client", value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", required_unless_present = "client", value_parser = value_parsers::path())]
     data: Vec<PathBuf>,
     /// A directory with client credentials; may be repeated
-    #[arg(long, value_name = "DIR", value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", value_parser = value_parsers::path())]
     client: Vec<PathBuf>,
 }
 
@@ -41,7 +41,7 @@ pub(super) fn run(arguments: &RelocateArguments, output: &mut Output) -> Result<
     let clients = client.iter().map(|path| ClientConfig::load(path).map_err(|error| CommandError::load(&error)));
     let clients = clients.collect::<Result<Vec<_>, _>>()?;
     for (path, directory) in data.iter().zip(&nodes) {
-        whereabouts::tell(path, &moved)
+        address_file::tell(path, &moved)
             .map_err(|error| CommandError::failed(format_args!("telling {}", path.display()), &error))?;
         let node = directory.identity.node;
         let address = moved.get(&node).map(PeerAddress::as_str);

@@ -16,7 +16,7 @@ use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, CommandError};
 use crate::member_name::IdOrName;
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 use crate::validity;
 
 #[derive(Debug, Args)]
@@ -26,23 +26,23 @@ pub(crate) struct RenewArguments {
     #[arg(value_name = "MEMBER")]
     member: Option<IdOrName>,
     /// The member's data directory. The member may be running
-    #[arg(long, value_name = "DIR", value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", value_parser = value_parsers::path())]
     data: Option<PathBuf>,
     /// The directory with the CA key: the one that `init` created, or the volume of a member that was started with a
     /// cluster secret
-    #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", default_value = "blockraft-data", value_parser = value_parsers::path())]
     ca: PathBuf,
     /// The token file to write. Keep it secret: it contains the node's private key
-    #[arg(long, visible_alias = "output", value_name = "FILE", value_parser = typed::path())]
+    #[arg(long, visible_alias = "output", value_name = "FILE", value_parser = value_parsers::path())]
     out: Option<PathBuf>,
     /// How long the token is valid, such as 24 (hours) or 7d
-    #[arg(long, value_name = "HOURS", default_value_t = 24, conflicts_with = "data", value_parser = typed::hours(1..=8_760))]
+    #[arg(long, value_name = "HOURS", default_value_t = 24, conflicts_with = "data", value_parser = value_parsers::hours(1..=8_760))]
     valid: u64,
     /// The incarnation from the member's node.toml. Required if the member joined after bootstrap and is unreachable
     #[arg(long, value_name = "HEX", conflicts_with = "data")]
     incarnation: Option<Incarnation>,
     /// Install the certificate from this renewal token instead of signing one with --ca
-    #[arg(long, value_name = "FILE", conflicts_with = "ca", value_parser = typed::path())]
+    #[arg(long, value_name = "FILE", conflicts_with = "ca", value_parser = value_parsers::path())]
     token: Option<PathBuf>,
     #[command(flatten)]
     connection: ConnectionArguments,

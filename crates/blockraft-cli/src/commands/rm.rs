@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::connection::{ConnectionArguments, parse_cid};
 use crate::exit::{Exit, CommandError, causes, of_unavailable};
 use crate::output::{OutputFormat, Output};
-use crate::reach::Reachability;
+use crate::reachability::Reachability;
 use crate::versions::remark_on_keeper;
 
 /// Delete blocks.

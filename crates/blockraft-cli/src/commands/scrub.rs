@@ -9,7 +9,7 @@ use std::time::Duration;
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::{Client, InspectError};
 use blockraft_input::shell::ShellCommand;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_types::NodeId;
 use clap::Args;
 use futures::future::join_all;
@@ -17,7 +17,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use crate::commands::bucket::report;
-use crate::commands::status::asked::of_node;
+use crate::commands::status::responses::of_node;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;

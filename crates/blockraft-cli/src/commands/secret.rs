@@ -10,17 +10,17 @@ use serde_json::json;
 
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;
-use crate::{key_file, typed};
+use crate::{key_file, value_parsers};
 
 /// Make the secret with which members form a cluster on empty volumes.
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct SecretArguments {
     /// Write to this new file, readable only by its owner, instead of to standard output
-    #[arg(long, visible_alias = "output", value_name = "FILE", value_parser = typed::path())]
+    #[arg(long, visible_alias = "output", value_name = "FILE", value_parser = value_parsers::path())]
     out: Option<PathBuf>,
     /// Output the secret of an existing cluster, read from a member's volume or from the directory that `init` created
-    #[arg(long, value_name = "DIR", value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", value_parser = value_parsers::path())]
     ca: Option<PathBuf>,
 }
 

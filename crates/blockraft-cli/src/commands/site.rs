@@ -1,7 +1,7 @@
 //! `blockraft site`.
 
 use blockraft_client::{Client, Consistency};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_input::value;
 use blockraft_server::cluster_settings::{add_sites, list_sites, remove_site};
 use blockraft_server::internal::typed::refuse_secret;

@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::connection::{ConnectionArguments, ConsistencyArgument, parse_cid};
 use crate::exit::{Exit, CommandError, causes, of_unavailable};
 use crate::output::{OutputFormat, Output};
-use crate::reach::Reachability;
+use crate::reachability::Reachability;
 
 /// Say how long blocks are.
 #[derive(Debug, Args)]

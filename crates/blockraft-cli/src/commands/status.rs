@@ -1,6 +1,6 @@
 //! `blockraft status`.
 
-pub(crate) mod asked;
+pub(crate) mod responses;
 mod table;
 mod wait;
 
@@ -16,7 +16,7 @@ use blockraft_types::{LogIndex, LostTail, NodeId};
 use clap::Args;
 use serde_json::{Value, json};
 
-use self::asked::{QueriedMember, StatusResponses, ask, group};
+use self::responses::{QueriedMember, StatusResponses, ask, group};
 use self::table::TextTable;
 use self::wait::until_ready;
 use crate::commands::bucket::report;
@@ -27,7 +27,7 @@ use crate::output::{OutputFormat, Output};
 use crate::size;
 use crate::span;
 use crate::stage_times;
-use crate::typed;
+use crate::value_parsers;
 use crate::validity;
 
 /// Show whether the cluster is healthy, and the state of each node.
@@ -37,7 +37,7 @@ pub(crate) struct StatusArguments {
     #[command(flatten)]
     connection: ConnectionArguments,
     /// Wait until all nodes respond and agree on a leader (with --check: until healthy), at most this long
-    #[arg(long, value_name = "SECONDS", value_parser = typed::seconds(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", value_parser = value_parsers::seconds(1..=86_400))]
     wait: Option<u64>,
     /// Exit with 0 only if the cluster is healthy, with 8 if it is degraded, and with 9 if it has no quorum
     #[arg(long)]

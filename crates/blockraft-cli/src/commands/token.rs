@@ -21,7 +21,7 @@ use crate::exit::{Exit, CommandError};
 use crate::key_file::restrict_stdout;
 use crate::output::Output;
 use crate::size;
-use crate::typed;
+use crate::value_parsers;
 
 /// Make tokens for programs on other machines that use a node over HTTPS.
 #[derive(Debug, Subcommand)]
@@ -38,14 +38,14 @@ pub(crate) enum TokenCommand {
 #[derive(Debug, Args)]
 pub(crate) struct AddArguments {
     /// The token's name: 1 to 64 characters from a-z A-Z 0-9 - .
-    #[arg(value_name = "NAME", value_parser = typed::name::<TokenName>)]
+    #[arg(value_name = "NAME", value_parser = value_parsers::name::<TokenName>)]
     name: TokenName,
     /// Restrict the token to this owner (a user or tenant) and its pins. The owner is created if it does not exist
-    #[arg(long, value_name = "OWNER", value_parser = typed::name::<Owner>)]
+    #[arg(long, value_name = "OWNER", value_parser = value_parsers::name::<Owner>)]
     owner: Option<Owner>,
     /// The permission level: read, write (also upload files and pin those uploads), pin (also add and remove pins; the
     /// default with --owner), or admin (also delete)
-    #[arg(long, value_name = "SCOPE", value_parser = typed::word::<TokenScope>, required_unless_present = "owner")]
+    #[arg(long, value_name = "SCOPE", value_parser = value_parsers::word::<TokenScope>, required_unless_present = "owner")]
     scope: Option<TokenScope>,
     /// Allow the owner to update this reference; may be repeated
     #[arg(long = "ref", value_name = "NAME", value_parser = reference::parse_name, requires = "owner")]
@@ -73,7 +73,7 @@ pub(crate) struct LsArguments {
 #[derive(Debug, Args)]
 pub(crate) struct RmArguments {
     /// The token's name
-    #[arg(value_name = "NAME", value_parser = typed::name::<TokenName>)]
+    #[arg(value_name = "NAME", value_parser = value_parsers::name::<TokenName>)]
     name: TokenName,
     #[command(flatten)]
     connection: ConnectionArguments,

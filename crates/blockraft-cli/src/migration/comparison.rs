@@ -6,13 +6,13 @@ use std::hash::{BuildHasher, RandomState};
 
 use blockraft_blocks::Cid;
 use blockraft_client::{Client, CoveringPin, PinExtent, PinOptions, PinSearch};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
 use crate::exit::CommandError;
-use crate::migration::carrier::{BlockCopier, RunMode};
+use crate::migration::block_copier::{BlockCopier, RunMode};
 use crate::migration::foreign_pin::{ForeignPin, ForeignPinKind};
 use crate::migration::pin_list::PinList;
 use crate::output::{OutputFormat, Output};

@@ -3,19 +3,19 @@
 use std::fs::File;
 use std::path::PathBuf;
 
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_input::{text, value};
 use clap::Args;
 use multibase::Base;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::exit::CommandError;
-use crate::typed;
+use crate::value_parsers;
 
 #[derive(Debug, Args)]
 pub(crate) struct KuboCredentials {
     /// A file with the credentials for Kubo's RPC: `USER:PASSWORD`, a token, or an `AuthSecret` of Kubo's configuration
-    #[arg(long, value_name = "FILE", requires = "from", conflicts_with_all = ["files", "no_pin", "reference", "keep"], value_parser = typed::path())]
+    #[arg(long, value_name = "FILE", requires = "from", conflicts_with_all = ["files", "no_pin", "reference", "keep"], value_parser = value_parsers::path())]
     credentials_file: Option<PathBuf>,
 }
 

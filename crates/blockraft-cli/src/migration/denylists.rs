@@ -9,13 +9,13 @@ use std::path::{Path, PathBuf};
 
 use blockraft_client::Client;
 use blockraft_http::denylist::{Denylist, ParseDenylistError};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_input::text;
 use blockraft_server::cluster_settings::{self, ClusterSettingError, DENYLIST, VALUE_BYTES_MAX};
 
 use crate::commands::cluster_config::failure;
 use crate::exit::{Exit, CommandError};
-use crate::migration::carrier::RunMode;
+use crate::migration::block_copier::RunMode;
 use crate::output::Output;
 
 /// Stores the lists that a Kubo with this repository obeys. Call it before the first block is copied.

@@ -11,24 +11,24 @@ use blockraft_blocks::kubo_layout::names::{SHARDING, decode_key};
 use blockraft_blocks::kubo_layout::sharding;
 use blockraft_blocks::{Block, Cid, Multihash};
 use blockraft_client::PinOptions;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use serde_json::json;
 
 use crate::commands::pin::failure;
 use crate::exit::{Exit, CommandError, causes};
-use crate::migration::carrier::{BATCH, BlockCopier, RunMode};
+use crate::migration::block_copier::{BATCH, BlockCopier, RunMode};
 use crate::migration::denylists;
 use crate::migration::keep_list::KeepList;
-use crate::migration::remainder::{self, KeyReporting};
+use crate::migration::not_migrated::{self, KeyReporting};
 use crate::output::{OutputFormat, Output};
 use crate::size;
-use crate::tally::BlockCounter;
+use crate::block_counter::BlockCounter;
 
 pub(crate) async fn run(carrier: &BlockCopier<'_>, path: &Path, keys: KeyReporting, output: &mut Output) -> Result<Exit, CommandError> {
     let folder = find(path)?;
     let repository = folder.parent().filter(|_| folder.file_name().is_some());
     let repository = repository.map_or_else(|| folder.join(".."), Path::to_owned);
-    let has_filestore = remainder::of_repository(&repository, keys, output);
+    let has_filestore = not_migrated::of_repository(&repository, keys, output);
     Box::pin(denylists::migrate(carrier.client, carrier.effect, &repository, output)).await?;
     let uncounted = if has_filestore { ", not counting the filestore" } else { "" };
     carrier.during_import(take_all(carrier, &folder, uncounted, output)).await

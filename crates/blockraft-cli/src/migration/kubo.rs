@@ -9,24 +9,24 @@ use std::time::Duration;
 use blockraft_blocks::Cid;
 use blockraft_catalog::FOLDERS_PIN;
 use blockraft_client::{Client, DagError, PinExtent, PinOptions, PinOutcome};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
 use tokio::time::timeout;
 
 use crate::commands::pin::failure;
 use crate::commands::pin::outcome::extent_name;
-use crate::commands::status::asked::has_lost_blocks;
+use crate::commands::status::responses::has_lost_blocks;
 use crate::exit::{Exit, CommandError, causes};
-use crate::migration::carrier::{BlockCopier, RunMode, admin_refusal};
+use crate::migration::block_copier::{BlockCopier, RunMode, admin_refusal};
 use crate::migration::comparison::{ClusterPinMatch, DifferenceCounts, OwnedPins, compare};
-use crate::migration::descent::{DagCopier, CopyError};
-use crate::migration::folders::{MergeResult, is_barring, merge};
+use crate::migration::dag_copier::{DagCopier, CopyError};
+use crate::migration::mfs::{MergeResult, is_barring, merge};
 use crate::migration::foreign_pin::ForeignPin;
 use crate::migration::pin_list::PinList;
 use crate::migration::pinset;
 use crate::migration::preview::DryRunAccess;
-use crate::migration::remainder::{self, KeyReporting};
+use crate::migration::not_migrated::{self, KeyReporting};
 use crate::migration::rpc::{KuboRpc, RpcError};
 use crate::migration::sources::{OnSilence, BlockSearch, KuboSources};
 use crate::output::{OutputFormat, Output};
@@ -97,7 +97,7 @@ pub(crate) async fn run(
         Some(_) => failure,
     })?;
     output.flush()?;
-    remainder::of_kubos(rpcs, matches!(from, PinSource::Pinset(_)).then_some(&mut pins), keys, output).await?;
+    not_migrated::of_kubos(rpcs, matches!(from, PinSource::Pinset(_)).then_some(&mut pins), keys, output).await?;
 
     let (done, OutcomeCounts { pinned, present, skipped, failed, paths_left }) = (carrier.done(), counts);
     let amount = format!("{} in {} blocks", size::human(done.bytes), done.blocks);

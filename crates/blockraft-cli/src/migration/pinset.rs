@@ -16,7 +16,7 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{FOLDERS_PIN, Label, ORDER_NOTE};
 use blockraft_input::date;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use serde::Deserialize;
 use serde_json::Value;
 

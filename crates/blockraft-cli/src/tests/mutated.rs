@@ -10,7 +10,7 @@ use clap::FromArgMatches;
 use crate::cli::{self, Cli};
 use crate::commands::bucket::parse_target;
 use crate::connection::{parse_cid, parse_path};
-use crate::{ipfs_habits, typed, variables};
+use crate::{ipfs_hints, value_parsers, variables};
 
 #[test]
 fn mutated_option_values_give_a_command_or_a_refusal_without_a_password() {
@@ -40,10 +40,10 @@ fn mutated_option_values_give_a_command_or_a_refusal_without_a_password() {
         let Some((row, value)) = bytes.split_first() else { return false };
         let command = ["blockraft"].into_iter().chain(samples[usize::from(*row) % samples.len()].0.split(' '));
         let line = Vec::from_iter(command.map(Into::into).chain([OsStr::from_bytes(value).to_owned()]));
-        let matches = program.try_get_matches_from_mut(&line).map_err(typed::without_secrets);
+        let matches = program.try_get_matches_from_mut(&line).map_err(value_parsers::without_secrets);
         matches
             .inspect(|matches| drop(Cli::from_arg_matches(matches).unwrap()))
-            .map_err(|refusal| ipfs_habits::explain(&program, &line, &refusal).unwrap_or(refusal))
+            .map_err(|refusal| ipfs_hints::explain(&program, &line, &refusal).unwrap_or(refusal))
             .inspect_err(|refusal| assert!(!refusal.to_string().contains("me:hidden@"), "{refusal}"))
             .is_ok()
     });

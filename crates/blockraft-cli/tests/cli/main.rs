@@ -59,7 +59,7 @@ mod references;
 mod released;
 mod released_volumes;
 mod sessions;
-mod spellings;
+mod cid_versions;
 mod split_cars;
 mod stale_copies;
 mod swarm;

@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use crate::harness::Run;
 use crate::http_client::HttpClient;
-use crate::spellings::{CONTENT, add, after_collection, spellings};
+use crate::cid_versions::{CONTENT, add, after_collection, spellings};
 use crate::trio::{Trio, free_addresses};
 
 #[test]

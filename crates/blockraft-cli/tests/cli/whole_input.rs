@@ -7,7 +7,7 @@ use blockraft_blocks::{Block, Cid, HashCode};
 use blockraft_files::dag::directory::DirectoryBuilder;
 use blockraft_files::dag::entry::Entry;
 use blockraft_files::dag::metadata::Metadata;
-use blockraft_files::dag::recipe::UnixFsOptions;
+use blockraft_files::dag::unixfs_options::UnixFsOptions;
 use multibase::Base;
 use serde_json::json;
 

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::config::MemberAddress;
 use crate::dial::{Dialer, MemberConnection, Liveness};
-use crate::slot::MemberHandle;
+use crate::member_handle::MemberHandle;
 use crate::tests::scripted::{Cluster, Life, block, honest};
 use crate::unavailable::MemberFailureKind;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use blockraft_protocol::client::graph::PinId;
+use blockraft_protocol::client::dag::PinId;
 use blockraft_protocol::client::swarm::{
     FetchPhase, FetchStatus, IpnsKey, KEYS_MAX, PrivateKey, SwarmResult, SwarmFailureKind, SwarmOperation,
 };

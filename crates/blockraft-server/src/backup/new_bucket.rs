@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, ensure};
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{BlockTotals, BackfillProgress, ColdChange, ColdCommand, Epoch, BlockOffsets, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BlockTotals, BackfillProgress, ColdChange, ColdCommand, Epoch, BlockOffsets, CommandPosition, BucketTier};
 use blockraft_catalog::{ClusterVersion, Label, Names, RequestCommand};
 use blockraft_node::BucketOpener;
 use blockraft_node_core::tiering::{ColdError, BucketPrefix, TakeoverWait, TieringHost, PackUploader, inherit};

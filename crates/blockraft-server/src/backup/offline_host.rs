@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
-use blockraft_catalog::cold::{ColdChange, ColdCommand, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{ColdChange, ColdCommand, CommandPosition, BucketTier};
 use blockraft_catalog::{
     AnyCommand, AnyOutcome, BatchBuilder, BatchLimits, Catalog, DagCommand, DagOutcome, Request, Table,
 };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, PutOutcome};
-use blockraft_catalog::cold::{BlockTotals, BucketTier};
+use blockraft_catalog::tiering::{BlockTotals, BucketTier};
 use blockraft_files::{AccessError, BlockAccess};
 use blockraft_node_core::tiering::{ColdError, TieringHost, PackUploader};
 use tokio::sync::Mutex;

@@ -12,7 +12,7 @@ use blockraft_objects_s3::{S3Settings, Target};
 use parking_lot::Mutex;
 use tracing::warn;
 
-use crate::bucket::aside::{BucketThreads, ThreadedObjectStore};
+use crate::bucket::threads::{BucketThreads, ThreadedObjectStore};
 use crate::bucket::key_file::{self, KeyFile};
 
 /// The opener of a server, unless a program brings its own.

@@ -17,7 +17,7 @@ use tracing::{debug, warn};
 
 use crate::certificates::{ADMIN_FOLDER, CaDirectory, ISSUED};
 use crate::client_records::record::{COPY, CopiedRecord, IN_USE, KEYS, KeyRecord, encode_copy};
-use crate::lost_keys::LOST_KEYS;
+use crate::revoked_keys::LOST_KEYS;
 use crate::own_references::{self, ReferenceListing};
 use crate::{durable_file, file_access};
 
@@ -212,7 +212,7 @@ fn write_copy(volume: &Path, records: &[CopiedRecord]) -> Result<(), anyhow::Err
 }
 
 /// The most client keys that a cluster records, which is also the most that it can revoke.
-const RECORDS_MAX: usize = crate::lost_keys::LOST_KEYS_MAX;
+const RECORDS_MAX: usize = crate::revoked_keys::LOST_KEYS_MAX;
 
 /// The most records that a member adds before it counts again, and so the most by which it can exceed the limit.
 const ADDITIONS_MAX: usize = 100;

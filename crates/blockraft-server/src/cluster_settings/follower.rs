@@ -20,7 +20,7 @@ use tokio::task::{spawn_blocking, yield_now};
 use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
-use crate::cluster_settings::kept::{SettingsCache, LongDenylist};
+use crate::cluster_settings::cache::{SettingsCache, LongDenylist};
 use crate::cluster_settings::list_file::{FILE_RULE, index_key};
 use crate::cluster_settings::list_load::{DAMAGED, ListLoad, PAGES_MAX, interim_key};
 use crate::cluster_settings::reporter::{ListenerProblems, SettingsReporter};

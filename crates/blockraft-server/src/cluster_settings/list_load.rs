@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use crate::cluster_settings::kept::{LongDenylist, PLACEHOLDER};
+use crate::cluster_settings::cache::{LongDenylist, PLACEHOLDER};
 use crate::cluster_settings::list_file::{ListLayout, ListFile, appended};
 
 /// What a member needs to read one version of a list.

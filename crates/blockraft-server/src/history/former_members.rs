@@ -7,19 +7,19 @@ use std::path::Path;
 use blockraft_types::Membership;
 
 use crate::data_dir::{DataDir, DataDirError};
-use crate::whereabouts::{self, MemberAddresses};
+use crate::address_file::{self, MemberAddresses};
 
 /// Adds the other members of `before`, the configuration that a forced recovery has replaced.
 pub(crate) fn record(directory: &DataDir, before: &Membership) -> Result<(), DataDirError> {
     let mut former = read(directory.path());
-    former.extend(whereabouts::of_members(directory.path(), &directory.identity, before));
+    former.extend(address_file::of_members(directory.path(), &directory.identity, before));
     former.remove(&directory.identity.node);
-    whereabouts::write_file(directory.path().join(FILE), &former)
+    address_file::write_file(directory.path().join(FILE), &former)
 }
 
 /// The recorded addresses. A damaged file counts as empty, since the member list usually has them too.
 pub(crate) fn read(data_dir: &Path) -> MemberAddresses {
-    whereabouts::read_file(data_dir.join(FILE)).unwrap_or_default()
+    address_file::read_file(data_dir.join(FILE)).unwrap_or_default()
 }
 
 const FILE: &str = "former-members.toml";

@@ -23,10 +23,10 @@ use tracing::error;
 
 use crate::certificates::{ADMIN_FOLDER, CaDirectory};
 use crate::data_dir::NodeFile;
-use crate::formation::secret::ClusterSecret;
-use crate::formation::volume::MemberVolume;
+use crate::bootstrap::secret::ClusterSecret;
+use crate::bootstrap::volume::MemberVolume;
 use crate::history::former_members;
-use crate::{stored_fence, whereabouts};
+use crate::{stored_fence, address_file};
 
 /// A running node, and the files with which it reaches its former members.
 pub(crate) struct RecoveryGuard {
@@ -86,7 +86,7 @@ impl RecoveryGuard {
         let files = self.files.clone();
         let membership = self.node.memberships().borrow().membership.clone();
         let read = move || {
-            let current = whereabouts::of_members(&files.data_dir, &files.identity, &membership);
+            let current = address_file::of_members(&files.data_dir, &files.identity, &membership);
             let mut seen: BTreeSet<String> = current.values().map(ToString::to_string).collect();
             let mut addresses = addresses(&files);
             addresses.retain(|address| seen.insert(address.to_string()));
@@ -130,7 +130,7 @@ fn supersedes(former: &MemberReport, own: &MemberReport) -> bool {
 impl ConnectionFiles {
     /// The record of a recovery is missing if an older release has made it, or another member.
     fn known_addresses(&self) -> Vec<PeerAddress> {
-        let first = whereabouts::of_members(&self.data_dir, &self.identity, &self.identity.genesis());
+        let first = address_file::of_members(&self.data_dir, &self.identity, &self.identity.genesis());
         let listed = MemberVolume::listed_around(&self.data_dir).unwrap_or_default();
         let listed = listed.into_values().filter_map(|address| address.parse().ok());
         former_members::read(&self.data_dir).into_values().chain(first.into_values()).chain(listed).collect()

@@ -7,7 +7,7 @@ use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{Reserved, ReferenceTarget};
 use blockraft_node::internal::{KeyRecord, SETTINGS};
-use blockraft_protocol::client::graph::CollectPurpose;
+use blockraft_protocol::client::dag::CollectPurpose;
 use blockraft_protocol::client::swarm::SwarmOperation;
 use blockraft_protocol::client::{
     AnyRequest, AuditScope, BucketOperation, DumpOperation, DagChange, DagOperation, InspectionRequest, Operation,

@@ -8,7 +8,7 @@ use blockraft_transport_quic::ClientName;
 use blockraft_types::frames::frame::{EncodeError, Frame};
 
 use crate::native::operations::{ADMINISTRATOR, elsewhere};
-use crate::native::served::ServedNode;
+use crate::native::served_node::ServedNode;
 
 /// The frame of the answer, or of a refusal.
 pub(crate) async fn answer(

@@ -4,9 +4,9 @@ use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpOperation, GiveUpReason, Re
 use blockraft_transport_quic::ClientName;
 use blockraft_types::frames::frame::{EncodeError, Frame};
 
-use crate::native::answer_room::BudgetShare;
+use crate::native::response_budget::BudgetShare;
 use crate::native::operations::{ADMINISTRATOR, unread};
-use crate::native::served::ServedNode;
+use crate::native::served_node::ServedNode;
 
 pub(crate) async fn answer(
     served: &ServedNode,

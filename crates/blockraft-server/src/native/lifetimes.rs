@@ -10,7 +10,7 @@ use crate::native::operations::unread;
 use crate::native::owners::{over_quota, pin_set};
 use crate::native::pinning::{DagOperationOutcome, refused};
 use crate::native::references::label;
-use crate::native::served::ServedNode;
+use crate::native::served_node::ServedNode;
 
 pub(crate) async fn set_expiry(
     served: &ServedNode,

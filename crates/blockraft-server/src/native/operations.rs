@@ -18,9 +18,9 @@ use futures::FutureExt;
 use futures::future::try_join;
 use tracing::warn;
 
-use crate::native::answer_room::BudgetShare;
+use crate::native::response_budget::BudgetShare;
 use crate::native::reads;
-use crate::native::served::ServedNode;
+use crate::native::served_node::ServedNode;
 use crate::native::status;
 
 /// Performs a request.

@@ -9,7 +9,7 @@ use blockraft_types::RequestId;
 
 use crate::native::operations::unread;
 use crate::native::pinning::{DagOperationOutcome, added, refused, undone};
-use crate::native::served::ServedNode;
+use crate::native::served_node::ServedNode;
 
 /// The pins of an owner, or all pins.
 pub(crate) fn pin_set(served: &ServedNode, owner: Option<&str>) -> Result<PinSet, PinError> {

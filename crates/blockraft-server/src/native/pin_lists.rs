@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use blockraft_blocks::Multihash;
 use blockraft_catalog as catalog;
 use blockraft_node::{Consistency, CoveringPinsPage, PinInfo};
-use blockraft_protocol::client::graph::{CoveringPin, NAMED_PINS_MAX, NamedPin, PinNote, PINS_MAX, Pin, PinId};
+use blockraft_protocol::client::dag::{CoveringPin, NAMED_PINS_MAX, NamedPin, PinNote, PINS_MAX, Pin, PinId};
 use blockraft_protocol::client::{GiveUpReason, DagResult, PinRows, PinSearch, Refusal};
 use blockraft_types::Position;
 
 use crate::native::operations::unread;
 use crate::native::owners::pin_set;
 use crate::native::pinning::{DagOperationOutcome, refused, told};
-use crate::native::served::ServedNode;
+use crate::native::served_node::ServedNode;
 
 pub(crate) async fn search(served: &ServedNode, search: &PinSearch, owner: Option<&str>) -> DagOperationOutcome {
     let pins = match pin_set(served, owner) {
@@ -118,4 +118,4 @@ const COVER_PAGE: usize = 20;
 const PIN_SCANS_MAX: usize = 50;
 
 /// A block has a direct and a recursive pin under each codec at most.
-const PINS_PER_BLOCK: usize = 2 * catalog::bond::ALL_CODECS_MAX;
+const PINS_PER_BLOCK: usize = 2 * catalog::block_refs::ALL_CODECS_MAX;

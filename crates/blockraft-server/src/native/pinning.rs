@@ -4,12 +4,12 @@ use core::error::Error;
 
 use blockraft_catalog::{self as catalog, PinRoot};
 use blockraft_node::{Outcome, PinError, PinOptions, Pinning, UnpinOptions, WriteError};
-use blockraft_protocol::client::graph::{MISSING_MAX, REASON_BYTES_MAX, DagNodeId};
+use blockraft_protocol::client::dag::{MISSING_MAX, REASON_BYTES_MAX, DagNodeId};
 use blockraft_protocol::client::{DagResult, Refusal};
 use blockraft_types::{Position, RequestId};
 
 use crate::native::operations::{unread, unwritten};
-use crate::native::served::ServedNode;
+use crate::native::served_node::ServedNode;
 
 pub(crate) type DagOperationOutcome = Result<(Position, DagResult), Refusal>;
 

@@ -4,7 +4,7 @@ use blockraft_node::{BucketPhase, ReadBatch, ReadError};
 use blockraft_protocol::client::GetResult;
 use futures::future::join_all;
 
-use crate::native::served::ServedNode;
+use crate::native::served_node::ServedNode;
 
 /// The first `count` blocks of a batch, or fewer after a failure of the bucket, so that the answer comes in time.
 pub(crate) async fn first_blocks(served: &ServedNode, batch: &ReadBatch, count: usize) -> Result<Vec<GetResult>, ReadError> {

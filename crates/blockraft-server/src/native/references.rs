@@ -9,7 +9,7 @@ use blockraft_types::{ImportId, Position, RequestId};
 
 use crate::native::operations::{at, unread};
 use crate::native::pinning::{DagOperationOutcome, undone};
-use crate::native::served::ServedNode;
+use crate::native::served_node::ServedNode;
 
 pub(crate) async fn read(served: &ServedNode, name: String, consistency: Consistency, seen: Position) -> DagOperationOutcome {
     let found = served.node.reference(label(name)?, at(consistency, seen)).await;

@@ -13,15 +13,15 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::{debug, error};
 
-use crate::native::answer_room::{ResponseBudget, BudgetShare};
+use crate::native::response_budget::{ResponseBudget, BudgetShare};
 use crate::native::audit::RequestRecords;
 use crate::native::buckets;
 use crate::native::dumps;
-use crate::native::graphs;
+use crate::native::dags;
 use crate::native::inspections;
-use crate::native::names::HostCache;
+use crate::native::host_cache::HostCache;
 use crate::native::operations;
-use crate::native::served::{NodeInfo, ServedNode};
+use crate::native::served_node::{NodeInfo, ServedNode};
 use crate::native::swarm;
 
 /// Serves the clients of a node.
@@ -110,7 +110,7 @@ impl Service {
         let frame = match request {
             Ok(AnyRequest::Basic(request)) => operations::perform(served, client, &mut share, request).await.encode(),
             Ok(AnyRequest::PutTimes) => served.node.put_times().encode(),
-            Ok(AnyRequest::Graph(request)) => graphs::perform(served, client, request).await.encode(),
+            Ok(AnyRequest::Graph(request)) => dags::perform(served, client, request).await.encode(),
             Ok(AnyRequest::PutProgress(request)) => {
                 PutProgress { delivered_bytes: served.node.put_progress(&request.multihashes) }.encode()
             }

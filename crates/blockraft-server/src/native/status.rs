@@ -3,7 +3,7 @@
 use blockraft_protocol::client::NodeStatus;
 use futures::future::join_all;
 
-use crate::native::served::ServedNode;
+use crate::native::served_node::ServedNode;
 
 /// The node's present status, with the facts that only the service knows.
 pub(crate) async fn of(served: &ServedNode) -> NodeStatus {

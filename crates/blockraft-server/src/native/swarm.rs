@@ -19,7 +19,7 @@ use crate::native::actions;
 use crate::native::operations::{ADMINISTRATOR, unread, unwritten};
 use crate::native::owners;
 use crate::native::pin_lists::{stored_id, told_id};
-use crate::native::served::ServedNode;
+use crate::native::served_node::ServedNode;
 
 /// The frame of the answer, or of a refusal. Only the administrator may touch private keys, publish and unpublish.
 pub(crate) async fn answer(

@@ -1,7 +1,7 @@
 //! A service over a lone node in memory, at the bounds of the protocol.
 
 mod batches;
-mod graphs;
+mod dags;
 mod mutated;
 mod outcomes;
 mod references;

@@ -25,7 +25,7 @@ use crate::open_files::OpenFiles;
 use crate::parts::custom::{CustomStores, PartOpener, RebuildTiming, StoreContext};
 use crate::parts::file_watch::FileWatch;
 use crate::parts::record::CustomStoresRecord;
-use crate::rebuild::{kept, membership_file, replacement};
+use crate::rebuild::{previous_stores, membership_file, replacement};
 use crate::recover;
 
 /// The opened stores.
@@ -83,7 +83,7 @@ impl OpenedStores {
         let (table, log, catalog_health) = if log.is_none() && table.is_none() {
             let (locked, config) = (Arc::clone(directory), config.clone());
             blocking(move || {
-                kept::finish_return(&locked).context("finishing a recovery").or_kind(ErrorKind::Storage)?;
+                previous_stores::finish_return(&locked).context("finishing a recovery").or_kind(ErrorKind::Storage)?;
                 let health = Arc::new(DatabaseHealth::of(&locked.catalog()));
                 let (table, log) =
                     open_or_rebuild(&locked, files, room, &config, &health, rebuild).or_kind(ErrorKind::Storage)?;

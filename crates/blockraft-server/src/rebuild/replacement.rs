@@ -23,9 +23,9 @@ use crate::data_dir::DataDir;
 use crate::error::CatalogDamage;
 use crate::file_access::{is_absent, is_present};
 use crate::open_files::OpenFiles;
-use crate::rebuild::kept::{self, aside};
+use crate::rebuild::previous_stores::{self, aside};
 use crate::rebuild::membership_file;
-use crate::{durable_file, recover, whereabouts};
+use crate::{durable_file, recover, address_file};
 
 /// Where the contents of the new catalog come from.
 enum CatalogSource {
@@ -120,17 +120,17 @@ pub(crate) fn replace(
     durable_file::replace(&health.marker(), DUE).context("marking the catalog as damaged")?;
     fs::create_dir_all(&aside).with_context(|| format!("making {}", aside.display()))?;
     if let CatalogSource::Members(membership) = source {
-        let mut told = whereabouts::read(directory.path())?;
+        let mut told = address_file::read(directory.path())?;
         for (node, address) in membership.addresses.iter().filter(|(node, _)| **node != config.identity.node) {
             if let Ok(address) = address.parse() {
                 told.entry(*node).or_insert(address);
             }
         }
-        whereabouts::write(directory.path(), &told)?;
-        kept::copy_log(directory).context("keeping a copy of the log")?;
+        address_file::write(directory.path(), &told)?;
+        previous_stores::copy_log(directory).context("keeping a copy of the log")?;
         open_log()?.abandon(config.group, beginning(config)).map_err(io::Error::other).context("emptying the log")?;
     }
-    kept::move_catalog(directory).with_context(|| format!("moving the damaged catalog to {}", aside.display()))?;
+    previous_stores::move_catalog(directory).with_context(|| format!("moving the damaged catalog to {}", aside.display()))?;
     RocksTable::create(&place, &RocksTableOptions::default())?;
     durable_file::remove(&health.marker()).and_then(|()| health.clear()).context("marking the catalog as sound")?;
     Ok(true)

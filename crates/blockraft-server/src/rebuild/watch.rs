@@ -13,20 +13,20 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::{error, info, warn};
 
-use crate::cure;
+use crate::repair_advice;
 use crate::file_access::is_absent;
-use crate::rebuild::{kept, membership_file, replacement, turn};
+use crate::rebuild::{previous_stores, membership_file, replacement, permit};
 
 /// Ends the rebuild, if there is one, and then keeps the file `membership`: a rebuild passes through old configurations.
 pub(crate) async fn follow(node: Node, directory: PathBuf) {
-    let aside = kept::aside(&directory);
+    let aside = previous_stores::aside(&directory);
     if !is_absent(&aside) {
         while timeout(PATIENCE, caught_up(&node)).await.is_err() {
             if node.status().leader().is_none() {
                 warn!(advice = NO_LEADER, "catalog_rebuild_waits_for_leader");
             }
         }
-        turn::release(&node).await;
+        permit::release(&node).await;
         // The search at the start has seen few rows.
         node.note_lost_copies();
         let _repeated_after_the_next_start = spawn_blocking(move || fs::remove_dir_all(aside)).await;
@@ -62,7 +62,7 @@ pub(crate) async fn rebuild_is_due(node: &Node, health: &DatabaseHealth) {
     while !health.is_damaged() {
         sleep(LOOK_INTERVAL).await;
     }
-    error!(advice = cure::CATALOG, "catalog_damaged");
+    error!(advice = repair_advice::CATALOG, "catalog_damaged");
     // The disk may hang, and this future shares its task with the shutdown.
     let marker = health.marker().to_owned();
     let is_requested = spawn_blocking(move || {
@@ -75,7 +75,7 @@ pub(crate) async fn rebuild_is_due(node: &Node, health: &DatabaseHealth) {
     if matches!(is_requested.await, Ok(true)) {
         sleep(REQUEST_DELAY).await;
     }
-    let mut turn = core::pin::pin!(turn::take(node));
+    let mut turn = core::pin::pin!(permit::take(node));
     while timeout(PATIENCE, &mut turn).await.is_err() {
         warn!(advice = NO_TURN, "catalog_rebuild_waits_for_turn");
     }

@@ -13,7 +13,7 @@ use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize};
 use toml::Value;
 
-use crate::{address, typed};
+use crate::{address, input_rules};
 
 /// A value as it was given.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -104,7 +104,7 @@ pub(super) fn path<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, Pat
     match RawValue::deserialize(from)? {
         RawValue::Toml(Value::String(text)) => Ok(Some(text.into())),
         RawValue::Toml(_) => Err(Error::custom("must be a path in quotes")),
-        RawValue::Text(text) => absolute(typed::path(text).map_err(invalid)?).map(Some).map_err(invalid),
+        RawValue::Text(text) => absolute(input_rules::path(text).map_err(invalid)?).map(Some).map_err(invalid),
     }
 }
 

@@ -10,13 +10,13 @@ use blockraft_node::swarm::SharingPolicy;
 use blockraft_node::{ColdPolicy, GcPolicy};
 use toml::Table;
 
-use crate::settings::beside::{ServiceSettings, cold, collection};
+use crate::settings::services::{ServiceSettings, cold, collection};
 use crate::settings::forms::RawValue;
 use crate::settings::keys::{SettingKeys, InvalidSetting};
 use crate::settings::sources::screen;
 use crate::settings::stored_amount;
 use crate::settings::swarm::sharing;
-use crate::typed;
+use crate::input_rules;
 
 /// The cluster's values by key, each in the form of a variable. The denylist is there as its text.
 pub(crate) type ClusterValues = BTreeMap<String, String>;
@@ -108,7 +108,7 @@ fn list_name(key: &str) -> Option<&str> {
 /// The text to store for a valid value.
 pub(crate) fn checked<'a>(key: &str, text: &'a str) -> Result<&'a str, String> {
     if is_denylist(key) {
-        return typed::denylist(text).map(|_| text).map_err(|error| error.to_string());
+        return input_rules::denylist(text).map(|_| text).map_err(|error| error.to_string());
     }
     let (mut member, text) = (EffectiveSettings { sharing: Some(SharingPolicy::Off), ..EffectiveSettings::default() }, value::clean(text));
     member.take(key, text).map(|()| text).map_err(sentence)

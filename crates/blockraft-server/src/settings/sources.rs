@@ -12,14 +12,14 @@ use serde::de::Error as _;
 use toml::{Spanned, Table, Value};
 use tracing::warn;
 
-use crate::settings::beside::ServiceSettings;
+use crate::settings::services::ServiceSettings;
 use crate::settings::forms::RawValue;
 use crate::settings::keys::{SettingKeys, InvalidSetting};
 use crate::settings::node::{Settings, SettingsError};
 use crate::settings::raft;
 use crate::settings::report::{Report, ReportedSetting, SettingSource, without_credentials};
 use crate::settings::swarm::SwarmSettings;
-use crate::typed::{is_quotable, refuse_secret};
+use crate::input_rules::{is_quotable, refuse_secret};
 
 /// The values that take precedence over the settings file, and the defaults of a program.
 #[derive(Clone, Default)]

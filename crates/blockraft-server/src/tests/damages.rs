@@ -15,7 +15,7 @@ use rand::{RngExt, SeedableRng};
 use tokio::time::timeout;
 
 use super::stored_cluster::{BLOCKS, COMPACTING, PATIENCE, StoredCluster, blocks, files, serves_all, stop, until};
-use crate::cure::cure_for;
+use crate::repair_advice::cure_for;
 use crate::{ErrorKind, Server, ServerError};
 
 #[tokio::test]

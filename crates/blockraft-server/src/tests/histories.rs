@@ -8,7 +8,7 @@ use blockraft_client::ClientConfig;
 use blockraft_node::Consistency;
 use blockraft_types::NodeId;
 
-use crate::formation::inquiry::{InquiryResponse, ask};
+use crate::bootstrap::inquiry::{InquiryResponse, ask};
 use crate::location::lasting_address;
 use crate::tests::settle::{WATCHDOG, eventually, settle};
 use crate::{ClusterPlan, ClusterSecret, Server, admit};

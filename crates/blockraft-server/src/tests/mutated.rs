@@ -12,11 +12,11 @@ use serde::de::IgnoredAny;
 
 use crate::bucket::key_file::KeyFile;
 use crate::data_dir::NodeFile;
-use crate::formation::decision::{BootstrapDecider, BootstrapStep};
-use crate::formation::inquiry::InquiryResponse;
+use crate::bootstrap::decision::{BootstrapDecider, BootstrapStep};
+use crate::bootstrap::inquiry::InquiryResponse;
 use crate::renewal_token::RenewalToken;
 use crate::token::JoinToken;
-use crate::{ClusterPlan, ClusterSecret, address, lost_keys, whereabouts};
+use crate::{ClusterPlan, ClusterSecret, address, revoked_keys, address_file};
 
 /// Like `check_parser`, with each input in a private file of this name. `parse` gets the file's directory.
 pub(crate) fn check_file(name: &str, samples: &[impl AsRef<[u8]>], mut parse: impl FnMut(&Path, &[u8]) -> bool) {
@@ -142,7 +142,7 @@ fn mutated_address_files_lose_no_entry() {
     }
     let sample = "[[member]]\nnode = 1\naddress = \"a.test:4001\"\n[[member]]\nnode = 3\naddress = \"[::1]:4001\"\n";
     check_file("addresses.toml", &[sample], |dir, bytes| {
-        let Ok(addresses) = whereabouts::read(dir) else { return false };
+        let Ok(addresses) = address_file::read(dir) else { return false };
         assert_eq!(addresses.len(), toml::from_slice::<Entries>(bytes).unwrap().member.len());
         true
     });
@@ -152,7 +152,7 @@ fn mutated_address_files_lose_no_entry() {
 fn mutated_lists_of_revoked_keys_keep_every_intact_line() {
     let key = "0f".repeat(32);
     check_file("lost-keys", &[format!("# blockraft lost keys 1\n{key}\n{}\n", "ab".repeat(32))], |dir, bytes| {
-        let keys = lost_keys::read(&dir.join("lost-keys"));
+        let keys = revoked_keys::read(&dir.join("lost-keys"));
         let text = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
         let is_intact = text.is_some_and(|text| text.lines().any(|line| line == key));
         assert!(!is_intact || keys.contains(&key.parse().unwrap()));

@@ -17,9 +17,9 @@ use futures::future::join_all;
 use tokio::time::timeout;
 
 use super::stored_cluster::{COMPACTING, PATIENCE, StoredCluster, blocks, files, serves_all, stop, until};
-use crate::cure::cure_for;
+use crate::repair_advice::cure_for;
 use crate::data_dir::{DataDir, NodeFile};
-use crate::rebuild::kept::aside;
+use crate::rebuild::previous_stores::aside;
 use crate::rebuild::replacement::{POSTPONED, request_rebuild};
 use crate::recover::{recover, survey};
 use crate::tests::settle::settle;

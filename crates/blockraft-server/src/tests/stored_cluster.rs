@@ -16,7 +16,7 @@ use tokio::time::interval;
 
 use crate::data_dir::NodeFile;
 use crate::init::{self, InitOptions};
-use crate::rebuild::kept::aside;
+use crate::rebuild::previous_stores::aside;
 use crate::tests::settle::eventually;
 use crate::{Server, ServerBuilder, ServerError};
 

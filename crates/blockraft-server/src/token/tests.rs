@@ -5,7 +5,7 @@ use blockraft_transport_quic::pki::files::write_secret;
 use blockraft_types::NodeId;
 
 use super::{JoinError, JoinToken};
-use crate::birth::BootstrapRecord;
+use crate::bootstrap_record::BootstrapRecord;
 use crate::data_dir::{DataDir, DataDirError};
 use crate::init::{self, InitOptions};
 

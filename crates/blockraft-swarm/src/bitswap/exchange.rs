@@ -9,8 +9,8 @@ use libp2p::{Multiaddr, PeerId, Stream};
 use tokio::sync::{mpsc, watch};
 
 use crate::address::without_id;
-use crate::bitswap::answers::WantResponder;
-use crate::bitswap::asking::send_wants;
+use crate::bitswap::responder::WantResponder;
+use crate::bitswap::requester::send_wants;
 use crate::bitswap::inbox::BitswapInbox;
 use crate::bitswap::peer::{BitswapPeer, StreamRequest};
 use crate::counters::SwarmCounters;

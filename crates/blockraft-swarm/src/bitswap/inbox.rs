@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 use tracing::debug;
 
-use crate::bitswap::intake::{ReceiveBudget, permits};
+use crate::bitswap::receive_budget::{ReceiveBudget, permits};
 use crate::bitswap::message::{MESSAGE_BYTES_MAX, BitswapMessage, BlockPayload};
 use crate::bitswap::peer::BitswapPeer;
 use crate::bitswap::wants::ReceivedBlock;

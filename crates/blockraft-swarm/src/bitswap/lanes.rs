@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::bitswap::message::MESSAGE_BYTES_MAX;
 use crate::bitswap::peer::BitswapPeer;
-use crate::bitswap::room::crowded;
+use crate::bitswap::shared_budget::crowded;
 
 #[derive(Debug)]
 pub(crate) struct SendLanes {

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::bitswap::ledger::Ledger;
 use crate::bitswap::message::MESSAGE_BYTES_MAX;
-use crate::bitswap::pulse::SenderLiveness;
+use crate::bitswap::liveness::SenderLiveness;
 use crate::bitswap::wants::OutgoingWants;
 
 #[derive(Debug)]

@@ -18,7 +18,7 @@ use libp2p::Multiaddr;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
-use crate::dht::atlas::{KeyspaceMap, PeerStatus};
+use crate::dht::keyspace_map::{KeyspaceMap, PeerStatus};
 use crate::dht::message::{ADD_PROVIDER, FIND_NODE, DhtMessage, PeerEntry};
 use crate::dht::requests::exchange;
 use crate::dht::space::{DhtContact, KeyspacePoint, point_of};

@@ -11,7 +11,7 @@ use libp2p::{Multiaddr, PeerId};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use crate::bitswap::asking::{CLOSED, FetchFailure, ask};
+use crate::bitswap::requester::{CLOSED, FetchFailure, ask};
 use crate::bitswap::wants::{ReceivedBlock, WantType};
 use crate::candidates::SupplierCandidates;
 use crate::routers::DelegatedRouter;

@@ -13,9 +13,9 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::bitswap::asking::FetchFailure;
+use crate::bitswap::requester::FetchFailure;
 use crate::bitswap::wants::{ReceivedBlock, WantType};
-use crate::source::pace::SupplierRate;
+use crate::source::supplier_rate::SupplierRate;
 use crate::supplier::BlockSupplier;
 
 #[derive(Debug, Default)]

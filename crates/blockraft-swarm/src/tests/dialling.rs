@@ -24,7 +24,7 @@ use crate::tests::closed::closed;
 use crate::tests::dht_server::DhtServer;
 use crate::tests::dns_server::dns_server;
 use crate::tests::member::{Member, until};
-use crate::transport::arrivals::{ARRIVALS_MAX, PendingHandshakes};
+use crate::transport::handshakes::{ARRIVALS_MAX, PendingHandshakes};
 use crate::transport::filtered;
 use crate::transport::layers::{MuxedConnection, ConnectionLayers};
 

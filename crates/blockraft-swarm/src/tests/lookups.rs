@@ -8,7 +8,7 @@ use libp2p::{Multiaddr, PeerId};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::address::PeerAddress;
-use crate::dht::atlas::{KeyspaceMap, PeerStatus};
+use crate::dht::keyspace_map::{KeyspaceMap, PeerStatus};
 use crate::dht::lookup::{ClosestPeers, DhtLookup, LookupAction};
 use crate::dht::message::{DhtResponse, GET_PROVIDERS, DhtMessage, PeerEntry};
 use crate::dht::space::{DhtContact, KeyspacePoint, by_distance, point_of};

@@ -19,7 +19,7 @@ use crate::bitswap::lanes::SendLanes;
 use crate::bitswap::ledger::Ledger;
 use crate::bitswap::message::{WantlistEntry, Wantlist};
 use crate::bitswap::peer::BitswapPeer;
-use crate::bitswap::places::surplus;
+use crate::bitswap::connection_slots::surplus;
 use crate::tests::member::{Member, unknown};
 
 #[tokio::test(flavor = "multi_thread")]

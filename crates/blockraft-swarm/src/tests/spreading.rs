@@ -12,7 +12,7 @@ use futures::{StreamExt, stream};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
-use crate::bitswap::asking::FetchFailure;
+use crate::bitswap::requester::FetchFailure;
 use crate::bitswap::wants::{ReceivedBlock, WantType};
 use crate::source::dispatch::FetchDispatcher;
 use crate::source::schedule::SupplierRetention;

@@ -15,7 +15,7 @@ use libp2p::{Multiaddr, PeerId, ping};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
-use crate::bitswap::asking::ask;
+use crate::bitswap::requester::ask;
 use crate::bitswap::inbox::{BLOCKS_ROOM_BYTES, BitswapInbox};
 use crate::bitswap::message::{BitswapMessage, BlockPayload};
 use crate::bitswap::peer::BitswapPeer;

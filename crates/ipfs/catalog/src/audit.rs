@@ -4,7 +4,7 @@
 //! member [takes a view](crate::CatalogReader::on_audit). While [`AUDIT_ALARM`] exists, no block is collected.
 
 mod digest;
-mod graph_check;
+mod dag_check;
 mod index_check;
 mod lifetime_check;
 mod marks;
@@ -13,7 +13,7 @@ mod recount;
 mod scan;
 pub(crate) mod underflows;
 
-pub use graph_check::DagCheck;
+pub use dag_check::DagCheck;
 pub use names::{AUDIT_ALARM, AUDIT_REFERENCES, AUDIT_ROUND};
 pub use recount::RecountReport;
 pub use scan::AuditError;

@@ -4,7 +4,7 @@ pub(crate) mod author;
 pub mod batch;
 pub(crate) mod cluster_version;
 pub mod command;
-pub mod graph_command;
+pub mod dag_command;
 pub mod names;
 
 pub(crate) mod pin_update;

@@ -18,7 +18,7 @@
 //! lists what is missing. The catalog keeps a pin count for each block, so garbage collection needs no mark phase and
 //! simply lists [the unpinned blocks](CatalogReader::collectable).
 //!
-//! The catalog stores metadata only: multihashes, sizes, log positions and, with tiered storage, [packs](cold). It
+//! The catalog stores metadata only: multihashes, sizes, log positions and, with tiered storage, [packs](tiering). It
 //! doesn't know where a member stores block data. It is deterministic, and uses no clock, randomness or unordered map.
 //!
 //! # Dependencies
@@ -85,33 +85,33 @@
 
 pub mod audit;
 pub mod catalog;
-pub mod cold;
+pub mod tiering;
 pub mod reader;
 
 mod callers;
 mod commands;
-mod copies;
-mod graph;
+mod transfer;
+mod dag;
 mod lifetimes;
 mod lists;
 mod outcomes;
 mod owners;
 mod pins;
 mod references;
-mod request_run;
-mod run;
+mod apply_request;
+mod apply;
 mod sharing;
 mod storage;
 
 pub use callers::{clients, imports, session, sessions};
-pub use commands::{batch, command, graph_command, names};
-pub use copies::{dump, pin_records, snapshot};
-pub use graph::{bond, cover, links, reach, vertex};
-pub use outcomes::{answers, applied, graph_outcome, outcome};
+pub use commands::{batch, command, dag_command, names};
+pub use transfer::{dump, pin_records, snapshot};
+pub use dag::{block_refs, covering_pins, links, walk, node_id};
+pub use outcomes::{per_command, applied, dag_outcome, outcome};
 pub use pins::{gradual, gradual_pin, label, notes, pin, pin_changes, pin_id, pin_reader, root_reader};
 pub use references::settings_records;
 pub use references::{inline_record, reference, reference_reader};
-pub use storage::{flusher, moment, record, row, row_names};
+pub use storage::{flusher, consistent_view, record, row, row_names};
 
 pub use blockraft_table::{MemoryTable, Table};
 
@@ -125,34 +125,34 @@ pub use commands::author::CommandAuthor;
 pub use commands::batch::{BatchBuilder, BatchLimits};
 pub use commands::cluster_version::ClusterVersion;
 pub use commands::command::Command;
-pub use commands::graph_command::{AnyCommand, DagCommand, Request};
+pub use commands::dag_command::{AnyCommand, DagCommand, Request};
 pub use commands::names::Names;
 pub use commands::pin_update::PinUpdate;
 pub use commands::request_command::{AuthoredCommand, NewPin, PinModes, PinNames, PinSelection, RequestCommand};
-pub use copies::pin_records::{PinRecord, PinRecordPage};
-pub use copies::snapshot::{
+pub use transfer::pin_records::{PinRecord, PinRecordPage};
+pub use transfer::snapshot::{
     CatalogExport, ExportPage, ExportRow, InstallError, SnapshotManifest, SnapshotImportError, SnapshotImporter,
 };
-pub use graph::bond::{BlockRefs, SnapshotBlockRefs};
-pub use graph::cover::CoveringPinPage;
-pub use graph::links::{DagLinks, LinksError};
-pub use graph::reach::{MissingPart, MissingDagNode};
-pub use graph::vertex::DagNodeId;
+pub use dag::block_refs::{BlockRefs, SnapshotBlockRefs};
+pub use dag::covering_pins::CoveringPinPage;
+pub use dag::links::{DagLinks, LinksError};
+pub use dag::walk::{MissingPart, MissingDagNode};
+pub use dag::node_id::DagNodeId;
 pub use lifetimes::clocks::ClockReports;
 pub use lifetimes::command::LifetimeCommand;
 pub use lifetimes::retention::{ReferenceRetention, VERSION_PINS, VERSIONS_MAX};
 pub use lists::query::{PinListPosition, PinQuery};
-pub use outcomes::answers::{
+pub use outcomes::per_command::{
     CollectOutcome, DeleteOutcome, EndImportOutcome, ExpireImportOutcome, ForeignOutcome, KeepImportOutcome,
     LinkOutcome, NoopOutcome, OpenImportOutcome, OpenSessionOutcome, PinOutcome, PutOutcome, SessionRejection, UnpinOutcome,
 };
 pub use outcomes::applied::{AppliedEntry, ApplyError, PayloadChange};
-pub use outcomes::graph_outcome::{AnyOutcome, DagOutcome};
+pub use outcomes::dag_outcome::{AnyOutcome, DagOutcome};
 pub use outcomes::outcome::{Outcome, RecordedOutcome};
 pub use owners::change::{OwnerChange, OwnerUpdate, Uploads};
 pub use owners::owner::{InvalidOwner, Owner};
 pub use owners::record::{GRANTS_MAX, OwnerRecord, OwnerUsage};
-pub use owners::waste::UnchargedBytes;
+pub use owners::uncharged_bytes::UnchargedBytes;
 pub use pins::gradual_pin::{GradualPin, PinPhase, PinSize};
 pub use pins::label::Label;
 pub use pins::notes::{Notes, ORDER_NOTE};
@@ -163,14 +163,14 @@ pub use pins::pin_reader::{PinHold, ListedPin, PinPage};
 pub use pins::pin_root::PinRoot;
 pub use pins::root_reader::RootPage;
 pub use reader::{AsOf, CatalogReader, DagCompleteness, RowPage};
-pub use references::folders::{FOLDERS_PIN, FOLDERS_REFERENCE, MfsCommit};
+pub use references::mfs::{FOLDERS_PIN, FOLDERS_REFERENCE, MfsCommit};
 pub use references::inline_record::{ForeignRecord, RecordTooLong};
 pub use references::reference::{Reference, ReferenceChange, ReferenceTarget};
 pub use references::reference_reader::ReferencePage;
 pub use references::reserved::{OnRestore, Reserved};
 pub use sharing::public::PublicBlocks;
 pub use storage::flusher::{CatalogFlushError, CatalogFlusher};
-pub use storage::moment::RowError;
+pub use storage::consistent_view::RowError;
 pub use storage::row::{CatalogState, BlockRecord};
 pub use storage::row_names::RowNames;
 

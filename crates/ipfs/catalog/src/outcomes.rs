@@ -1,8 +1,8 @@
 //! The results of commands and entries.
 
-pub mod answers;
+pub mod per_command;
 pub mod applied;
-pub mod graph_outcome;
+pub mod dag_outcome;
 pub mod outcome;
 
 pub(crate) mod outcome_list;

@@ -24,4 +24,4 @@ mod reader;
 pub(crate) mod record;
 mod rules;
 mod usage;
-pub(crate) mod waste;
+pub(crate) mod uncharged_bytes;

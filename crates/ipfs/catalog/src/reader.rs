@@ -9,14 +9,14 @@ use blockraft_types::{LogIndex, Position};
 
 use crate::audit::underflows::UnderflowCount;
 use crate::callers::imports::OpenImports;
-use crate::copies::snapshot::CatalogExport;
-use crate::graph::bond::BlockRefs;
-use crate::graph::links::DagLinks;
-use crate::graph::reach::{WalkExtent, MissingDagNode, DagWalk};
-use crate::graph::vertex::DagNodeId;
+use crate::transfer::snapshot::CatalogExport;
+use crate::dag::block_refs::BlockRefs;
+use crate::dag::links::DagLinks;
+use crate::dag::walk::{WalkExtent, MissingDagNode, DagWalk};
+use crate::dag::node_id::DagNodeId;
 use crate::pins::pin_changes::ChangedPins;
 use crate::storage::keys::KeySpace;
-use crate::storage::moment::{
+use crate::storage::consistent_view::{
     RowError, bond_in, bonds_in, bonds_of, links_in, moment_of, row_in, rows_in, rows_of, sight_in,
 };
 use crate::storage::record::LoadError;

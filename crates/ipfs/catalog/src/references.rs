@@ -5,8 +5,8 @@ pub mod reference;
 pub mod reference_reader;
 pub mod settings_records;
 
-pub(crate) mod folders;
+pub(crate) mod mfs;
 pub(crate) mod reserved;
 
-mod folders_reader;
-mod folders_rules;
+mod mfs_reader;
+mod mfs_rules;

@@ -14,7 +14,7 @@ use crate::dag::entry::Entry;
 use crate::dag::file::{ChunkBatch, FileBuilder, LeafBatch};
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::{NamedBlock, Profile};
-use crate::dag::recipe::UnixFsOptions;
+use crate::dag::unixfs_options::UnixFsOptions;
 use crate::hashing::{UploadEvent, HashQueue, READ_AHEAD, PieceRead, HashJobSize};
 use crate::memory_budget::MemoryReservation;
 use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};

@@ -22,7 +22,7 @@ pub mod metadata;
 pub mod node;
 pub mod path;
 pub mod profile;
-pub mod recipe;
+pub mod unixfs_options;
 pub mod step;
 mod text;
 pub mod unixfs;

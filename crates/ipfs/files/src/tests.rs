@@ -1,7 +1,7 @@
 mod adding;
 mod cars;
 #[cfg(unix)]
-mod folders;
+mod directories;
 mod hostile;
 mod memory_budget;
 #[cfg(unix)]

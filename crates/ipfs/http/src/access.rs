@@ -21,15 +21,15 @@ use crate::access::host_check::AllowedHosts;
 use crate::api_origin::ListedOrigin;
 use crate::audit;
 use crate::caller::{Caller, AddressScope, is_browser, is_forwarded};
-use crate::connections::crowd::{ClientKey, FairSlots};
+use crate::connections::fair_slots::{ClientKey, FairSlots};
 use crate::connections::source::RequestSource;
 use crate::no_quorum::explain;
 use crate::owner_access::allows_route;
-use crate::pinning::refusal::PinningError;
+use crate::pinning::error::PinningError;
 use crate::position::may_write;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::upload::drain_refused;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 use crate::token::Token;
 
 mod authorization;
@@ -302,7 +302,7 @@ mod tests {
     use futures::{FutureExt, stream};
 
     use super::{DRAINS_MAX, drain};
-    use crate::connections::crowd::FairSlots;
+    use crate::connections::fair_slots::FairSlots;
 
     #[tokio::test]
     async fn stalled_uploads_beyond_the_share_of_an_address_are_refused_at_once() {

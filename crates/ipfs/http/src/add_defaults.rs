@@ -4,7 +4,7 @@ use blockraft_blocks::HashCode;
 use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_files::dag::profile::{DirectoryMeasure, Profile};
-use blockraft_files::dag::recipe::{DagLayout, UnixFsOptions};
+use blockraft_files::dag::unixfs_options::{DagLayout, UnixFsOptions};
 use blockraft_input::{size, value};
 use thiserror::Error;
 

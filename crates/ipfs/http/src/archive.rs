@@ -3,7 +3,7 @@
 //! Entries keep their stored modes and times. The gateway names the top entry after the CID, rounds times to seconds,
 //! and defaults to the modes 0644 and 0755 and the current time. `get` names it after the last path segment.
 
-pub(crate) mod head;
+pub(crate) mod tar_header;
 mod open_directories;
 
 use blockraft_blocks::Cid;
@@ -14,9 +14,9 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use thiserror::Error;
 
-use crate::archive::head::{TarHeaderBuilder, RECORD_BYTES, padding};
+use crate::archive::tar_header::{TarHeaderBuilder, RECORD_BYTES, padding};
 use crate::archive::open_directories::OpenDirectories;
-use crate::opened::OpenedRoot;
+use crate::opened_root::OpenedRoot;
 
 /// An archive that can't be written to the end.
 #[derive(Debug, Error)]

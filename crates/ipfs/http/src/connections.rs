@@ -2,14 +2,14 @@
 
 pub(crate) mod admission;
 pub(crate) mod buffering;
-pub(crate) mod crowd;
+pub(crate) mod fair_slots;
 pub(crate) mod drain;
 mod header_timer;
-pub(crate) mod held;
+pub(crate) mod guarded_body;
 mod http2;
-pub(crate) mod patience;
+pub(crate) mod timeouts;
 mod read_buffer;
-pub(crate) mod room;
+pub(crate) mod connection_table;
 mod socket;
 pub(crate) mod source;
 pub(crate) mod stall;
@@ -43,16 +43,16 @@ use tokio_rustls::TlsAcceptor;
 use crate::caller::AddressScope;
 use crate::connections::drain::{ConnectionDrain, DrainedListener};
 use crate::connections::header_timer::HeaderTimer;
-use crate::connections::held::hold;
-use crate::connections::patience::{
+use crate::connections::guarded_body::hold;
+use crate::connections::timeouts::{
     HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, LOCAL_HEADER_BYTES_MAX, LOCAL_READ_BYTES,
 };
 use crate::connections::read_buffer::{BudgetedReads, READ_BUFFER_BYTES_MAX};
-use crate::connections::room::{ConnectionAllowance, ConnectionHandle, ConnectionKind, ConnectionTable};
+use crate::connections::connection_table::{ConnectionAllowance, ConnectionHandle, ConnectionKind, ConnectionTable};
 use crate::connections::socket::{ClientSocket, SocketWriteState};
 use crate::connections::source::RemoteEndpoint;
 use crate::connections::trusted_proxy::{TrustedProxy, is_trusted};
-use crate::served::HttpConfig;
+use crate::handler_state::HttpConfig;
 use crate::tls::{HTTP_2, TlsCertificate};
 
 /// The kind of connections to an address.

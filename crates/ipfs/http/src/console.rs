@@ -16,10 +16,10 @@ use serde_json::{Value, json};
 
 use crate::audit::AuditLogRecord;
 use crate::caller::Caller;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::guard::{BY_ADDRESS, CrossOriginReason, distrust};
 use crate::rpc::json::json as answer;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 use crate::token::{TokenScope, TOKENS, Token, TokenName};
 use crate::traffic::RouteGroup;
 

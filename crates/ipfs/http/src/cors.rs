@@ -6,7 +6,7 @@ use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::IntoResponse;
 
-use crate::served::HttpConfig;
+use crate::handler_state::HttpConfig;
 
 /// Tells browsers to let pages of all origins read the answers, if the configuration allows that.
 pub(crate) fn readable(router: Router, config: &HttpConfig) -> Router {

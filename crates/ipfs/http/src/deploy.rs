@@ -10,7 +10,7 @@ use axum::routing::put;
 use axum::{Extension, Router};
 use blockraft_blocks::Cid;
 use blockraft_catalog::{Label, Reserved};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_node::{Consistency, Node, PinError, PinExtent};
 use serde_json::json;
 
@@ -18,11 +18,11 @@ use crate::audit::AuditLogRecord;
 use crate::caller::Caller;
 use crate::node_access::NodeAccess;
 use crate::references::history;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::guard::distrust;
 use crate::rpc::json::json as answer;
 use crate::rpc::pins::explained;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 use crate::site_check::{is_symbolic_link, redirects_warnings};
 use crate::token::TokenScope;
 

@@ -1,30 +1,30 @@
 //! The IPFS gateways: blocks, CAR files, files and directories.
 
-mod asked;
+mod request;
 mod block;
 mod car;
 pub(crate) mod conditions;
 mod content;
 mod entity;
 pub(crate) mod fallback;
-mod form;
+mod format;
 pub(crate) mod headers;
 pub(crate) mod health;
 mod html;
 mod listing;
 mod media_type;
-mod named;
+mod resolved_name;
 pub(crate) mod origin;
 mod public_blocks;
 mod query;
 mod range;
 pub(crate) mod record;
 pub(crate) mod redirects;
-pub(crate) mod refusal;
+pub(crate) mod error;
 mod site;
 pub(crate) mod streamed;
 mod tar;
-pub(crate) mod trail;
+pub(crate) mod path_traversal;
 mod value_page;
 
 use std::sync::Arc;
@@ -40,19 +40,19 @@ use axum::routing::get;
 use blockraft_blocks::Cid;
 use blockraft_files::BlockAccess;
 
-use crate::gateway::asked::GatewayRequest;
+use crate::gateway::request::GatewayRequest;
 use crate::gateway::content::{content, is_unixfs};
 use crate::gateway::fallback::{RedirectAction, fallback};
-use crate::gateway::form::{ResponseFormat, is_record};
+use crate::gateway::format::{ResponseFormat, is_record};
 use crate::gateway::health::NoSite;
-use crate::gateway::named::{ResolvedName, check_denylist, is_routed, linked_domain};
+use crate::gateway::resolved_name::{ResolvedName, check_denylist, is_routed, linked_domain};
 use crate::gateway::origin::{FORWARDED_HOST, RequestOrigin, redirect_from_uri, root_of};
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::query::GatewayQuery;
-use crate::gateway::refusal::GatewayError;
-use crate::gateway::trail::ProofMode;
+use crate::gateway::error::GatewayError;
+use crate::gateway::path_traversal::ProofMode;
 use crate::hosts::{HostTarget, LABEL_BYTES_MAX};
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 use crate::visibility::BlockVisibility;
 
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {
@@ -259,7 +259,7 @@ async fn answer(access: &PublicBlocks, asked: &GatewayRequest) -> Result<Respons
         return Err(GatewayError::new(StatusCode::PRECONDITION_FAILED, format!("no block {}", asked.path.root)));
     }
     let proof = if matches!(asked.chosen.form, ResponseFormat::Car(_)) { ProofMode::Kept } else { ProofMode::Dropped };
-    let trail = match trail::follow(access, &asked.path, proof).await {
+    let trail = match path_traversal::follow(access, &asked.path, proof).await {
         Err(absent) if asked.only_if_cached() && absent.status == StatusCode::NOT_FOUND => {
             return Err(GatewayError::new(StatusCode::PRECONDITION_FAILED, absent.text));
         }

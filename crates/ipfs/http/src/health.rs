@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
 
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new().route("/health", get("alive\n")).route("/ready", get(ready))

@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use crate::metrics::page::{NodeMeasurements, page};
 use crate::metrics::usage::PinCount;
 use crate::overview::{has_spare_voter, last_backup};
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 use crate::tls::TlsCertificate;
 
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {

@@ -12,7 +12,7 @@ use blockraft_protocol::health::HealthVerdict;
 
 use crate::caller::Caller;
 use crate::quorum_failure::QuorumFailure;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 
 /// For routes behind the token check: the verdict names members, which is not for the public or for owners.
 pub(crate) fn with_verdict(router: Router<Arc<HandlerState>>, node: &Node) -> Router<Arc<HandlerState>> {
@@ -47,8 +47,8 @@ mod tests {
 
     use super::explain;
     use crate::caller::Caller;
-    use crate::pinning::refusal::PinningError;
-    use crate::rpc::failure::RpcError;
+    use crate::pinning::error::PinningError;
+    use crate::rpc::error::RpcError;
     use crate::tests::site::Site;
     use crate::{HttpConfig, TokenScope, Token, TokenName};
 

@@ -24,7 +24,7 @@ use tokio::time::timeout;
 
 use crate::caller::Caller;
 use crate::gateway_url::GatewayUrl;
-use crate::served::{HttpConfig, HandlerState};
+use crate::handler_state::{HttpConfig, HandlerState};
 use crate::token::TokenScope;
 
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {

@@ -9,7 +9,7 @@ use axum::routing::get;
 use blockraft_blocks::{HashCode, Multihash};
 
 use crate::gateway::conditions::is_known;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 
 /// Routes without secrets: browsers show the page before the user gives a token.
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {

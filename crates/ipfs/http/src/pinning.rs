@@ -47,27 +47,27 @@ use crate::rpc::guard::{BY_ADDRESS, CrossOriginReason, distrust};
 use crate::rpc::json::json;
 use crate::rpc::options::{IGNORED, ignored_header};
 use crate::rpc::query::RpcQuery;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 use crate::token::TokenScope;
 
 mod entry;
-pub(crate) mod filling;
+pub(crate) mod active_pins;
 mod filter;
 mod listing;
 mod offer;
-mod order;
-pub(crate) mod refusal;
+mod pin_request;
+pub(crate) mod error;
 mod rows;
 mod status;
-mod when;
+mod created_at;
 
-pub(crate) use refusal::explained;
+pub(crate) use error::explained;
 
 use entry::{PinEntry, parse_id};
 use filter::PinListFilter;
 use offer::FetchOffer;
-use order::{ParsedPinRequest, placed};
-use refusal::PinningError;
+use pin_request::{ParsedPinRequest, placed};
+use error::PinningError;
 use status::PinningStatus;
 
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {

@@ -14,9 +14,9 @@ use blockraft_node::{Consistency, Node, Owner, ReadError};
 use serde_json::{Value, json};
 
 use crate::caller::Caller;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::json::json as answer;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new().route("/references", get(list))

@@ -3,7 +3,7 @@
 //! Each node records its gateway's address in a reference under `blockraft/gateway/`. A gateway that listens on all
 //! addresses is listed with the host of its member address.
 
-mod asker;
+mod client;
 mod bitswap;
 mod filters;
 pub(crate) mod gateways;
@@ -24,9 +24,9 @@ use crate::caller::Caller;
 use crate::gateway::origin::RequestOrigin;
 use crate::gateway::record;
 use crate::gateway_url::GatewayUrl;
-use crate::routing::asker::RoutingClient;
+use crate::routing::client::RoutingClient;
 use crate::routing::filters::passes;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 use crate::visibility::BlockVisibility;
 
 pub(crate) use gateways::announce;

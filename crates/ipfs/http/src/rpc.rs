@@ -15,12 +15,12 @@ use axum::{Extension, Router};
 use tokio::time::timeout;
 
 use crate::caller::Caller;
-use crate::connections::patience::ARGUMENT_PATIENCE;
+use crate::connections::timeouts::ARGUMENT_PATIENCE;
 use crate::gateway::headers::disposition;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 use crate::token::TokenScope;
 
-mod about;
+mod node_info;
 mod add;
 mod add_limits;
 mod add_lines;
@@ -32,26 +32,26 @@ mod call;
 mod car;
 mod cat;
 pub(crate) mod cid_text;
-mod counterparts;
+mod unsupported;
 mod dag;
 mod deadline;
-mod descent;
-pub(crate) mod failure;
+mod link_walk;
+pub(crate) mod error;
 mod files;
 mod follow;
 mod get;
 mod go_mode;
 pub(crate) mod guard;
 pub(crate) mod json;
-mod kept_pins;
+mod pins_by_cid;
 mod key;
 mod ls;
 mod name;
 pub(crate) mod options;
 mod output;
-mod pace;
+mod upload_rate;
 mod part_headers;
-mod payer;
+mod upload_factory;
 mod pin;
 mod pin_adder;
 mod pin_name;
@@ -70,7 +70,7 @@ mod tests;
 
 use call::RpcCall;
 use deadline::RequestDeadline;
-use failure::RpcError;
+use error::RpcError;
 use options::{COMMANDS, CommandSignature};
 use query::RpcQuery;
 use upload::drain_refused;
@@ -91,7 +91,7 @@ async fn answer(
     if let Some(argument) = argument {
         query = std::iter::once(("arg", argument.as_bytes())).chain(query.pairs()).collect();
     }
-    let lacks_swarm = served.node.swarm().is_none() && counterparts::needs_swarm(command);
+    let lacks_swarm = served.node.swarm().is_none() && unsupported::needs_swarm(command);
     // Every client may learn what to do instead.
     let scope = if lacks_swarm { TokenScope::Read } else { guard::scope_of(command) };
     let record = audit::begin(&parts, &caller, command, &query);
@@ -128,7 +128,7 @@ async fn answer(
 
 async fn admit(command: &str, mut call: RpcCall, lacks_swarm: bool) -> Result<Response, RpcError> {
     let Some(signature) = COMMANDS.get(command).filter(|_| !lacks_swarm) else {
-        return Ok(counterparts::refusal(command).unwrap_or_else(unknown));
+        return Ok(unsupported::refusal(command).unwrap_or_else(unknown));
     };
     call.query = signature.admit(&call.query)?;
     call.deadline = RequestDeadline::after(call.query.timeout()?);
@@ -154,8 +154,8 @@ async fn run(command: &str, signature: &CommandSignature, call: RpcCall) -> Resu
         "block/rm" => block::rm(call).await,
         "block/stat" => block::stat(call).await,
         "cat" => cat::cat(call).await,
-        "commands" => Ok(about::commands()),
-        "config/show" => Ok(about::config(&call)),
+        "commands" => Ok(node_info::commands()),
+        "config/show" => Ok(node_info::config(&call)),
         "dag/export" => car::export(call).await,
         "dag/get" => dag::get(call).await,
         "dag/import" => car::import(call).await,
@@ -176,7 +176,7 @@ async fn run(command: &str, signature: &CommandSignature, call: RpcCall) -> Resu
         "files/touch" => files::change::touch(call).await,
         "files/write" => files::change::write(call).await,
         "get" => get::get(call).await,
-        "id" => about::id(&call),
+        "id" => node_info::id(&call),
         "key/gen" => key::generate(call).await,
         "key/list" | "key/ls" => key::ls(call).await,
         "key/rename" => key::rename(call).await,
@@ -186,7 +186,7 @@ async fn run(command: &str, signature: &CommandSignature, call: RpcCall) -> Resu
         "name/resolve" => name::resolve(call).await,
         "pin/add" => pin::add(pin_name::checked(call, "name").await?).await,
         "pin/ls" => pin::ls(call).await,
-        "pin/remote/service/ls" => Ok(about::remote_services()),
+        "pin/remote/service/ls" => Ok(node_info::remote_services()),
         "pin/rm" => pin::rm(call).await,
         "pin/update" => pin::update(call).await,
         "pin/verify" => pin::verify(call).await,
@@ -195,13 +195,13 @@ async fn run(command: &str, signature: &CommandSignature, call: RpcCall) -> Resu
         "repo/gc" => repo::gc(call).await,
         "repo/stat" | "stats/repo" => repo::stat(call).await,
         "repo/verify" => repo::verify(call).await,
-        "repo/version" => Ok(about::repo_version()),
+        "repo/version" => Ok(node_info::repo_version()),
         "resolve" => refs::resolve(call).await,
         "stats/bw" => Ok(swarm::bandwidth(&call)),
         "swarm/connect" => swarm::connect(call).await,
         "swarm/disconnect" => swarm::disconnect(call).await,
         "swarm/peers" => swarm::peers(&call),
-        "version" => Ok(about::version(&call)),
+        "version" => Ok(node_info::version(&call)),
         _ => Ok(unknown()),
     }
 }

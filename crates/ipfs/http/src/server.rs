@@ -24,7 +24,7 @@ use crate::connections::drain::ConnectionDrain;
 use crate::hosts::VirtualHosts;
 use crate::no_quorum::with_verdict;
 use crate::position::{carried, told};
-use crate::served::{HttpConfig, HandlerState};
+use crate::handler_state::{HttpConfig, HandlerState};
 use crate::settings_gate::gated;
 use crate::traffic::RouteGroup;
 use crate::{connections, console, cors, gateway, health, metrics, overview, page, pinning, references, routing, rpc};

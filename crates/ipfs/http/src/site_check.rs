@@ -7,7 +7,7 @@ use blockraft_files::{BlockAccess, Content, open};
 
 use crate::gateway::fallback::SiteFiles;
 use crate::gateway::redirects::{RedirectTarget, RedirectRules, redirects_mistakes};
-use crate::gateway::refusal::GatewayError;
+use crate::gateway::error::GatewayError;
 
 /// Whether `root` is a symbolic link, whose text a site would serve. False if the root can't be read.
 pub async fn is_symbolic_link<A: BlockAccess>(access: &A, root: &Cid) -> bool {

@@ -6,7 +6,7 @@ use blockraft_catalog::PinRoot;
 use blockraft_node::ReadError;
 
 use crate::caller::Caller;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 
 /// The blocks that a request may read, unless the denylist has them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,10 +9,10 @@
 //! A task may act on stale state. This is safe because the catalog validates each command when it applies it.
 //! The tasks never check the cluster version: start them once the catalog has the newest one.
 
-mod agenda;
+mod pin_queue;
 mod backfill;
-mod chores;
-mod doubt;
+mod tasks;
+mod clock_jump;
 mod expiry;
 mod guard;
 mod host;
@@ -23,7 +23,7 @@ mod quota_tests;
 mod refunds;
 mod scan;
 
-pub use chores::finish_replacement;
+pub use tasks::finish_replacement;
 pub use expiry::{ClockHost, expire_pins, report_clock};
 pub use guard::{GcGuard, GcPause};
 pub use host::{FillOutcome, PinKeeperHost, KeeperError, KeeperReplica, KeeperCatalog};

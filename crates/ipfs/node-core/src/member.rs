@@ -53,7 +53,7 @@ pub mod start_error;
 pub mod write_error;
 
 pub mod applied_feed;
-pub mod assembly;
+pub mod components;
 pub mod decoded;
 pub mod export_reader;
 pub mod gate;
@@ -62,20 +62,20 @@ pub mod machine;
 pub mod replay;
 pub mod snapshot;
 
-pub mod ages;
-pub mod batch_course;
-pub mod folders_course;
+pub mod entry_ages;
+pub mod batch_read_machine;
+pub mod mfs_commit_machine;
 pub mod forwarding;
 pub mod freshness;
 pub mod import_watch;
 pub mod pacing;
-pub mod pin_course;
-pub mod read_course;
+pub mod pin_machine;
+pub mod read_machine;
 pub mod settings_store;
 #[cfg(test)]
 mod testing;
 pub mod write_batch;
-pub mod write_course;
+pub mod write_machine;
 
 pub mod forced_recovery;
 pub mod lost_tail;

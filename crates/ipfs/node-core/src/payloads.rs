@@ -90,7 +90,7 @@
 //! uncompacted log, the staged blocks and the open puts, but not with the size of the store.
 
 pub mod config;
-pub mod debt;
+pub mod replication_lag;
 pub mod effect;
 pub mod exchange;
 pub mod identity;
@@ -101,7 +101,7 @@ pub mod payload;
 pub mod status;
 pub mod ticket;
 
-mod arrivals;
+mod announced_payloads;
 mod cursor_map;
 mod dissemination;
 mod eviction;
@@ -109,7 +109,7 @@ mod fetch;
 mod fetch_window;
 mod gate;
 mod inline;
-mod kept_log;
+mod retained_log;
 mod lane;
 mod ledger;
 mod log_names;
@@ -117,11 +117,11 @@ mod lost_blocks;
 mod proposal;
 mod reclamation;
 mod repair;
-mod room;
-mod room_watch;
+mod capacity;
+mod capacity_monitor;
 mod seeded_map;
 mod serve;
-mod shedding;
+mod snapshot_cleanup;
 mod snapshot_exports;
 mod snapshot_import;
 mod tickets;
@@ -129,7 +129,7 @@ mod view;
 mod write_queue;
 
 pub use config::ExchangeConfig;
-pub use debt::{ReplicationLag, LagInputs, QuorumReserve, reserve};
+pub use replication_lag::{ReplicationLag, LagInputs, QuorumReserve, reserve};
 pub use effect::{ProposalAdmission, ExchangeEffect};
 pub use exchange::Exchange;
 pub use identity::ProcessIdentity;

@@ -6,7 +6,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use blockraft_blocks::stand_in::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
 use blockraft_blocks::{Block, Cid, Multihash};
 use blockraft_catalog::{
     AsOf, CatalogReader, DagOutcome, Names, Outcome, Owner, OwnerChange, ReferenceChange, RequestCommand, Uploads,
@@ -17,7 +17,7 @@ use blockraft_types::{ImportId, LogIndex, SessionId};
 use tokio::sync::{Mutex, RwLock};
 use tokio::time::sleep;
 
-use crate::answer::Written;
+use crate::read_response::Written;
 use crate::charge_error::ChargeError;
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;

@@ -5,7 +5,7 @@ use blockraft_driver::DriverHandle;
 use blockraft_node_core::member::machine::CatalogMachine;
 use blockraft_peers::PeerRequests;
 
-use crate::plane::group_gate::GroupGate;
+use crate::data_plane::group_gate::GroupGate;
 
 /// The handle of the node's driver.
 pub(crate) type NodeDriver = DriverHandle<CatalogMachine<VouchedBlock>, GroupGate>;

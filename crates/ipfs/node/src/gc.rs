@@ -1,7 +1,7 @@
 //! Garbage collection, and the imports that protect blocks from it.
 
-pub(crate) mod collection;
-pub(crate) mod collection_policy;
+pub(crate) mod continuous;
+pub(crate) mod policy;
 pub(crate) mod import;
 pub(crate) mod import_watch;
 pub(crate) mod pause;

@@ -9,7 +9,7 @@ pub use crate::peers::cluster_health::ClusterHealth;
 pub use crate::request_record::{RequestLog, RequestRecord};
 pub use crate::settings_gate::{KeyRecord, SETTINGS, SettingsReferences, SettingsWatch};
 pub use crate::start::{start_inspected, start_with_fence};
-pub use crate::swarm::key_mail::{KeyCaller, KeyProblems, KeyRequest, KeyResponse};
+pub use crate::swarm::key_requests::{KeyCaller, KeyProblems, KeyRequest, KeyResponse};
 pub use crate::upload::{Upload, UploadKind};
 
 /// Runs nodes deterministically in one thread.

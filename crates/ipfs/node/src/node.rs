@@ -42,11 +42,11 @@ use tokio::time::timeout;
 use crate::audit::reading::AuditReadState;
 use crate::driver::{NodeDriver, NodeRequests};
 use crate::dump::open::OpenDumps;
-use crate::gc::collection_policy::GcState;
+use crate::gc::policy::GcState;
 use crate::gc::import_watch::ImportLeases;
 use crate::peers::cluster_health::ClusterHealth;
 use crate::peers::reports::ReportRouter;
-use crate::plane::block_writes::{close_at_stop, write_at_stop};
+use crate::data_plane::block_writes::{close_at_stop, write_at_stop};
 use crate::read::read_error::ReadError;
 use crate::read::reader::{BlockReader, storage};
 use crate::runtime;
@@ -57,7 +57,7 @@ use crate::swarm::attachment::SwarmAttachment;
 use crate::swarm::config::SharingPolicy;
 use crate::tasks::{TaskWatch, NodeTasks};
 use crate::write::put_timer::PutTimer;
-use crate::write::register::OwnSession;
+use crate::write::session_register::OwnSession;
 use crate::write::verifier::HashVerifier;
 use crate::write::writer::CommandWriter;
 
@@ -101,7 +101,7 @@ pub(crate) struct NodeState {
     pub(crate) upload_session: OwnSession,
     /// Apart from the puts, so that puts which wait for room don't hold up the commands that make room.
     pub(crate) command_session: OwnSession,
-    pub(crate) folders_inbox: crate::folders::inbox::MfsInbox,
+    pub(crate) folders_inbox: crate::mfs::inbox::MfsInbox,
     /// Held by the change of the mutable folders that is under way.
     pub(crate) folders_turn: Arc<tokio::sync::Mutex<()>>,
     /// Turns for changes of quotas; the calls of one token share one.

@@ -11,7 +11,7 @@ use blockraft_driver::internal::TimedLog;
 use blockraft_driver::{DriverConfig, DriverParts};
 use blockraft_log::LogStore;
 use blockraft_node_core::member::applied_feed::AppliedFeed;
-use blockraft_node_core::member::assembly::{MemberComponents, MemberResources};
+use blockraft_node_core::member::components::{MemberComponents, MemberResources};
 use blockraft_node_core::member::config::{Identity, NodeConfig, NodeLimits, Origin};
 use blockraft_node_core::member::decoded::DecodedBodies;
 use blockraft_node_core::member::freshness::ReadFreshness;
@@ -31,15 +31,15 @@ use blockraft_types::{GroupId, Membership};
 use tokio::sync::{OnceCell, Semaphore, mpsc, watch};
 
 use crate::audit::task::audit;
-use crate::cold::bucket::Bucket;
-use crate::cold::fence::{BucketFence, starts_with_bucket};
-use crate::cold::host::ColdHost;
-use crate::cold::stop_notice::record_return;
+use crate::tiering::bucket::Bucket;
+use crate::tiering::fence::{BucketFence, starts_with_bucket};
+use crate::tiering::host::ColdHost;
+use crate::tiering::stop_notice::record_return;
 use crate::consensus_loop::{ConsensusLoop, start_log};
 use crate::driver::NodeDriver;
 use crate::dump::open::OpenDumps;
-use crate::gc::collection::GarbageCollector;
-use crate::gc::collection_policy::GcState;
+use crate::gc::continuous::GarbageCollector;
+use crate::gc::policy::GcState;
 use crate::gc::import_watch::{ImportLeases, watch_imports};
 use crate::gc::renewals::{RENEWALS_MAX, renew_blocks};
 use crate::node::health::serve_reports;
@@ -53,14 +53,14 @@ use crate::peers::replication_lag::watch_lag;
 use crate::peers::reports::ReportRouter;
 use crate::pins::keeper::keep_pins;
 use crate::pins::linking::LINK_READS_MAX;
-use crate::plane::deferred_stores::DeferredStores;
-use crate::plane::effect_queue::EffectReceiver;
-use crate::plane::effects::EffectExecutor;
-use crate::plane::exchange_frame::WIRE_VERSIONS;
-use crate::plane::group_gate::{GroupGate, InputBatch};
-use crate::plane::log_holds::LogHolds;
-use crate::plane::log_repair::LogRepair;
-use crate::plane::snapshot_tasks::{OpenExports, import_all};
+use crate::data_plane::deferred_stores::DeferredStores;
+use crate::data_plane::effect_queue::EffectReceiver;
+use crate::data_plane::effects::EffectExecutor;
+use crate::data_plane::exchange_frame::WIRE_VERSIONS;
+use crate::data_plane::group_gate::{GroupGate, InputBatch};
+use crate::data_plane::log_holds::LogHolds;
+use crate::data_plane::log_repair::LogRepair;
+use crate::data_plane::snapshot_tasks::{OpenExports, import_all};
 use crate::read::disk_stall::DiskStall;
 use crate::read::reader::{CHECKS_MAX, BlockReader, RenewalRequest, SCANS_MAX};
 use crate::read::uptime::Uptime;
@@ -70,11 +70,11 @@ use crate::scrub::copies::CopyChecker;
 use crate::scrub::state::ScrubState;
 use crate::swarm::attachment::SwarmAttachment;
 use crate::tasks::NodeTasks;
-use crate::waiting::PayloadWaiters;
+use crate::waiters::PayloadWaiters;
 use crate::work_tracker::WorkToken;
-use crate::write::distance::PeerRoundTrip;
+use crate::write::round_trip::PeerRoundTrip;
 use crate::write::put_timer::{PutTimer, trace_times};
-use crate::write::register::OwnSession;
+use crate::write::session_register::OwnSession;
 use crate::write::verifier::HashVerifier;
 use crate::write::writer::{CommandWriter, batch_commands};
 
@@ -399,7 +399,7 @@ impl TaskDependencies {
             collection,
             link_reads: Semaphore::new(LINK_READS_MAX),
             memory_budget: blockraft_files::internal::MemoryBudget::new(usize::MAX),
-            folders_inbox: crate::folders::inbox::MfsInbox::default(),
+            folders_inbox: crate::mfs::inbox::MfsInbox::default(),
             folders_turn: Arc::default(),
             charging: Default::default(),
             swarm,

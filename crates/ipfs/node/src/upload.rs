@@ -26,9 +26,9 @@ use parking_lot::Mutex;
 use tokio::sync::OnceCell;
 
 use crate::account::{QuotaAccount, ChargeOutcome};
-use crate::answer::Written;
+use crate::read_response::Written;
 use crate::gc::import::ImportError;
-use crate::pins::graph::PinError;
+use crate::pins::dag::PinError;
 use crate::pins::pin_set::PinSet;
 use crate::runtime;
 use crate::task_handle::TaskHandle;

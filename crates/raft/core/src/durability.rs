@@ -12,7 +12,7 @@ use blockraft_types::{EntryHead, GroupId, LogIndex, PersistNumber, PersistReceip
 
 use crate::config::Config;
 use crate::log_point::LogPoint;
-use crate::spare;
+use crate::buffer_pool;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Durability {
@@ -140,7 +140,7 @@ impl Durability {
 
     /// Keeps a buffer for the next batch, unless that batch has entries or a larger buffer.
     pub(crate) fn recycle(&mut self, mut heads: Vec<EntryHead>) {
-        spare::empty(&mut heads);
+        buffer_pool::empty(&mut heads);
         if self.next_heads.is_empty() && self.next_heads.capacity() < heads.capacity() {
             self.next_heads = heads;
         }

@@ -4,7 +4,7 @@
 //! members don't fall into step.
 
 use crate::config::Options;
-use crate::dice::SeededRng;
+use crate::rng::SeededRng;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct ElectionClock {

@@ -13,7 +13,7 @@ use blockraft_types::{
 use crate::abstention::Abstention;
 use crate::alarm::Alarm;
 use crate::append_range::AppendSent;
-use crate::departures::RemovedMembers;
+use crate::removed_members::RemovedMembers;
 use crate::input::{BodyHead, ChangeTicket, ProposalTicket, ReadTicket};
 use crate::log_point::LogPoint;
 use crate::member::Member;

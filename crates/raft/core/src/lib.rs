@@ -204,21 +204,21 @@
 //! | [`promotion.rs`](../src/blockraft_core/promotion.rs.html) | when a learner may become a voter (thesis 4.2.1) |
 //! | [`reads.rs`](../src/blockraft_core/reads.rs.html) | reads that wait for a round (thesis 6.4) |
 //! | [`reconfiguration.rs`](../src/blockraft_core/reconfiguration.rs.html) | the successor of a configuration (section 6) |
-//! | [`departures.rs`](../src/blockraft_core/departures.rs.html) | removed members that don't know of the removal yet (thesis 4.2.3) |
+//! | [`removed_members.rs`](../src/blockraft_core/removed_members.rs.html) | removed members that don't know of the removal yet (thesis 4.2.3) |
 //! | **state shared by all roles** | |
-//! | [`measure.rs`](../src/blockraft_core/measure.rs.html) | a measured duration |
-//! | [`pace.rs`](../src/blockraft_core/pace.rs.html) | the measured duration of an election |
+//! | [`decaying_estimate.rs`](../src/blockraft_core/decaying_estimate.rs.html) | a measured duration |
+//! | [`election_timing.rs`](../src/blockraft_core/election_timing.rs.html) | the measured duration of an election |
 //! | [`member.rs`](../src/blockraft_core/member.rs.html) | term, vote, log, commit index: the state of figure 2 and the rules for every role |
 //! | [`log_view.rs`](../src/blockraft_core/log_view.rs.html) | the log without its entries: terms, ends, digests |
 //! | [`durability.rs`](../src/blockraft_core/durability.rs.html) | what is durable, being written, or in the next batch |
 //! | [`membership_history.rs`](../src/blockraft_core/membership_history.rs.html) | the active configuration |
 //! | [`quorum.rs`](../src/blockraft_core/quorum.rs.html) | majorities |
 //! | [`election_clock.rs`](../src/blockraft_core/election_clock.rs.html) | the time since the last contact with a leader |
-//! | [`dice.rs`](../src/blockraft_core/dice.rs.html) | the random numbers for election timeouts |
+//! | [`rng.rs`](../src/blockraft_core/rng.rs.html) | the random numbers for election timeouts |
 //! | [`abstention.rs`](../src/blockraft_core/abstention.rs.html) | why a leader that could not commit doesn't campaign |
 //! | [`recovery.rs`](../src/blockraft_core/recovery.rs.html) | why a member that lost the end of its log doesn't vote, and until when |
 //! | [`outbox.rs`](../src/blockraft_core/outbox.rs.html) | effects that wait to be taken |
-//! | [`spare.rs`](../src/blockraft_core/spare.rs.html) | buffers that the caller has given back |
+//! | [`buffer_pool.rs`](../src/blockraft_core/buffer_pool.rs.html) | buffers that the caller has given back |
 //! | **startup and inspection** | |
 //! | [`restored.rs`](../src/blockraft_core/restored.rs.html) | the durable state from which a member starts |
 //! | [`config.rs`](../src/blockraft_core/config.rs.html) | settings and limits |
@@ -226,7 +226,7 @@
 //! | [`successor.rs`](../src/blockraft_core/successor.rs.html) | chooses the voter that takes over from a leader |
 //!
 //! `src/tests/paper.rs` tests each claim of the paper, and `src/tests/pitfalls.rs` tests for known bugs of other
-//! implementations. `src/tests/teeth.rs` runs mutation tests: it injects the bugs listed in the repository's
+//! implementations. `src/tests/mutation_checks.rs` runs mutation tests: it injects the bugs listed in the repository's
 //! `tests/mutations/`, one at a time, and checks that the tests fail.
 //!
 //! # Caller requirements
@@ -299,7 +299,7 @@ pub mod raft;
 mod transit;
 mod transition;
 
-mod departures;
+mod removed_members;
 mod inflight;
 mod progress;
 mod promotion;
@@ -307,18 +307,18 @@ mod reads;
 mod reconfiguration;
 
 mod abstention;
-mod dice;
+mod rng;
 mod durability;
 mod election_clock;
 mod log_view;
-mod measure;
+mod decaying_estimate;
 mod member;
 mod membership_history;
 mod outbox;
-mod pace;
+mod election_timing;
 mod quorum;
 pub mod recovery;
-mod spare;
+mod buffer_pool;
 
 pub mod config;
 pub mod restored;

@@ -10,7 +10,7 @@ use crate::append_range::AppendRange;
 use crate::ready::{AcceptedProposal, ChangeResponse, OutgoingMessage, Ready, RefusedProposal, RefusedRead, SafeRead};
 use crate::sealed::SealedMessage;
 use crate::snapshot::SnapshotOffer;
-use crate::spare::{TermBufferPool, exchange};
+use crate::buffer_pool::{TermBufferPool, exchange};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Outbox {

@@ -23,8 +23,8 @@ use crate::config::Config;
 use crate::inflight::Inflight;
 use crate::log_point::LogPoint;
 use crate::log_view::LogView;
-use crate::measure::DecayingEstimate;
-use crate::spare::TermBufferPool;
+use crate::decaying_estimate::DecayingEstimate;
+use crate::buffer_pool::TermBufferPool;
 use crate::status::{ProgressState, ProgressStatus};
 use crate::transit::TransitProgress;
 

@@ -2,14 +2,14 @@
 
 #![expect(clippy::indexing_slicing, reason = "a test may fail by panicking")]
 
-mod after_trouble;
-mod chance;
+mod after_failures;
+mod rng;
 mod cluster;
 mod configurations;
 mod demotion;
 mod hostile;
 mod image;
-mod judge;
+mod checker;
 mod late_acknowledgement;
 mod links;
 mod liveness;
@@ -26,6 +26,6 @@ mod slow_syncs;
 mod snapshots;
 mod solo;
 mod stale_promotion;
-mod story;
+mod transcript;
 #[cfg(mutations)]
-mod teeth;
+mod mutation_checks;

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use blockraft_types::{Entry, LogIndex};
 
-use crate::held::body_bytes;
+use crate::held_appends::body_bytes;
 
 #[derive(Debug)]
 pub(crate) struct Backlog {

@@ -27,7 +27,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use tracing::{Span, debug, error, info, info_span, trace};
 
 use crate::apply_thread::{ApplyThread, ApplyThreadExit};
-use crate::ascending::SortedQueueMap;
+use crate::sorted_queue_map::SortedQueueMap;
 use crate::change::{ChangeError, ChangeResponder};
 use crate::clock::TickClock;
 use crate::config::DriverConfig;

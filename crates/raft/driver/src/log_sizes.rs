@@ -4,7 +4,7 @@ use blockraft_log::LogReader;
 use blockraft_types::{GroupId, LogIndex};
 
 use crate::compaction::STEP_BYTES;
-use crate::held::body_bytes;
+use crate::held_appends::body_bytes;
 
 /// The bytes of bodies after `anchor` and through `last`, by the last entry of each section.
 ///

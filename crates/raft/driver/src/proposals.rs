@@ -3,7 +3,7 @@
 use blockraft_types::{LogIndex, NodeId, Position, Term};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use crate::ascending::SortedQueueMap;
+use crate::sorted_queue_map::SortedQueueMap;
 use crate::proposal::{CommittedProposal, NotProposed, ProposeError, Unknown};
 
 /// The answer for a waiting caller, with the caller's share of the queue. The share is given back with the answer,

@@ -3,11 +3,11 @@
 //! A replica holds the consensus core, the gate, the bodies that aren't durable yet, and all waiting requests. It reads
 //! no clock, starts no threads and never blocks, so that the simulator runs the same code as production.
 
-mod beginning;
-mod ending;
+mod log_start;
+mod step_down;
 mod entries;
 mod healing;
-mod inquiry;
+mod log_verification;
 mod limit;
 mod priorities;
 mod proposing;
@@ -25,7 +25,7 @@ use blockraft_types::message::AppendEntries;
 use blockraft_types::{BodyDigest, Entry, GroupId, LogIndex, Message, NodeId, PersistReceipt, Position, Role, Term};
 use bytes::Bytes;
 
-use crate::ascending::SortedQueueMap;
+use crate::sorted_queue_map::SortedQueueMap;
 use crate::backlog::Backlog;
 use crate::body_cache::BodyCache;
 use crate::compaction::Compaction;
@@ -36,8 +36,8 @@ use crate::effect::{Alarm, Effect};
 use crate::event::Event;
 use crate::gate::{AppendGate, GateChanges, HeldChange, LogEvent};
 use crate::handover::Handover;
-use crate::held::{AppendAction, HeldAppend, HeldAppends};
-use crate::inquiry::LogVerification;
+use crate::held_appends::{AppendAction, HeldAppend, HeldAppends};
+use crate::log_verification::LogVerification;
 use crate::persists::InFlightPersists;
 use crate::preference::LeaderPreference;
 use crate::proposal::NotProposed;
@@ -45,7 +45,7 @@ use crate::ranges::PendingRanges;
 use crate::read::FollowerReadState;
 use crate::retention::Retention;
 use crate::status::{DriverStatus, RoleStatus};
-use crate::stuck::StuckFollowers;
+use crate::stuck_followers::StuckFollowers;
 use crate::writes::LogWrites;
 
 /// A member of a group as a pure machine around the core.

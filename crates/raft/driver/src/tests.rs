@@ -6,7 +6,7 @@ mod clock;
 pub(crate) mod cluster;
 mod contradictions;
 mod defaults;
-mod fates;
+mod outcomes;
 mod flushes;
 mod futures;
 mod held_appends;
@@ -21,5 +21,5 @@ mod shell;
 mod steps;
 mod stopping;
 #[cfg(mutations)]
-mod teeth;
+mod mutation_checks;
 mod trio;

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use crate::heard_starts::CloneDetector;
+use crate::clone_detector::CloneDetector;
 use crate::removal_fence::RemovalFence;
 
 /// Judges peers by the membership in force and by the committed removals.

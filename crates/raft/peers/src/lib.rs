@@ -14,17 +14,17 @@
 //! The crate starts no task or thread, and reads only tokio's clock, so runs in virtual time are reproducible.
 
 pub mod fence_file;
-pub mod founding;
+pub mod bootstrap;
 pub mod guarded;
-pub mod heard_starts;
+pub mod clone_detector;
 pub mod known_members;
-pub mod undone_file;
-pub mod witness_file;
+pub mod lifted_fence_file;
+pub mod high_water_file;
 
 mod addresses;
-mod answer_time;
+mod response_time;
 mod conditions;
-mod desk;
+mod pending_requests;
 mod forwarded_bodies;
 mod inbox;
 mod index_rounds;
@@ -40,8 +40,8 @@ mod voter_changes;
 
 pub use addresses::{keep_addresses, set_addresses};
 pub use conditions::{report_condition, report_condition_with};
-pub use desk::{PendingRequests, PendingRequest};
-pub use heard_starts::CloneDetector;
+pub use pending_requests::{PendingRequests, PendingRequest};
+pub use clone_detector::CloneDetector;
 pub use index_rounds::{ReadIndexRequester, confirm_rounds};
 pub use leader_transfer::TransferPlan;
 pub use member_changes::{MembersError, MembersObstacle, MembersOutcome};

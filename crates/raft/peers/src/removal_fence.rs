@@ -4,7 +4,7 @@
 //! that they are superseded. A fenced node exchanges no consensus messages, so it counts towards no quorum, and it
 //! acknowledges nothing. The survivor's silence proves nothing, so the fence is [stored](crate::fence_file), and a running
 //! node never lifts it. To undo a mistaken recovery, the operator has the file deleted before a start, and the
-//! reporter is [recorded](crate::undone_file).
+//! reporter is [recorded](crate::lifted_fence_file).
 //!
 //! A healthy cluster makes no false report, however far the reporter lags: a node reports only committed removals, and a
 //! new id is higher than all removed ones. Four kinds of reports are ignored, because they may come from a recovery
@@ -36,7 +36,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use crate::{fence_file, undone_file};
+use crate::{fence_file, lifted_fence_file};
 
 /// Whether this node is superseded, according to the other voters.
 #[derive(Debug)]
@@ -106,7 +106,7 @@ impl RemovalFence {
         }
     }
 
-    /// Ignores the reports of the [`stored`](undone_file::decode) voters. Call this when you call [`restore`](Self::restore).
+    /// Ignores the reports of the [`stored`](lifted_fence_file::decode) voters. Call this when you call [`restore`](Self::restore).
     ///
     /// `write` replaces their file durably.
     pub fn restore_undone(&self, stored: BTreeSet<NodeId>, write: impl Fn(&[u8]) -> io::Result<()> + Send + 'static) {
@@ -194,7 +194,7 @@ impl RemovalFence {
         let undone = self.undone_recoveries();
         let left = &undone - &self.reachable();
         if left != undone {
-            let bytes = undone_file::encode(&left);
+            let bytes = lifted_fence_file::encode(&left);
             self.state.lock().undone = left;
             let _repeated_after_the_next_start = self.undone_writer.lock().as_ref().map(|file| (file.0)(&bytes));
         }

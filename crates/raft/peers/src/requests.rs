@@ -26,8 +26,8 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
-use crate::answer_time::ResponseTime;
-use crate::desk::PendingRequests;
+use crate::response_time::ResponseTime;
+use crate::pending_requests::PendingRequests;
 use crate::parts::PartKind;
 use crate::removal_fence::RemovalFence;
 use crate::rollback_guard::RollbackGuard;

@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
 use crate::forwarded_bodies::ForwardedBodies;
-use crate::heard_starts::CloneDetector;
+use crate::clone_detector::CloneDetector;
 use crate::parts::{PART_BYTES, PartKind, PartTransfers};
 use crate::removal_fence::RemovalFence;
 

@@ -25,7 +25,7 @@ use crate::block_app::BlockApp;
 use crate::cid_blocks::{CidBackend, CidBlocks, key};
 use crate::cid_command::{CidCommand, RAW, check_hash_function};
 use crate::error::BlockError;
-use crate::exchange::BLOCK_BYTES_MAX;
+use crate::fetch_protocol::BLOCK_BYTES_MAX;
 use crate::list::ListRules;
 use crate::log_entries::{append, in_entries};
 use crate::recent_deletes::RecentDeletes;

@@ -7,7 +7,7 @@ use blockraft_raft::{Attachment, NewMember};
 use tracing::{info, warn};
 
 use crate::backend::{Backend, is_refusal, parse_all};
-use crate::copies::{OwnershipRecord, group_of, is_taken_over};
+use crate::tracker::{OwnershipRecord, group_of, is_taken_over};
 use crate::key::Key;
 use crate::replica::Replica;
 use crate::rows::KeySet;

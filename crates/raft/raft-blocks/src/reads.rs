@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use crate::backend::{Backend, block_of, damaged, parse_all};
-use crate::copies::{BlockTracker, REPAIR_KEYS_MAX, RepairWaiter};
+use crate::tracker::{BlockTracker, REPAIR_KEYS_MAX, RepairWaiter};
 use crate::key::Key;
 use crate::replica::Replica;
 

@@ -18,8 +18,8 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use crate::backend::{Backend, PAGE_KEYS, damaged, parse_all};
-use crate::copies::AbsenceVerdict;
-use crate::exchange::{LocalRead, request};
+use crate::tracker::AbsenceVerdict;
+use crate::fetch_protocol::{LocalRead, request};
 use crate::key::Key;
 use crate::replica::Replica;
 use crate::rows::KeySet;

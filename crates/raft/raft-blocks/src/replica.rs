@@ -18,7 +18,7 @@ use tokio::runtime::Handle;
 use tokio::sync::Notify;
 
 use crate::backend::{Backend, PAGE_KEYS, is_refusal};
-use crate::copies::BlockTracker;
+use crate::tracker::BlockTracker;
 use crate::key::Key;
 use crate::rows::{KeyPage, Rows, KeySet};
 use crate::thread_pool::StoreThreads;
@@ -31,12 +31,12 @@ pub(crate) struct Replica<B: Backend> {
     pub(crate) copies: RwLock<BlockTracker<B>>,
     /// Tells the task that a job may be due.
     pub(crate) wake: Notify,
-    /// Locked before `copies`, from the decision on a write to its result, so that no write overtakes another.
+    /// Locked before `tracker`, from the decision on a write to its result, so that no write overtakes another.
     /// It is fair, or a loop over batches would keep all other writers waiting until its end.
     pub(crate) writes: FairMutex<()>,
     /// Locked before `writes`.
     pub(crate) flushing: FairMutex<()>,
-    /// Locked after `writes` and before `copies`, while the store's label or the member's record of it is changed.
+    /// Locked after `writes` and before `tracker`, while the store's label or the member's record of it is changed.
     pub(crate) recording: RwLock<()>,
     /// `None` if the state machine is called directly, or through a wrapper that forwards neither hook.
     pub(crate) member: OnceLock<Attachment>,

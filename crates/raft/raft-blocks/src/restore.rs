@@ -8,7 +8,7 @@ use std::sync::Arc;
 use blockraft_raft::SnapshotReader;
 
 use crate::backend::{Backend, BlockEffect, PAGE_KEYS};
-use crate::copies::BlockTracker;
+use crate::tracker::BlockTracker;
 use crate::key::Key;
 use crate::replica::Replica;
 use crate::rows::KeySet;

@@ -1,4 +1,4 @@
-//! The background task of a member. It starts the jobs that [`BlockTracker`](crate::copies::BlockTracker) finds due, and reports their end.
+//! The background task of a member. It starts the jobs that [`BlockTracker`](crate::tracker::BlockTracker) finds due, and reports their end.
 
 use core::time::Duration;
 use std::io;
@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{error, warn};
 
 use crate::backend::{Backend, is_refusal};
-use crate::copies::StoreJob;
+use crate::tracker::StoreJob;
 use crate::repair::RepairBatch;
 use crate::replica::{Replica, needs_restart};
 use crate::rows::KeySet;

@@ -1,4 +1,4 @@
-//! Applies commands, and makes the writes that [`BlockTracker`](crate::copies::BlockTracker) decides on. Everything here blocks.
+//! Applies commands, and makes the writes that [`BlockTracker`](crate::tracker::BlockTracker) decides on. Everything here blocks.
 //!
 //! A put is verified before it enters the log, and again on each other member.
 

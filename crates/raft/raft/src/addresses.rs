@@ -5,7 +5,7 @@ use blockraft_types::{Incarnation, NodeId};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
-use crate::running::RunningMember;
+use crate::running_member::RunningMember;
 
 impl<A: App> RunningMember<A> {
     /// Fails if `address` is new for the member, and is known to lead elsewhere.

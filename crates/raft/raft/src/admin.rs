@@ -12,7 +12,7 @@ use crate::error::{Error, ErrorKind, unavailable};
 use crate::health::PeerHealth;
 use crate::message::Message;
 use crate::node::RaftNode;
-use crate::running::RunningMember;
+use crate::running_member::RunningMember;
 use crate::shared::MemberPhase;
 
 impl<A: App> RaftNode<A> {

@@ -23,7 +23,7 @@ use crate::external::lookup::StoreLimits;
 use crate::member::{Member, WIRE_VERSIONS};
 use crate::member_list;
 use crate::node::RaftNode;
-use crate::opened::{OpenedStorage, GroupOrigin};
+use crate::opened_storage::{OpenedStorage, GroupOrigin};
 use crate::policy::{LatePolicy, MembershipPolicy};
 use crate::schema::{Schema, TypeCheck};
 use crate::shared::{MemberShared, StopNotice};

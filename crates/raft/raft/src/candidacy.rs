@@ -1,7 +1,7 @@
 //! Whether leadership may move to this member because of its priority.
 
 use crate::app::App;
-use crate::running::RunningMember;
+use crate::running_member::RunningMember;
 use crate::writes::WriteQueue;
 
 /// Whether the member is stopping, lacks blocks, or couldn't win an election. The leader can't see any of these.

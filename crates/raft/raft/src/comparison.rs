@@ -22,7 +22,7 @@ use crate::error::{Error, ErrorKind, unavailable};
 use crate::message::Message;
 use crate::node::RaftNode;
 use crate::proposer::send_until_refused;
-use crate::running::{RETRY_PAUSE, RunningMember};
+use crate::running_member::{RETRY_PAUSE, RunningMember};
 
 /// The result of [`RaftNode::compare_replicas`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

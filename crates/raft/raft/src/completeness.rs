@@ -18,7 +18,7 @@ use crate::error::{Error, ErrorKind, failed};
 use crate::external::report::{BlockReport, StoreCondition, StoreReport};
 use crate::message::{BlockStatus, Message};
 use crate::node::RaftNode;
-use crate::running::RunningMember;
+use crate::running_member::RunningMember;
 use crate::storage::files::with_files;
 
 /// The members that must be complete.

@@ -17,7 +17,7 @@ use blockraft_driver::{
 };
 use blockraft_peers::guarded::GuardedTransport;
 use blockraft_peers::known_members::{ExitReason, KnownMembers};
-use blockraft_peers::witness_file::keep_marks;
+use blockraft_peers::high_water_file::keep_marks;
 use blockraft_peers::{
     GuardedOutbox, PeerRequests, RollbackGuard, confirm_rounds, keep_addresses, report_condition_with, set_addresses,
 };
@@ -36,7 +36,7 @@ use crate::external::peers::{Peers, PendingResponses};
 use crate::external::responder::PeerResponder;
 use crate::external::store::SnapshotPurpose;
 use crate::flusher::Flusher;
-use crate::formation::{BootstrapTask, closed};
+use crate::bootstrap::{BootstrapTask, closed};
 use crate::health::Health;
 use crate::inbox::Inbox;
 use crate::lag::LagRule;
@@ -45,11 +45,11 @@ use crate::machine::AppMachine;
 use crate::member_commands::keep_member_types;
 use crate::monitor::monitor;
 use crate::observing::report_statuses;
-use crate::opened::{JoinedStorage, OpenedStorage};
+use crate::opened_storage::{JoinedStorage, OpenedStorage};
 use crate::outbox::SparingOutbox;
 use crate::policy::{MembershipPolicy, REDIAL_TIME};
 use crate::proposer::spawn_proposers;
-use crate::running::{RETRY_PAUSE, RunningMember};
+use crate::running_member::{RETRY_PAUSE, RunningMember};
 use crate::shared::{MemberPhase, MemberShared};
 use crate::state::{AppReplica, AppState};
 use crate::storage::delays::{StorageWork, WorkCounter};

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
 use crate::external::peers::ErasedMember;
-use crate::running::{RETRY_PAUSE, RunningMember};
+use crate::running_member::{RETRY_PAUSE, RunningMember};
 use crate::schema::members::MemberTypes;
 use crate::schema::{Schema, store_members};
 use crate::storage::files::{FileStore, with_files};

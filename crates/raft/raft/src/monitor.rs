@@ -10,7 +10,7 @@ use tracing::warn;
 
 use crate::app::App;
 use crate::leadership::Leadership;
-use crate::running::RunningMember;
+use crate::running_member::RunningMember;
 use crate::shared::MemberShared;
 
 pub(crate) async fn monitor<A: App>(running: Arc<RunningMember<A>>, shared: Arc<MemberShared<A>>) {

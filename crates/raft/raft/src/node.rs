@@ -17,7 +17,7 @@ use crate::error::{Error, ErrorKind, failed, superseded, unavailable};
 use crate::external::data::ExternalData;
 use crate::leadership::Leadership;
 use crate::observer::RequestKind;
-use crate::running::RunningMember;
+use crate::running_member::RunningMember;
 use crate::schema::variants::kind_of;
 use crate::shared::MemberShared;
 use crate::snapshot::{append_encoded, append_readable};

@@ -9,7 +9,7 @@ use crate::app::App;
 use crate::error::{Error, ErrorKind};
 use crate::node::RaftNode;
 use crate::observer::Measurement;
-use crate::running::RunningMember;
+use crate::running_member::RunningMember;
 use crate::shared::MemberShared;
 
 impl<A: App> RaftNode<A> {

@@ -18,7 +18,7 @@ use crate::admission::backlog::{BacklogSample, sample_interval};
 use crate::app::App;
 use crate::message::Message;
 use crate::requests::horizon::RetentionHorizon;
-use crate::running::{RETRY_PAUSE, RunningMember};
+use crate::running_member::{RETRY_PAUSE, RunningMember};
 use crate::tasks::Tasks;
 use crate::writes::{OutgoingBatch, WriteQueue};
 

@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::external::peers::{BoxFuture, ErasedMember};
 use crate::health::{PeerContact, PeerHealth, PeerReport};
 use crate::message::{TransferFailure, Message, StatusMessage};
-use crate::running::RunningMember;
+use crate::running_member::RunningMember;
 use crate::versions::Version;
 
 impl<A: App> ErasedMember for RunningMember<A> {

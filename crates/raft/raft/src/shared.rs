@@ -13,7 +13,7 @@ use crate::error::{Error, ErrorKind, superseded};
 use crate::external::data::ExternalData;
 use crate::leadership::Leadership;
 use crate::observer::{Measurement, MemberStatus, ObserverSlot, StoreStatus};
-use crate::running::RunningMember;
+use crate::running_member::RunningMember;
 use crate::schema::Schema;
 use crate::writes::WriteQueue;
 

@@ -40,9 +40,9 @@ mod service;
 mod services;
 mod slow_links;
 mod stalls;
-mod strain;
+mod app_faults;
 #[cfg(mutations)]
-mod strain_mutations;
+mod app_fault_mutations;
 mod transfers;
 mod type_changes;
 mod upgrades;

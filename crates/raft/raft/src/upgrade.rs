@@ -14,7 +14,7 @@ use crate::app::App;
 use crate::error::{Error, ErrorKind, unavailable};
 use crate::health::PeerHealth;
 use crate::node::RaftNode;
-use crate::running::{RETRY_PAUSE, RunningMember};
+use crate::running_member::{RETRY_PAUSE, RunningMember};
 use crate::versions::Version;
 
 impl<A: App> RaftNode<A> {

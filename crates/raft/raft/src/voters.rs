@@ -12,7 +12,7 @@ use crate::completeness::RequiredMembers;
 use crate::error::{Error, ErrorKind};
 use crate::message::Message;
 use crate::node::RaftNode;
-use crate::running::{RunningMember, change_error};
+use crate::running_member::{RunningMember, change_error};
 
 impl<A: App> RaftNode<A> {
     /// Makes exactly the members `ids` the voters, in one joint-consensus step. Works on every member.

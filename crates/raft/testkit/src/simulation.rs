@@ -16,9 +16,9 @@ mod priorities;
 mod process;
 pub(crate) mod report;
 mod run;
-mod strain;
-mod watcher;
-mod world;
+mod app_faults;
+mod checked_app;
+mod run_state;
 
 use core::fmt::{self, Debug};
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::cold::{DumpMerger, MergeStep, PackRecord, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{DumpMerger, MergeStep, PackRecord, CommandPosition, BucketTier};
 use blockraft_catalog::dump::DumpPage;
 use blockraft_node_core::packs::chunk;
 use blockraft_node_core::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS};
@@ -13,7 +13,7 @@ use blockraft_types::LogIndex;
 
 use crate::bucket::objects::{Object, Objects};
 use crate::call::Author;
-use crate::law::{Invariant, Verdict, demand};
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::oracle::Oracle;
 
 /// The committed state of a bucket in use, and its objects.

@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use blockraft_catalog::cold::TierPhase;
+use blockraft_catalog::tiering::TierPhase;
 use blockraft_node::{BucketOpener, Consistency, ReadError};
 use blockraft_node_core::tiering::{ColdError, ColdPolicy};
 use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo, ObjectStore};
@@ -15,11 +15,11 @@ use futures::{StreamExt, TryFutureExt};
 use tokio::sync::oneshot;
 
 use crate::call::{ObjectRequest, Reply, Verb};
-use crate::chance::SeededRng;
-use crate::law::Invariant;
-use crate::marks::CoveragePoint;
+use crate::rng::SeededRng;
+use crate::invariant::Invariant;
+use crate::coverage::CoveragePoint;
 use crate::real::host::{Boot, Host};
-use crate::stage::Environment;
+use crate::environment::Environment;
 
 /// Sets up a node that has just started, if the run has a bucket.
 pub(crate) fn start(host: &Host) {

@@ -12,8 +12,8 @@ use blockraft_objects::{ErrorKind, ObjectError, ObjectInfo};
 use bytes::Bytes;
 
 use crate::call::Author;
-use crate::chance::SeededRng;
-use crate::law::{Invariant, Verdict, demand};
+use crate::rng::SeededRng;
+use crate::invariant::{Invariant, Verdict, demand};
 
 #[derive(Debug, Default)]
 pub(crate) struct Objects {

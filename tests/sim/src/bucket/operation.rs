@@ -1,7 +1,7 @@
 //! An operator's requests about the bucket.
 
 use blockraft_catalog::DagCommand;
-use blockraft_catalog::cold::{ColdChange, ColdCommand, TierPhase};
+use blockraft_catalog::tiering::{ColdChange, ColdCommand, TierPhase};
 use blockraft_node::BucketOperation;
 
 use crate::bucket::client::set_policy;

@@ -3,7 +3,7 @@
 use blockraft_core::{LogPoint, RestoredState};
 use blockraft_types::{EntryHead, EntryKind, GroupId, HardState, LogIndex, LostTail, Membership, NodeId, Position};
 
-use crate::explore::law::Broken;
+use crate::explore::invariant::Broken;
 
 /// The content of a disk, or the content readable by a driver once all batches are written.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

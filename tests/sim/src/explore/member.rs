@@ -12,7 +12,7 @@ use blockraft_types::{
 use crate::explore::bounds::Disk;
 use crate::explore::configuration::is_quorum;
 use crate::explore::image::{Image, Write};
-use crate::explore::law::{Broken, History};
+use crate::explore::invariant::{Broken, History};
 
 /// A member, its disk, and the writes under way.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

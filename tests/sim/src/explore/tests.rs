@@ -1,6 +1,6 @@
 #[cfg(mutations)]
 use super::*;
-use crate::explore::law::History;
+use crate::explore::invariant::History;
 use blockraft_core::LogPoint;
 #[cfg(mutations)]
 use blockraft_core::mutations;

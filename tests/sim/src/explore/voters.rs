@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use blockraft_types::{LogIndex, Membership, NodeId, Role};
 
-use crate::explore::law::Broken;
+use crate::explore::invariant::Broken;
 use crate::explore::member::Member;
 
 /// How many steps of an exploration led to each situation of `set_voters`.

@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use blockraft_driver::high_water::{HighWaterMark, HighWaterMarks};
 use blockraft_driver::rollback_check::RollbackCheck;
-use blockraft_node_core::member::assembly::{MemberComponents, MemberResources};
+use blockraft_node_core::member::components::{MemberComponents, MemberResources};
 use blockraft_node_core::member::start_error::StartError;
 use blockraft_types::NodeId;
 use futures::FutureExt;
 
-use crate::law::Invariant;
-use crate::marks::CoveragePoint;
+use crate::invariant::Invariant;
+use crate::coverage::CoveragePoint;
 use crate::member::{BackUp, Member, identity};
-use crate::place::{GROUP, peer, place_of};
-use crate::stage::Environment;
+use crate::node_index::{GROUP, peer, place_of};
+use crate::environment::Environment;
 
 impl Member {
     /// The high-water mark of `node`, as last saved.

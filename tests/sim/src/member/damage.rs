@@ -5,13 +5,13 @@ use blockraft_driver::high_water::HighWaterMark;
 use blockraft_log::MemoryDisk;
 
 use crate::block_disk::BlockDisk;
-use crate::happening::EventKind;
-use crate::marks::CoveragePoint;
+use crate::event_queue::EventKind;
+use crate::coverage::CoveragePoint;
 use crate::member::{BackUp, Disks, Member};
-use crate::place::node_at;
+use crate::node_index::node_at;
 use crate::shadow::is_quorum;
-use crate::stage::Environment;
-use crate::testimony::{RollbackDetection, RollbackKind, RolledBackNode};
+use crate::environment::Environment;
+use crate::high_water_model::{RollbackDetection, RollbackKind, RolledBackNode};
 
 impl Member {
     /// Wipes the node's disks, with all promised state.

@@ -13,15 +13,15 @@ use blockraft_types::MembershipChange;
 use tokio::time::timeout;
 
 use crate::fault::Fault;
-use crate::happening::EventKind;
-use crate::law::{Invariant, demand};
-use crate::marks::CoveragePoint;
+use crate::event_queue::EventKind;
+use crate::invariant::{Invariant, demand};
+use crate::coverage::CoveragePoint;
 use crate::member::{KEEP_TICKS, Member, Sleep, broken, identity};
-use crate::place::{node_at, peer};
+use crate::node_index::{node_at, peer};
 use crate::real::host::{Boot, Host};
 use crate::real::running::Running;
 use crate::replica_checks::judge_bounds;
-use crate::stage::Environment;
+use crate::environment::Environment;
 
 impl Member {
     /// The node, once it has started.

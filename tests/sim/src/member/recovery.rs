@@ -10,10 +10,10 @@ use blockraft_types::{NodeId, PersistNumber, PersistTicket};
 use futures::FutureExt;
 
 use crate::fault::Fault;
-use crate::law::Invariant;
+use crate::invariant::Invariant;
 use crate::member::{Disks, Member, identity};
-use crate::place::GROUP;
-use crate::stage::Environment;
+use crate::node_index::GROUP;
+use crate::environment::Environment;
 
 impl Member {
     /// Cuts the node's power, and lets the node go on alone at its next start, unless the disks forbid a recovery.

@@ -2,12 +2,12 @@
 
 use blockraft_driver::rollback_check::RolledBack;
 
-use crate::happening::EventKind;
-use crate::law::Invariant;
-use crate::marks::CoveragePoint;
+use crate::event_queue::EventKind;
+use crate::invariant::Invariant;
+use crate::coverage::CoveragePoint;
 use crate::member::{Member, Verdict};
-use crate::stage::Environment;
-use crate::testimony::RollbackKind;
+use crate::environment::Environment;
+use crate::high_water_model::RollbackKind;
 
 impl Member {
     /// Ends a node that has detected the rollback of its disks.

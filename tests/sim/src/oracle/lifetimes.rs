@@ -7,7 +7,7 @@ use blockraft_catalog::{
 };
 use blockraft_types::Position;
 
-use crate::marks::CoveragePoint;
+use crate::coverage::CoveragePoint;
 use crate::oracle::Oracle;
 use crate::shadow::is_quorum;
 use crate::tenancy::NO_AUTHOR;

@@ -6,8 +6,8 @@ use blockraft_catalog::{DagOutcome, Names, Owner, OwnerChange, PinId, PinRoot, R
 use blockraft_types::{LogIndex, Position};
 
 use crate::accounts::{Accounts, Payment};
-use crate::law::{Invariant, Verdict, demand};
-use crate::marks::CoveragePoint;
+use crate::invariant::{Invariant, Verdict, demand};
+use crate::coverage::CoveragePoint;
 use crate::oracle::Oracle;
 use crate::tenancy::NO_AUTHOR;
 

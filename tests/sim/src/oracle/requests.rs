@@ -7,8 +7,8 @@ use blockraft_catalog::{
 };
 use blockraft_types::{LogIndex, Position, RequestId};
 
-use crate::law::{Invariant, Verdict};
-use crate::marks::CoveragePoint;
+use crate::invariant::{Invariant, Verdict};
+use crate::coverage::CoveragePoint;
 use crate::oracle::Oracle;
 use crate::pin_rules::{PinRules, Reach};
 use crate::tenancy::NO_AUTHOR;

@@ -5,9 +5,9 @@
 use blockraft_catalog::{AnyCommand, Command, Request, RecordedOutcome};
 use blockraft_types::LogIndex;
 
-use crate::law::{Invariant, Verdict, demand};
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::oracle::{Oracle, Unmatched};
-use crate::wanted::ClientOperation;
+use crate::client_operation::ClientOperation;
 
 impl Oracle {
     /// Allows the log to hold the write once more, after the returned index.

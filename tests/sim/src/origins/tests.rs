@@ -4,7 +4,7 @@ use blockraft_node::internal::simulation::{TaskEvent, TaskId};
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, LogIndex, Position, Term};
 use bytes::Bytes;
 
-use crate::law::{Invariant, Verdict};
+use crate::invariant::{Invariant, Verdict};
 use crate::origins::Origins;
 
 #[test]

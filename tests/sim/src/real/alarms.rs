@@ -9,11 +9,11 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
 use crate::fault::Fault;
-use crate::law::Invariant;
-use crate::marks::CoveragePoint;
+use crate::invariant::Invariant;
+use crate::coverage::CoveragePoint;
 use crate::real::coverage;
 use crate::real::executor::with_stage;
-use crate::stage::Environment;
+use crate::environment::Environment;
 
 pub(crate) struct AlarmChecker;
 

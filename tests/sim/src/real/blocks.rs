@@ -11,8 +11,8 @@ use blockraft_node_core::payloads::effect::WriteSpace;
 use tokio::time::sleep;
 
 use crate::fault::Fault;
-use crate::law::Invariant;
-use crate::marks::CoveragePoint;
+use crate::invariant::Invariant;
+use crate::coverage::CoveragePoint;
 use crate::real::observer::Observer;
 
 #[derive(Debug)]

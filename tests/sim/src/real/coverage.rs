@@ -1,6 +1,6 @@
 //! Derives coverage marks from the nodes' log events, messages and entries.
 
-use blockraft_catalog::cold::ColdChange;
+use blockraft_catalog::tiering::ColdChange;
 use blockraft_catalog::{AnyCommand, Command, DagCommand, LifetimeCommand, Outcome, RequestCommand, RecordedOutcome, batch};
 use blockraft_node_core::payloads::message::BulkHeader;
 use blockraft_types::Entry;
@@ -8,9 +8,9 @@ use blockraft_types::frames::node::{self, ForwardReply, ForwardResult, NodeMessa
 use blockraft_types::frames::{FrameKind, frame};
 use bytes::Bytes;
 
-use crate::happening::Frame;
-use crate::marks::CoveragePoint;
-use crate::stage::Environment;
+use crate::event_queue::Frame;
+use crate::coverage::CoveragePoint;
+use crate::environment::Environment;
 
 /// For situations that show only in a node's trace events.
 pub(super) fn of_event(name: &str) -> Option<CoveragePoint> {

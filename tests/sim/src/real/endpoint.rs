@@ -21,9 +21,9 @@ use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use crate::block_disk::BlockDisk;
-use crate::happening::Frame;
+use crate::event_queue::Frame;
 use crate::network::BULK_TIMEOUT_MICROS;
-use crate::place::{node_at, place_of};
+use crate::node_index::{node_at, place_of};
 use crate::real::host::{Boot, Host};
 use crate::real::{coverage, late_news};
 use crate::replica_checks::judge_receipt;

@@ -13,7 +13,7 @@ use futures::future::LocalBoxFuture;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::time::{Instant, Sleep, sleep_until};
 
-use crate::stage::Environment;
+use crate::environment::Environment;
 use crate::time::Time;
 use crate::trace::Lines;
 

@@ -8,8 +8,8 @@ use blockraft_node_core::keeper::KeeperCatalog;
 use tokio::time::sleep;
 
 use crate::real::executor::with_stage;
-use crate::stage::Environment;
-use crate::weather::{Span, RunParameters};
+use crate::environment::Environment;
+use crate::parameters::{Span, RunParameters};
 
 /// A real node that has started.
 #[derive(Clone, Debug)]

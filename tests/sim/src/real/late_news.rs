@@ -2,16 +2,16 @@
 
 use blockraft_blocks::VouchedBlock;
 use blockraft_node::internal::simulation::{self, SimulatedProcess};
-use blockraft_node_core::member::assembly::MemberComponents;
+use blockraft_node_core::member::components::MemberComponents;
 use blockraft_node_core::payloads::ExchangeInput;
 use blockraft_types::Role;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
 use crate::fault::Fault;
-use crate::marks::CoveragePoint;
+use crate::coverage::CoveragePoint;
 use crate::real::host::{Boot, Host};
-use crate::stage::Environment;
+use crate::environment::Environment;
 
 /// Delays the state machine's reports to the data plane, in their order.
 pub(super) fn delay_applied(boot: Boot, assembly: &mut MemberComponents<VouchedBlock>) -> Option<()> {

@@ -9,10 +9,10 @@ use blockraft_log::{
 use blockraft_types::{EntryKind, GroupId, LogIndex, PersistReceipt};
 
 use crate::fault::Fault;
-use crate::marks::CoveragePoint;
-use crate::place::GROUP;
+use crate::coverage::CoveragePoint;
+use crate::node_index::GROUP;
 use crate::real::observer::Observer;
-use crate::stage::Environment;
+use crate::environment::Environment;
 
 /// The node waits before each write, so a crash loses the batches that haven't reached this log.
 #[derive(Debug)]

@@ -9,18 +9,18 @@ use blockraft_catalog::{AnyOutcome, OpenImports, Sessions};
 use blockraft_driver::status::RoleStatus;
 use blockraft_log::PersistedPart;
 use blockraft_node::Node;
-use blockraft_node_core::member::assembly::MemberComponents;
+use blockraft_node_core::member::components::MemberComponents;
 use blockraft_node_core::member::machine::{CatalogMachine, MachineObserver};
 use blockraft_types::{Entry, LogIndex, Role, Term};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::block_disk::BlockDisk;
-use crate::marks::CoveragePoint;
+use crate::coverage::CoveragePoint;
 use crate::real::host::Boot;
 use crate::real::late_news;
 use crate::replica_checks::ReplicaChecks;
-use crate::stage::Environment;
+use crate::environment::Environment;
 
 /// The state that the simulated parts of one process share.
 #[derive(Debug)]

@@ -4,16 +4,16 @@ use blockraft_blocks::{Block, Multihash};
 use blockraft_catalog::{AnyCommand, Command, Outcome, RowPage, RecordedOutcome};
 use blockraft_node::internal::simulation::TaskId;
 use blockraft_node::{ReadResponse, Consistency, BlockCount, ReadError, WriteError, Written};
-use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::{LogIndex, Position};
 use tokio::time::sleep;
 
 use crate::history::{Survey, SurveyResponse};
-use crate::law::{Invariant, demand};
+use crate::invariant::{Invariant, demand};
 use crate::oracle::Presence;
 use crate::real::host::Host;
-use crate::stage::{End, Environment};
-use crate::wanted::ClientOperation;
+use crate::environment::{End, Environment};
+use crate::client_operation::ClientOperation;
 
 pub(super) struct Request {
     pub(super) host: Host,

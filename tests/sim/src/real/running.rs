@@ -15,9 +15,9 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use crate::block_disk::BlockDisk;
-use crate::happening::{Frame, EventKind};
-use crate::marks::CoveragePoint;
-use crate::place::{node_at, peer};
+use crate::event_queue::{Frame, EventKind};
+use crate::coverage::CoveragePoint;
+use crate::node_index::{node_at, peer};
 use crate::real::blocks::CheckedStore;
 use crate::real::coverage;
 use crate::real::endpoint::Endpoint;
@@ -26,8 +26,8 @@ use crate::real::log::CheckedLog;
 use crate::real::observer::Observer;
 use crate::real::requests::Request;
 use crate::real::workloads;
-use crate::stage::{End, Heard, Environment};
-use crate::wanted::ClientOperation;
+use crate::environment::{End, Heard, Environment};
+use crate::client_operation::ClientOperation;
 
 #[derive(Debug)]
 pub(crate) struct Running {

@@ -9,22 +9,22 @@ use blockraft_catalog::Outcome;
 use blockraft_node::internal::simulation::TaskId;
 use blockraft_node::{StopReason, WriteError};
 use blockraft_node_core::member::forwarding::BatchOutcome;
-use blockraft_node_core::member::write_course::CommandOutcome;
+use blockraft_node_core::member::write_machine::CommandOutcome;
 use blockraft_types::{LogIndex, Position, Term};
 use bytes::Bytes;
 use tracing::warn;
 
 use crate::catch_up::{NEW, fair, leader};
-use crate::happening::EventKind;
-use crate::law::Invariant;
-use crate::place::node_at;
+use crate::event_queue::EventKind;
+use crate::invariant::Invariant;
+use crate::node_index::node_at;
 use crate::real::blocks::CheckedStore;
 use crate::real::host::Host;
 use crate::replica_checks::judge_bounds;
 use crate::run::await_shutdowns;
 use crate::trace::Lines;
-use crate::wanted::ClientOperation;
-use crate::world::Simulation;
+use crate::client_operation::ClientOperation;
+use crate::simulation::Simulation;
 
 #[test]
 fn a_lost_write_does_not_hide_a_duplicate() {

@@ -12,8 +12,8 @@ use blockraft_types::BootNonce;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use crate::law::Invariant;
-use crate::place::{CLUSTER, genesis, incarnation, node_at};
+use crate::invariant::Invariant;
+use crate::node_index::{CLUSTER, genesis, incarnation, node_at};
 use crate::scenario::links::Links;
 use crate::scenario::record::Record;
 use crate::scenario::server::{Disks, Server};

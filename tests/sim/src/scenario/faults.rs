@@ -11,9 +11,9 @@ use blockraft_protocol::health::{StopVerdict, can_stop, committed};
 use tokio::time::{Instant, sleep};
 
 use crate::fault::{Fault, Faults};
-use crate::law::Invariant;
-use crate::marks::CoveragePoint;
-use crate::place::{CLUSTER, GROUP, genesis, incarnation, node_at};
+use crate::invariant::Invariant;
+use crate::coverage::CoveragePoint;
+use crate::node_index::{CLUSTER, GROUP, genesis, incarnation, node_at};
 use crate::scenario::cluster::{Cluster, POLL_INTERVAL};
 use crate::scenario::server::Disks;
 

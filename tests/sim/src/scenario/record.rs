@@ -8,10 +8,10 @@ use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 use tokio::time::Instant;
 
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 use crate::fault::Fault;
-use crate::law::{Violation, Invariant};
-use crate::marks::CoveragePoint;
+use crate::invariant::{Violation, Invariant};
+use crate::coverage::CoveragePoint;
 use crate::time::Time;
 use crate::trace::{Lines, Trace};
 

@@ -23,9 +23,9 @@ use blockraft_types::{Incarnation, NodeId};
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use crate::chance::SeededRng;
-use crate::law::Invariant;
-use crate::marks::CoveragePoint;
+use crate::rng::SeededRng;
+use crate::invariant::Invariant;
+use crate::coverage::CoveragePoint;
 use crate::scenario::links::{Links, Socket};
 use crate::scenario::record::Record;
 

@@ -11,8 +11,8 @@ use blockraft_node::internal::{Upload, UploadKind};
 use blockraft_node::{QuotaAccount, ChargeError, Consistency, Node, Owner, PinError, PinOptions, UnpinOptions};
 use tokio::time::sleep;
 
-use crate::law::Invariant;
-use crate::marks::CoveragePoint;
+use crate::invariant::Invariant;
+use crate::coverage::CoveragePoint;
 use crate::scenario::record::Record;
 
 /// All its blocks are new raw blocks of one length.

@@ -12,8 +12,8 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use crate::fault::Fault;
-use crate::law::Invariant;
-use crate::marks::CoveragePoint;
+use crate::invariant::Invariant;
+use crate::coverage::CoveragePoint;
 use crate::scenario::cluster::{Cluster, POLL_INTERVAL};
 use crate::scenario::server::Server;
 use crate::scenario::tenant::{Ending, Plan, Tenant};

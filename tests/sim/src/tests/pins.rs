@@ -5,19 +5,19 @@ use blockraft_catalog::{
     AnyOutcome, BatchBuilder, BatchLimits, Catalog, Command, DagCommand, MemoryTable, NewPin, PinRoot, Request,
     RequestCommand, SessionLimits, StepLimits,
 };
-use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryHead, EntryKind, GroupId, LogIndex, Position, Term};
 
-use crate::chance::SeededRng;
-use crate::law::Invariant;
-use crate::marks::CoveragePoint;
+use crate::rng::SeededRng;
+use crate::invariant::Invariant;
+use crate::coverage::CoveragePoint;
 use crate::oracle::Oracle;
 use crate::pin_audit::PinAudit;
 use crate::pinner::Pinner;
-use crate::place::genesis;
+use crate::node_index::genesis;
 use crate::requester::Requester;
-use crate::stage::End;
-use crate::wanted::ClientOperation;
+use crate::environment::End;
+use crate::client_operation::ClientOperation;
 
 /// A catalog and the model, compared after every command.
 pub(super) struct Pair {

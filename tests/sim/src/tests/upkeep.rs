@@ -13,14 +13,14 @@ use blockraft_node::{AuditFinding, CatalogAlarm, CatalogAudit};
 use blockraft_types::{LogIndex, NodeId};
 
 use crate::ending::is_finished;
-use crate::law::{Invariant, Verdict};
+use crate::invariant::{Invariant, Verdict};
 use crate::tests::pins::Pair;
 use crate::tests::{HighWaterMark, at, put};
 use crate::upkeep::alarm::{judge_audit, unresolved};
 use crate::upkeep::checker::{Checker, judge_found, judge_gone};
 use crate::upkeep::clocks::HORIZON;
 use crate::upkeep::library::WorkloadData;
-use crate::wanted::ClientOperation;
+use crate::client_operation::ClientOperation;
 
 #[test]
 fn an_mfs_root_that_loses_a_file_or_brings_old_content_back_is_a_violation() {

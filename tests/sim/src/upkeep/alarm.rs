@@ -5,10 +5,10 @@ use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::{AuditFinding, AuditScope, CatalogAudit};
 use blockraft_types::LogIndex;
 
-use crate::law::{Invariant, Verdict, demand};
-use crate::marks::CoveragePoint;
+use crate::invariant::{Invariant, Verdict, demand};
+use crate::coverage::CoveragePoint;
 use crate::oracle::Oracle;
-use crate::place::node_at;
+use crate::node_index::node_at;
 use crate::upkeep::client::Client;
 
 pub(crate) async fn serve(client: Client, corrupts: bool) {

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_catalog::{PinId, PinPhase, DagNodeId};
 use blockraft_types::LogIndex;
 
-use crate::law::{Invariant, Verdict, demand};
-use crate::marks::CoveragePoint;
+use crate::invariant::{Invariant, Verdict, demand};
+use crate::coverage::CoveragePoint;
 use crate::oracle::{Oracle, Presence};
 use crate::upkeep::library::WorkloadData;
 

@@ -11,9 +11,9 @@ use blockraft_types::RequestSequencer;
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use crate::chance::SeededRng;
-use crate::law::{Invariant, Verdict, demand};
-use crate::marks::CoveragePoint;
+use crate::rng::SeededRng;
+use crate::invariant::{Invariant, Verdict, demand};
+use crate::coverage::CoveragePoint;
 use crate::real::host::Boot;
 use crate::upkeep::library::WorkloadData;
 

@@ -2,9 +2,9 @@
 
 use blockraft_types::Membership;
 
-use crate::chance::SeededRng;
-use crate::law::{Invariant, Verdict, demand};
-use crate::place::place_of;
+use crate::rng::SeededRng;
+use crate::invariant::{Invariant, Verdict, demand};
+use crate::node_index::place_of;
 use crate::shadow::is_quorum;
 use crate::time::Time;
 

@@ -8,7 +8,7 @@ use blockraft_catalog::DagNodeId;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::shared_graph::file_above;
+use crate::shared_dag::file_above;
 
 /// Shared by all nodes of a run.
 #[derive(Clone, Debug, Default)]

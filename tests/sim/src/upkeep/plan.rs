@@ -1,11 +1,11 @@
 //! The parameters of a world with a keeper.
 
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 use crate::time::Time;
 use crate::upkeep::checker::Checker;
 use crate::upkeep::clocks::WallClocks;
 use crate::upkeep::library::WorkloadData;
-use crate::weather::RunParameters;
+use crate::parameters::RunParameters;
 
 #[derive(Debug)]
 pub(crate) struct Upkeep {

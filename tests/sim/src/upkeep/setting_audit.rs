@@ -5,7 +5,7 @@ use blockraft_catalog::ReferenceTarget;
 use blockraft_catalog::settings_records::{KeyRecord, SETTINGS, StoredChunk};
 use blockraft_node_core::keeper::KeeperCatalog;
 
-use crate::law::{Invariant, Verdict, demand};
+use crate::invariant::{Invariant, Verdict, demand};
 use crate::upkeep::library::WorkloadData;
 
 /// Demands that a catalog has the whole value of the writer that its head names.

@@ -11,8 +11,8 @@ use blockraft_node_core::member::settings_store::{SettingChange, SettingsError, 
 use blockraft_types::LogIndex;
 use futures::future::join;
 
-use crate::law::{Invariant, demand};
-use crate::marks::CoveragePoint;
+use crate::invariant::{Invariant, demand};
+use crate::coverage::CoveragePoint;
 use crate::upkeep::client::Client;
 use crate::upkeep::setting_audit::{KEY, judge_text};
 

@@ -8,7 +8,7 @@ use blockraft_catalog::{
 };
 use blockraft_node::{CollectError, PinRequest, PinOptions, UnpinOptions};
 
-use crate::marks::CoveragePoint;
+use crate::coverage::CoveragePoint;
 use crate::upkeep::client::Client;
 
 /// Makes one request after the other.

@@ -7,11 +7,11 @@ use blockraft_node::{GcMode, GcPolicy};
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 use crate::real::host::Host;
 use crate::upkeep::client::Client;
 use crate::upkeep::clocks::WallClocks;
-use crate::upkeep::{alarm, folders, settings, tenant, user};
+use crate::upkeep::{alarm, mfs, settings, tenant, user};
 
 pub(crate) fn start(host: &Host) -> Option<()> {
     let Host { boot, node, process, rows } = host.clone();
@@ -24,7 +24,7 @@ pub(crate) fn start(host: &Host) -> Option<()> {
     let chance = Arc::new(Mutex::new(SeededRng::new(seed + boot.number, boot.place as u64)));
     let client = Client { boot, node, rows, library, chance, author: None };
     process.spawn(user::serve(client.clone()));
-    process.spawn(folders::serve(client.clone()));
+    process.spawn(mfs::serve(client.clone()));
     process.spawn(alarm::serve(client.clone(), corrupts));
     process.spawn(set_clock(host.clone(), clocks?));
     process.spawn(tenant::serve(client.clone(), clocks?));

@@ -9,8 +9,8 @@ use blockraft_sim::campaign::{Campaign, Times};
 use blockraft_sim::catch_up::{Backlog, catch_up};
 use blockraft_sim::fault::Fault;
 use blockraft_sim::limits::Limits;
-use blockraft_sim::marks::CoveragePoint;
-use blockraft_sim::mistake::ActiveMutation;
+use blockraft_sim::coverage::CoveragePoint;
+use blockraft_sim::active_mutation::ActiveMutation;
 use blockraft_sim::run::run;
 use blockraft_sim::setbacks;
 use blockraft_sim::trace::Lines;
@@ -160,7 +160,7 @@ fn faults_that_are_left_out_dont_strike() {
 #[cfg(mutations)]
 #[test]
 fn a_proof_of_a_contradiction_or_an_early_receipt_is_a_breach() {
-    use blockraft_sim::law::Invariant;
+    use blockraft_sim::invariant::Invariant;
 
     let limits = Limits { plain: true, ..Limits::default() };
     for (bug, law, text) in [
@@ -193,7 +193,7 @@ fn scenarios_violate_no_invariant_and_each_takes_the_same_way_twice() {
 #[cfg(mutations)]
 #[test]
 fn an_ignored_fence_a_wrong_permission_to_stop_or_an_admitted_clone_is_a_violation() {
-    use blockraft_sim::law::Invariant;
+    use blockraft_sim::invariant::Invariant;
 
     for (bug, law, text) in [
         ("FenceIgnored", Invariant::RemovedAcknowledgesNothing, "acknowledges a new write"),
@@ -227,7 +227,7 @@ fn interrupted_uploads_violate_no_invariant_and_each_run_takes_the_same_way_twic
 #[cfg(mutations)]
 #[test]
 fn a_missing_refund_a_missing_acknowledgement_or_a_refusal_for_delayed_garbage_is_a_violation() {
-    use blockraft_sim::law::Invariant;
+    use blockraft_sim::invariant::Invariant;
 
     for (bug, law, text) in [
         ("AbandonedUploadStaysCharged", Invariant::UsageIsTrue, "pays too much"),

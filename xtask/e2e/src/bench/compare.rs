@@ -1,7 +1,7 @@
 //! Compares puts and other operations on several systems, measured in turn.
 
 pub(crate) mod block_store;
-pub(crate) mod contestant;
+pub(crate) mod system_under_test;
 pub(crate) mod etcd;
 mod method;
 pub(crate) mod nodes;
@@ -9,7 +9,7 @@ mod plan;
 mod plot;
 mod rounds;
 mod score;
-mod spent;
+mod resource_cost;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -17,9 +17,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use clap::Args;
 use xtask::live::programs::Programs;
-use xtask::live::words;
+use xtask::live::number_format;
 
-use crate::bench::compare::contestant::SystemUnderTest;
+use crate::bench::compare::system_under_test::SystemUnderTest;
 use crate::bench::compare::etcd::Etcd;
 use crate::bench::compare::nodes::Nodes;
 use crate::bench::compare::plan::{Cell, Plan};
@@ -99,7 +99,7 @@ impl Compare {
         let count = u32::try_from(contestants.len()).context("contestants are few")?;
         let mut plan = Plan::new(self.cells(), count, rounds, seconds_max);
         let seconds = plan.seconds(plan.cells.len(), limit.saturating_sub(SPARE_TIME)).with_context(|| {
-            let least = words::time(plan.time(plan.cells.len(), 1));
+            let least = number_format::time(plan.time(plan.cells.len(), 1));
             format!("this takes {least} at least: give more --minutes, or fewer --repeats, --operations, lengths or --clients")
         })?;
         let names: Vec<&str> = contestants.iter().map(|contestant| contestant.name()).collect();
@@ -107,8 +107,8 @@ impl Compare {
             "comparing {}: kinds of load: {}, {rounds} rounds of {seconds} s for each, about {}, at most {}",
             names.join(", "),
             plan.cells.len(),
-            words::time(plan.time(plan.cells.len(), seconds)),
-            words::time(limit),
+            number_format::time(plan.time(plan.cells.len(), seconds)),
+            number_format::time(limit),
         );
         println!("{}\n", method::words(stage, rounds));
         let mut compared = Compared::default();
@@ -120,7 +120,7 @@ impl Compare {
                 compared.failed.push(format!("{cell}: no time was left"));
                 continue;
             };
-            eprintln!("{} of {}: {cell}, {seconds} s each; {} left", number + 1, plan.cells.len(), words::time(left));
+            eprintln!("{} of {}: {cell}, {seconds} s each; {} left", number + 1, plan.cells.len(), number_format::time(left));
             let mut measured = Rounds::begin(stage, &contestants, cell, end)?;
             (0..rounds).for_each(|_| measured.measure(seconds));
             let (scores, failed) = measured.end()?;

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use xtask::workspace::Workspace;
 
-use crate::bench::lines::Lines;
+use crate::bench::slow_links::Lines;
 use crate::bench::transfers::Transfers;
 use crate::bench::upkeep::Upkeep;
 

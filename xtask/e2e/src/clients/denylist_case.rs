@@ -5,7 +5,7 @@ use cid::Cid;
 use data_encoding::HEXLOWER;
 use multihash_codetable::{Code, MultihashDigest};
 
-use crate::cluster::dice::SeededRng;
+use crate::cluster::rng::SeededRng;
 
 #[derive(Debug)]
 pub(crate) struct DenylistCase {

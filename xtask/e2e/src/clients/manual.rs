@@ -5,7 +5,7 @@ use std::fs;
 
 use xtask::workspace::Workspace;
 
-use crate::clients::answer::{HEADERS_OF_ALL, HEADERS_OF_CONTENT};
+use crate::clients::response::{HEADERS_OF_ALL, HEADERS_OF_CONTENT};
 use crate::clients::cases::{self, Case, Kind};
 use crate::clients::compare::SETTINGS;
 use crate::clients::denylist_case::LABELS;

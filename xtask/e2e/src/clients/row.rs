@@ -1,7 +1,7 @@
 //! The results, a row for each script.
 
 use core::fmt::Write as _;
-use xtask::live::words;
+use xtask::live::number_format;
 
 use crate::clients::script::Ended;
 
@@ -29,7 +29,7 @@ pub(crate) fn table(rows: &[Row]) -> String {
     let mut text = format!("{:<36} {:<16} {:<5} {:>8}  result\n", "scenario", "client", "node", "time");
     for Row { scenario, client, place, ended } in rows {
         let result = if ended.failure.is_none() { "ok" } else { "FAILED" };
-        let (node, took) = (place + 1, words::time(ended.took));
+        let (node, took) = (place + 1, number_format::time(ended.took));
         writeln!(text, "{scenario:<36} {client:<16} {node:<5} {took:>8}  {result}").expect("a string takes any text");
     }
     text

@@ -9,7 +9,7 @@ use std::ops::Range;
 use anyhow::{Context, Result, ensure};
 
 use crate::clients::rpc::{File, Rpc};
-use crate::cluster::dice::SeededRng;
+use crate::cluster::rng::SeededRng;
 
 /// The two sides.
 pub(crate) struct Sequences {

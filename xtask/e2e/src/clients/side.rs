@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail};
 use xtask::live::reply::Reply;
 use xtask::process;
 
-use crate::clients::answer::CaseResponse;
+use crate::clients::response::CaseResponse;
 use crate::clients::cases::{Case, Kind};
 use crate::clients::kubo::Kubo;
 

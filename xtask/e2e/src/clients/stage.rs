@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use xtask::live::words;
+use xtask::live::number_format;
 
 use crate::bench::process_table::own_cpu_seconds;
 
@@ -11,6 +11,6 @@ pub(crate) fn timed<T>(name: &str, work: impl FnOnce() -> T) -> T {
     let (begun, before) = (Instant::now(), own_cpu_seconds());
     let result = work();
     let cpu = before.zip(own_cpu_seconds()).map(|(before, after)| format!(", {:.1} s of CPU", after - before));
-    println!("time: {name}: {}{}", words::time(begun.elapsed()), cpu.unwrap_or_default());
+    println!("time: {name}: {}{}", number_format::time(begun.elapsed()), cpu.unwrap_or_default());
     result
 }

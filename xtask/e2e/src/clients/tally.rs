@@ -1,6 +1,6 @@
 //! The counts of a comparison with Kubo, and its failures.
 
-use crate::clients::answer::CaseResponse;
+use crate::clients::response::CaseResponse;
 use crate::clients::cases::{Case, Kind};
 
 #[derive(Debug, Default)]
@@ -65,7 +65,7 @@ pub(crate) const EQUAL_PERCENT_MIN: usize = 95;
 #[cfg(test)]
 mod tests {
     use super::Tally;
-    use crate::clients::answer::CaseResponse;
+    use crate::clients::response::CaseResponse;
     use crate::clients::cases::{Kind, parse};
 
     /// Kubo succeeds, and prints `a`.

@@ -12,7 +12,7 @@ use xtask::live::programs::Programs;
 use xtask::live::wait;
 
 use crate::clients::rpc::Rpc;
-use crate::cluster::dice::SeededRng;
+use crate::cluster::rng::SeededRng;
 use crate::cluster::files::COLLECTION;
 
 /// What a writer was told. A name or a place with an unknown outcome is never used again, and isn't judged.

@@ -5,8 +5,8 @@ mod data;
 mod fill;
 mod join;
 mod restore;
-mod room;
-mod scene;
+mod disk_usage;
+mod fixture;
 mod space;
 
 use std::fs;
@@ -16,12 +16,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, value_parser};
 use xtask::live::members::Members;
-use xtask::live::words;
+use xtask::live::number_format;
 
 use crate::cluster::bucket::check::{BucketControl, Check};
 use crate::cluster::bucket::data::Data;
-use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, BucketFixture, mib};
-use crate::cluster::dice::SeededRng;
+use crate::cluster::bucket::fixture::{LEVEL_TIME_MAX, BucketFixture, mib};
+use crate::cluster::rng::SeededRng;
 use crate::s3::content::{BLOCK_BYTES, blocks};
 use crate::s3::objects::{Objects, ensure_curl};
 use crate::s3::server::{Kind, Server};
@@ -136,7 +136,7 @@ impl BucketRun {
         restore::check(scene)?;
         space::check(scene)?;
         let counts = scene.proxy.counts();
-        let (requests, up, down) = (words::count(counts.requests), mib(counts.up), mib(counts.down));
+        let (requests, up, down) = (number_format::count(counts.requests), mib(counts.up), mib(counts.down));
         scene.passed(&format!("{requests} requests to the bucket in all, with {up} up and {down} down"))
     }
 }
@@ -151,7 +151,7 @@ fn read_all(scene: &mut BucketFixture<'_>) -> Result<()> {
     for place in 0..scene.members.count() {
         let begun = Instant::now();
         let cold = scene.data.read_through(place, usize::MAX).context(Check::Reads)?;
-        let (all, time) = (mib(scene.data.bytes()), words::time(begun.elapsed()));
+        let (all, time) = (mib(scene.data.bytes()), number_format::time(begun.elapsed()));
         scene.passed(&format!("read {all} through node {} in {time}, {} cold", place + 1, mib(cold * BLOCK_BYTES)))?;
     }
     Ok(())

@@ -11,9 +11,9 @@ use xtask::live::wait;
 use xtask::process;
 
 use crate::cluster::model::endpoint::{first, unless};
-use crate::cluster::model::graph::Dag;
-use crate::cluster::model::judge;
-use crate::cluster::model::world::RunState;
+use crate::cluster::model::dag::Dag;
+use crate::cluster::model::model_checker;
+use crate::cluster::model::run_state::RunState;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::stage::Stage;
 use crate::cluster::stops::{self, Health};
@@ -31,7 +31,7 @@ pub(crate) fn shut_down(world: &RunState, members: &mut Members, outcome: &mut O
         }
         if violations == outcome.violations.len() {
             world.records().shutdowns.push((name, Instant::now()));
-            judge::restore(world, name, &[&world.bucket()])?;
+            model_checker::restore(world, name, &[&world.bucket()])?;
         }
         members.start_all()?;
         world.ready()?;
@@ -134,7 +134,7 @@ pub(crate) fn raise_alarm(world: &RunState, stage: &mut Stage, place: usize, out
     operator::rebuild(stage, place)?;
     eventually(|| at.run("scrub", &[]))?;
     for at in &collectors {
-        eventually(|| unless(judge::PAUSED, at.rpc("repo/gc"))).context("the alarm stays after the rebuild")?;
+        eventually(|| unless(model_checker::PAUSED, at.rpc("repo/gc"))).context("the alarm stays after the rebuild")?;
     }
     world.records().excuses = &[];
     stage.expect_alarms_about(place);

@@ -3,30 +3,30 @@
 mod backups;
 mod blocks;
 mod bucket;
-mod collection;
+mod gc;
 mod eviction;
-mod folders;
-mod orders;
+mod mfs;
+mod pin_requests;
 mod owners;
 mod pins;
 mod references;
 mod settings;
 mod tokens;
 
-use crate::cluster::model::world::Feature;
+use crate::cluster::model::run_state::Feature;
 
 /// In the order of their preparation.
 pub(crate) const ALL: &[&Feature] = &[
     &blocks::FEATURE,
     &pins::FEATURE,
-    &orders::FEATURE,
+    &pin_requests::FEATURE,
     &references::FEATURE,
-    &folders::FEATURE,
+    &mfs::FEATURE,
     &tokens::FEATURE,
     &owners::FEATURE,
     &bucket::FEATURE,
     &eviction::FEATURE,
     &backups::FEATURE,
-    &collection::FEATURE,
+    &gc::FEATURE,
     &settings::FEATURE,
 ];

@@ -7,8 +7,8 @@ use xtask::live::members::Members;
 use xtask::live::wait;
 
 use crate::cluster::model::endpoint::{Endpoint, text};
-use crate::cluster::model::graph::Dag;
-use crate::cluster::model::world::RunState;
+use crate::cluster::model::dag::Dag;
+use crate::cluster::model::run_state::RunState;
 
 /// Interrupts two uploads and removes all pins. Then imports must expire and every block must be deleted, without help.
 pub(crate) fn check_cleanup(world: &RunState, members: &mut Members) -> Result<()> {

@@ -3,7 +3,7 @@
 mod cases;
 mod failure;
 pub(crate) mod group;
-pub(crate) mod judge;
+pub(crate) mod checker;
 pub(crate) mod member;
 mod presence;
 pub(crate) mod protocol;

@@ -3,9 +3,9 @@
 pub(crate) mod clients;
 pub(crate) mod clock;
 pub(crate) mod endpoint;
-pub(crate) mod graph;
+pub(crate) mod dag;
 pub(crate) mod history;
-pub(crate) mod judge;
+pub(crate) mod model_checker;
 pub(crate) mod pin;
 pub(crate) mod unknowns;
-pub(crate) mod world;
+pub(crate) mod run_state;

@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use xtask::live::signal::Signal;
-use xtask::live::words;
+use xtask::live::number_format;
 
-use crate::cluster::chronicle::MembershipCosts;
-use crate::cluster::course::{MembershipPlan, Step};
+use crate::cluster::membership_costs::MembershipCosts;
+use crate::cluster::membership_plan::{MembershipPlan, Step};
 use crate::cluster::disasters;
 use crate::cluster::faults::{Fault, Victim};
 use crate::cluster::model::unknowns::Outage;
-use crate::cluster::model::world::RunState;
+use crate::cluster::model::run_state::RunState;
 use crate::cluster::operator::{self, unix_ms};
 use crate::cluster::outcome::Outcome;
 use crate::cluster::schedule::{Schedule, ScheduledFault};
@@ -122,8 +122,8 @@ impl Nemesis {
             return Ok(());
         }
         let nodes: Vec<String> = hurt.iter().map(|place| (place + 1).to_string()).collect();
-        let now = words::time(self.begun.elapsed());
-        println!("{now:>9}  {fault} {victim} (node {}) for {}", nodes.join(", "), words::time(lasts));
+        let now = number_format::time(self.begun.elapsed());
+        println!("{now:>9}  {fault} {victim} (node {}) for {}", nodes.join(", "), number_format::time(lasts));
         if !fault.is_of_links() {
             outcome.struck(fault);
         }
@@ -187,7 +187,7 @@ impl Nemesis {
             return Ok(());
         }
         self.heal(stage, outcome)?;
-        println!("{:>9}  {}", words::time(self.begun.elapsed()), stroke.fault);
+        println!("{:>9}  {}", number_format::time(self.begun.elapsed()), stroke.fault);
         let (present, course) = (stage.members.present(), &mut self.course);
         let world =
             || self.world.as_deref().context("the run has no model").and_then(|world| world.ready().map(|()| world));

@@ -12,11 +12,11 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result, bail, ensure};
 use xtask::live::members::Members;
 use xtask::live::wait;
-use xtask::live::words;
+use xtask::live::number_format;
 use xtask::process;
 
-use crate::cluster::chronicle::{MembershipCosts, Taken};
-use crate::cluster::course::{MembershipPlan, Step};
+use crate::cluster::membership_costs::{MembershipCosts, Taken};
+use crate::cluster::membership_plan::{MembershipPlan, Step};
 use crate::cluster::stage::Stage;
 
 /// Takes the next step of `course` and records the step.
@@ -31,7 +31,7 @@ pub(crate) fn perform(step: Step, course: &mut MembershipPlan, stage: &mut Stage
     let lasted = begun.elapsed();
     // Running clients have learnt of the change; clients that start later read the file.
     stage.members.blockraft(["members", "save"])?;
-    println!("{:>9}  {step}: {what}", words::time(lasted));
+    println!("{:>9}  {step}: {what}", number_format::time(lasted));
     chronicle.took(Taken { step, what, begun_unix_ms, lasted });
     // Writes flow between two steps, to give every step a gap of its own.
     wait::pause(REST);

@@ -6,9 +6,9 @@ use std::num::NonZero;
 use std::{fs, thread};
 
 use xtask::live::event::{Event, HistoryVerdict, Verified};
-use xtask::live::words;
+use xtask::live::number_format;
 
-use crate::cluster::chronicle::MembershipCosts;
+use crate::cluster::membership_costs::MembershipCosts;
 use crate::cluster::faults::Fault;
 use crate::cluster::model::unknowns::Outage;
 
@@ -82,7 +82,7 @@ impl Outcome {
             (most(|node| node.unreadable), "unreadable"),
         ] {
             if 0 < count {
-                broken.push(format!("{} blocks {what}", words::count(count)));
+                broken.push(format!("{} blocks {what}", number_format::count(count)));
             }
         }
         match &self.judged {
@@ -92,10 +92,10 @@ impl Outcome {
                 if !names.is_empty() {
                     broken.push(format!("lost are {}", names.join(", ")));
                 }
-                let faults = judged.faults.iter().map(|(fault, count)| format!("{fault} {}", words::count(*count)));
+                let faults = judged.faults.iter().map(|(fault, count)| format!("{fault} {}", number_format::count(*count)));
                 broken.extend(faults);
                 if 0 < judged.undecided {
-                    broken.push(format!("{} blocks undecided", words::count(judged.undecided)));
+                    broken.push(format!("{} blocks undecided", number_format::count(judged.undecided)));
                 }
             }
             Some(_) => {}
@@ -128,10 +128,10 @@ impl Outcome {
                 "operations",
                 format!(
                     "{} done, {} refused, {} unknown; {} written",
-                    words::count(judged.done),
-                    words::count(judged.refused),
-                    words::count(judged.unknown),
-                    words::bytes(self.bytes)
+                    number_format::count(judged.done),
+                    number_format::count(judged.refused),
+                    number_format::count(judged.unknown),
+                    number_format::bytes(self.bytes)
                 ),
             );
         }
@@ -153,13 +153,13 @@ impl Outcome {
                 &format!("node {}", node.node),
                 format!(
                     "{} there, {absent} deleted, {either} unknown; {lost} lost, {resurrected} resurrected, {wrong} wrong, {unreadable} unreadable",
-                    words::count(*present)
+                    number_format::count(*present)
                 ),
             );
         }
         match &self.judged {
             Some(judged) if judged.is_clean() => {
-                line("judged", format!("{} blocks, every answer explained", words::count(judged.blocks)));
+                line("judged", format!("{} blocks, every answer explained", number_format::count(judged.blocks)));
             }
             Some(judged) => {
                 line("judged", format!("{:?}, {} undecided", judged.faults, judged.undecided));

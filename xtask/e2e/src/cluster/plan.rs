@@ -5,9 +5,9 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum};
 
 use crate::cluster::control::Control;
-use crate::cluster::dice::SeededRng;
+use crate::cluster::rng::SeededRng;
 use crate::cluster::faults::Fault;
-use crate::cluster::model::world::Feature;
+use crate::cluster::model::run_state::Feature;
 use crate::cluster::{features, files};
 
 /// The options that choose features and faults.

@@ -5,7 +5,7 @@ use std::fs;
 
 use anyhow::Result;
 
-use crate::cluster::model::world::RunState;
+use crate::cluster::model::run_state::RunState;
 use crate::s3::objects::Objects;
 use crate::s3::server::BUCKET;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::cluster::dice::SeededRng;
+use crate::cluster::rng::SeededRng;
 use crate::cluster::faults::{Fault, Victim};
 
 /// Faults in the order of their beginnings. Faults may overlap; the last ends before the time is over.

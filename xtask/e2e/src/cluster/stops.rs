@@ -12,8 +12,8 @@ use xtask::live::wait;
 
 use crate::cluster::control::Control;
 use crate::cluster::model::endpoint::text;
-use crate::cluster::model::graph::Dag;
-use crate::cluster::model::world::RunState;
+use crate::cluster::model::dag::Dag;
+use crate::cluster::model::run_state::RunState;
 use crate::cluster::outcome::Outcome;
 
 /// The state of the cluster at a stop.

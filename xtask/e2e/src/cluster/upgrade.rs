@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use xtask::live::members::{Load, Members};
 use xtask::live::programs::Programs;
-use xtask::live::words;
+use xtask::live::number_format;
 
 use crate::cluster::nemesis::Nemesis;
 
@@ -54,7 +54,7 @@ impl Upgrade {
             return Ok(());
         }
         let Some(place) = members.old().find(|place| !nemesis.is_hurt(*place)) else { return Ok(()) };
-        println!("{:>9}  upgrade node {}", words::time(now), place + 1);
+        println!("{:>9}  upgrade node {}", number_format::time(now), place + 1);
         self.next = now + self.pause;
         self.upgraded += 1;
         members.upgrade(place)

@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use xtask::live::event::Event;
 use xtask::live::load::{Next, Run};
 
-use crate::cluster::model::world::RunState;
+use crate::cluster::model::run_state::RunState;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::stage::Stage;
 

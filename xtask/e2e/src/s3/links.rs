@@ -6,12 +6,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use xtask::live::{wait, words};
+use xtask::live::{wait, number_format};
 use xtask::process;
 
 use crate::proxy::{Direction, Outage, Proxy};
 use crate::s3::content::{BLOCK_BYTES, Content};
-use crate::s3::lone::{LOCAL_MIB_MIN, SingleNode};
+use crate::s3::single_node::{LOCAL_MIB_MIN, SingleNode};
 use crate::s3::server::{BUCKET, Server};
 use crate::s3::tenant::target;
 
@@ -35,7 +35,7 @@ pub(crate) fn check(program: &Path, server: &Server, folder: &Path) -> Result<()
     let play = |name: &str, case: Case| -> Result<()> {
         let (proxy, begun) = (Proxy::start(server.address())?, Instant::now());
         case(&backup, &SingleNode::at(program, folder.join(name.replace(' ', "-")), &proxy)?, &proxy)?;
-        println!("ok: {name}, in {}", words::time(begun.elapsed()));
+        println!("ok: {name}, in {}", number_format::time(begun.elapsed()));
         Ok(())
     };
     thread::scope(|scope| {

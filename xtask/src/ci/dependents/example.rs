@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::mistakes::with_plain_line_ends;
+use crate::mutations::with_plain_line_ends;
 use crate::process;
 use crate::workspace::Workspace;
 

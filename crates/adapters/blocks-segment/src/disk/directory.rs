@@ -14,7 +14,7 @@ use rustix::buffer::spare_capacity;
 #[cfg(unix)]
 use rustix::io::{pread, pwritev, retry_on_intr};
 
-use super::seam::{Disk, DiskFile};
+use super::traits::{Disk, DiskFile};
 use super::streaming::WritebackWindow;
 
 /// A directory of a file system, locked against other processes until dropped.

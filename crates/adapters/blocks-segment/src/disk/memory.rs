@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
-use super::seam::{Disk, DiskFile};
+use super::traits::{Disk, DiskFile};
 
 /// A directory in memory.
 ///

@@ -285,7 +285,7 @@ fn a_scan_that_reads_ahead_finds_every_record_and_all_damage() {
     assert!(disk.flip_bit(&name, at(100).offset + 500, 0) && disk.flip_bit(&name, at(900).offset, 0));
 
     let file = segments.reader().files().open(at(0).segment).unwrap();
-    let mark = crate::ends::read_header(&*file).unwrap().unwrap().mark;
+    let mark = crate::header_footer::read_header(&*file).unwrap().unwrap().mark;
     let found = crate::scan::scan(&*file, mark, 0).unwrap().found;
     let found = Vec::from_iter(found.iter().take(1_000).map(|found| (found.range().start, found.is_intact())));
     assert_eq!(found, Vec::from_iter((0..1_000).map(|n| (at(n).offset, n != 100 && n != 900))));

@@ -15,7 +15,7 @@ use blockraft_types::{
     BodyDigest, Entry, EntryHead, EntryKind, HardState, LogIndex, NodeId, PersistNumber, PersistTicket, Position, Term,
 };
 
-use super::scribe::{self, GROUP, SMALL};
+use super::test_writer::{self, GROUP, SMALL};
 use crate::store::RocksLog;
 
 /// All data acknowledged by the children of all rounds.
@@ -130,7 +130,7 @@ fn live_and_die(folder: &Path, honesty: Honesty, seed: u64, acknowledged: &mut A
 
 /// Runs rounds until acknowledged data is missing, and describes the loss.
 fn kill_repeatedly(count: u64, honesty: Honesty) -> Option<String> {
-    let (folder, log) = scribe::born();
+    let (folder, log) = test_writer::born();
     drop(log);
     let mut acknowledged = Acknowledged::default();
     for seed in 0..count {

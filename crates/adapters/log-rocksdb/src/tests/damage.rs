@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use blockraft_log::{LogReader, LogStore, ReadError};
 use blockraft_types::{GroupId, HardState, LogIndex, LostTail, NodeId, Position, Term};
 
-use super::scribe::{self, BIRTH, GROUP, SMALL, TestWriter};
+use super::test_writer::{self, BIRTH, GROUP, SMALL, TestWriter};
 use crate::audit::audit;
 use crate::config::OPEN_FILES_MAX;
 #[cfg(mutations)]
@@ -20,7 +20,7 @@ use crate::{engine, key, watermark};
 /// Opens a damaged log, which has to be whole, cut short and aware of the loss, or refused. Returns the name of the
 /// outcome, for counting.
 fn verdict(folder: &Path, scribe: &TestWriter) -> &'static str {
-    match scribe::open_although(folder) {
+    match test_writer::open_although(folder) {
         Ok(log) if scribe.is_kept_by(&log) => "whole",
         Ok(log) if scribe.is_cut_short_in(&log) => "cut short",
         Ok(log) => panic!("loss went unnoticed: {:?}", log.load(GROUP)),
@@ -32,22 +32,22 @@ fn verdict(folder: &Path, scribe: &TestWriter) -> &'static str {
 
 fn write_ahead_log(folder: &Path) -> PathBuf {
     let is_wal = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "log");
-    let wals = scribe::files(folder).into_iter().filter(|(path, bytes)| is_wal(path) && !bytes.is_empty());
+    let wals = test_writer::files(folder).into_iter().filter(|(path, bytes)| is_wal(path) && !bytes.is_empty());
     wals.map(|(path, _)| path).next_back().expect("the newest batches stand in a write-ahead log")
 }
 
 #[test]
 fn a_flipped_bit_anywhere_is_noticed_or_harmless() {
-    let (folder, scribe) = scribe::written();
+    let (folder, scribe) = test_writer::written();
     let mut outcomes = BTreeMap::<&str, u32>::new();
-    for (path, bytes) in scribe::files(folder.path()) {
+    for (path, bytes) in test_writer::files(folder.path()) {
         let wal = path == write_ahead_log(folder.path());
         let flips = if wal { 40 } else { 8 };
         for nth in 0..flips {
             // Spread evenly, with different bits.
             let at = (bytes.len() * (2 * nth + 1)) / (2 * flips);
             let Some(byte) = bytes.get(at) else { continue };
-            let spoiled = scribe::copy(folder.path());
+            let spoiled = test_writer::copy(folder.path());
             let target = spoiled.path().join(path.strip_prefix(folder.path()).expect("found in there"));
             let mut flipped = bytes.clone();
             flipped[at] = byte ^ (1 << (nth % 8));
@@ -71,7 +71,7 @@ fn a_log_that_damage_ends_is_noticed() {
 
 #[test]
 fn without_the_watermark_a_flipped_bit_would_lose_entries_in_silence() {
-    let (folder, scribe) = scribe::written();
+    let (folder, scribe) = test_writer::written();
     let path = write_ahead_log(folder.path());
     let mut bytes = fs::read(&path).expect("readable");
     let middle = bytes.len() / 2;
@@ -86,9 +86,9 @@ fn without_the_watermark_a_flipped_bit_would_lose_entries_in_silence() {
 
 #[test]
 fn a_missing_file_is_noticed_or_harmless() {
-    let (folder, scribe) = scribe::written();
-    for (path, _) in scribe::files(folder.path()) {
-        let spoiled = scribe::copy(folder.path());
+    let (folder, scribe) = test_writer::written();
+    for (path, _) in test_writer::files(folder.path()) {
+        let spoiled = test_writer::copy(folder.path());
         let target = spoiled.path().join(path.strip_prefix(folder.path()).expect("found in there"));
         fs::remove_file(target).expect("removable");
         let outcome = verdict(spoiled.path(), &scribe);
@@ -99,11 +99,11 @@ fn a_missing_file_is_noticed_or_harmless() {
 
 #[test]
 fn a_shortened_write_ahead_log_is_noticed() {
-    let (folder, scribe) = scribe::written();
+    let (folder, scribe) = test_writer::written();
     let path = write_ahead_log(folder.path());
     let bytes = fs::read(&path).expect("readable");
     for eighths in 0..8 {
-        let spoiled = scribe::copy(folder.path());
+        let spoiled = test_writer::copy(folder.path());
         let target = spoiled.path().join(path.strip_prefix(folder.path()).expect("found in there"));
         fs::write(target, &bytes[..bytes.len() * eighths / 8]).expect("writable");
         assert_ne!(verdict(spoiled.path(), &scribe), "whole", "{eighths}/8 of it");
@@ -112,13 +112,13 @@ fn a_shortened_write_ahead_log_is_noticed() {
 
 #[test]
 fn a_refused_log_keeps_its_evidence() {
-    let (folder, _) = scribe::written();
+    let (folder, _) = test_writer::written();
     let path = write_ahead_log(folder.path());
     let mut bytes = fs::read(&path).expect("readable");
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
     fs::write(path, bytes).expect("writable");
-    let before = scribe::files(folder.path());
+    let before = test_writer::files(folder.path());
     for _ in 0..2 {
         assert!(matches!(RocksLog::open(folder.path()), Err(OpenError::LostTail { .. })));
         let refused = RocksLog::open_although(folder.path(), SMALL, |group, left| {
@@ -128,28 +128,28 @@ fn a_refused_log_keeps_its_evidence() {
         let Err(OpenError::LostTail { source, .. }) = refused else { panic!("opened: {refused:?}") };
         assert_eq!(source.to_string(), "the others are no quorum");
     }
-    assert!(before == scribe::files(folder.path()), "a refused open changes no file");
+    assert!(before == test_writer::files(folder.path()), "a refused open changes no file");
 }
 
 #[test]
 fn a_database_from_the_past_is_noticed_by_what_it_lacks() {
-    let (folder, log) = scribe::born();
+    let (folder, log) = test_writer::born();
     drop(log);
-    let newborn = scribe::copy(folder.path());
+    let newborn = test_writer::copy(folder.path());
     let mut scribe = TestWriter::new();
     let mut log = RocksLog::open(folder.path()).expect("closed well");
     log.persist(vec![scribe.vote(4, 2), scribe.entries(4, 3, 9)]).expect("persisted");
     drop(log);
-    let voted = scribe::copy(folder.path());
+    let voted = test_writer::copy(folder.path());
     let mut log = RocksLog::open(folder.path()).expect("closed well");
     log.persist(vec![scribe.entries(4, 1, 9)]).expect("persisted");
     drop(log);
 
     for (older, left) in [(voted, 3), (newborn, 0)] {
-        scribe::roll_back(folder.path(), older.path());
+        test_writer::roll_back(folder.path(), older.path());
         for _ in 0..2 {
             let state =
-                scribe::open_although(folder.path()).expect("only its end is gone").load(GROUP).expect("readable");
+                test_writer::open_although(folder.path()).expect("only its end is gone").load(GROUP).expect("readable");
             let state = state.expect("made");
             assert_eq!(state.lost_tail, Some(LostTail { term: Term(4), index: LogIndex(4) }));
             assert_eq!((state.hard_state, state.last.position.index), (scribe.hard_state, LogIndex(left)));
@@ -161,16 +161,16 @@ fn a_database_from_the_past_is_noticed_by_what_it_lacks() {
 
 #[test]
 fn a_log_from_before_a_truncation_is_cut_short_although_it_is_longer() {
-    let (folder, mut log) = scribe::born();
+    let (folder, mut log) = test_writer::born();
     let mut scribe = TestWriter::new();
     log.persist(vec![scribe.vote(1, 1), scribe.entries(1, 9, 9)]).expect("persisted");
     drop(log);
-    let before = scribe::copy(folder.path());
+    let before = test_writer::copy(folder.path());
     let mut log = RocksLog::open(folder.path()).expect("closed well");
     log.persist(vec![scribe.vote(2, 3), scribe.truncation(5), scribe.entries(2, 2, 9)]).expect("persisted");
     drop(log);
-    scribe::roll_back(folder.path(), before.path());
-    let state = scribe::open_although(folder.path()).expect("it is whole as of then").load(GROUP).expect("readable");
+    test_writer::roll_back(folder.path(), before.path());
+    let state = test_writer::open_although(folder.path()).expect("it is whole as of then").load(GROUP).expect("readable");
     let state = state.expect("made");
     assert_eq!(state.lost_tail, Some(LostTail { term: Term(2), index: LogIndex(6) }));
     assert_eq!(state.last.position, Position { term: Term(1), index: LogIndex(9) });
@@ -178,49 +178,49 @@ fn a_log_from_before_a_truncation_is_cut_short_although_it_is_longer() {
 
 #[test]
 fn a_lost_vote_alone_is_a_loss_too() {
-    let (folder, mut log) = scribe::born();
+    let (folder, mut log) = test_writer::born();
     let mut scribe = TestWriter::new();
     log.persist(vec![scribe.vote(1, 1), scribe.entries(1, 2, 9)]).expect("persisted");
     drop(log);
-    let before = scribe::copy(folder.path());
+    let before = test_writer::copy(folder.path());
     let mut log = RocksLog::open(folder.path()).expect("closed well");
     log.persist(vec![scribe.vote(2, 3)]).expect("persisted");
     drop(log);
-    scribe::roll_back(folder.path(), before.path());
-    let log = scribe::open_although(folder.path()).expect("the watermark has the vote");
+    test_writer::roll_back(folder.path(), before.path());
+    let log = test_writer::open_although(folder.path()).expect("the watermark has the vote");
     assert!(scribe.is_cut_short_in(&log), "what came after the vote may be gone too: {:?}", log.load(GROUP));
 }
 
 #[test]
 fn a_group_that_vanished_is_noticed() {
-    let (folder, mut log) = scribe::born();
+    let (folder, mut log) = test_writer::born();
     drop(log);
-    let alone = scribe::copy(folder.path());
+    let alone = test_writer::copy(folder.path());
     log = RocksLog::open(folder.path()).expect("closed well");
     log.create_group(GroupId(8), BIRTH).expect("a second group");
     drop(log);
-    scribe::roll_back(folder.path(), alone.path());
+    test_writer::roll_back(folder.path(), alone.path());
     assert!(matches!(RocksLog::open(folder.path()), Err(OpenError::LostGroup { group: GroupId(8), .. })));
 }
 
 #[test]
 fn a_log_with_another_entry_where_it_acknowledged_one_is_refused() {
-    let (folder, mut log) = scribe::born();
+    let (folder, mut log) = test_writer::born();
     let mut scribe = TestWriter::new();
     let mut other = TestWriter::new();
     log.persist(vec![scribe.entries(1, 5, 9)]).expect("persisted");
     drop(log);
-    let (elsewhere, mut log) = scribe::born();
+    let (elsewhere, mut log) = test_writer::born();
     log.persist(vec![other.entries(2, 5, 9)]).expect("persisted");
     drop(log);
-    scribe::roll_back(folder.path(), elsewhere.path());
+    test_writer::roll_back(folder.path(), elsewhere.path());
     let refusal = RocksLog::open(folder.path()).expect_err("entry 5 is of term 2");
     assert!(matches!(refusal, OpenError::ForeignAcknowledged { .. }), "{refusal}");
 }
 
 #[test]
 fn a_rotten_watermark_slot_is_survived_and_two_are_not() {
-    let (folder, scribe) = scribe::written();
+    let (folder, scribe) = test_writer::written();
     let path = watermark::path(folder.path(), GROUP);
     for slot in [0, 4_096] {
         let mut bytes = fs::read(&path).expect("readable");
@@ -237,7 +237,7 @@ fn a_rotten_watermark_slot_is_survived_and_two_are_not() {
 
 /// The result of reading entries 8 to 12 after `spoil` has changed the open database.
 fn read_after(spoil: impl Fn(&rocksdb::DB)) -> Result<usize, ReadError> {
-    let (folder, _) = scribe::written();
+    let (folder, _) = test_writer::written();
     let opened = crate::open::open(folder.path(), SMALL, OPEN_FILES_MAX, &mut |_, _| Ok(())).expect("closed well");
     spoil(&opened.shared.db);
     opened.shared.entries(GROUP, LogIndex(8), LogIndex(12), u64::MAX).map(|entries| entries.len())
@@ -283,7 +283,7 @@ fn an_audit_finds_what_does_not_belong() {
         ("a lost last entry", |db| db.delete(key::entry(GROUP, LogIndex(50))).expect("deleted")),
     ];
     for (what, spoil) in spoils {
-        let (folder, _) = scribe::written();
+        let (folder, _) = test_writer::written();
         let db = engine::open(&folder.path().join("db"), SMALL, OPEN_FILES_MAX).expect("closed well");
         assert!(audit(&db).is_ok(), "before {what}");
         spoil(&db);

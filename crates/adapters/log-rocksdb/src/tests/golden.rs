@@ -12,7 +12,7 @@ use blockraft_types::{
     Membership, NodeId, Position, Term,
 };
 
-use super::scribe::{self, GROUP, TestWriter};
+use super::test_writer::{self, GROUP, TestWriter};
 use crate::directory::{FormatRecord, read_format};
 use crate::record::{GroupRecord, decode_entry, encode_entry};
 use crate::store::RocksLog;
@@ -147,19 +147,19 @@ fn a_directory_written_by_version_1_opens() {
     let writes = [scribe.vote(3, 1), scribe.entries(3, 9, 40), scribe.truncation(8), scribe.entries(4, 2, 10)];
     let path = golden("directory.v1");
     if blessing(&path) {
-        let (folder, mut log) = scribe::born();
+        let (folder, mut log) = test_writer::born();
         for write in writes {
             log.persist(vec![write]).expect("persisted");
         }
         drop(log);
-        for (file, bytes) in scribe::files(folder.path()) {
+        for (file, bytes) in test_writer::files(folder.path()) {
             let file = path.join(file.strip_prefix(folder.path()).expect("it was found in there"));
             fs::create_dir_all(file.parent().expect("it is below golden/")).expect("creatable");
             fs::write(file, bytes).expect("writable");
         }
     }
-    let copy = scribe::copy(&path);
-    let (today, log) = scribe::born();
+    let copy = test_writer::copy(&path);
+    let (today, log) = test_writer::born();
     drop(log);
     let record = |folder: &Path| fs::read(folder.join("FORMAT")).expect("readable");
     assert_eq!(record(copy.path()), record(today.path()), "the version record is no longer what this program writes");

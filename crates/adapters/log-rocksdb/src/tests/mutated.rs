@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt;
 use blockraft_test_inputs::check_parser;
 use blockraft_types::LogIndex;
 
-use super::scribe::GROUP;
+use super::test_writer::GROUP;
 use crate::key::{self, ParsedKey};
 use crate::record::{GroupRecord, decode_entry, encode_entry};
 use crate::watermark::{self, MARK_BYTES, WatermarkContents};

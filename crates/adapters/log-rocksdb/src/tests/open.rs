@@ -6,7 +6,7 @@ use blockraft_log::LogStore;
 use blockraft_log_file::FileLog;
 use blockraft_types::{GroupId, LogIndex};
 
-use super::scribe::{self, BIRTH, GROUP, SMALL, TestWriter};
+use super::test_writer::{self, BIRTH, GROUP, SMALL, TestWriter};
 use crate::open::{FormatError, OpenError};
 use crate::store::RocksLog;
 use crate::watermark::Watermark;
@@ -17,12 +17,12 @@ fn a_directory_that_was_never_formatted_is_not_opened() {
     for path in [folder.path().to_path_buf(), folder.path().join("nowhere")] {
         assert!(matches!(RocksLog::open(&path), Err(OpenError::Missing { .. })), "{path:?}");
     }
-    assert!(scribe::files(folder.path()).is_empty(), "a refused open makes nothing");
+    assert!(test_writer::files(folder.path()).is_empty(), "a refused open makes nothing");
 }
 
 #[test]
 fn a_log_is_never_formatted_again() {
-    let (folder, scribe) = scribe::written();
+    let (folder, scribe) = test_writer::written();
     assert!(matches!(RocksLog::format(folder.path()), Err(FormatError::Formatted { .. })));
     fs::remove_file(folder.path().join("FORMAT")).expect("removable");
     assert!(matches!(RocksLog::open(folder.path()), Err(OpenError::Missing { .. })));
@@ -44,7 +44,7 @@ fn a_format_that_was_cut_short_is_finished_by_the_next() {
 
 #[test]
 fn two_never_share_one_directory() {
-    let (folder, log) = scribe::born();
+    let (folder, log) = test_writer::born();
     assert!(matches!(RocksLog::open(folder.path()), Err(OpenError::Locked { .. })));
     assert!(matches!(RocksLog::format(folder.path()), Err(FormatError::Locked { .. })));
     let reader = log.reader();
@@ -56,7 +56,7 @@ fn two_never_share_one_directory() {
 
 #[test]
 fn a_newer_or_foreign_version_record_is_refused_by_name() {
-    let (folder, _) = scribe::written();
+    let (folder, _) = test_writer::written();
     let path = folder.path().join("FORMAT");
     let mut newer = b"brlogdir\x02\0\0\0".to_vec();
     newer.extend_from_slice(&crc32c::crc32c(&newer).to_le_bytes());
@@ -71,7 +71,7 @@ fn a_newer_or_foreign_version_record_is_refused_by_name() {
 
 #[test]
 fn a_group_whose_creation_was_cut_short_can_be_made_again() {
-    let (folder, log) = scribe::born();
+    let (folder, log) = test_writer::born();
     drop(log);
     let cut_short = GroupId(9);
     Watermark::create(folder.path(), cut_short).expect("the first step of making it");
@@ -84,7 +84,7 @@ fn a_group_whose_creation_was_cut_short_can_be_made_again() {
 
 #[test]
 fn write_ahead_logs_are_not_recycled() {
-    let (folder, log) = scribe::born();
+    let (folder, log) = test_writer::born();
     drop(log);
     let mut log = RocksLog::open_with(folder.path(), SMALL).expect("closed well");
     let mut scribe = TestWriter::new();
@@ -120,7 +120,7 @@ fn text_logs_are_bounded() {
 
 #[test]
 fn a_watermark_gets_its_name_only_when_it_is_whole() {
-    let (folder, log) = scribe::born();
+    let (folder, log) = test_writer::born();
     drop(log);
     let (group, unfinished) = (GroupId(9), folder.path().join("watermark-00000009.new"));
     fs::write(&unfinished, [0; 100]).unwrap();
@@ -151,8 +151,8 @@ fn the_opener_formats_once_and_finishes_a_format_that_was_cut_short() {
 
 #[test]
 fn the_opener_keeps_large_entries_out_of_the_tables_checks_them_and_frees_their_room() {
-    let ((folder, mut scribe), open) = (scribe::written(), |path: &_| RocksLog::opener()(path));
-    let large_files = |path: &_| scribe::files(path).into_iter().filter(|(_, bytes)| 1 << 20 < bytes.len());
+    let ((folder, mut scribe), open) = (test_writer::written(), |path: &_| RocksLog::opener()(path));
+    let large_files = |path: &_| test_writer::files(path).into_iter().filter(|(_, bytes)| 1 << 20 < bytes.len());
     let mut log = open(folder.path()).unwrap();
     log.persist(vec![scribe.entries(2, 2, 1 << 20)]).unwrap();
     log.shared.db.flush().unwrap();
@@ -160,7 +160,7 @@ fn the_opener_keeps_large_entries_out_of_the_tables_checks_them_and_frees_their_
     drop(log);
     assert!(scribe.is_kept_by(&RocksLog::open(folder.path()).unwrap()));
 
-    let damaged = scribe::copy(folder.path());
+    let damaged = test_writer::copy(folder.path());
     let (path, mut bytes) = large_files(damaged.path()).next().unwrap();
     bytes[1 << 19] ^= 1;
     fs::write(path, bytes).unwrap();
@@ -175,35 +175,35 @@ fn the_opener_keeps_large_entries_out_of_the_tables_checks_them_and_frees_their_
 
 #[test]
 fn the_opener_refuses_a_log_that_lost_its_end_or_its_version_record() {
-    let (folder, mut scribe) = scribe::written();
-    let older = scribe::copy(folder.path());
+    let (folder, mut scribe) = test_writer::written();
+    let older = test_writer::copy(folder.path());
     RocksLog::opener()(folder.path()).unwrap().persist(vec![scribe.entries(2, 1, 10)]).unwrap();
-    scribe::roll_back(folder.path(), older.path());
+    test_writer::roll_back(folder.path(), older.path());
     let refusal = RocksLog::opener()(folder.path()).unwrap_err();
     assert!(refusal.is::<blockraft_log::Damage>() && refusal.to_string().contains("is left of it"), "{refusal}");
 
     fs::remove_file(folder.path().join("FORMAT")).unwrap();
-    let before = scribe::files(folder.path());
+    let before = test_writer::files(folder.path());
     let refusal = RocksLog::opener()(folder.path()).unwrap_err();
     assert!(refusal.to_string().contains("a new id"), "{refusal}");
-    assert!(scribe::files(folder.path()) == before, "the files were changed");
+    assert!(test_writer::files(folder.path()) == before, "the files were changed");
 }
 
 #[test]
 fn a_redb_log_is_refused_unchanged() {
     let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/../log-redb/golden/directory.v1");
-    let folder = scribe::copy(golden.as_ref());
-    let before = scribe::files(folder.path());
+    let folder = test_writer::copy(golden.as_ref());
+    let before = test_writer::files(folder.path());
     let error = RocksLog::opener()(folder.path()).expect_err("it is another engine's log");
     assert!(error.to_string().contains("another log engine"), "{error}");
-    assert!(scribe::files(folder.path()) == before);
+    assert!(test_writer::files(folder.path()) == before);
 }
 
 #[test]
 fn any_file_of_another_engine_prevents_formatting() {
     for engine in ["file", "redb"] {
         let golden = format!("{}/../blockraft-log-{engine}/golden/directory.v1", env!("CARGO_MANIFEST_DIR"));
-        let mut files = scribe::files(golden.as_ref());
+        let mut files = test_writer::files(golden.as_ref());
         files.retain(|(path, _)| !path.ends_with("FORMAT"));
         assert!(2 <= files.len(), "a log has entries and a watermark");
         for (path, bytes) in files {
@@ -221,7 +221,7 @@ fn any_file_of_another_engine_prevents_formatting() {
 
 #[test]
 fn a_migration_to_the_file_log_keeps_the_vote_and_entries_and_deletes_the_database() {
-    let (directory, mut scribe) = scribe::written();
+    let (directory, mut scribe) = test_writer::written();
     let path = directory.path();
     let mut old = RocksLog::opener()(path).unwrap();
     old.persist(vec![scribe.entries(2, 2, 300_000)]).unwrap();

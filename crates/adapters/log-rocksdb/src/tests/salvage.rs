@@ -6,26 +6,26 @@ use std::fs;
 use blockraft_log::{Anchor, LogStore};
 use blockraft_types::{LogIndex, LostTail, Position, Term};
 
-use super::scribe::{self, GROUP, SMALL, TestWriter};
+use super::test_writer::{self, GROUP, SMALL, TestWriter};
 use crate::config::OPEN_FILES_MAX;
 use crate::store::RocksLog;
 use crate::{SalvageError, engine, key, watermark};
 
 #[test]
 fn entries_before_a_damaged_one_are_saved() {
-    let (folder, scribe) = scribe::written();
+    let (folder, scribe) = test_writer::written();
     let db = engine::open(&folder.path().join("db"), SMALL, OPEN_FILES_MAX).expect("closed well");
     db.put(key::entry(GROUP, LogIndex(31)), b"not an entry").expect("put");
     drop(db);
     let refused = RocksLog::open(folder.path()).expect_err("an entry is damaged");
     assert!(refused.is_damage(), "{refused}");
-    let before = scribe::files(folder.path());
+    let before = test_writer::files(folder.path());
 
     let to = tempfile::tempdir().expect("a temporary directory");
     RocksLog::salvage(folder.path(), to.path()).expect("its beginning is sound");
-    assert!(before == scribe::files(folder.path()), "the damaged log is evidence");
+    assert!(before == test_writer::files(folder.path()), "the damaged log is evidence");
     for _ in 0..2 {
-        let log = scribe::open_although(to.path()).expect("only its end is gone");
+        let log = test_writer::open_although(to.path()).expect("only its end is gone");
         assert!(scribe.is_cut_short_in(&log), "{:?}", log.load(GROUP));
         assert_eq!(log.load(GROUP).expect("readable").expect("made").last.position.index, LogIndex(30));
     }
@@ -33,12 +33,12 @@ fn entries_before_a_damaged_one_are_saved() {
 
 #[test]
 fn a_log_whose_watermark_is_gone_is_saved_whole_and_vouches_for_nothing() {
-    let (folder, scribe) = scribe::written();
+    let (folder, scribe) = test_writer::written();
     fs::write(watermark::path(folder.path(), GROUP), [0; 8_192]).expect("writable");
     assert!(RocksLog::open(folder.path()).expect_err("nothing vouches for it").is_damage());
     let to = tempfile::tempdir().expect("a temporary directory");
     RocksLog::salvage(folder.path(), to.path()).expect("the entries are sound");
-    let state = scribe::open_although(to.path()).expect("openable").load(GROUP).expect("readable").expect("made");
+    let state = test_writer::open_although(to.path()).expect("openable").load(GROUP).expect("readable").expect("made");
     let last = scribe.last();
     assert_eq!(state.last, last);
     assert_eq!(state.lost_tail, Some(LostTail { term: scribe.hard_state.term, index: last.position.index }));
@@ -46,7 +46,7 @@ fn a_log_whose_watermark_is_gone_is_saved_whole_and_vouches_for_nothing() {
 
 #[test]
 fn a_log_in_use_is_not_salvaged_and_a_whole_one_is_not_damaged() {
-    let (folder, log) = scribe::born();
+    let (folder, log) = test_writer::born();
     let to = tempfile::tempdir().expect("a temporary directory");
     assert!(matches!(RocksLog::salvage(folder.path(), to.path()), Err(SalvageError::Locked { .. })));
     assert!(!RocksLog::open(folder.path()).expect_err("it is in use").is_damage());
@@ -56,12 +56,12 @@ fn a_log_in_use_is_not_salvaged_and_a_whole_one_is_not_damaged() {
 /// Flips the byte at `place` in a table file with 60 entries, about four to a data block, and salvages the log for a
 /// state machine at `applied`. Returns the indexes of the new log's anchor and last entry.
 fn salvaged_after_flip(place: impl Fn(&[u8]) -> usize, applied: usize) -> (u64, u64) {
-    let (folder, mut log) = scribe::born();
+    let (folder, mut log) = test_writer::born();
     let mut scribe = TestWriter::new();
     log.persist(vec![scribe.vote(2, 3), scribe.entries(1, 60, 1_000)]).expect("persisted");
     drop(log);
     drop(RocksLog::open(folder.path()).expect("closed well"));
-    let mut files = scribe::files(folder.path()).into_iter();
+    let mut files = test_writer::files(folder.path()).into_iter();
     let table = files.rfind(|(path, _)| path.extension().is_some_and(|ending| ending == "sst"));
     let (path, mut bytes) = table.expect("opening has written a table file");
     let flipped = place(&bytes);
@@ -74,7 +74,7 @@ fn salvaged_after_flip(place: impl Fn(&[u8]) -> usize, applied: usize) -> (u64, 
     let applied = BTreeMap::from([(GROUP, Anchor { position: head.position, chain: head.chain })]);
     let to = tempfile::tempdir().expect("a temporary directory");
     RocksLog::salvage_around(folder.path(), to.path(), &applied).expect("the state machine gives a beginning");
-    let state = scribe::open_although(to.path()).expect("openable").load(GROUP).expect("readable").expect("made");
+    let state = test_writer::open_although(to.path()).expect("openable").load(GROUP).expect("readable").expect("made");
     assert_eq!(state.hard_state, scribe.hard_state);
     assert_eq!(state.lost_tail, Some(LostTail { term: scribe.hard_state.term, index: LogIndex(60) }));
     (state.anchor.position.index.0, state.last.position.index.0)
@@ -108,7 +108,7 @@ fn a_flipped_byte_in_the_footer_leaves_an_empty_log_at_the_applied_position() {
 
 #[test]
 fn a_loss_outlasts_the_reset_to_an_applied_position_of_a_term_that_the_log_has_lost() {
-    let (folder, mut log) = scribe::born();
+    let (folder, mut log) = test_writer::born();
     let mut scribe = TestWriter::new();
     log.persist(vec![scribe.vote(2, 3), scribe.entries(1, 3, 10)]).expect("persisted");
     drop(log);
@@ -116,7 +116,7 @@ fn a_loss_outlasts_the_reset_to_an_applied_position_of_a_term_that_the_log_has_l
     let applied = Anchor { position, chain: scribe.entries[2].head.chain };
     let to = tempfile::tempdir().expect("a temporary directory");
     RocksLog::salvage_around(folder.path(), to.path(), &BTreeMap::from([(GROUP, applied)])).expect("salvaged");
-    let mut salvaged = scribe::open_although(to.path()).expect("openable");
+    let mut salvaged = test_writer::open_although(to.path()).expect("openable");
     salvaged.reset(GROUP, applied).expect("writable");
     let state = salvaged.load(GROUP).expect("readable").expect("made");
     assert_eq!(state.lost_tail.map(|lost| lost.term), Some(Term(5)));

@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use blockraft_log::LogStore;
 use blockraft_log::suite::{self, Directory, TailLoss};
 
-use super::scribe;
+use super::test_writer;
 use crate::store::RocksLog;
 
 struct TestDirectory {
@@ -15,16 +15,16 @@ struct TestDirectory {
 
 impl Directory for TestDirectory {
     fn open(&self) -> Box<dyn LogStore> {
-        Box::new(scribe::open_although(self.log.path()).expect("it was formatted and closed well"))
+        Box::new(test_writer::open_although(self.log.path()).expect("it was formatted and closed well"))
     }
 
     fn remember(&self) {
-        self.remembered.replace(Some(scribe::copy(self.log.path())));
+        self.remembered.replace(Some(test_writer::copy(self.log.path())));
     }
 
     fn lose_tail(&self) -> TailLoss {
         let remembered = self.remembered.take().expect("the suite remembers first");
-        scribe::roll_back(self.log.path(), remembered.path());
+        test_writer::roll_back(self.log.path(), remembered.path());
         TailLoss::Done
     }
 }

@@ -4,7 +4,7 @@ use std::fs;
 
 use blockraft_types::{HardState, LogIndex, LostTail, NodeId, Position, Term};
 
-use super::scribe::GROUP;
+use super::test_writer::GROUP;
 use crate::watermark::{self, WatermarkRecord, CreationStage, WatermarkContents, Watermark, WriteDurability};
 
 const SLOTS: [usize; 2] = [0, 4_096];

@@ -5,14 +5,14 @@ use std::fs;
 use blockraft_log::{CompactError, CreateGroupError, LoadError, LogStore, PersistError, ReadError, ResetError};
 use blockraft_types::{GroupId, LogIndex};
 
-use super::scribe::{self, BIRTH, GROUP, TestWriter};
+use super::test_writer::{self, BIRTH, GROUP, TestWriter};
 #[cfg(mutations)]
 use crate::mutations;
 use crate::store::RocksLog;
 
 #[test]
 fn a_failed_write_is_final_and_loses_nothing_acknowledged() {
-    let (folder, mut log) = scribe::born();
+    let (folder, mut log) = test_writer::born();
     let reader = log.reader();
     let mut scribe = TestWriter::new();
     log.persist(vec![scribe.vote(1, 1), scribe.entries(1, 5, 100)]).expect("persisted");

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use redb::{Builder, RepairSession, StorageBackend};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::checked::ChecksummedFile;
+use crate::checksummed_file::ChecksummedFile;
 use crate::table::RedbTable;
 use crate::tests::disk::{Disk, batch, content, expected};
 

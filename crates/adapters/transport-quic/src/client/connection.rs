@@ -16,7 +16,7 @@ use crate::client::body_queue::BodyQueue;
 use crate::endpoint::{self, ConnectionPurpose, ResetKey};
 use crate::frame::{Preamble, StreamError, read_bytes, read_end};
 use crate::limits::QuicLimits;
-use crate::lost_keys::KeyFingerprint;
+use crate::revoked_keys::KeyFingerprint;
 use crate::peer::handshake;
 use crate::pki::authority::Validity;
 use crate::pki::credentials::{Credentials, CredentialsError};

@@ -20,11 +20,11 @@ use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use crate::client::connection::StreamCode;
-use crate::client::request_room::{ReadError, RequestBudget, RequestPermit};
+use crate::client::request_budget::{ReadError, RequestBudget, RequestPermit};
 use crate::endpoint::{ConnectionPurpose, widen};
 use crate::frame::{Preamble, read_end};
 use crate::limits::QuicLimits;
-use crate::lost_keys::RevokedKeys;
+use crate::revoked_keys::RevokedKeys;
 use crate::peer::handshake;
 use crate::refusal::Refusal;
 use crate::subject::{ClientName, Subject};

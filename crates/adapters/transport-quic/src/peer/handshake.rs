@@ -14,7 +14,7 @@ use rustls_pki_types::CertificateDer;
 use thiserror::Error;
 
 use crate::hello::{HELLO_BYTES_MAX, Hello, Lane};
-use crate::lost_keys::{KeyFingerprint, RevokedKeys};
+use crate::revoked_keys::{KeyFingerprint, RevokedKeys};
 use crate::policy::IdentityPolicy;
 use crate::refusal::Refusal;
 use crate::subject::Subject;

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use crate::endpoint::{ConnectionPurpose, widen};
 use crate::frame::read_bytes;
 use crate::limits::QuicLimits;
-use crate::lost_keys::RevokedKeys;
+use crate::revoked_keys::RevokedKeys;
 use crate::peer::bulk_lane::BulkLane;
 use crate::peer::pairing::ConnectionPair;
 use crate::peer::{bulk_lane, handshake};

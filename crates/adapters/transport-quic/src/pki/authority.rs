@@ -15,7 +15,7 @@ use rcgen::{
 use thiserror::Error;
 use x509_parser::parse_x509_certificate;
 
-use crate::lost_keys::KeyFingerprint;
+use crate::revoked_keys::KeyFingerprint;
 use crate::pki::bundle;
 use crate::pki::credentials::{Credentials, certificate, certificate_with_key};
 use crate::provider::provider;

@@ -12,7 +12,7 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem};
 use thiserror::Error;
 
-use crate::lost_keys::KeyFingerprint;
+use crate::revoked_keys::KeyFingerprint;
 use crate::pki::bundle;
 use crate::pki::validity::Validity;
 use crate::provider::provider;

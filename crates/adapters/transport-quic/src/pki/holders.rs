@@ -3,7 +3,7 @@
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 
-use crate::lost_keys::KeyFingerprint;
+use crate::revoked_keys::KeyFingerprint;
 use crate::pki::bundle;
 use crate::pki::validity::Validity;
 use crate::subject::Subject;

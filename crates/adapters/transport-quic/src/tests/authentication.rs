@@ -18,7 +18,7 @@ use crate::pki::credentials::{Credentials, CredentialsError};
 use crate::policy::{IdentityPolicy, IdentityRefusal};
 use crate::refusal::Refusal;
 use crate::tests::harness::{CLUSTER, Cluster, Node, failure, limits, loopback, peer, soon, start, subject};
-use crate::tests::lost_keys::key;
+use crate::tests::revoked_keys::key;
 use crate::tls;
 use crate::transport::{BindError, QuicConfig, QuicTransport};
 

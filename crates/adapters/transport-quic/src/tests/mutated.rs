@@ -3,7 +3,7 @@
 use blockraft_test_inputs::check_parser;
 
 use crate::frame::Preamble;
-use crate::lost_keys::KeyFingerprint;
+use crate::revoked_keys::KeyFingerprint;
 use crate::subject::Subject;
 
 #[test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use blockraft_test_inputs::check_parser;
 
-use crate::{date, duration, shown, size, text, value};
+use crate::{date, duration, escape, size, text, value};
 
 #[test]
 fn mutated_sizes_equal_their_number_of_bytes() {
@@ -70,7 +70,7 @@ fn mutated_text_files_stay_within_the_limit_and_have_plain_line_ends() {
 fn mutated_names_are_shown_without_control_characters() {
     let flag = "🏴\u{e0067}\u{e0062}\u{e0065}\u{e006e}\u{e0067}\u{e007f}";
     check_parser(&[" a\x1b[2J\u{202e}b\n", "👩\u{200d}🚀 ❤\u{fe0f}", flag], |bytes| {
-        let shown = shown::escaped(String::from_utf8_lossy(bytes)).to_string();
+        let shown = escape::escaped(String::from_utf8_lossy(bytes)).to_string();
         assert!(shown == shown.trim() && !shown.contains(|letter: char| letter.is_control() || letter == '\u{202e}'));
         true
     });

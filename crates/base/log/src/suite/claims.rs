@@ -2,7 +2,7 @@
 
 use blockraft_types::{EntryKind, HardState, LogIndex, LostTail, NodeId, PersistNumber, Position, Term};
 
-use super::author::{ModelLog, ok, same};
+use super::model_log::{ModelLog, ok, same};
 use super::directory::{Directory, PowerCut, TailLoss};
 use crate::batch::Batch;
 use crate::reader::ReadError;

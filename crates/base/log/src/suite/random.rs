@@ -2,10 +2,10 @@
 
 use blockraft_types::{LogIndex, Position, Term};
 
-use super::author::{ModelLog, ok, same};
+use super::model_log::{ModelLog, ok, same};
 use super::directory::{Directory, PowerCut};
 use crate::batch::Batch;
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 use crate::state::Anchor;
 use crate::store::LogStore;
 

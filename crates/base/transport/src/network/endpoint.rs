@@ -10,7 +10,7 @@ use crate::address::PeerAddress;
 use crate::bulk::{Bulk, BulkError};
 use crate::bulk_inbox::{BulkInbox, BulkSlot};
 use crate::inbox::Inbox;
-use crate::network::switchboard::{BulkRoute, EndpointId, EndpointReceivers, SharedNetworkState};
+use crate::network::state::{BulkRoute, EndpointId, EndpointReceivers, SharedNetworkState};
 use crate::peer::Peer;
 use crate::policy::IdentityPolicy;
 use crate::send::SendError;

@@ -6,13 +6,13 @@ use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_files::TreeOptions;
 use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::dag::profile::{LeafFormat, Profile};
-use blockraft_files::dag::recipe::{DagLayout, UnixFsOptions, UnixFsOptionsError};
+use blockraft_files::dag::unixfs_options::{DagLayout, UnixFsOptions, UnixFsOptionsError};
 use blockraft_files::dag::unixfs::UnixFsTime;
 use blockraft_input::{date, size, value};
 use clap::{Args, ValueEnum, value_parser};
 
 use crate::exit::CommandError;
-use crate::typed;
+use crate::value_parsers;
 
 #[derive(Debug, Args)]
 pub(super) struct ShapeArguments {
@@ -23,11 +23,11 @@ pub(super) struct ShapeArguments {
     #[arg(long, value_name = "VERSION", value_parser = value_parser!(u8).range(0..=1), conflicts_with = "profile")]
     cid_version: Option<u8>,
     /// The hash function: sha2-256, sha2-512, sha3-256, blake3 or blake2b-256
-    #[arg(long, default_value = "sha2-256", value_parser = typed::word::<HashCode>, help_heading = HEADING)]
+    #[arg(long, default_value = "sha2-256", value_parser = value_parsers::word::<HashCode>, help_heading = HEADING)]
     hash: HashCode,
     /// Where files are cut: size-BYTES; or by content, so that versions of a file share blocks: buzhash, rabin, rabin-AVG
     /// or rabin-MIN-AVG-MAX
-    #[arg(short = 's', long, value_parser = typed::word::<String>, help_heading = HEADING)]
+    #[arg(short = 's', long, value_parser = value_parsers::word::<String>, help_heading = HEADING)]
     chunker: Option<String>,
     /// Build trickle trees, which have the first bytes close to the root
     #[arg(short, long, help_heading = HEADING)]

@@ -3,7 +3,7 @@
 use blockraft_client::Client;
 use blockraft_files::{AddedEntry, EntryKind};
 use blockraft_http::redirects_warnings;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 
 use crate::exit::CommandError;
 use crate::output::Output;

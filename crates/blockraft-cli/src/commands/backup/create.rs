@@ -2,7 +2,7 @@
 
 use blockraft_blocks::{Cid, Codec};
 use blockraft_client::DagError;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_protocol::health::catalog_fault;
 use blockraft_server::backup::ClusterSource;
 use blockraft_server::backup::repository::{BackupError, CreatedBackup, OnMissingBlocks};
@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::commands::backup::ls;
 use crate::commands::backup::target::{LockArgument, TargetArgument};
-use crate::commands::status::asked::reports;
+use crate::commands::status::responses::reports;
 use crate::connection::ConnectionArguments;
 use crate::exit::{Exit, CommandError, causes};
 use crate::output::Output;

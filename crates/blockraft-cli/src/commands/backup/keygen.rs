@@ -9,13 +9,13 @@ use serde_json::json;
 
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;
-use crate::{key_file, typed};
+use crate::{key_file, value_parsers};
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct KeygenArguments {
     /// The key file to create, or `-` for standard output. An existing file is never overwritten
-    #[arg(value_parser = typed::path())]
+    #[arg(value_parser = value_parsers::path())]
     file: PathBuf,
 }
 

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Cid;
-use blockraft_blocks::stand_in::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
 use blockraft_catalog::dump::DumpPage;
 use blockraft_catalog::{FOLDERS_REFERENCE, Owner, PinMode, PinRoot};
 use blockraft_files::BlockAccess;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_server::backup::repository::{BackupManifest, BackupError, Repository};
 use clap::Args;
 use futures::TryStreamExt;

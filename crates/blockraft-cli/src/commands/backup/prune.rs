@@ -11,7 +11,7 @@ use crate::commands::backup::target::{LockArgument, TargetArgument, parse_id};
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::size;
-use crate::typed;
+use crate::value_parsers;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP, group = ArgGroup::new("rule").required(true).multiple(true))]
@@ -22,7 +22,7 @@ pub(crate) struct PruneArguments {
     #[arg(long, value_name = "COUNT", group = "rule", value_parser = value_parser!(u32).range(1..))]
     keep_last: Option<u32>,
     /// Keep the backups of the last DAYS days before the newest backup, such as 14 or 2w
-    #[arg(long, value_name = "DAYS", group = "rule", value_parser = typed::days)]
+    #[arg(long, value_name = "DAYS", group = "rule", value_parser = value_parsers::days)]
     keep_days: Option<u32>,
     /// Remove this backup; may be repeated
     #[arg(long, value_name = "ID", group = "rule", value_parser = parse_id)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use blockraft_blocks::Cid;
 use blockraft_input::shell::{ShellCommand, word};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_server::address;
 use blockraft_server::backup::repository::{BackupError, OnMissingBlocks, IntactSearchOptions};
 use blockraft_server::backup::{RestoreOptions, RestoreOutcome, BucketTakeover, restore, s3_opener};
@@ -24,7 +24,7 @@ use crate::connection::{ConnectionArguments, parse_cid};
 use crate::exit::{Exit, CommandError};
 use crate::output::Output;
 use crate::size;
-use crate::typed;
+use crate::value_parsers;
 
 #[derive(Debug, Args)]
 #[command(after_help = AFTER_HELP, group = ArgGroup::new("into").required(true))]
@@ -40,7 +40,7 @@ pub(crate) struct RestoreArguments {
     #[arg(long, value_name = "TIME", value_parser = parse_time, conflicts_with = "id")]
     at: Option<u64>,
     /// Create a new single-node cluster in this directory, which must hold no files of a node
-    #[arg(long, value_name = "DIR", group = "into", conflicts_with_all = ["node", "timeout"], value_parser = typed::path())]
+    #[arg(long, value_name = "DIR", group = "into", conflicts_with_all = ["node", "timeout"], value_parser = value_parsers::path())]
     data: Option<PathBuf>,
     /// The address at which clients and future members reach the new node [default: 127.0.0.1:4001]
     #[arg(long, value_name = "HOST:PORT", value_parser = address::parse, conflicts_with = "root")]
@@ -67,7 +67,7 @@ pub(crate) struct RestoreArguments {
     take_over: bool,
     /// With --take-over: how long to wait for a sign that the original cluster is still running. Its members check
     /// every 30 seconds [default: 45]
-    #[arg(long, value_name = "SECONDS", requires = "take_over", conflicts_with_all = ["root", "bucket"], value_parser = typed::seconds(0..=3_600))]
+    #[arg(long, value_name = "SECONDS", requires = "take_over", conflicts_with_all = ["root", "bucket"], value_parser = value_parsers::seconds(0..=3_600))]
     wait: Option<u64>,
     /// Restore the DAG with this root, and its pins, into the running cluster
     #[arg(long, value_name = "CID", group = "into", value_parser = parse_cid)]

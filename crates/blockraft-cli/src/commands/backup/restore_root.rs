@@ -20,7 +20,7 @@ use crate::file_failure::file_failure;
 use crate::interrupt::await_imports_of;
 use crate::output::Output;
 use crate::progress::TransferProgress;
-use crate::{size, span, typed};
+use crate::{size, span, value_parsers};
 
 #[derive(Debug, Args)]
 pub(super) struct RootArguments {
@@ -28,7 +28,7 @@ pub(super) struct RootArguments {
     #[arg(long, conflicts_with = "data")]
     recursive: bool,
     /// With --root: restore this owner's pins. Required, or --no-owner, if several owners have pinned the root
-    #[arg(long, value_name = "OWNER", value_parser = typed::name::<Owner>, conflicts_with = "data")]
+    #[arg(long, value_name = "OWNER", value_parser = value_parsers::name::<Owner>, conflicts_with = "data")]
     owner: Option<Owner>,
     /// With --root: restore the pins that have no owner
     #[arg(long, conflicts_with_all = ["data", "owner"])]

@@ -18,13 +18,13 @@ use crate::commands::bucket::parse_target;
 use crate::exit::{CommandError, of_graph};
 use crate::output::Output;
 use crate::progress::TransferProgress;
-use crate::typed;
+use crate::value_parsers;
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct TargetArgument {
     /// The backup location: a directory or s3://bucket/prefix. Commands that only read also accept a cluster's attached
     /// bucket
-    #[arg(value_parser = typed::target)]
+    #[arg(value_parser = value_parsers::target)]
     target: Target,
     #[command(flatten)]
     access: AccessArguments,
@@ -34,13 +34,13 @@ pub(crate) struct TargetArgument {
 pub(crate) struct AccessArguments {
     /// Read the S3 credentials (AWS_ variables) from this file, in the format of bucket.env. Changed credentials apply
     /// immediately
-    #[arg(long, value_name = "FILE", value_parser = typed::path())]
+    #[arg(long, value_name = "FILE", value_parser = value_parsers::path())]
     keys: Option<PathBuf>,
     /// Encrypt and decrypt the backups with this key file, from `backup keygen`. Use it from a location's first backup on
-    #[arg(long, value_name = "FILE", env = "BLOCKRAFT_BACKUP_KEY_FILE", hide_env_values = true, value_parser = typed::path())]
+    #[arg(long, value_name = "FILE", env = "BLOCKRAFT_BACKUP_KEY_FILE", hide_env_values = true, value_parser = value_parsers::path())]
     encryption_key: Option<PathBuf>,
     /// How long to keep retrying each time the bucket is unavailable
-    #[arg(long, value_name = "TIME", default_value = "15m", value_parser = typed::seconds(0..=7 * 24 * 3_600))]
+    #[arg(long, value_name = "TIME", default_value = "15m", value_parser = value_parsers::seconds(0..=7 * 24 * 3_600))]
     retry_for: u64,
     /// Read once, since the file may be a pipe.
     #[arg(skip)]
@@ -73,7 +73,7 @@ impl TargetArgument {
             output.warn(format_args!(
                 "the cluster began a move to {}. If that move completed, use that address: this prefix lacks all later \
                  writes, and a takeover here can't detect the running cluster",
-                blockraft_input::shown::escaped(&address)
+                blockraft_input::escape::escaped(&address)
             ));
         }
         Ok(found)

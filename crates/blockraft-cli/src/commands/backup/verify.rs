@@ -1,6 +1,6 @@
 //! `blockraft backup verify`.
 
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_server::backup::repository::{BackupError, VerifyDepth, VerifyReport};
 use clap::Args;
 use serde_json::json;

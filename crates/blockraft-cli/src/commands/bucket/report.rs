@@ -3,7 +3,7 @@
 use std::time::UNIX_EPOCH;
 
 use blockraft_client::{BucketMember, BucketPhase, BucketStatus, BucketTraffic};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_types::NodeId;
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Sends a request about the bucket, and explains its failure.
 
 use blockraft_client::{BucketError, BucketOperation, BucketPhase, BucketStatus, Client};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_protocol::client::GiveUpReason;
 use blockraft_types::NodeId;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use blockraft_client::{BucketOperation, BucketPhase, BucketStatus, Client};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use clap::Args;
 use serde_json::json;
 use tokio::time::{Instant, sleep};

@@ -9,7 +9,7 @@ use blockraft_files::dag::node::UnixFsNode;
 use blockraft_files::dag::path::ContentPath;
 use blockraft_files::disk::{Existing, RestoreError, RestoreSummary, restore, resume_with};
 use blockraft_files::{BlockAccess, Content, cat, open, resolve};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use futures::StreamExt;
 use serde_json::json;
 

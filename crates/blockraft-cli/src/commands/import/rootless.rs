@@ -6,7 +6,7 @@ use std::path::Path;
 use blockraft_blocks::Cid;
 use blockraft_client::{Client, PinOptions};
 use blockraft_files::dag::car::{CarDecoder, CarItem, CarOptions};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::commands::pin::is_kept_whole;

@@ -1,7 +1,7 @@
 //! Reads the keys of a backup, for `blockraft key import --backup`.
 
 use blockraft_client::{KeyList, NodeId, PrivateKey, SELF_KEY};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_objects_s3::Target;
 use blockraft_server::backup::repository::{BackupManifest, BackupError, Repository};
 use blockraft_server::internal::SwarmKey;
@@ -12,12 +12,12 @@ use crate::commands::backup::target::{AccessArguments, TargetArgument, parse_id}
 use crate::exit::{Exit, CommandError};
 use crate::member_name::IdOrName;
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 
 #[derive(Debug, Args)]
 pub(super) struct BackupArguments {
     /// Read the keys from the encrypted backups in this directory or s3://bucket/prefix
-    #[arg(long, value_name = "TARGET", value_parser = typed::target, conflicts_with = "file")]
+    #[arg(long, value_name = "TARGET", value_parser = value_parsers::target, conflicts_with = "file")]
     backup: Option<Target>,
     /// With --backup: read only this backup
     #[arg(long, value_parser = parse_id, requires = "backup", conflicts_with = "file")]

@@ -9,7 +9,7 @@ use blockraft_client::{
     Client, FetchRequestOutcome, FetchPhase, FetchStatus, PinExtent, PinId, PinOptions, PinOutcome, PinSet, SwarmError,
 };
 use blockraft_input::shell::ShellCommand;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_input::value;
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
@@ -17,9 +17,9 @@ use serde_json::{Value, json};
 use crate::commands::pin::outcome::{print_outcome, word_of};
 use crate::exit::{Exit, CommandError, causes};
 use crate::output::Output;
-use crate::reach::Reachability;
+use crate::reachability::Reachability;
 use crate::swarm_failure::exit_of;
-use crate::tally::BlockCounter;
+use crate::block_counter::BlockCounter;
 
 /// Orders all fetches, and then follows them. Each result is printed when it is known.
 pub(super) async fn add(

@@ -1,7 +1,7 @@
 //! A line of `pin ls --long`.
 
 use blockraft_client::PinRow;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use blockraft_input::size;
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 
 use blockraft_blocks::Cid;
 use blockraft_client::{PinExtent, PinOutcome};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use serde_json::json;
 
 use crate::exit::{Exit, CommandError};

@@ -3,18 +3,18 @@
 use blockraft_catalog::Owner;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use blockraft_client::PinEdit;
-use blockraft_input::shown::escaped;
-use blockraft_protocol::client::graph::PinNote;
+use blockraft_input::escape::escaped;
+use blockraft_protocol::client::dag::PinNote;
 use clap::Args;
 
 use crate::output::Output;
-use crate::typed;
+use crate::value_parsers;
 
 #[derive(Debug, Args)]
 #[group(required = true, multiple = true)]
 pub(crate) struct NewValues {
     /// Transfer the pins to this owner, within its quota
-    #[arg(long, value_name = "OWNER", value_parser = typed::name::<Owner>)]
+    #[arg(long, value_name = "OWNER", value_parser = value_parsers::name::<Owner>)]
     set_owner: Option<Owner>,
     /// Take the pins from --owner, and keep them without an owner
     #[arg(long, conflicts_with = "set_owner", requires = "owner")]

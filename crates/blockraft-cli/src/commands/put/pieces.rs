@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
 use blockraft_blocks::{Block, HashCode};
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use thiserror::Error;
 
 use crate::exit::CommandError;

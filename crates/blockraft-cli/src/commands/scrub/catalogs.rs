@@ -9,7 +9,7 @@ use futures::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use crate::commands::status::asked::{QueriedMember, leads};
+use crate::commands::status::responses::{QueriedMember, leads};
 use crate::output::Output;
 
 #[derive(Debug, Args)]

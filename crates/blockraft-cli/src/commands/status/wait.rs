@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use blockraft_protocol::health::{HealthState, HealthVerdict};
 use blockraft_types::{NodeId, Term};
 
-use crate::commands::status::asked::{QueriedMember, StatusResponses, ask, group};
+use crate::commands::status::responses::{QueriedMember, StatusResponses, ask, group};
 use crate::connection::ConnectionArguments;
 use crate::exit::CommandError;
 

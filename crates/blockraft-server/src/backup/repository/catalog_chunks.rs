@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, Read, Seek, Write};
 
-use blockraft_catalog::cold::{DumpMerger, MergeStep};
+use blockraft_catalog::tiering::{DumpMerger, MergeStep};
 use blockraft_catalog::dump::DumpPage;
 use blockraft_node_core::packs::chunk::{frame, key, take_page};
 use blockraft_node_core::packs::layout::read;

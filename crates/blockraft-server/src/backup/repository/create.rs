@@ -23,7 +23,7 @@ use crate::backup::repository::recheck::RecheckReport;
 use crate::backup::repository::restore::OnMissingBlocks;
 use crate::backup::repository::source::{BackupSource, SourcePage};
 use crate::backup::repository::swarm_keys::KeyStore;
-use crate::backup::repository::{formation, lineage, omitted_keys};
+use crate::backup::repository::{bootstrap_id, lineage, omitted_keys};
 
 /// A new backup, and its cost.
 #[derive(Clone, Debug)]
@@ -204,7 +204,7 @@ async fn read_dump(source: &mut dyn BackupSource, inventory: &PackInventory) -> 
         let page = DumpPage::decode(&bytes).map_err(|error| BackupError::Source(error.into()))?;
         import.put(&page).map_err(BackupError::InconsistentSource)?;
         state = state.or(page.state());
-        formation = formation.or_else(|| formation::on_page(&page));
+        formation = formation.or_else(|| bootstrap_id::on_page(&page));
         ancestors.extend(lineage::on_page(&page));
         ipns_keys.extend(omitted_keys::on_page(&page));
         for row in page.rows() {

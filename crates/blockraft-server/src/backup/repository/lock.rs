@@ -19,7 +19,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 use crate::backup::repository::clock::now;
 use crate::backup::repository::error::BackupError;
-use crate::backup::repository::patience::OutageRetry;
+use crate::backup::repository::outage_retry::OutageRetry;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LockPurpose {

@@ -16,8 +16,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use crate::backup::repository::dry_import::DryImport;
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::histories::HistoryForks;
-use crate::backup::repository::patience::OutageRetry;
-use crate::backup::repository::{catalog_chunks, formation, lock, points};
+use crate::backup::repository::outage_retry::OutageRetry;
+use crate::backup::repository::{catalog_chunks, bootstrap_id, lock, points};
 
 /// The backups in an object store. Calls need a tokio runtime with time enabled.
 pub struct Repository {
@@ -182,7 +182,7 @@ impl Repository {
         ids.extend(backups.iter().map(|it| it.id.clone()).chain(unreadable.into_iter().map(|(id, _)| id)));
         backups.retain(|backup| backup.time <= time);
         // The checkpoints of one folder follow each other.
-        if backups.windows(2).any(|pair| !pair[1].is_checkpoint && !formation::continues(&pair[0], &pair[1])) {
+        if backups.windows(2).any(|pair| !pair[1].is_checkpoint && !bootstrap_id::continues(&pair[0], &pair[1])) {
             return Err(BackupError::Ambiguous);
         }
         let end = manifest::id(time.min(TIME_MAX), u32::MAX);
@@ -205,7 +205,7 @@ impl Repository {
         if let Some(newest) = backups.last().filter(|newest| newest.is_checkpoint).cloned() {
             backups.retain(|backup| !backup.is_checkpoint || backup.cluster == newest.cluster);
         }
-        if backups.iter().zip(backups.iter().skip(1)).any(|(one, next)| !formation::continues(one, next)) {
+        if backups.iter().zip(backups.iter().skip(1)).any(|(one, next)| !bootstrap_id::continues(one, next)) {
             return Err(BackupError::Ambiguous);
         }
         let none = || id.map_or(BackupError::Empty, |id| BackupError::Unknown { id: id.to_owned() });

@@ -1,7 +1,7 @@
 //! Mutated requests that the wire format accepts.
 
 use blockraft_blocks::{Block, Codec, HashCode};
-use blockraft_protocol::client::graph::CollectPurpose;
+use blockraft_protocol::client::dag::CollectPurpose;
 use blockraft_protocol::client::reference::ReferenceChange;
 use blockraft_protocol::client::{
     AnyRequest, Consistency, DagChange, DagOperation, DagRequest, Operation, PinOptions, PinSearch, Request,
@@ -11,7 +11,7 @@ use blockraft_types::Position;
 use bytes::Bytes;
 use futures::future::join_all;
 
-use super::graphs::in_session;
+use super::dags::in_session;
 use super::{answer, client, put, service, virtual_time};
 
 #[tokio::test(crate = "virtual_time")]

@@ -7,7 +7,7 @@ use blockraft_protocol::client::{
     UnpinOptions,
 };
 
-use super::graphs::{answered, ask, changed, in_session};
+use super::dags::{answered, ask, changed, in_session};
 use super::{put, service, virtual_time};
 
 fn cid(seed: u16) -> Cid {

@@ -1,6 +1,6 @@
 //! Tests of the sources of settings, and of how errors name them.
 
-use crate::formation::secret::{ClusterSecret, SecretError};
+use crate::bootstrap::secret::{ClusterSecret, SecretError};
 use crate::settings::keys::SettingKeys;
 use crate::settings::sources::SettingOverrides;
 use crate::settings::tests::{load, load_under};

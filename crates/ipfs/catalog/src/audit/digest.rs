@@ -3,7 +3,7 @@
 use blockraft_blocks::{HashCode, Multihash};
 
 use crate::audit::scan::{AuditError, AuditScan};
-use crate::copies::snapshot::CatalogExport;
+use crate::transfer::snapshot::CatalogExport;
 use crate::storage::keys::RecordKind;
 use crate::storage::record::encode;
 

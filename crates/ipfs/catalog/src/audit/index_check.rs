@@ -8,7 +8,7 @@ use crate::lists::entry::PinListEntry;
 use crate::lists::tag::IndexKeyTag;
 use crate::lists::timeline::{LEVELS, PinTimeline};
 use crate::pins::pin_reader::pins_in;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 use crate::storage::record::DecodeRecordError;
 
 /// Hands each recorded number to `compare`, with the counted number and its subject.

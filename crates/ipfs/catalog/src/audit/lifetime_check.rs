@@ -5,7 +5,7 @@ use crate::lifetimes::records::EXPIRIES;
 use crate::lifetimes::retention::ReferenceRetention;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::storage::keys::RecordKind;
-use crate::storage::moment::{RowError, pin_in};
+use crate::storage::consistent_view::{RowError, pin_in};
 use crate::storage::record::decode;
 
 /// Hands each recorded number to `compare`, with the counted number and its subject.

@@ -4,7 +4,7 @@ use blockraft_table::table::Table;
 
 use crate::audit::names::AUDIT_ALARM;
 use crate::reader::CatalogReader;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 
 impl<T: Table> CatalogReader<T> {
     /// Whether the members' catalogs were found unequal or miscounted, so that they don't prove any data to be unneeded.

@@ -1,6 +1,6 @@
 //! The codes under which a session stores the outcomes of request commands.
 
-use crate::outcomes::graph_outcome::DagOutcome;
+use crate::outcomes::dag_outcome::DagOutcome;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::PinMode;
 
@@ -115,7 +115,7 @@ mod tests {
     use blockraft_types::{ImportId, LogIndex};
 
     use super::SessionCode;
-    use crate::outcomes::graph_outcome::DagOutcome;
+    use crate::outcomes::dag_outcome::DagOutcome;
     use crate::outcomes::outcome::Outcome;
     use crate::pins::pin::PinMode;
     use crate::pins::pin_id::PinId;

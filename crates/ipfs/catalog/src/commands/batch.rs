@@ -24,12 +24,12 @@ use postcard::{DeserializerError, UnexpectedEnd};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::cold::command::{ColdChange, ColdCommand};
+use crate::tiering::command::{ColdChange, ColdCommand};
 use crate::commands::command::Command;
-use crate::commands::graph_command::{AnyCommand, DagCommand, Request};
+use crate::commands::dag_command::{AnyCommand, DagCommand, Request};
 use crate::commands::request_command::RequestCommand;
-use crate::graph::links::{DagLinks, LinksError};
-use crate::graph::vertex::DagNodeId;
+use crate::dag::links::{DagLinks, LinksError};
+use crate::dag::node_id::DagNodeId;
 use crate::pins::pin::PinMode;
 
 /// The limits for a maker of batches.

@@ -4,8 +4,8 @@ use blockraft_blocks::Multihash;
 use blockraft_types::{ImportId, LogIndex};
 use bytes::Bytes;
 
-use crate::graph::links::DagLinks;
-use crate::graph::vertex::DagNodeId;
+use crate::dag::links::DagLinks;
+use crate::dag::node_id::DagNodeId;
 use crate::pins::pin::PinMode;
 
 /// A change of the catalog.

@@ -17,7 +17,7 @@ use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::{PinCursor, PinId};
 use crate::pins::pin_root::PinRoot;
-use crate::references::folders::MfsCommit;
+use crate::references::mfs::MfsCommit;
 use crate::references::reference::ReferenceChange;
 
 /// A command that carries a client's whole request. Those after `RaiseVersion` need at least [`ClusterVersion::Upkeep`].

@@ -12,7 +12,7 @@ use crate::pins::pin_id::PinId;
 use crate::reader::{AsOf, CatalogReader};
 use crate::references::reference::Reference;
 use crate::references::settings_records::{KeyRecord, PIN_EXPIRY_PAUSED, SETTINGS};
-use crate::storage::moment::{RowError, record_in, scan};
+use crate::storage::consistent_view::{RowError, record_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
 

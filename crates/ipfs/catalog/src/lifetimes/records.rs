@@ -7,7 +7,7 @@ use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 use crate::storage::record::encode;
 
 impl PinStore {

@@ -9,7 +9,7 @@ use crate::commands::request_command::NewPin;
 use crate::lifetimes::clocks::ClockReports;
 use crate::lifetimes::command::LifetimeCommand;
 use crate::lifetimes::retention::{ReferenceRetention, VERSIONS_MAX};
-use crate::outcomes::graph_outcome::DagOutcome;
+use crate::outcomes::dag_outcome::DagOutcome;
 use crate::pins::gradual_pin::{GradualPin, HoldMode, PinPhase};
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
@@ -19,7 +19,7 @@ use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::PinRules;
 use crate::references::reference::Reference;
 use crate::storage::keys::RecordKind;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 use crate::storage::record::encode;
 
 impl PinRules<'_, '_> {

@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::commands::cluster_version::ClusterVersion;
 use crate::commands::request_command::RequestCommand;
-use crate::graph::dag::DagRun;
+use crate::dag::dag_run::DagRun;
 use crate::lists::tag::IndexKeyTag;
 use crate::pins::pin_id::{PinCursor, PinId};
 use crate::pins::pin_store::PinStore;
 use crate::pins::totals::version_in;
 use crate::reader::CatalogReader;
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::moment::{RowError, record_in};
+use crate::storage::consistent_view::{RowError, record_in};
 use crate::storage::record::encode;
 
 /// The record exists from the raise of the version until the index is complete.

@@ -4,8 +4,8 @@ use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_table::table::{Pair, View};
 use blockraft_types::LogIndex;
 
-use crate::graph::bond::BlockRefs;
-use crate::graph::vertex::DagNodeId;
+use crate::dag::block_refs::BlockRefs;
+use crate::dag::node_id::DagNodeId;
 use crate::lists::tag::IndexKeyTag;
 use crate::lists::timeline::{PinClass, PinTimeline, scope};
 use crate::owners::owner::Owner;
@@ -15,7 +15,7 @@ use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_reader::ListedPin;
 use crate::storage::keys::KeySpace;
-use crate::storage::moment::{RowError, pin_in};
+use crate::storage::consistent_view::{RowError, pin_in};
 use crate::storage::record::{DecodeRecordError, encode};
 
 /// A pin as lists see it.

@@ -12,7 +12,7 @@ use crate::pins::pin_id::PinCursor;
 use crate::pins::pin_reader::{ListedPin, PinPage, pins_in};
 use crate::reader::{AsOf, CatalogReader};
 use crate::storage::keys::KeySpace;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 use crate::storage::record::decode;
 
 impl<T: Table> CatalogReader<T> {

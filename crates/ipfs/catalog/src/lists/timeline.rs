@@ -8,7 +8,7 @@ use blockraft_table::table::{Pair, View};
 use crate::lists::tag::IndexKeyTag;
 use crate::owners::owner::Owner;
 use crate::storage::keys::KeySpace;
-use crate::storage::moment::{RowError, record_in, scan};
+use crate::storage::consistent_view::{RowError, record_in, scan};
 use crate::storage::overlay::after_prefix;
 
 /// The pins of one class, of one owner or of the whole cluster.

@@ -8,7 +8,7 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_table::table::View;
 
 use crate::commands::cluster_version::ClusterVersion;
-use crate::graph::dag::DagRun;
+use crate::dag::dag_run::DagRun;
 use crate::lists::backlog::IndexBacklog;
 use crate::lists::entry::PinListEntry;
 use crate::lists::timeline::SpanCounts;
@@ -18,7 +18,7 @@ use crate::pins::pin_reader::{ListedPin, pins_in};
 use crate::pins::pin_store::PinStore;
 use crate::pins::totals::version_in;
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::moment::{RowError, bond_in, pin_in};
+use crate::storage::consistent_view::{RowError, bond_in, pin_in};
 use crate::storage::record::encode;
 
 /// The changes of counters, by key and part.

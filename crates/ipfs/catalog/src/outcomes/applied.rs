@@ -6,8 +6,8 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::commands::batch::DecodeBatchError;
-use crate::outcomes::graph_outcome::AnyOutcome;
-use crate::storage::moment::RowError;
+use crate::outcomes::dag_outcome::AnyOutcome;
+use crate::storage::consistent_view::RowError;
 use blockraft_table::table::WriteError;
 
 /// The result of applying one entry.

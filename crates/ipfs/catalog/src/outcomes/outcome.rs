@@ -51,7 +51,7 @@ pub enum Outcome {
     ImportExpired,
     /// The links of the block are recorded.
     Linked,
-    /// No change: a block has links and pins under [few](crate::bond::CODECS_MAX) codecs at most.
+    /// No change: a block has links and pins under [few](crate::block_refs::CODECS_MAX) codecs at most.
     TooManyCodecs,
     /// All blocks that the pin covers are held.
     Pinned,

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::commands::batch::COMMANDS_MAX;
-use crate::outcomes::graph_outcome::{AnyOutcome, DagOutcome};
+use crate::outcomes::dag_outcome::{AnyOutcome, DagOutcome};
 use crate::outcomes::outcome::{DecodeOutcomesError, Outcome, RecordedOutcome};
 
 #[derive(Serialize, Deserialize)]

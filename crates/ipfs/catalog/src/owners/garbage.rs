@@ -4,13 +4,13 @@ use blockraft_blocks::Multihash;
 use blockraft_table::table::View;
 use blockraft_types::SessionId;
 
-use crate::graph::dag::DagRun;
+use crate::dag::dag_run::DagRun;
 use crate::owners::charges::BlockCharges;
 use crate::owners::owner::Owner;
-use crate::owners::waste::{HAS_ORIGINS, BlockOrigin, UnchargedBytes, garbage_of};
+use crate::owners::uncharged_bytes::{HAS_ORIGINS, BlockOrigin, UnchargedBytes, garbage_of};
 use crate::pins::gradual::GradualRun;
 use crate::storage::keys::RecordKind;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 use crate::storage::record::encode;
 
 impl GradualRun {

@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use blockraft_table::table::{KeyRange, Pair, View};
 use serde::{Deserialize, Serialize};
 
-use crate::graph::vertex::DagNodeId;
+use crate::dag::node_id::DagNodeId;
 use crate::owners::owner::Owner;
 use crate::owners::record::{OWNERS, OwnerUsage};
 use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::{GradualPin, HoldMode, PinPhase};
 use crate::pins::pin_id::PinId;
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode, encode};
 

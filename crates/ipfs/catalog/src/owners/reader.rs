@@ -14,12 +14,12 @@ use crate::owners::charges::{CHARGES, BlockCharges};
 use crate::owners::owner::Owner;
 use crate::owners::pin_usage::RootSizes;
 use crate::owners::record::{OWNERS, OwnerRecord};
-use crate::owners::waste::{HAS_ORIGINS, BlockOrigin, WASTE, UnchargedBytes, garbage_of};
+use crate::owners::uncharged_bytes::{HAS_ORIGINS, BlockOrigin, WASTE, UnchargedBytes, garbage_of};
 use crate::pins::gradual_pin::{GradualPin, HoldMode};
 use crate::pins::pin_reader::PinPage;
 use crate::pins::totals::version_in;
 use crate::reader::{AsOf, CatalogReader, RowPage};
-use crate::storage::moment::{RowError, record_in, row_in, scan};
+use crate::storage::consistent_view::{RowError, record_in, row_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
 

@@ -3,15 +3,15 @@
 use blockraft_types::LogIndex;
 
 use crate::commands::request_command::RequestCommand;
-use crate::outcomes::graph_outcome::DagOutcome;
+use crate::outcomes::dag_outcome::DagOutcome;
 use crate::owners::change::{OwnerChange, OwnerUpdate};
 use crate::owners::owner::Owner;
 use crate::owners::record::{GRANTS_MAX, OwnerRecord, OwnerUsage, SHARED_PREFIX};
 use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::PinRules;
-use crate::references::folders::FOLDERS_PIN;
+use crate::references::mfs::FOLDERS_PIN;
 use crate::references::reserved::Reserved;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 use crate::storage::record::encode;
 
 impl PinRules<'_, '_> {

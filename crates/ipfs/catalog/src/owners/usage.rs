@@ -7,10 +7,10 @@ use blockraft_table::table::View;
 use blockraft_types::{LogIndex, SessionId};
 
 use crate::commands::names::Names;
-use crate::graph::dag::DagRun;
-use crate::graph::reach::LinkLookup;
-use crate::graph::vertex::DagNodeId;
-use crate::outcomes::graph_outcome::DagOutcome;
+use crate::dag::dag_run::DagRun;
+use crate::dag::walk::LinkLookup;
+use crate::dag::node_id::DagNodeId;
+use crate::outcomes::dag_outcome::DagOutcome;
 use crate::owners::change::Uploads;
 use crate::owners::charges::{CHARGED_BLOCKS, BlockCharges};
 use crate::owners::owner::Owner;
@@ -20,7 +20,7 @@ use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::pin_id::PinId;
 use crate::storage::keys::RecordKind;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 use crate::storage::record::encode;
 
 impl GradualRun {

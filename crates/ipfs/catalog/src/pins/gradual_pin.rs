@@ -5,14 +5,14 @@ use blockraft_blocks::cid::CidVersion;
 use blockraft_types::Position;
 use serde::{Deserialize, Serialize};
 
-use crate::graph::vertex::DagNodeId;
+use crate::dag::node_id::DagNodeId;
 use crate::owners::owner::Owner;
 use crate::pins::claims::ReplacementClaims;
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_root::PinRoot;
-use crate::references::folders::FOLDERS_PIN;
+use crate::references::mfs::FOLDERS_PIN;
 use crate::references::settings_records::DENYLIST_PIN;
 use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
 

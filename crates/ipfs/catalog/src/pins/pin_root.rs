@@ -1,11 +1,11 @@
 //! The root of a pin, with the version of its CID.
 
 use blockraft_blocks::cid::CidVersion;
-use blockraft_blocks::stand_in::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
 use blockraft_blocks::{Cid, Codec};
 use serde::{Deserialize, Serialize};
 
-use crate::graph::vertex::DagNodeId;
+use crate::dag::node_id::DagNodeId;
 
 /// A vertex, and the spelling of its CID.
 ///

@@ -3,9 +3,9 @@
 use blockraft_types::Position;
 
 use crate::commands::request_command::{NewPin, PinModes, PinNames, PinSelection};
-use crate::graph::dag::DagRun;
-use crate::graph::links::DagLinks;
-use crate::outcomes::graph_outcome::DagOutcome;
+use crate::dag::dag_run::DagRun;
+use crate::dag::links::DagLinks;
+use crate::outcomes::dag_outcome::DagOutcome;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::{GradualPin, HoldMode, PinPhase};
@@ -14,7 +14,7 @@ use crate::pins::notes::Notes;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_root::PinRoot;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 
 /// The pins of both kinds.
 pub(crate) struct PinRules<'run, 'view> {

@@ -5,13 +5,13 @@ use blockraft_table::table::{KeyRange, View};
 use serde::de::DeserializeOwned;
 
 use crate::audit::underflows::UnderflowCount;
-use crate::graph::dag::DagRun;
-use crate::graph::vertex::DagNodeId;
+use crate::dag::dag_run::DagRun;
+use crate::dag::node_id::DagNodeId;
 use crate::pins::gradual_pin::{PinFrontier, FrontierPart};
 use crate::pins::pin_id::PinId;
 use crate::pins::totals::TotalsRecord;
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 use crate::storage::overlay::{RecordOverlay, after_prefix, behind};
 use crate::storage::record::{decode, encode};
 

@@ -2,12 +2,12 @@
 
 use blockraft_table::table::View;
 
-use crate::graph::dag::DagRun;
+use crate::dag::dag_run::DagRun;
 use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
 use crate::storage::keys::RecordKind;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 
 impl GradualRun {
     /// Replaces the record of an existing pin.

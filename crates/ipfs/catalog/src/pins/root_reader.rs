@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 
-use crate::graph::vertex::DagNodeId;
+use crate::dag::node_id::DagNodeId;
 use crate::pins::gradual_pin::PinPhase;
 use crate::pins::pin::PinMode;
 use crate::pins::pin_reader::{ListedPin, PinPage};
 use crate::reader::{AsOf, CatalogReader};
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::moment::{RowError, bonds_in, pin_in, scan};
+use crate::storage::consistent_view::{RowError, bonds_in, pin_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
 use blockraft_table::table::{Table, View};

@@ -2,15 +2,15 @@
 
 use blockraft_table::table::Table;
 
-use crate::graph::dag::DagRun;
-use crate::outcomes::graph_outcome::DagOutcome;
+use crate::dag::dag_run::DagRun;
+use crate::outcomes::dag_outcome::DagOutcome;
 use crate::pins::claims::ReplacementClaims;
 use crate::pins::gradual::GradualRun;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
 use crate::pins::notes::Notes;
 use crate::pins::pin_id::PinId;
 use crate::reader::CatalogReader;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 
 impl<T: Table> CatalogReader<T> {
     /// The pins that go when `new` replaces `old`: `old`, the pin that `old` was to replace, and so on.

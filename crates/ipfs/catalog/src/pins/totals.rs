@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::commands::cluster_version::ClusterVersion;
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 use crate::storage::record::{DecodeRecordError, LoadError, decode, decode_as, encode, encode_as};
 
 /// The number of records of each kind. The record exists once the catalog had a command for gradual pins.

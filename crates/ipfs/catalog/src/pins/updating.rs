@@ -1,7 +1,7 @@
 //! Changes pins in place, and recognises the interim pins that earlier cluster versions use instead.
 
 use crate::commands::pin_update::PinUpdate;
-use crate::outcomes::graph_outcome::DagOutcome;
+use crate::outcomes::dag_outcome::DagOutcome;
 use crate::owners::record::{OwnerRecord, SHARED_PREFIX};
 use crate::pins::claims::ReplacementClaims;
 use crate::pins::gradual_pin::{GradualPin, PinPhase};
@@ -9,7 +9,7 @@ use crate::pins::notes::parse_id;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_rules::PinRules;
 use crate::storage::keys::RecordKind;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 use crate::storage::record::encode;
 
 impl PinRules<'_, '_> {

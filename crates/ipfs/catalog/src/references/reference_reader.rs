@@ -5,7 +5,7 @@ use blockraft_blocks::store::LIST_LIMIT_MAX;
 use crate::pins::label::Label;
 use crate::reader::{AsOf, CatalogReader};
 use crate::references::reference::Reference;
-use crate::storage::moment::{RowError, record_in, scan};
+use crate::storage::consistent_view::{RowError, record_in, scan};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
 use blockraft_table::table::{Pair, Table};

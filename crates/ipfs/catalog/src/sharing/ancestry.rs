@@ -6,11 +6,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::graph::vertex::DagNodeId;
+use crate::dag::node_id::DagNodeId;
 use crate::pins::pin_id::PinId;
 use crate::sharing::share::Referrer;
 use crate::sharing::view::SharesView;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 
 /// A request for the oldest pins that cover a held vertex.
 #[derive(Clone, Copy, Debug)]

@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use blockraft_blocks::Multihash;
 use blockraft_table::table::Table;
 
-use crate::graph::vertex::DagNodeId;
+use crate::dag::node_id::DagNodeId;
 use crate::pins::gradual_pin::{GradualPin, HoldMode, PinPhase, PinSize};
 use crate::pins::pin_id::PinId;
 use crate::reader::CatalogReader;
 use crate::sharing::share::Referrer;
 use crate::sharing::view::SharesView;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 
 impl<T: Table> CatalogReader<T> {
     /// The size of a pin that [needs measuring](GradualPin::needs_measuring), for

@@ -11,7 +11,7 @@ use blockraft_table::table::{Table, View};
 use blockraft_types::Position;
 use parking_lot::Mutex;
 
-use crate::graph::vertex::DagNodeId;
+use crate::dag::node_id::DagNodeId;
 use crate::owners::record::{OwnerRecord, SHARED_PREFIX};
 use crate::pins::gradual_pin::PinPhase;
 use crate::pins::pin_id::PinId;
@@ -19,7 +19,7 @@ use crate::reader::{AsOf, CatalogReader};
 use crate::sharing::share::Referrer;
 use crate::sharing::view::SharesView;
 use crate::storage::keys::KeySpace;
-use crate::storage::moment::{RowError, record_in, scan};
+use crate::storage::consistent_view::{RowError, record_in, scan};
 use crate::storage::overlay::after_prefix;
 
 /// The blocks under the public pins of one catalog, with a bounded memory of earlier searches.

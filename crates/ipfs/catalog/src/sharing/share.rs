@@ -3,11 +3,11 @@
 use blockraft_table::table::View;
 use serde::{Deserialize, Serialize};
 
-use crate::graph::vertex::DagNodeId;
+use crate::dag::node_id::DagNodeId;
 use crate::pins::pin_id::PinId;
 use crate::pins::pin_store::PinStore;
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::moment::{RowError, records_of};
+use crate::storage::consistent_view::{RowError, records_of};
 use crate::storage::record::{decode, encode};
 
 /// The state and the referrers of a vertex.

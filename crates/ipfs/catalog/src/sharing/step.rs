@@ -6,10 +6,10 @@
 use foldhash::fast::RandomState;
 use indexmap::IndexSet;
 
-use crate::graph::dag::DagRun;
-use crate::graph::links::DagLinks;
-use crate::graph::reach::LinkLookup;
-use crate::graph::vertex::DagNodeId;
+use crate::dag::dag_run::DagRun;
+use crate::dag::links::DagLinks;
+use crate::dag::walk::LinkLookup;
+use crate::dag::node_id::DagNodeId;
 use crate::pins::gradual_pin::{GradualPin, HoldMode, FrontierPart, PinPhase};
 use crate::pins::pin::{PinMode, StepLimits};
 use crate::pins::pin_id::PinId;
@@ -17,7 +17,7 @@ use crate::pins::pin_store::PinStore;
 use crate::sharing::share::{Referrer, SharedHold, ShareState, shares_of};
 use crate::storage::cache::RecordCache;
 use crate::storage::keys::RecordKind;
-use crate::storage::moment::{RowError, record_in};
+use crate::storage::consistent_view::{RowError, record_in};
 use crate::storage::record::DecodeRecordError;
 
 /// A step under way.

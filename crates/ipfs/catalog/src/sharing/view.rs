@@ -5,14 +5,14 @@ use core::cell::Cell;
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::table::View;
 
-use crate::graph::bond::BlockRefs;
-use crate::graph::links::DagLinks;
-use crate::graph::vertex::DagNodeId;
+use crate::dag::block_refs::BlockRefs;
+use crate::dag::links::DagLinks;
+use crate::dag::node_id::DagNodeId;
 use crate::pins::gradual_pin::GradualPin;
 use crate::pins::pin_id::PinId;
 use crate::sharing::share::{Referrer, SharedHold};
 use crate::storage::keys::{KeySpace, RecordKind};
-use crate::storage::moment::{RowError, bond_in, links_in, pin_in, record_in, scan};
+use crate::storage::consistent_view::{RowError, bond_in, links_in, pin_in, record_in, scan};
 use crate::storage::overlay::after_prefix;
 use crate::storage::record::decode;
 

@@ -8,7 +8,7 @@ use foldhash::fast::RandomState;
 use indexmap::IndexMap;
 use indexmap::map::Entry;
 
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 
 /// The records of one kind that were read or changed, in order of first use: the hasher's seed affects no result.
 pub(crate) struct RecordCache<K, V>(RefCell<CachedRecords<K, V>>);

@@ -35,8 +35,8 @@ use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::key_list::KeyList;
 use blockraft_types::{GroupId, ImportId, LogIndex, SessionId};
 
-use crate::cold::stamp::CommandPosition;
-use crate::graph::vertex::DagNodeId;
+use crate::tiering::command_position::CommandPosition;
+use crate::dag::node_id::DagNodeId;
 use crate::owners::owner::Owner;
 use crate::pins::gradual_pin::{GradualPin, FrontierPart};
 use crate::pins::label::Label;

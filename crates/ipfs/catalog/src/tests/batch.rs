@@ -12,8 +12,8 @@ use crate::commands::batch::{
     decode, encode,
 };
 use crate::commands::command::Command;
-use crate::commands::graph_command::{AnyCommand, Request};
-use crate::graph::links::{LINKS_BYTES_MAX, LINKS_MAX, DagLinks, LinksError};
+use crate::commands::dag_command::{AnyCommand, Request};
+use crate::dag::links::{LINKS_BYTES_MAX, LINKS_MAX, DagLinks, LinksError};
 use crate::pins::pin::PinMode;
 
 const FORMAT: BatchLimits =

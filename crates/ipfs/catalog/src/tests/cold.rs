@@ -8,16 +8,16 @@ use super::golden::{check_batch, hex, lines};
 use super::history::{Log, delete, name, open, put};
 use super::snapshot::{exported, import};
 use crate::catalog::Catalog;
-use crate::cold::ColdChange::{self, *};
-use crate::cold::{
+use crate::tiering::ColdChange::{self, *};
+use crate::tiering::{
     BlockTotals, BackfillProgress, ColdCommand, Epoch, BlockOffsets, TierLocation, Report, CommandPosition, BucketTier, is_left_in_bucket, is_safe_in_bucket,
 };
 use crate::commands::command::Command;
-use crate::commands::graph_command::{DagCommand, Request};
+use crate::commands::dag_command::{DagCommand, Request};
 use crate::commands::names::Names;
-use crate::copies::dump::DumpPage;
-use crate::copies::snapshot::SnapshotImportError;
-use crate::outcomes::graph_outcome::{AnyOutcome, DagOutcome};
+use crate::transfer::dump::DumpPage;
+use crate::transfer::snapshot::SnapshotImportError;
+use crate::outcomes::dag_outcome::{AnyOutcome, DagOutcome};
 use crate::pins::label::Label;
 
 struct Bench {

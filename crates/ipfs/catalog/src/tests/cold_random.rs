@@ -10,9 +10,9 @@ use super::golden::lines;
 use super::history::{Log, delete, name, open, put};
 use super::snapshot::{sound_digest, take_over};
 use crate::catalog::Catalog;
-use crate::cold::ColdChange::*;
-use crate::cold::{BlockTotals, BackfillProgress, PackRecord, PackState, TieredBlock, CommandPosition, BucketTier};
-use crate::commands::graph_command::Request;
+use crate::tiering::ColdChange::*;
+use crate::tiering::{BlockTotals, BackfillProgress, PackRecord, PackState, TieredBlock, CommandPosition, BucketTier};
+use crate::commands::dag_command::Request;
 use crate::commands::names::Names;
 use crate::pins::label::Label;
 

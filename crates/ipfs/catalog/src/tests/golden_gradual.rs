@@ -8,7 +8,7 @@ use blockraft_types::{ImportId, LogIndex, Sequence, SessionId, RequestId};
 use super::golden::{check_batch, hex, lines, with_newest_state};
 use super::gradual::{carry_out, leaf, link, node, pin_id};
 use super::history::{Log, image, name, open, pin_records, put};
-use crate::commands::graph_command::{AnyCommand, DagCommand, Request};
+use crate::commands::dag_command::{AnyCommand, DagCommand, Request};
 use crate::commands::names::Names;
 use crate::pins::label::Label;
 use crate::pins::notes::Notes;

@@ -4,11 +4,11 @@ use super::gradual::{graph, leaf, link, node, open_pin, pin_id, settle};
 use super::history::{Log, image, open, pin_records, put};
 use super::snapshot::{exported, import, take_over};
 use crate::catalog::Catalog;
-use crate::commands::graph_command::DagCommand;
-use crate::copies::pin_records::PinRecord;
-use crate::copies::snapshot::SnapshotImportError;
-use crate::graph::bond::SnapshotBlockRefs;
-use crate::outcomes::graph_outcome::DagOutcome;
+use crate::commands::dag_command::DagCommand;
+use crate::transfer::pin_records::PinRecord;
+use crate::transfer::snapshot::SnapshotImportError;
+use crate::dag::block_refs::SnapshotBlockRefs;
+use crate::outcomes::dag_outcome::DagOutcome;
 use crate::pins::pin::PinMode;
 use blockraft_table::memory::MemoryTable;
 

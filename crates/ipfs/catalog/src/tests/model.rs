@@ -11,7 +11,7 @@ use crate::callers::session;
 use crate::callers::sessions::SessionLimits;
 use crate::commands::batch;
 use crate::commands::command::Command;
-use crate::commands::graph_command::{AnyCommand, Request};
+use crate::commands::dag_command::{AnyCommand, Request};
 use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use crate::pins::pin::PinLimits;
 use crate::storage::row::BlockRecord;

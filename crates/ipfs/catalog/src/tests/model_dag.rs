@@ -6,9 +6,9 @@ use blockraft_blocks::{Codec, Multihash};
 use blockraft_types::{ImportId, LogIndex};
 
 use crate::callers::imports::ImportLimits;
-use crate::graph::bond::{BlockRefs, CODECS_MAX, SnapshotBlockRefs};
-use crate::graph::links::DagLinks;
-use crate::graph::vertex::DagNodeId;
+use crate::dag::block_refs::{BlockRefs, CODECS_MAX, SnapshotBlockRefs};
+use crate::dag::links::DagLinks;
+use crate::dag::node_id::DagNodeId;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::{PinLimits, PinMode};
 use crate::storage::row::BlockRecord;

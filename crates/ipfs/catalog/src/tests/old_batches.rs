@@ -9,7 +9,7 @@ use super::history::{Log, delete, in_turn, open, put, put_inline};
 use super::sharing::add_pin;
 use crate::commands::batch::{self, BatchLimits};
 use crate::commands::command::Command;
-use crate::commands::graph_command::{AnyCommand, DagCommand, Request};
+use crate::commands::dag_command::{AnyCommand, DagCommand, Request};
 use crate::pins::pin::PinMode;
 
 /// Encodes a batch in one of the versions 1 to 6.

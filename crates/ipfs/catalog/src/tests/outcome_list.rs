@@ -4,7 +4,7 @@ use blockraft_types::{LogIndex, Position, Term};
 
 use super::gradual::pin_id;
 use crate::commands::batch::COMMANDS_MAX;
-use crate::outcomes::graph_outcome::{AnyOutcome, DagOutcome};
+use crate::outcomes::dag_outcome::{AnyOutcome, DagOutcome};
 use crate::outcomes::outcome::{DecodeOutcomesError, Outcome, RecordedOutcome};
 
 const HERE: Position = Position { term: Term(3), index: LogIndex(7) };

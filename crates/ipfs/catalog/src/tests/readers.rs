@@ -11,7 +11,7 @@ use proptest::prelude::*;
 use super::history::{GENESIS, GROUP, Log, apply_all, choices, delete, history, image, name, open, put};
 use super::model::model;
 use crate::catalog::Catalog;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 use blockraft_table::memory::MemoryTable;
 use blockraft_table::table::{Change, Table, WriteBatch};
 

@@ -3,7 +3,7 @@
 use super::gradual::{basic, graph, leaf, open_pin, pin_id};
 use super::history::{Log, open, put};
 use crate::commands::command::Command;
-use crate::commands::graph_command::DagCommand;
+use crate::commands::dag_command::DagCommand;
 use crate::pins::pin::PinMode;
 use blockraft_table::memory::MemoryTable;
 

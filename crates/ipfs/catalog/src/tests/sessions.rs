@@ -11,7 +11,7 @@ use super::model::{Limits, Model};
 use crate::callers::sessions::{OUTCOMES_MAX, SESSIONS_MAX, SessionLimits};
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
-use crate::commands::graph_command::Request;
+use crate::commands::dag_command::Request;
 use crate::outcomes::applied::AppliedEntry;
 use crate::outcomes::outcome::{Outcome, RecordedOutcome};
 use blockraft_table::memory::MemoryTable;

@@ -9,14 +9,14 @@ use super::history::{Log, apply_all, choices, delete, history, image, name, open
 use crate::callers::clients::Clients;
 use crate::catalog::Catalog;
 use crate::commands::command::Command;
-use crate::copies::snapshot::{
+use crate::transfer::snapshot::{
     ExportRow, InstallError, SnapshotManifest, PAGE_BOND_BYTES_MAX, SnapshotImportError, SnapshotImporter,
 };
-use crate::graph::bond::SnapshotBlockRefs;
-use crate::graph::links::{LINKS_MAX, DagLinks};
+use crate::dag::block_refs::SnapshotBlockRefs;
+use crate::dag::links::{LINKS_MAX, DagLinks};
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::PinMode;
-use crate::storage::moment::RowError;
+use crate::storage::consistent_view::RowError;
 use blockraft_table::memory::{Fault, MemoryTable};
 
 pub(super) type Rows = Vec<ExportRow>;

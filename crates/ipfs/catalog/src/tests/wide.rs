@@ -9,7 +9,7 @@ use super::history::{Log, delete, image, open, put};
 use super::sharing::add_pin;
 use super::snapshot::take_over;
 use crate::commands::batch::{BATCH_BYTES_MAX, BatchBuilder, BatchLimits, decode};
-use crate::graph::links::{LINKS_MAX, WIDE_LINKS_BYTES_MAX};
+use crate::dag::links::{LINKS_MAX, WIDE_LINKS_BYTES_MAX};
 use crate::{Command, DagCommand, DagOutcome, DagLinks, LinksError, Outcome, Request, DagNodeId};
 
 /// Links of 36 bytes each.

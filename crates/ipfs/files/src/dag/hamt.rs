@@ -9,7 +9,7 @@ use crate::dag::dag_pb::{PbLink, PbNode};
 use crate::dag::entry::Entry;
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::NamedBlock;
-use crate::dag::recipe::{FANOUT_MAX, FANOUT_MIN, UnixFsOptions};
+use crate::dag::unixfs_options::{FANOUT_MAX, FANOUT_MIN, UnixFsOptions};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
 /// The trie over a directory's entries.

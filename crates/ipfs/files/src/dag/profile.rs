@@ -5,7 +5,7 @@ use blockraft_blocks::{Block, Cid};
 
 /// The choices behind the CIDs of files and directories. Equal content has equal CIDs only under equal choices.
 ///
-/// The hash function is sha2-256, and a sharded directory has 256 buckets per block. A [`UnixFsOptions`](crate::dag::recipe::UnixFsOptions)
+/// The hash function is sha2-256, and a sharded directory has 256 buckets per block. A [`UnixFsOptions`](crate::dag::unixfs_options::UnixFsOptions)
 /// has further choices.
 ///
 /// ```

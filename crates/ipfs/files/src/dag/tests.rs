@@ -15,7 +15,7 @@ mod libipld;
 mod links;
 mod mutated;
 mod path;
-mod recipe;
+mod unixfs_options;
 mod store;
 mod unixfs;
 mod values;

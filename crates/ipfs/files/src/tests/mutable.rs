@@ -5,8 +5,8 @@ use proptest::prelude::*;
 
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::Profile;
-use crate::dag::recipe::{DagLayout, UnixFsOptions};
-use crate::mutable::{Change, MfsDraft, MfsError, MfsPath, CidFormat, CopySource, MfsStat, WriteOptions};
+use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
+use crate::mfs::{Change, MfsDraft, MfsError, MfsPath, CidFormat, CopySource, MfsStat, WriteOptions};
 use crate::tests::store::{Counted, SMALL, run};
 use crate::{HashOnly, add_file_with, cat};
 

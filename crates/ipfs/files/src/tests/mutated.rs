@@ -2,7 +2,7 @@
 
 use blockraft_test_inputs::check_parser;
 
-use crate::mutable::MfsPath;
+use crate::mfs::MfsPath;
 
 #[test]
 fn mutated_mfs_paths_have_plain_names_and_round_trip() {

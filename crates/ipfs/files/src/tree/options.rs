@@ -2,7 +2,7 @@
 
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::Profile;
-use crate::dag::recipe::UnixFsOptions;
+use crate::dag::unixfs_options::UnixFsOptions;
 
 /// How paths become a tree. The default gives the CIDs of `ipfs add -r --cid-version=1`.
 #[derive(Clone, Copy, Debug, Default)]

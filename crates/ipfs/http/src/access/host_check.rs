@@ -8,7 +8,7 @@ use axum::http::request::Parts;
 use axum::http::uri::Authority;
 
 use crate::caller::{address_of, is_loopback};
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 
 /// A set of host names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -25,14 +25,14 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use crate::caller::{Caller, is_loopback};
-use crate::connections::crowd::{SlotClaim, ClientKey, SlotPermit, FairSlots};
-use crate::connections::held::hold;
-use crate::connections::patience::{REQUEST_BUFFER_BYTES, SLOT_TIMEOUT};
+use crate::connections::fair_slots::{SlotClaim, ClientKey, SlotPermit, FairSlots};
+use crate::connections::guarded_body::hold;
+use crate::connections::timeouts::{REQUEST_BUFFER_BYTES, SLOT_TIMEOUT};
 use crate::connections::source::RequestSource;
 use crate::connections::stall::StallTracker;
 use crate::position::may_write;
 use crate::rpc::upload::drain_refused;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 
 /// The purpose of a group of routes with its own request slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -238,7 +238,7 @@ mod tests {
 
     use super::{DRAINS_MAX, WAITING_MAX, affordable, imports_max, uploads_max};
     use crate::HttpConfig;
-    use crate::connections::crowd::SlotUsage;
+    use crate::connections::fair_slots::SlotUsage;
 
     /// The slots that a client gets while it is alone.
     fn share(capacity: usize) -> usize {

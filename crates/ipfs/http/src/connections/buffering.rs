@@ -19,13 +19,13 @@ use futures::{StreamExt, stream};
 use tokio::task::coop::consume_budget;
 
 use crate::caller::is_forwarded;
-use crate::connections::crowd::{SlotClaim, ClientKey, SlotPermit, FairSlots};
-use crate::connections::held::hold;
-use crate::connections::patience::REQUEST_BUFFER_BYTES;
+use crate::connections::fair_slots::{SlotClaim, ClientKey, SlotPermit, FairSlots};
+use crate::connections::guarded_body::hold;
+use crate::connections::timeouts::REQUEST_BUFFER_BYTES;
 use crate::connections::stall::StallTracker;
 use crate::gateway::streamed::streamed;
 use crate::position::may_write;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 
 /// The memory for waiting answers.
 #[derive(Clone, Debug)]

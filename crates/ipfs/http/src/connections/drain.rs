@@ -12,7 +12,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use crate::connections::room::ConnectionHandle;
+use crate::connections::connection_table::ConnectionHandle;
 
 /// Drains the connections of a server. Only for `blockraft-server`.
 #[derive(Clone, Debug, Default)]

@@ -9,7 +9,7 @@ use std::task::{Context, Poll, ready};
 
 use tokio::time::{Instant, Sleep, sleep};
 
-use crate::connections::patience::HEADER_PATIENCE;
+use crate::connections::timeouts::HEADER_PATIENCE;
 
 /// A connection is idle until a request's headers are complete. Each idle period has a number.
 pub(crate) struct HeaderTimer {

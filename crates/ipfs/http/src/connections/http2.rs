@@ -24,10 +24,10 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
 use crate::connections::drain::ConnectionDrain;
-use crate::connections::patience::{
+use crate::connections::timeouts::{
     HEADER_BYTES_MAX, HEADER_PATIENCE, HEADERS_MAX, STALL_GRACE, STALL_TIMEOUT, STREAM_BUFFER_BYTES,
 };
-use crate::connections::room::{ConnectionHandle, RunningRequest};
+use crate::connections::connection_table::{ConnectionHandle, RunningRequest};
 use crate::connections::source::RemoteEndpoint;
 use crate::connections::stall::StallTracker;
 

@@ -13,8 +13,8 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep, sleep};
 
 use crate::connections::header_timer::HeaderTimer;
-use crate::connections::patience::{STALL_GRACE, STALL_TIMEOUT};
-use crate::connections::room::ConnectionHandle;
+use crate::connections::timeouts::{STALL_GRACE, STALL_TIMEOUT};
+use crate::connections::connection_table::ConnectionHandle;
 use crate::connections::stall::StallTracker;
 
 pub(crate) struct ClientSocket {

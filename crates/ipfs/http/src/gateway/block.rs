@@ -9,15 +9,15 @@ use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::gateway::asked::{GatewayRequest, BodyMode};
+use crate::gateway::request::{GatewayRequest, BodyMode};
 use crate::gateway::conditions::unmet;
-use crate::gateway::form::ValueFormat;
+use crate::gateway::format::ValueFormat;
 use crate::gateway::headers::{ResponseHeaders, is_download};
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::range::{announce, part};
-use crate::gateway::refusal::GatewayError;
+use crate::gateway::error::GatewayError;
 use crate::gateway::streamed::streamed;
-use crate::gateway::trail::{PathRemainder, PathTraversal};
+use crate::gateway::path_traversal::{PathRemainder, PathTraversal};
 
 /// The block at the end of the path, for clients with verification.
 pub(crate) async fn raw(access: &PublicBlocks, asked: &GatewayRequest, trail: &PathTraversal) -> Result<Response, GatewayError> {

@@ -15,16 +15,16 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use thiserror::Error;
 
-use crate::gateway::asked::{GatewayRequest, BodyMode};
+use crate::gateway::request::{GatewayRequest, BodyMode};
 use crate::gateway::block::length;
 use crate::gateway::conditions::unmet;
 use crate::gateway::entity::{EntityReader, EntityError, blocks, entity};
-use crate::gateway::form::{CarFormat, CarRepeats, DagScope, EntityBytes};
+use crate::gateway::format::{CarFormat, CarRepeats, DagScope, EntityBytes};
 use crate::gateway::headers::ResponseHeaders;
 use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::refusal::GatewayError;
+use crate::gateway::error::GatewayError;
 use crate::gateway::streamed::{streamed, unsent};
-use crate::gateway::trail::{PathRemainder, PathTraversal};
+use crate::gateway::path_traversal::{PathRemainder, PathTraversal};
 
 /// An incomplete CAR file. The server breaks the connection, so clients notice.
 #[derive(Debug, Error)]

@@ -10,21 +10,21 @@ use blockraft_files::{Content, cat};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::gateway::asked::{GatewayRequest, BodyMode};
+use crate::gateway::request::{GatewayRequest, BodyMode};
 use crate::gateway::block::{part_of_a_block, value};
 use crate::gateway::conditions::unmet;
-use crate::gateway::form::ValueFormat;
+use crate::gateway::format::ValueFormat;
 use crate::gateway::headers::ResponseHeaders;
 use crate::gateway::html::add_slash;
 use crate::gateway::listing::listing;
 use crate::gateway::media_type::{BEGINNING_BYTES, UNKNOWN, by_bytes, by_name};
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::range::{announce, part};
-use crate::gateway::refusal::GatewayError;
+use crate::gateway::error::GatewayError;
 use crate::gateway::streamed::streamed;
-use crate::gateway::trail::{ProofMode, PathRemainder, PathTraversal, follow};
+use crate::gateway::path_traversal::{ProofMode, PathRemainder, PathTraversal, follow};
 use crate::gateway::value_page::{value_page, wants_page};
-use crate::opened::OpenedRoot;
+use crate::opened_root::OpenedRoot;
 use crate::read_ahead::EntryAccess;
 
 /// The content at the end of the path: a file, a page for a directory, the target of a symbolic link, or a value.

@@ -15,8 +15,8 @@ use thiserror::Error;
 use tokio::task::coop::consume_budget;
 use tokio::time::Instant;
 
-use crate::gateway::form::EntityBytes;
-use crate::gateway::refusal::GatewayError;
+use crate::gateway::format::EntityBytes;
+use crate::gateway::error::GatewayError;
 
 /// The reader of an entity: names the needed blocks.
 #[derive(Debug)]

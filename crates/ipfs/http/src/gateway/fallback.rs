@@ -8,14 +8,14 @@ use blockraft_files::{BlockAccess, Content, cat, open};
 use bytes::Bytes;
 use futures::TryStreamExt;
 
-use crate::gateway::asked::GatewayRequest;
+use crate::gateway::request::GatewayRequest;
 use crate::gateway::content::{INDEX, is_unixfs};
 use crate::gateway::origin::redirect;
 use crate::gateway::public_blocks::PublicBlocks;
 use crate::gateway::query::GatewayQuery;
 use crate::gateway::redirects::{RedirectTarget, REDIRECTS_BYTES_MAX, RedirectRules};
-use crate::gateway::refusal::GatewayError;
-use crate::gateway::trail::{ProofMode, follow_in};
+use crate::gateway::error::GatewayError;
+use crate::gateway::path_traversal::{ProofMode, follow_in};
 
 /// What a rule demands.
 #[derive(Debug)]

@@ -9,8 +9,8 @@ use blockraft_blocks::Cid;
 use blockraft_files::dag::unixfs::UnixFsTime;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use crate::gateway::asked::GatewayRequest;
-use crate::gateway::trail::PathTraversal;
+use crate::gateway::request::GatewayRequest;
+use crate::gateway::path_traversal::PathTraversal;
 
 /// The headers of an answer under way.
 #[derive(Debug)]

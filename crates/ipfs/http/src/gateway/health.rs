@@ -11,11 +11,11 @@ use axum::response::{IntoResponse, Response};
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 
-use crate::gateway::named::linked_domain;
+use crate::gateway::resolved_name::linked_domain;
 use crate::gateway::origin::RequestOrigin;
 use crate::health::is_check;
 use crate::hosts::HostTarget;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 
 /// Passes health checks to `checks`, and all other requests to `gateway`. The checks so need no token, take no slot of a
 /// user, and don't wait for the cluster's settings.

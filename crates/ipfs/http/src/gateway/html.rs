@@ -6,12 +6,12 @@ use axum::http::uri::Authority;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use blockraft_blocks::Cid;
-use blockraft_input::shown::escaped;
+use blockraft_input::escape::escaped;
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_encode, utf8_percent_encode};
 
-use crate::gateway::asked::{GatewayRequest, PathRoot};
+use crate::gateway::request::{GatewayRequest, PathRoot};
 use crate::gateway::headers::ResponseHeaders;
-use crate::gateway::trail::PathTraversal;
+use crate::gateway::path_traversal::PathTraversal;
 
 /// The headers of a page. `kind` tells its version from those of other answers for the same content.
 pub(crate) fn page_headers(asked: &GatewayRequest, trail: &PathTraversal, kind: &str) -> ResponseHeaders {

@@ -7,13 +7,13 @@ use blockraft_files::list;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::gateway::asked::{GatewayRequest, BodyMode};
+use crate::gateway::request::{GatewayRequest, BodyMode};
 use crate::gateway::conditions::unmet;
 use crate::gateway::html::{CLOSING, encode, escape, folder, gateway, opening, page_headers, visible};
 use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::refusal::GatewayError;
+use crate::gateway::error::GatewayError;
 use crate::gateway::streamed::{streamed, unsent};
-use crate::gateway::trail::PathTraversal;
+use crate::gateway::path_traversal::PathTraversal;
 
 /// Lists the directory at the end of the path, however long it is.
 pub(crate) async fn listing(access: &PublicBlocks, asked: &GatewayRequest, trail: &PathTraversal) -> Result<Response, GatewayError> {

@@ -10,9 +10,9 @@ use multibase::Base;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 use crate::gateway::query::GatewayQuery;
-use crate::gateway::refusal::GatewayError;
+use crate::gateway::error::GatewayError;
 use crate::hosts::{HostTarget, VirtualHosts, LABEL_BYTES_MAX};
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 
 /// Scheme, host and port, as the client wrote them in front of any proxy.
 #[derive(Clone, Debug)]

@@ -11,8 +11,8 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::active_denylist::DenylistMatch;
-use crate::empty_folder::{self, ReadAccess};
-use crate::served::HandlerState;
+use crate::empty_directory::{self, ReadAccess};
+use crate::handler_state::HandlerState;
 use crate::visibility::BlockVisibility;
 
 /// Access to blocks for the answers of the gateway.
@@ -119,7 +119,7 @@ fn require(is_visible: Result<bool, ReadError>) -> Result<(), AccessError> {
 async fn length(access: &ReadAccess, name: Multihash) -> Result<Option<u64>, AccessError> {
     let row = access.node.catalog_row(name, access.consistency).await;
     let row = row.map_err(|source: ReadError| AccessError::new("looking for a block", source))?;
-    Ok(row.map(|row| row.length.into()).or_else(|| empty_folder::length(&name)))
+    Ok(row.map(|row| row.length.into()).or_else(|| empty_directory::length(&name)))
 }
 
 #[async_trait]

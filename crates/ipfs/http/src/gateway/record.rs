@@ -12,11 +12,11 @@ use blockraft_files::dag::path::ContentPath;
 
 use crate::gateway::conditions::is_known;
 use crate::gateway::headers::disposition;
-use crate::gateway::named::{check_denylist, refusal, swarm_of};
+use crate::gateway::resolved_name::{check_denylist, refusal, swarm_of};
 use crate::gateway::query::GatewayQuery;
-use crate::gateway::refusal::GatewayError;
+use crate::gateway::error::GatewayError;
 use crate::gateway::site::limit_age;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 use crate::visibility::BlockVisibility;
 
 /// Answers `/routing/v1/ipns/NAME`.

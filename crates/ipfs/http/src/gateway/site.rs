@@ -12,7 +12,7 @@ use blockraft_files::AccessError;
 use blockraft_input::shell::ShellCommand;
 use blockraft_node::{Consistency, Node};
 
-use crate::gateway::refusal::GatewayError;
+use crate::gateway::error::GatewayError;
 
 /// The current root. A node without a leader takes the last one that it knows; only absence needs a leader.
 pub(crate) async fn root(node: &Node, name: &Label) -> Result<Cid, GatewayError> {

@@ -11,18 +11,18 @@ use futures::{StreamExt, TryStreamExt, stream};
 use thiserror::Error;
 
 use crate::active_denylist::DenylistMatch;
-use crate::archive::head::{TarHeaderBuilder, TimePrecision};
+use crate::archive::tar_header::{TarHeaderBuilder, TimePrecision};
 use crate::archive::{ArchiveError, archive};
-use crate::gateway::asked::{GatewayRequest, BodyMode};
+use crate::gateway::request::{GatewayRequest, BodyMode};
 use crate::gateway::block::length;
 use crate::gateway::conditions::unmet;
 use crate::gateway::content::is_unixfs;
 use crate::gateway::headers::ResponseHeaders;
 use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::refusal::GatewayError;
+use crate::gateway::error::GatewayError;
 use crate::gateway::streamed::{streamed, unsent};
-use crate::gateway::trail::PathTraversal;
-use crate::opened::OpenedRoot;
+use crate::gateway::path_traversal::PathTraversal;
+use crate::opened_root::OpenedRoot;
 use crate::read_ahead::EntryAccess;
 
 /// Sends an archive whose top entry has the CID as its name.

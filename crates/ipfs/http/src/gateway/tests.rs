@@ -12,16 +12,16 @@ use bytes::Bytes;
 use tokio::sync::watch;
 
 use crate::bandwidth::BandwidthMeter;
-use crate::gateway::asked::GatewayRequest;
+use crate::gateway::request::GatewayRequest;
 use crate::gateway::conditions::{allows_range, unmet};
 use crate::gateway::headers::{ResponseHeaders, disposition};
 use crate::gateway::media_type::{by_bytes, by_name};
-use crate::gateway::named::linked_domain;
+use crate::gateway::resolved_name::linked_domain;
 use crate::gateway::origin::{RequestOrigin, redirect_from_uri};
 use crate::gateway::range::announce;
 use crate::gateway::redirects::{RedirectRules, redirects_mistakes};
-use crate::gateway::trail::{ProofMode, PathTraversal};
-use crate::served::{HttpConfig, HandlerState};
+use crate::gateway::path_traversal::{ProofMode, PathTraversal};
+use crate::handler_state::{HttpConfig, HandlerState};
 use crate::tests::mutated::headers;
 use crate::tests::site::node_with;
 

@@ -9,14 +9,14 @@ use blockraft_files::dag::codec;
 use blockraft_files::dag::value::Value;
 use blockraft_files::internal::decode_aside;
 
-use crate::gateway::asked::GatewayRequest;
+use crate::gateway::request::GatewayRequest;
 use crate::gateway::block::read;
 use crate::gateway::conditions::unmet;
 use crate::gateway::headers::is_download;
 use crate::gateway::html::{CLOSING, add_slash, gateway, opening, page_headers, visible};
 use crate::gateway::public_blocks::PublicBlocks;
-use crate::gateway::refusal::GatewayError;
-use crate::gateway::trail::PathTraversal;
+use crate::gateway::error::GatewayError;
+use crate::gateway::path_traversal::PathTraversal;
 
 /// Whether a browser asks to see a block of the codec.
 pub(crate) fn wants_page(asked: &GatewayRequest, codec: Codec) -> bool {

@@ -9,9 +9,9 @@ use blockraft_catalog::Label;
 use blockraft_node::{Consistency, Owner};
 use serde_json::json;
 
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::json::json as answer;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 
 /// A page of the owners whose names follow the parameter `after`. Owners' tokens can't use this route.
 pub(super) async fn list(State(served): State<Arc<HandlerState>>, RawQuery(query): RawQuery) -> Result<Response, RpcError> {

@@ -14,7 +14,7 @@ export function element (tag, properties = {}, ...children) {
   return made
 }
 
-/** A user's text with escapes for hidden characters and outer spaces, by the rules of `shown.rs` in blockraft-input. */
+/** A user's text with escapes for hidden characters and outer spaces, by the rules of `escape.rs` in blockraft-input. */
 export const visible = (text) => text.replace(SUSPECT, (found, needed) => needed ?? [...found].map(escape).join(''))
 
 const escape = (letter) =>

@@ -10,9 +10,9 @@ use blockraft_types::LogIndex;
 use serde_json::{Value, json};
 
 use crate::pinning::offer::FetchOffer;
-use crate::pinning::refusal::PinningError;
+use crate::pinning::error::PinningError;
 use crate::pinning::status::{MISSING_MAX, PinningStatus};
-use crate::pinning::when::CreatedAt;
+use crate::pinning::created_at::CreatedAt;
 
 /// A pin with its status.
 #[derive(Clone, Debug)]

@@ -6,10 +6,10 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::PinQuery;
 use blockraft_node::PinInfo;
 
-use crate::pinning::order::parse_cid;
-use crate::pinning::refusal::PinningError;
+use crate::pinning::pin_request::parse_cid;
+use crate::pinning::error::PinningError;
 use crate::pinning::status::NAMES;
-use crate::pinning::when::CreatedAt;
+use crate::pinning::created_at::CreatedAt;
 
 /// The query of `GET /pins`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -21,8 +21,8 @@ use serde_json::{Value, json};
 use crate::pinning::entry::PinEntry;
 use crate::pinning::filter::PinListFilter;
 use crate::pinning::offer::FetchOffer;
-use crate::pinning::refusal::PinningError;
-use crate::pinning::when::CreatedAt;
+use crate::pinning::error::PinningError;
+use crate::pinning::created_at::CreatedAt;
 
 /// A page of a listing.
 #[derive(Debug)]

@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 use crate::audit::AuditLogRecord;
 use crate::caller::Caller;
 use crate::pinning::entry::parse_id;
-use crate::pinning::order::parse_cid;
-use crate::pinning::refusal::PinningError;
+use crate::pinning::pin_request::parse_cid;
+use crate::pinning::error::PinningError;
 use crate::rpc::json::json as answer;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 use crate::token::TokenScope;
 
 /// A page of the caller's pins, with their number, and the caller's scope and usage. A page may be empty without being

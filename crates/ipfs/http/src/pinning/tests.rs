@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use crate::caller::Caller;
 use crate::pinning::entry::parse_id;
 use crate::pinning::filter::PinListFilter;
-use crate::pinning::order::ParsedPinRequest;
-use crate::pinning::when::CreatedAt;
+use crate::pinning::pin_request::ParsedPinRequest;
+use crate::pinning::created_at::CreatedAt;
 use crate::tests::site::node_with;
 
 #[tokio::test]

@@ -4,7 +4,7 @@ use blockraft_blocks::Cid;
 use blockraft_node::Node;
 use serde_json::{Value, json};
 
-use crate::routing::asker::RoutingClient;
+use crate::routing::client::RoutingClient;
 use crate::routing::filters::passes;
 
 /// The record of the node's peer; `None` unless peers get the block, at an address that the client may learn and wants.

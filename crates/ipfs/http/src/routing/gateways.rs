@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use tracing::debug;
 
 use crate::gateway_url::GatewayUrl;
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 
 /// The gateway of another member.
 #[derive(Debug)]

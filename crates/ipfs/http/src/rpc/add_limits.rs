@@ -3,7 +3,7 @@
 use blockraft_files::TreeBuilder;
 use bytes::Bytes;
 
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 
 /// The parts of an upload so far.
 #[derive(Debug, Default)]

@@ -5,11 +5,11 @@ use blockraft_blocks::cid::CidVersion;
 use blockraft_files::TreeOptions;
 use blockraft_files::dag::metadata::Metadata;
 use blockraft_files::dag::profile::LeafFormat;
-use blockraft_files::dag::recipe::{DagLayout, UnixFsOptions, UnixFsOptionsError};
+use blockraft_files::dag::unixfs_options::{DagLayout, UnixFsOptions, UnixFsOptionsError};
 use blockraft_files::dag::unixfs::UnixFsTime;
 
 use crate::add_defaults::AddDefaults;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::go_mode::GoMode;
 use crate::rpc::query::RpcQuery;
 

@@ -6,7 +6,7 @@ use blockraft_node::internal::{RequestLog, RequestRecord};
 
 use crate::audit::{self, RequestLogRecord};
 use crate::caller::Caller;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::options::COMMANDS;
 use crate::rpc::query::RpcQuery;
 

@@ -1,6 +1,6 @@
 //! Lets a command continue after a failed argument, and reports all failures in its one error.
 
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 
 pub(crate) struct BatchFailures {
     arguments: usize,

@@ -10,13 +10,13 @@ use blockraft_node::{DeleteOutcome, Node, NotProposedReason, PinExtent, WriteErr
 use futures::{StreamExt, stream};
 use serde_json::json;
 
-use crate::empty_folder;
+use crate::empty_directory;
 use crate::rpc::call::{RpcCall, bytes_of, json};
 use crate::rpc::cid_text::CidText;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::follow::{block_at, readable_at};
 use crate::rpc::output::StreamFormat;
-use crate::rpc::payer::UploadFactory;
+use crate::rpc::upload_factory::UploadFactory;
 use crate::rpc::pin::name_of;
 use crate::rpc::pins;
 use crate::rpc::query::RpcQuery;
@@ -151,7 +151,7 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     let cid = readable_at(&call.access(), call.query.argument()?).await?;
     // A writer may skip the upload of a block that it finds here, and then link to the block.
     if call.caller.may(TokenScope::Write) {
-        let _is_readable_anyway = empty_folder::store(call.unpinned_upload(), &cid).await;
+        let _is_readable_anyway = empty_directory::store(call.unpinned_upload(), &cid).await;
     }
     Ok(json(&json!({ "Key": text.text(&cid), "Size": size_of(call.node(), &cid).await? })))
 }
@@ -160,7 +160,7 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
 pub(crate) async fn size_of(node: &Node, cid: &Cid) -> Result<u64, RpcError> {
     let Some(multihash) = cid.multihash() else { return Ok(bytes_of(node, cid).await?.len() as u64) };
     let row = node.stat(*multihash, blockraft_node::Consistency::default()).await?.value;
-    row.map(|row| u64::from(row.length)).or_else(|| empty_folder::length(multihash)).ok_or_else(|| RpcError::absent(cid))
+    row.map(|row| u64::from(row.length)).or_else(|| empty_directory::length(multihash)).ok_or_else(|| RpcError::absent(cid))
 }
 
 pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {

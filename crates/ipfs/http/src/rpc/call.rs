@@ -17,22 +17,22 @@ use futures::FutureExt;
 use serde_json::Value;
 
 use crate::caller::{Caller, is_browser, is_forwarded};
-use crate::connections::patience::UPLOAD_PATIENCE;
-use crate::empty_folder::{self, ReadAccess};
+use crate::connections::timeouts::UPLOAD_PATIENCE;
+use crate::empty_directory::{self, ReadAccess};
 use crate::expiry;
 use crate::read_filter::ReadFilter;
 use crate::rpc::audit::outcome;
 use crate::rpc::cid_text::CidText;
-use crate::rpc::counterparts::NO_SWARM;
+use crate::rpc::unsupported::NO_SWARM;
 use crate::rpc::deadline::RequestDeadline;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::json::json as answer;
 use crate::rpc::output::{StreamFormat, LateFailure, RpcOutput, stream};
-use crate::rpc::payer::UploadFactory;
+use crate::rpc::upload_factory::UploadFactory;
 use crate::rpc::query::RpcQuery;
 use crate::rpc::revocation::until_revoked;
 use crate::rpc::upload::{BodyChunks, MultipartUpload};
-use crate::served::HandlerState;
+use crate::handler_state::HandlerState;
 
 /// A request for a command.
 pub(crate) struct RpcCall {
@@ -194,7 +194,7 @@ pub(crate) async fn bytes_of(node: &Node, cid: &Cid) -> Result<Bytes, RpcError> 
         CidTarget::Stored(multihash) => {
             let read = move || async move {
                 let found = node.get(*multihash, Consistency::default()).await?.value;
-                let block = found.or_else(|| empty_folder::block(multihash)).ok_or_else(|| RpcError::absent(cid))?;
+                let block = found.or_else(|| empty_directory::block(multihash)).ok_or_else(|| RpcError::absent(cid))?;
                 let length = block.bytes().len();
                 Ok::<_, RpcError>((block.into_bytes(), length))
             };

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::rpc::block::size_of;
 use crate::rpc::call::RpcCall;
 use crate::rpc::cid_text::CidText;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::follow::readable_at;
 use crate::rpc::output::{StreamFormat, RpcOutput};
 use crate::rpc::pins;

@@ -7,7 +7,7 @@ use blockraft_files::{Content, OpenError, open};
 use futures::StreamExt;
 
 use crate::rpc::call::RpcCall;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::follow::readable_at;
 use crate::rpc::output::StreamFormat;
 

@@ -5,7 +5,7 @@ use blockraft_blocks::cid::CidVersion;
 use blockraft_catalog::{PinRoot, DagNodeId};
 use multibase::Base;
 
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::query::RpcQuery;
 
 /// The options `cid-base` and `upgrade-cidv0-in-output`.

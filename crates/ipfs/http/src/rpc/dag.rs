@@ -9,11 +9,11 @@ use blockraft_files::internal::{CidMap, MemoryReservation, decode_aside};
 use bytes::Bytes;
 use serde_json::json;
 
-use crate::empty_folder::ReadAccess;
+use crate::empty_directory::ReadAccess;
 use crate::rpc::block::{bad_option, codec, size_of, store, whole};
 use crate::rpc::call::{RpcCall, bytes_of, json};
-use crate::rpc::descent::{LinkWalk, RepeatPolicy};
-use crate::rpc::failure::RpcError;
+use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
+use crate::rpc::error::RpcError;
 use crate::rpc::follow::{follow, readable_at};
 use crate::rpc::output::StreamFormat;
 

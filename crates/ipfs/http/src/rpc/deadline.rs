@@ -7,7 +7,7 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 
 /// The end of a client's patience; by default, never.
 #[derive(Clone, Debug, Default)]

@@ -11,10 +11,10 @@ use blockraft_files::{ResolvePathError, resolve};
 use blockraft_node::swarm::Swarm;
 use bytes::Bytes;
 
-use crate::empty_folder::ReadAccess;
-use crate::gateway::trail::no_link;
+use crate::empty_directory::ReadAccess;
+use crate::gateway::path_traversal::no_link;
 use crate::rpc::call::bytes_of;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 
 /// The end of a path: a block, or a value inside.
 #[derive(Clone, Debug)]

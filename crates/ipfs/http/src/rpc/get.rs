@@ -15,13 +15,13 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use tokio::task::yield_now;
 
-use crate::archive::head::{TarHeaderBuilder, TimePrecision};
+use crate::archive::tar_header::{TarHeaderBuilder, TimePrecision};
 use crate::archive::{ArchiveError, archive};
-use crate::empty_folder::ReadAccess;
-use crate::opened::OpenedRoot;
+use crate::empty_directory::ReadAccess;
+use crate::opened_root::OpenedRoot;
 use crate::read_ahead::EntryAccess;
 use crate::rpc::call::RpcCall;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::follow::{immutable, readable_at};
 use crate::rpc::output::{StreamFormat, RpcOutput};
 use crate::rpc::query::RpcQuery;

@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use crate::api_origin::ListedOrigin;
 use crate::caller::{Caller, address_of, is_browser, is_loopback};
 use crate::owner_access::allows_command;
-use crate::rpc::counterparts;
+use crate::rpc::unsupported;
 use crate::rpc::options::COMMANDS;
 use crate::token::TokenScope;
 
@@ -71,7 +71,7 @@ pub(crate) fn scope_of(command: &str) -> TokenScope {
         "commands" | "config/show" | "name/resolve" | "pin/remote/service/ls" | "stats/bw" | "swarm/peers" => {
             TokenScope::Read
         }
-        command if !COMMANDS.contains_key(command) && counterparts::advice(command).is_some() => TokenScope::Read,
+        command if !COMMANDS.contains_key(command) && unsupported::advice(command).is_some() => TokenScope::Read,
         // New commands as well, until they get a scope here.
         _ => TokenScope::Admin,
     }

@@ -9,7 +9,7 @@ use crate::rpc::audit::outcome;
 use crate::rpc::batch_failures::BatchFailures;
 use crate::rpc::call::{RpcCall, json};
 use crate::rpc::cid_text::base_named;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::query::RpcQuery;
 
 pub(crate) async fn generate(call: RpcCall) -> Result<Response, RpcError> {

@@ -16,11 +16,11 @@ use futures::stream::BoxStream;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 
-use crate::empty_folder::ReadAccess;
+use crate::empty_directory::ReadAccess;
 use crate::rpc::batch_failures::BatchFailures;
 use crate::rpc::call::{RpcCall, bytes_of};
 use crate::rpc::cid_text::CidText;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::follow::readable_at;
 use crate::rpc::go_mode::GoMode;
 use crate::rpc::output::{StreamFormat, RpcOutput};

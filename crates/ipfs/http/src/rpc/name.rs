@@ -11,10 +11,10 @@ use blockraft_node::swarm::{Publishing, SwarmErrorKind, SwarmKey};
 use blockraft_node::{Consistency, Node, ReferenceError};
 use serde_json::json;
 
-use crate::empty_folder;
+use crate::empty_directory;
 use crate::rpc::call::{RpcCall, json};
 use crate::rpc::deadline::RequestDeadline;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::follow::{block_at, resolved};
 use crate::rpc::key::{NameText, OWN_KEY};
 use crate::rpc::output::StreamFormat;
@@ -35,7 +35,7 @@ pub(crate) async fn publish(call: RpcCall) -> Result<Response, RpcError> {
     let keys = swarm.keys().await?;
     let (key, key_name) = find(&keys, query.text("key").filter(|key| !key.is_empty()).unwrap_or(OWN_KEY))?;
     let cid = block_at(&call.access(), path).await?;
-    empty_folder::store(call.unpinned_upload(), &cid).await?;
+    empty_directory::store(call.unpinned_upload(), &cid).await?;
     if needs_block
         && let Some(name) = cid.multihash()
         && !node.has(*name, Consistency::default()).await?.value

@@ -17,7 +17,7 @@ use serde::Serialize;
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 
 /// The way to tell a client of a failure behind the first byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

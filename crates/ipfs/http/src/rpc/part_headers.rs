@@ -7,7 +7,7 @@ use blockraft_files::dag::unixfs::UnixFsTime;
 use bytes::Bytes;
 use percent_encoding::percent_decode;
 
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::go_mode::GoMode;
 
 /// What a part becomes.

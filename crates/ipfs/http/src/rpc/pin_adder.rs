@@ -10,12 +10,12 @@ use blockraft_node::swarm::{FetchError, FetchRequest};
 use blockraft_node::{Consistency, PinError, PinOptions, PinSet, PinState};
 use tokio::time::sleep;
 
-use crate::empty_folder;
+use crate::empty_directory;
 use crate::fetching::{awaited, request_of};
 use crate::rpc::call::RpcCall;
 use crate::rpc::deadline::RequestDeadline;
-use crate::rpc::failure::RpcError;
-use crate::rpc::payer::UploadFactory;
+use crate::rpc::error::RpcError;
+use crate::rpc::upload_factory::UploadFactory;
 use crate::rpc::pins::{explained, failure};
 
 /// Sets pins for one call.
@@ -42,7 +42,7 @@ impl PinAdder {
 
     /// Waits until the pin is complete. A fetch goes on if the future is dropped.
     pub(crate) async fn add(&self, root: &Cid, options: &PinOptions) -> Result<(), RpcError> {
-        empty_folder::store(self.payer.upload(UploadKind::Unpinned), root).await?;
+        empty_directory::store(self.payer.upload(UploadKind::Unpinned), root).await?;
         if let Some(account) = &self.payer.account {
             account.pay_for_roots(std::slice::from_ref(root)).await?;
         }

@@ -4,7 +4,7 @@ use blockraft_catalog::VERSION_PINS;
 use blockraft_node::Consistency;
 
 use crate::rpc::call::RpcCall;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 
 /// Passes the call on if its caller may use the pin name in `option`.
 pub(crate) async fn checked(call: RpcCall, option: &str) -> Result<RpcCall, RpcError> {

@@ -6,9 +6,9 @@ use blockraft_catalog::settings_records::DENYLIST_PIN;
 use blockraft_catalog::{FOLDERS_PIN, DagNodeId};
 use blockraft_node::{Node, PinError, PinExtent, PinOptions, PinSet};
 
-use crate::rpc::descent::{LinkWalk, RepeatPolicy};
-use crate::rpc::failure::RpcError;
-use crate::rpc::kept_pins::{PinsByCid, whole_graphs};
+use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
+use crate::rpc::error::RpcError;
+use crate::rpc::pins_by_cid::{PinsByCid, whole_graphs};
 
 /// The options for a pin by Kubo's rules.
 pub(crate) fn options(extent: PinExtent, name: Option<&str>) -> Result<PinOptions, RpcError> {

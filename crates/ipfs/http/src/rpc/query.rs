@@ -5,7 +5,7 @@ use std::time::Duration;
 use blockraft_input::duration;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 
 /// The query of a request.
 #[derive(Clone, Debug, Default)]

@@ -7,8 +7,8 @@ use serde_json::json;
 
 use crate::rpc::block::size_of;
 use crate::rpc::call::{RpcCall, json};
-use crate::rpc::descent::{LinkWalk, RepeatPolicy};
-use crate::rpc::failure::RpcError;
+use crate::rpc::link_walk::{LinkWalk, RepeatPolicy};
+use crate::rpc::error::RpcError;
 use crate::rpc::follow::{follow, readable_at};
 use crate::rpc::output::StreamFormat;
 

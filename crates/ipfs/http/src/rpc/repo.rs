@@ -6,7 +6,7 @@ use blockraft_node::{CollectError, Consistency, PinError, ReadError};
 use serde_json::json;
 
 use crate::rpc::call::{RpcCall, json};
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::output::StreamFormat;
 
 /// An owner gets its own usage, its quota, and the number of its pins.

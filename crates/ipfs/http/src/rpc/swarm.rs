@@ -8,7 +8,7 @@ use blockraft_node::swarm::{SwarmErrorKind, SwarmPeer};
 use serde_json::json;
 
 use crate::rpc::call::{RpcCall, json};
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 
 pub(crate) fn peers(call: &RpcCall) -> Result<Response, RpcError> {
     let is_verbose = call.query.flag("verbose", false)?;

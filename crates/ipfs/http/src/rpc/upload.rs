@@ -21,8 +21,8 @@ use tokio::io::AsyncRead;
 use tokio::time::{Instant, timeout};
 use tokio_util::io::StreamReader;
 
-use crate::rpc::failure::RpcError;
-use crate::rpc::pace::paced;
+use crate::rpc::error::RpcError;
+use crate::rpc::upload_rate::paced;
 use crate::rpc::part_headers::{PartKind, PartStat, check_encoding, kind_of, path_and_stat_of};
 
 /// The parts of a request's body.

@@ -7,7 +7,7 @@ use tokio::net::TcpStream;
 
 use crate::HttpConfig;
 use crate::tests::client::{ask, request};
-use crate::tests::crowd::connect_from;
+use crate::tests::fair_slots::connect_from;
 use crate::tests::owners::{User, owned_token};
 use crate::tests::site::Site;
 

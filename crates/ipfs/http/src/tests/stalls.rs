@@ -8,7 +8,7 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::advance;
 
 use crate::HttpConfig;
-use crate::connections::patience::{STALL_GRACE, STALL_TIMEOUT};
+use crate::connections::timeouts::{STALL_GRACE, STALL_TIMEOUT};
 use crate::tests::client::{TestResponse, Ending, ask, exchange, request};
 use crate::tests::secure::{Secure, upload};
 use crate::tests::site::Site;

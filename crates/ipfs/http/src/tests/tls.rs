@@ -19,7 +19,7 @@ use tokio::time::timeout;
 
 use crate::caller::AddressScope;
 use crate::connections::drain::ConnectionDrain;
-use crate::connections::patience::STALL_TIMEOUT;
+use crate::connections::timeouts::STALL_TIMEOUT;
 use crate::connections::{ListenerKind, serve};
 use crate::tests::secure::{Secure, certificate, connect, token};
 use crate::{HttpConfig, TokenScope, TlsCertificate};

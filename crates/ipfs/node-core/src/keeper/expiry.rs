@@ -15,7 +15,7 @@ use blockraft_types::{Membership, NodeId, Position};
 use futures::future::join_all;
 use tracing::debug;
 
-use crate::keeper::doubt::ClockJumpDetector;
+use crate::keeper::clock_jump::ClockJumpDetector;
 use crate::keeper::host::{PinKeeperHost, KeeperError, KeeperCatalog, read};
 
 /// A running member with a wall clock, which may be wrong.

@@ -10,9 +10,9 @@ use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tracing::{debug, warn};
 
-use crate::keeper::agenda::PinQueue;
+use crate::keeper::pin_queue::PinQueue;
 use crate::keeper::backfill::backfill;
-use crate::keeper::chores::{PinTask, NextRun};
+use crate::keeper::tasks::{PinTask, NextRun};
 use crate::keeper::host::{PinKeeperHost, KeeperError, read};
 use crate::keeper::refunds::refund_lost_uploads;
 use crate::keeper::scan::{ScannedPins, PinScan};

@@ -17,8 +17,8 @@ use blockraft_types::{
 use futures::FutureExt;
 use parking_lot::Mutex;
 
-use crate::keeper::chores::{PinTask, PinTaskState};
-use crate::keeper::doubt::ClockJumpDetector;
+use crate::keeper::tasks::{PinTask, PinTaskState};
+use crate::keeper::clock_jump::ClockJumpDetector;
 use crate::keeper::expiry::{ClockHost, expire, report};
 use crate::keeper::host::{FillOutcome, PinKeeperHost, KeeperError, KeeperReplica, KeeperCatalog};
 use crate::keeper::refunds::sweep;

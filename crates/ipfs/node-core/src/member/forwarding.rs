@@ -7,7 +7,7 @@ use blockraft_driver::status::RoleStatus;
 use blockraft_types::frames::node::{ForwardResult, NotProposed};
 use blockraft_types::{NodeId, Position, Role};
 
-use crate::member::write_course::{CommandOutcome, CompletedWrite};
+use crate::member::write_machine::{CommandOutcome, CompletedWrite};
 
 /// The result of a batch of commands.
 #[derive(Clone, Debug, PartialEq, Eq)]

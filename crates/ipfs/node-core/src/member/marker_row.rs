@@ -4,7 +4,7 @@
 //! all blocks: a BLAKE2b digest of 24 bytes 0xff, which nobody can find bytes for, and the number of records so far.
 
 use blockraft_blocks::{HashCode, Multihash};
-use blockraft_catalog::cold::is_left_in_bucket;
+use blockraft_catalog::tiering::is_left_in_bucket;
 use blockraft_types::Position;
 use bytes::Bytes;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::cold::{is_left_in_bucket, without_place};
+use blockraft_catalog::tiering::{is_left_in_bucket, without_place};
 use blockraft_catalog::record::DecodeRecordError;
 use blockraft_catalog::{
     SnapshotBlockRefs, Clients, CatalogExport, ExportPage, ExportRow, SnapshotManifest as CatalogManifest, BlockRecord, RowError,

@@ -9,7 +9,7 @@
 //! The local write waits while the store has a large backlog. A put at a follower can end without that write; the gate then
 //! fetches the block. On a full disk, the pushes wait for the local write to succeed.
 
-mod spread;
+mod placement;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ use blockraft_types::{BootNonce, NodeId};
 use smallvec::SmallVec;
 
 use crate::payloads::config::ExchangeConfig;
-use crate::payloads::dissemination::spread::{StoreRequestState, BlockPlacement};
+use crate::payloads::dissemination::placement::{StoreRequestState, BlockPlacement};
 use crate::payloads::effect::{ExchangeEffect, PutFailure, WriteSpace};
 use crate::payloads::input::{PushOutcome, StoreFailure};
 use crate::payloads::lane::Lane;

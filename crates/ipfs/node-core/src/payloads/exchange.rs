@@ -2,17 +2,17 @@
 
 mod applying;
 mod bucket;
-mod questions;
+mod queries;
 mod repairs;
-mod shortage;
+mod out_of_space;
 mod snapshots;
 
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, NodeId, Position, RemoteTicket};
 
-use crate::payloads::arrivals::AnnouncedPayloads;
+use crate::payloads::announced_payloads::AnnouncedPayloads;
 use crate::payloads::config::{ExchangeConfig, ConfigError};
-use crate::payloads::debt::LagInputs;
+use crate::payloads::replication_lag::LagInputs;
 use crate::payloads::dissemination::{self, Dissemination};
 use crate::payloads::effect::{ProposalAdmission, ExchangeEffect, ProposalRefusal, PutFailure, WriteSpace};
 use crate::payloads::eviction::Eviction;
@@ -29,7 +29,7 @@ use crate::payloads::payload::{EntryBlocks, BlockDescriptor, Payload};
 use crate::payloads::proposal::{PendingProposals, FinishedProposal};
 use crate::payloads::reclamation::Reclamation;
 use crate::payloads::repair::OpenRepairs;
-use crate::payloads::room_watch::{NOTICE_COUNTER, CapacityMonitor};
+use crate::payloads::capacity_monitor::{NOTICE_COUNTER, CapacityMonitor};
 use crate::payloads::serve::ServedFetches;
 use crate::payloads::snapshot_exports::SnapshotExports;
 use crate::payloads::snapshot_import::SnapshotImport;

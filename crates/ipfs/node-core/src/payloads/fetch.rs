@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, NodeId};
 
-use crate::payloads::arrivals::AnnouncedPayloads;
+use crate::payloads::announced_payloads::AnnouncedPayloads;
 use crate::payloads::config::ExchangeConfig;
 use crate::payloads::effect::{ExchangeEffect, WriteSpace};
 use crate::payloads::fetch_window::{FetchWindow, FetchWindows, SNAPSHOT_LEAST, snapshot_bytes_max};

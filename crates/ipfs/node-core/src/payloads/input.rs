@@ -3,7 +3,7 @@
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, Membership, NodeId, Position, RemoteTicket, Term};
 
-use crate::payloads::debt::LagInputs;
+use crate::payloads::replication_lag::LagInputs;
 use crate::payloads::manifest::{SnapshotChunk, SnapshotManifest, SealOutcome};
 use crate::payloads::message::{BulkHeader, ExchangeMessage};
 use crate::payloads::payload::BlockDescriptor;

@@ -25,7 +25,7 @@ use crate::payloads::ledger::record::{GraceState, LeaseHolder, LedgerRecord, Cat
 use crate::payloads::ledger::schedule::{ReclaimDeadline, ReclaimSchedule};
 use crate::payloads::ledger::staging::{StagingCharge, StagedLocation, StagingBudget};
 use crate::payloads::payload::{BlockDescriptor, Payload};
-use crate::payloads::room::StoreCapacity;
+use crate::payloads::capacity::StoreCapacity;
 use crate::payloads::status::LeaseCounts;
 
 /// Whether a block is available on this node.

@@ -19,7 +19,7 @@ use blockraft_types::{LogIndex, NodeId, RemoteTicket};
 
 use crate::payloads::config::ExchangeConfig;
 use crate::payloads::effect::ExchangeEffect;
-use crate::payloads::kept_log::{RetentionCost, RetainedLog};
+use crate::payloads::retained_log::{RetentionCost, RetainedLog};
 use crate::payloads::ledger::{BlockLedger, LocalPresence};
 use crate::payloads::manifest::SnapshotManifest;
 use crate::payloads::message::{ChunkWanted, ExportNeeded, ExportOpened, ExchangeMessage, SnapshotWanted};

@@ -26,7 +26,7 @@ use crate::payloads::manifest::{SnapshotChunk, SnapshotManifest, MoreRows, SealO
 use crate::payloads::message::{ChunkWanted, ExportNeeded, ExportOpened, ExchangeMessage, SnapshotWanted};
 use crate::payloads::payload::{BlockDescriptor, Payload};
 use crate::payloads::reclamation::Reclamation;
-use crate::payloads::shedding::{CleanupStep, SnapshotCleanup};
+use crate::payloads::snapshot_cleanup::{CleanupStep, SnapshotCleanup};
 use crate::payloads::tickets::TicketIssuer;
 use crate::payloads::view::ClusterView;
 

@@ -3,7 +3,7 @@
 use blockraft_types::{LogIndex, NodeId};
 
 use crate::payloads::config::ExchangeConfig;
-use crate::payloads::debt::ReplicationLag;
+use crate::payloads::replication_lag::ReplicationLag;
 
 /// Current counts and bytes, with their limits.
 #[derive(Clone, Debug, PartialEq, Eq)]

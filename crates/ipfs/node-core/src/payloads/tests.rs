@@ -1,7 +1,7 @@
 //! Scripted tests of single rules, and randomised tests of their combination.
 
 mod announcing;
-mod desk;
+mod fixture;
 mod evicting;
 mod fetch_windows;
 mod fetching;
@@ -13,5 +13,5 @@ mod snapshots;
 mod staging;
 mod stale;
 mod stalled_peers;
-mod troubled_store;
-mod world;
+mod failing_store;
+mod cluster_sim;

@@ -1,6 +1,6 @@
 //! Whether a put should wait for the uploads. The catalog tells, so followers judge like the leader.
 
-use blockraft_catalog::cold::{TierPhase, BucketTier};
+use blockraft_catalog::tiering::{TierPhase, BucketTier};
 use blockraft_types::NodeId;
 
 use crate::tiering::policy::{ColdPolicy, room_for};

@@ -10,7 +10,7 @@
 
 mod survey;
 
-use blockraft_catalog::cold::{BackfillProgress, Checkpoint, CheckpointState, ColdChange, HistoryChange, TierPhase, CommandPosition};
+use blockraft_catalog::tiering::{BackfillProgress, Checkpoint, CheckpointState, ColdChange, HistoryChange, TierPhase, CommandPosition};
 use blockraft_objects::ErrorKind;
 use bytes::Bytes;
 use tracing::{info, warn};
@@ -21,11 +21,11 @@ use crate::packs::manifest::{self, BackupManifest};
 use crate::tiering::checkpoint::survey::CheckpointSurvey;
 use crate::tiering::draft::CheckpointDraft;
 use crate::tiering::error::{ColdError, DeferredErrors};
-use crate::tiering::folder::checkpoint_id;
+use crate::tiering::prefix::checkpoint_id;
 use crate::tiering::guard::DeleteGuard;
 use crate::tiering::parents::ParentManifests;
 use crate::tiering::point::{self, PointTimer};
-use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Checkpointer {

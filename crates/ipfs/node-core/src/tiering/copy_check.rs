@@ -6,14 +6,14 @@
 //! that another cluster has taken over is refused.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{PackState, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{PackState, CommandPosition, BucketTier};
 
 use crate::packs::chunk;
 use crate::packs::layout::{CATALOGS, INDEXES, MANIFESTS, MOVE_NOTICE, PACKS, POINTS, PackId};
 use crate::packs::manifest::{self, BackupManifest};
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{BucketPrefix, checkpoint_id, object_of};
-use crate::tiering::work::TaskRound;
+use crate::tiering::prefix::{BucketPrefix, checkpoint_id, object_of};
+use crate::tiering::tiering_context::TaskRound;
 
 impl BucketPrefix {
     /// The id for a move that accepts data loss, made from a random number. The id tells the members of that choice.

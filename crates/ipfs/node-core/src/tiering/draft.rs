@@ -1,6 +1,6 @@
 //! A checkpoint or a restore point on its way into the bucket: first its queued blocks, then the chunks of its catalog.
 
-use blockraft_catalog::cold::{TieredBlock, CommandPosition};
+use blockraft_catalog::tiering::{TieredBlock, CommandPosition};
 use blockraft_catalog::{CatalogState, RowError};
 use bytes::Bytes;
 use futures::future::join_all;
@@ -12,7 +12,7 @@ use crate::packs::manifest::{self, BackupManifest};
 use crate::tiering::error::ColdError;
 use crate::tiering::gather::{ASKED_MAX, PackBatcher};
 use crate::tiering::host::CheckpointPart;
-use crate::tiering::work::TaskRound;
+use crate::tiering::tiering_context::TaskRound;
 
 pub(crate) struct CheckpointDraft {
     /// The manifest, with the chunks so far.

@@ -14,17 +14,17 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::ListedBlock;
-use blockraft_catalog::cold::{PackRecord, CommandPosition};
+use blockraft_catalog::tiering::{PackRecord, CommandPosition};
 use blockraft_catalog::{RowError, DagNodeId};
 use blockraft_types::LogIndex;
 use futures::FutureExt;
 use futures::future::{Either, select};
 
 use crate::tiering::error::ColdError;
-use crate::tiering::heat::EvictionRank;
+use crate::tiering::access_times::EvictionRank;
 use crate::tiering::host::TieringCatalog;
 use crate::tiering::policy::room_for;
-use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Evictor {
@@ -276,7 +276,7 @@ mod tests {
     use blockraft_blocks::HashCode;
 
     use super::{LogIndex, Multihash, RANKS_MAX, EvictableBytes};
-    use crate::tiering::heat::AccessTimes;
+    use crate::tiering::access_times::AccessTimes;
 
     #[test]
     fn ranks_stay_bounded_and_cover_little_more_than_the_wanted_bytes() {

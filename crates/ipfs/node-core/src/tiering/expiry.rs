@@ -2,16 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use blockraft_catalog::cold::{CheckpointState, HistoryChange, RestorePoint, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{CheckpointState, HistoryChange, RestorePoint, CommandPosition, BucketTier};
 
 use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
 use crate::packs::manifest;
 use crate::tiering::error::{ColdError, DeferredErrors};
-use crate::tiering::folder::{BucketPrefix, checkpoint_id};
+use crate::tiering::prefix::{BucketPrefix, checkpoint_id};
 use crate::tiering::parents::read_manifest;
 use crate::tiering::point;
-use crate::tiering::wary_clock::RetentionClock;
-use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::retention_clock::RetentionClock;
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct PointExpirer {

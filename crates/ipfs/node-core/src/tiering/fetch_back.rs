@@ -5,13 +5,13 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{TieredBlock, CommandPosition};
+use blockraft_catalog::tiering::{TieredBlock, CommandPosition};
 use futures::future::try_join_all;
 
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::BucketPrefix;
+use crate::tiering::prefix::BucketPrefix;
 use crate::tiering::gather::spans;
-use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct BlockFetcher {

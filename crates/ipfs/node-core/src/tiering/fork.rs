@@ -11,7 +11,7 @@
 
 use std::collections::BTreeMap;
 
-use blockraft_catalog::cold::{Epoch, BucketTier};
+use blockraft_catalog::tiering::{Epoch, BucketTier};
 use bytes::Bytes;
 
 use crate::packs::chunk;
@@ -19,7 +19,7 @@ use crate::packs::forks::{FORKS, adoption_key, fork_key, origins, parse_fork};
 use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
 use crate::packs::manifest::{self, BackupManifest};
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{BucketPrefix, epoch_of};
+use crate::tiering::prefix::{BucketPrefix, epoch_of};
 
 impl BucketPrefix {
     /// The id of the newest state that an adoption would remove, and whose last writes this cluster never had.

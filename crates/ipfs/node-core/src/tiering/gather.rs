@@ -1,13 +1,13 @@
 //! Collects blocks from the local store, the bucket and the peers, and fills packs.
 
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::cold::{BlockTotals, TieredBlock, CommandPosition};
+use blockraft_catalog::tiering::{BlockTotals, TieredBlock, CommandPosition};
 use futures::future::join_all;
 
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{BucketPrefix, pack_key};
+use crate::tiering::prefix::{BucketPrefix, pack_key};
 use crate::tiering::upload::{PackBuffer, ReservedPack, PackUploader};
-use crate::tiering::work::TaskRound;
+use crate::tiering::tiering_context::TaskRound;
 
 /// Divides blocks into packs.
 #[derive(Debug, Default)]

@@ -24,17 +24,17 @@
 use std::collections::BTreeMap;
 
 use blockraft_catalog::Label;
-use blockraft_catalog::cold::{Epoch, BucketTier};
+use blockraft_catalog::tiering::{Epoch, BucketTier};
 use futures::future::try_join4;
 
 use crate::packs::forks::adoption_key;
 use crate::packs::layout::{MANIFESTS, POINTS};
 use crate::packs::manifest;
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{BucketPrefix, epoch_of, unless_absent};
+use crate::tiering::prefix::{BucketPrefix, epoch_of, unless_absent};
 use crate::tiering::ownership::PrefixOwnership;
 use crate::tiering::replacement::ReplacementMarker;
-use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 /// Proof that this cluster is the only owner of its prefix, that the prefix holds no newer history, and that no catalog
 /// alarm is raised. Packs, indexes, chunks and manifests are deleted only through this type.

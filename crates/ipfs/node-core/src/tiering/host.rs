@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash, Page};
-use blockraft_catalog::cold::{ColdChange, ColdCommand, TieredBlock, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{ColdChange, ColdCommand, TieredBlock, CommandPosition, BucketTier};
 use blockraft_catalog::dump::DumpPage;
 use blockraft_catalog::{CatalogReader, CatalogExport, ReferenceChange, RowError, Table};
 use blockraft_types::{ClusterId, LogIndex, NodeId};
@@ -14,7 +14,7 @@ use futures::stream::{self, BoxStream};
 use tokio::sync::oneshot;
 
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::BucketPrefix;
+use crate::tiering::prefix::BucketPrefix;
 use crate::tiering::policy::ColdPolicy;
 
 /// The catalog of the member.

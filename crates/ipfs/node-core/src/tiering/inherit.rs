@@ -6,13 +6,13 @@
 //! object, which disappear once their blocks are uploaded again or deleted.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{BlockTotals, ColdChange, BlockOffsets, TierLocation, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BlockTotals, ColdChange, BlockOffsets, TierLocation, CommandPosition, BucketTier};
 use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::packs::index::Index;
 use crate::packs::layout::{INDEXES, PACKS, PackId};
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::origin_of;
+use crate::tiering::prefix::origin_of;
 use crate::tiering::host::TieringHost;
 
 /// Gives unpacked blocks their places in the packs whose keys `accepts`. `state` is the position of the checkpoint.

@@ -22,8 +22,8 @@ use crate::packs::chunk;
 use crate::packs::layout::{CATALOGS, MANIFESTS, POINTS};
 use crate::packs::manifest::{self, BackupManifest, DumpLayer};
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{BucketPrefix, checkpoint_id};
-use crate::tiering::work::TaskRound;
+use crate::tiering::prefix::{BucketPrefix, checkpoint_id};
+use crate::tiering::tiering_context::TaskRound;
 
 /// The manifests of the newest checkpoint and point, as far as this leader knows them.
 #[derive(Debug, Default)]

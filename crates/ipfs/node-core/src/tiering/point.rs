@@ -39,13 +39,13 @@
 
 use core::time::Duration;
 
-use blockraft_catalog::cold::{ColdChange, HistoryChange, CommandPosition};
+use blockraft_catalog::tiering::{ColdChange, HistoryChange, CommandPosition};
 use tracing::debug;
 
 use crate::packs::manifest::{self, BackupManifest};
 use crate::tiering::draft::CheckpointDraft;
 use crate::tiering::error::ColdError;
-use crate::tiering::work::TaskRound;
+use crate::tiering::tiering_context::TaskRound;
 
 /// The newest point, and its time, or the earlier time at which this leader saw it: clocks may differ.
 #[derive(Debug, Default)]

@@ -3,14 +3,14 @@
 //! The walk through the packs repacks and removes. This chore takes the checkpoints and restore points out of its way.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{ColdChange, PackState, CommandPosition};
+use blockraft_catalog::tiering::{ColdChange, PackState, CommandPosition};
 use tracing::info;
 
 use crate::tiering::error::ColdError;
 use crate::tiering::expiry::expire;
-use crate::tiering::folder::pack_key;
+use crate::tiering::prefix::pack_key;
 use crate::tiering::sweep::{SweepReason, has_checkpoint, sweep};
-use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 pub(crate) async fn round(round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
     let tier = &round.tier;

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::Names;
-use blockraft_catalog::cold::{BackfillProgress, ColdChange, TieredBlock};
+use blockraft_catalog::tiering::{BackfillProgress, ColdChange, TieredBlock};
 use futures::TryStreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::sync::Mutex;
@@ -12,10 +12,10 @@ use tracing::info;
 
 use crate::tiering::backlog::PACKING;
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::BucketPrefix;
+use crate::tiering::prefix::BucketPrefix;
 use crate::tiering::gather::PackBatcher;
 use crate::tiering::upload::PackUploader;
-use crate::tiering::work::{PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Packer {

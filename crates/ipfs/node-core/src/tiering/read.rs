@@ -4,12 +4,12 @@ use core::ops::Range;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Multihash};
-use blockraft_catalog::cold::{PackedBlock, PackRecord};
+use blockraft_catalog::tiering::{PackedBlock, PackRecord};
 use bytes::Bytes;
 
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::pack_key;
-use crate::tiering::gauge::TieringState;
+use crate::tiering::prefix::pack_key;
+use crate::tiering::tiering_state::TieringState;
 use crate::tiering::host::TieringCatalog;
 
 /// The packs of a cluster, perhaps behind a cache.

@@ -9,12 +9,12 @@ use core::sync::atomic::Ordering;
 use core::time::Duration;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{PackRecord, CommandPosition};
+use blockraft_catalog::tiering::{PackRecord, CommandPosition};
 use blockraft_objects::ErrorKind;
 
 use crate::tiering::error::ColdError;
 use crate::tiering::fetch_back::fetch_pack;
-use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct LocalStoreRefiller {

@@ -3,15 +3,15 @@
 use core::time::Duration;
 
 use blockraft_catalog::Label;
-use blockraft_catalog::cold::{ColdChange, TierPhase, Report, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{ColdChange, TierPhase, Report, CommandPosition, BucketTier};
 use blockraft_catalog::label::LABEL_BYTES_MAX;
 use tracing::{info, warn};
 
 use crate::tiering::copy_check;
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::pack_key;
+use crate::tiering::prefix::pack_key;
 use crate::tiering::ownership::PrefixOwnership;
-use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct StatusReporter {

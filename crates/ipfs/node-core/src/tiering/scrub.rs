@@ -8,11 +8,11 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{ColdChange, PackRecord, CommandPosition};
+use blockraft_catalog::tiering::{ColdChange, PackRecord, CommandPosition};
 
 use crate::tiering::error::ColdError;
 use crate::tiering::gather::spans;
-use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Scrubber {

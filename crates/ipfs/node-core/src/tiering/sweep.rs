@@ -12,7 +12,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
-use blockraft_catalog::cold::{ColdChange, Epoch, PackRecord, PackState, TierLocation, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{ColdChange, Epoch, PackRecord, PackState, TierLocation, CommandPosition, BucketTier};
 use blockraft_types::LogIndex;
 use tracing::{info, warn};
 
@@ -21,11 +21,11 @@ use crate::packs::layout::{CATALOGS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
 use crate::packs::manifest;
 use crate::tiering::error::{ColdError, DeferredErrors};
 use crate::tiering::expiry::unused_chunks;
-use crate::tiering::folder::{BucketPrefix, checkpoint_id, epoch_of, object_of, origin_of, pack_key};
+use crate::tiering::prefix::{BucketPrefix, checkpoint_id, epoch_of, object_of, origin_of, pack_key};
 use crate::tiering::gather::{PackBatcher, spans};
 use crate::tiering::orphans::is_manifest;
 use crate::tiering::upload::PackBuffer;
-use crate::tiering::work::{IDLE, PauseBeats, TaskRound};
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct BucketSweeper {

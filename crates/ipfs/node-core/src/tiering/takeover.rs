@@ -21,7 +21,7 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use blockraft_catalog::Label;
-use blockraft_catalog::cold::{ColdChange, Epoch};
+use blockraft_catalog::tiering::{ColdChange, Epoch};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
@@ -29,7 +29,7 @@ use crate::packs::forks::{FORKS, origins, parse_fork};
 use crate::packs::layout::{CATALOGS, CLUSTER_MARKER, HOLDERS, MANIFESTS, PACKS, POINTS, PackId};
 use crate::packs::manifest;
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{CALL, BucketPrefix, PROBES, epoch_of, origin_of};
+use crate::tiering::prefix::{CALL, BucketPrefix, PROBES, epoch_of, origin_of};
 
 /// How long a takeover waits for a sign of the original.
 #[derive(Clone, Copy, Debug)]

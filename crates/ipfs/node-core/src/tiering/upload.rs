@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode, Multihash};
-use blockraft_catalog::cold::{BlockTotals, ColdChange, BlockOffsets, PackRecord, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{BlockTotals, ColdChange, BlockOffsets, PackRecord, CommandPosition, BucketTier};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::packs::index::Index;
 use crate::packs::pack::{BLOCKS_MAX, HEAD_BYTES_MAX, OpenPack};
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::{BucketPrefix, object_of};
+use crate::tiering::prefix::{BucketPrefix, object_of};
 use crate::tiering::host::TieringHost;
 use crate::tiering::policy::ColdPolicy;
 

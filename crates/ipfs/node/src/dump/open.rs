@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-use crate::plane::log_holds::LogHolds;
+use crate::data_plane::log_holds::LogHolds;
 use crate::read::read_error::ReadError;
 use crate::runtime;
 use crate::work_tracker::WorkToken;

@@ -4,7 +4,7 @@ use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::ImportId;
 use thiserror::Error;
 
-use crate::answer::Written;
+use crate::read_response::Written;
 use crate::node::Node;
 use crate::task_handle::TaskHandle;
 

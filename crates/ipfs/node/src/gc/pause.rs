@@ -8,7 +8,7 @@ use blockraft_input::shell::ShellCommand;
 use blockraft_node_core::keeper::KeeperError;
 use blockraft_node_core::member::consistency::Consistency;
 
-use crate::answer::ReadResponse;
+use crate::read_response::ReadResponse;
 use crate::read::read_error::ReadError;
 use crate::read::reader::BlockReader;
 use crate::runtime;

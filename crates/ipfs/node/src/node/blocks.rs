@@ -6,7 +6,7 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, BlockLimits, Multihash};
 use blockraft_catalog::{AnyCommand, Command, DagOutcome, RequestCommand};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 use blockraft_protocol::client::PutTimes;
 use blockraft_types::{Position, SessionId, RequestId};
@@ -14,12 +14,12 @@ use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
 use tokio::time::timeout;
 
-use crate::answer::{ReadResponse, BlockCount, ListPage, Written};
+use crate::read_response::{ReadResponse, BlockCount, ListPage, Written};
 use crate::node::Node;
 use crate::read::batch::ReadBatch;
 use crate::read::read_error::ReadError;
 use crate::runtime;
-use crate::write::register::{OwnSession, SessionRegister};
+use crate::write::session_register::{OwnSession, SessionRegister};
 use crate::write::verifier::HashVerifier;
 use crate::write::writer::put_group::SIDE_BY_SIDE_MAX;
 

@@ -11,15 +11,15 @@ use blockraft_catalog::{
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::OpenImport;
-use blockraft_protocol::client::graph::GcSweep;
+use blockraft_protocol::client::dag::GcSweep;
 use blockraft_types::{ImportId, LogIndex, RequestId};
 use futures::future::BoxFuture;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-use crate::answer::{ReadResponse, Written};
-use crate::gc::collection::GarbageSurvey;
-use crate::gc::collection_policy::GcPolicy;
+use crate::read_response::{ReadResponse, Written};
+use crate::gc::continuous::GarbageSurvey;
+use crate::gc::policy::GcPolicy;
 use crate::gc::import::{Import, ImportError};
 use crate::gc::sweep::{CollectError, GcPage};
 use crate::node::Node;

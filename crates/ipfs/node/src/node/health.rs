@@ -23,7 +23,7 @@ use crate::node::{Node, NodeState};
 use crate::peers::cluster_health::ClusterHealth;
 use crate::peers::reports;
 use crate::peers::reports::{REQUESTS_MAX, ReportRequest};
-use crate::plane::group_gate::InputBatch;
+use crate::data_plane::group_gate::InputBatch;
 use crate::runtime;
 
 // The health of this node's disk and copies, and the members without room.

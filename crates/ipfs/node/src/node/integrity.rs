@@ -17,10 +17,10 @@ use blockraft_types::{LogIndex, NodeId, Position};
 use futures::future::{BoxFuture, join_all};
 use tokio::time::Instant;
 
-use crate::answer::{ReadResponse, ListPage};
+use crate::read_response::{ReadResponse, ListPage};
 use crate::audit::records::AuditRecords;
 use crate::node::Node;
-use crate::pins::graph::{MISSING_MAX, PinError};
+use crate::pins::dag::{MISSING_MAX, PinError};
 use crate::read::read_error::ReadError;
 use crate::scrub::checkpoint::ScrubCheckpoint;
 use crate::scrub::control::ScrubRun;

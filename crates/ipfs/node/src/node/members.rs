@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use blockraft_catalog::cold::TierPhase;
+use blockraft_catalog::tiering::TierPhase;
 use blockraft_core::IneligibleReason;
 use blockraft_driver::ActiveMembership;
 use blockraft_peers::{MembersError as RequestError, MembersObstacle, MembersOutcome, RemovalFence, TransferPlan};

@@ -5,8 +5,8 @@ use blockraft_catalog::{Label, PinId, PinMode, PinRoot, ReferenceTarget};
 use blockraft_files::PinningImport;
 use blockraft_node_core::member::consistency::Consistency;
 
-use crate::answer::ReadResponse;
-use crate::folders::root::{Mfs, NodeMfsError};
+use crate::read_response::ReadResponse;
+use crate::mfs::root::{Mfs, NodeMfsError};
 use crate::node::Node;
 use crate::read::read_error::ReadError;
 

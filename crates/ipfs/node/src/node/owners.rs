@@ -6,7 +6,7 @@ use blockraft_node_core::member::write_error::WriteError;
 use blockraft_protocol::client::owner::GRANTS_MAX;
 use blockraft_types::{Position, RequestId};
 
-use crate::answer::ReadResponse;
+use crate::read_response::ReadResponse;
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::owners::OwnerError;

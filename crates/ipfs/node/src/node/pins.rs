@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::{BTreeSet, HashSet};
 use std::mem;
 
-use blockraft_blocks::stand_in::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
 use blockraft_blocks::{Cid, Multihash};
 use blockraft_catalog::notes::parse_id;
 use blockraft_catalog::{
@@ -23,12 +23,12 @@ use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::{debug, warn};
 
-use crate::answer::{ReadResponse, Written};
+use crate::read_response::{ReadResponse, Written};
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::pins::attempt::refusal;
 use crate::pins::gradual_pins::{PinProgress, ReleaseProgress};
-use crate::pins::graph::{LinkError, MISSING_MAX, PinError, RELEASE_TIME_MAX, linked, unread};
+use crate::pins::dag::{LinkError, MISSING_MAX, PinError, RELEASE_TIME_MAX, linked, unread};
 use crate::pins::linking::{LINK_READS_MAX, links_of};
 use crate::pins::options::{invalid, notes_of};
 use crate::pins::pin_set::PinSet;

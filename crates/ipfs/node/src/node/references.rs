@@ -20,11 +20,11 @@ use blockraft_types::{NodeId, Position, RequestId};
 use futures::future::{BoxFuture, join_all};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::answer::ReadResponse;
+use crate::read_response::ReadResponse;
 use crate::node::Node;
 use crate::node::blocks::foreign_outcome;
 use crate::pins::attempt::refusal;
-use crate::pins::graph::PinError;
+use crate::pins::dag::PinError;
 use crate::pins::references::{PublishRequest, PublishError, ReferenceError, published};
 use crate::read::read_error::ReadError;
 

@@ -16,8 +16,8 @@ use crate::read::read_error::ReadError;
 use crate::runtime;
 use crate::swarm::config::{SharingPolicy, SwarmConfig};
 use crate::swarm::fetches::{beat, run_own, take_over};
-use crate::swarm::key_mail::{KeyCaller, KeyProblems, KeyRequest, KeyResponse, KeyMessage, RESPONSE_TIMEOUT, send};
-use crate::swarm::seam::Swarm;
+use crate::swarm::key_requests::{KeyCaller, KeyProblems, KeyRequest, KeyResponse, KeyMessage, RESPONSE_TIMEOUT, send};
+use crate::swarm::traits::Swarm;
 use crate::swarm::status::FetchCounts;
 
 impl Node {

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::cold::{ColdChange, ColdCommand, HistoryChange, PackRecord, TierPhase, CommandPosition, BucketTier};
+use blockraft_catalog::tiering::{ColdChange, ColdCommand, HistoryChange, PackRecord, TierPhase, CommandPosition, BucketTier};
 use blockraft_catalog::{Label, RowError};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::tiering::{ColdError, ColdPolicy, BucketPrefix, TieringCatalog};
@@ -14,10 +14,10 @@ use futures::future::{BoxFuture, join};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
-use crate::cold::admin::BucketError;
-use crate::cold::bucket::BucketOpener;
-use crate::cold::host::commit;
-use crate::cold::stop_notice::record_stop;
+use crate::tiering::admin::BucketError;
+use crate::tiering::bucket::BucketOpener;
+use crate::tiering::host::commit;
+use crate::tiering::stop_notice::record_stop;
 use crate::node::Node;
 use crate::runtime;
 use crate::runtime::random;

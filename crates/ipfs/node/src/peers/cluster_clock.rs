@@ -21,7 +21,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use crate::pins::wall_clock::milliseconds;
-use crate::plane::exchange_frame::{ClockMessage, encode_clock};
+use crate::data_plane::exchange_frame::{ClockMessage, encode_clock};
 use crate::runtime;
 
 /// The clocks of the other members, as this node last read them.

@@ -23,10 +23,10 @@ use crate::driver::NodeDriver;
 use crate::peers::cluster_clock::ClusterClock;
 use crate::peers::proposer::BatchProposer;
 use crate::peers::reports::ReportRouter;
-use crate::plane::exchange_frame::{self, DeliveryReason, KEY_MARK, BatchedBlock, BulkContent};
-use crate::plane::group_gate::InputBatch;
+use crate::data_plane::exchange_frame::{self, DeliveryReason, KEY_MARK, BatchedBlock, BulkContent};
+use crate::data_plane::group_gate::InputBatch;
 use crate::runtime;
-use crate::swarm::key_mail::KeyRequestRouter;
+use crate::swarm::key_requests::KeyRequestRouter;
 use crate::write::verifier::HashVerifier;
 
 /// Dispatches messages and bulk transfers from peers.

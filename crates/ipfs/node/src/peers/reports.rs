@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
-use crate::plane::exchange_frame::{REPORT_MARK, has_mark, without_bodies};
+use crate::data_plane::exchange_frame::{REPORT_MARK, has_mark, without_bodies};
 
 /// Passes requests to the task that responds, and responses to the round that waits for them.
 #[derive(Debug)]

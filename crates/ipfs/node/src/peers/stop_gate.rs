@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use blockraft_catalog::cold::{RestorePointHistory, TierPhase};
+use blockraft_catalog::tiering::{RestorePointHistory, TierPhase};
 use blockraft_catalog::{AnyCommand, DagCommand, Request, RequestCommand};
 use blockraft_node_core::tiering::TieringCatalog;
 use blockraft_types::{Incarnation, NodeId};

@@ -3,15 +3,15 @@
 use core::time::Duration;
 
 use blockraft_catalog::{DagCommand, DagOutcome, NewPin, Outcome, PinId, PinMode, PinNames, RequestCommand};
-use blockraft_node_core::member::pin_course::{PinFillOutcome, PinAttemptOutcome, PinMachine, PinStep};
+use blockraft_node_core::member::pin_machine::{PinFillOutcome, PinAttemptOutcome, PinMachine, PinStep};
 use blockraft_types::{Position, RequestId};
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout};
 
-use crate::answer::{ReadResponse, Written};
+use crate::read_response::{ReadResponse, Written};
 use crate::node::blocks::foreign_outcome;
 use crate::pins::gradual_pins::PinProgress;
-use crate::pins::graph::PinError;
+use crate::pins::dag::PinError;
 use crate::pins::options::extent_of;
 use crate::pins::pin_set::{PinSet, Pinning};
 

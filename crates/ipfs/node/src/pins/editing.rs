@@ -4,7 +4,7 @@ use blockraft_blocks::Cid;
 use blockraft_catalog::{NewPin, PinId, PinNames, PinRoot};
 use blockraft_protocol::client::PinOptions;
 
-use crate::pins::graph::PinError;
+use crate::pins::dag::PinError;
 use crate::pins::options::new_pin;
 use crate::pins::pin_set::PinSet;
 

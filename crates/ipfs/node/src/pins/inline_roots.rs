@@ -1,7 +1,7 @@
 //! Identity CIDs as the roots of pins. The pin holds a [`IdentityPlaceholder`], from whose bytes listings restore the CID.
 
 use blockraft_blocks::Cid;
-use blockraft_blocks::stand_in::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
 use blockraft_catalog::PinRoot;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;

@@ -17,13 +17,13 @@ use tokio::time::sleep;
 
 use crate::node::{Node, NodeState};
 use crate::pins::gradual_pins::PinProgress;
-use crate::pins::graph::PinError;
+use crate::pins::dag::PinError;
 use crate::pins::linking::links_of;
 use crate::pins::wall_clock::milliseconds;
 use crate::read::reader::BlockReader;
 use crate::request_record::{RequestLog, RequestRecord};
 use crate::runtime;
-use crate::swarm::janitor::FetchCleaner;
+use crate::swarm::fetch_cleanup::FetchCleaner;
 
 /// Reports the clock, and runs the chores whenever the node leads, until the node has stopped.
 pub(crate) async fn keep_pins(shared: Weak<NodeState>) {

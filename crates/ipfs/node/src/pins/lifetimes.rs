@@ -6,10 +6,10 @@ use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::{PinOptions, UnpinOptions};
 use blockraft_types::RequestId;
 
-use crate::answer::ReadResponse;
+use crate::read_response::ReadResponse;
 use crate::node::references::NO_MEMBER;
 use crate::pins::attempt::refusal;
-use crate::pins::graph::PinError;
+use crate::pins::dag::PinError;
 use crate::pins::pin_set::PinSet;
 
 impl PinSet {

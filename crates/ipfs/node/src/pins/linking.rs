@@ -1,10 +1,10 @@
 //! Reads the links of a block for the catalog.
 
-use blockraft_blocks::stand_in::IdentityPlaceholder;
+use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
 use blockraft_catalog::{DagLinks, DagNodeId};
 use blockraft_files::dag::links::{LinksLimits, links, stored};
 
-use crate::pins::graph::PinError;
+use crate::pins::dag::PinError;
 
 /// The stored blocks that a block links to, also through identity CIDs.
 pub(crate) fn links_of(vertex: DagNodeId, bytes: &[u8]) -> Result<DagLinks, PinError> {

@@ -11,7 +11,7 @@ use blockraft_catalog::{
 };
 use blockraft_node_core::member::consistency::Consistency;
 
-use crate::answer::ReadResponse;
+use crate::read_response::ReadResponse;
 use crate::pins::options::mode_of;
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;

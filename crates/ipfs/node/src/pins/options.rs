@@ -4,10 +4,10 @@ use core::fmt::Display;
 use std::collections::BTreeMap;
 
 use blockraft_catalog::{Label, NewPin, Notes, PinMode, PinModes, PinNames, PinRoot, PinSelection};
-use blockraft_protocol::client::graph::{PinNote, PinExtent};
+use blockraft_protocol::client::dag::{PinNote, PinExtent};
 use blockraft_protocol::client::{PinOptions, UnpinExtents, UnpinNames, UnpinOptions};
 
-use crate::pins::graph::PinError;
+use crate::pins::dag::PinError;
 
 pub(crate) fn new_pin(root: PinRoot, options: &PinOptions) -> Result<NewPin, PinError> {
     let notes = notes_of(&options.meta)?;

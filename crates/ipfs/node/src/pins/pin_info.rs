@@ -2,7 +2,7 @@
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::{GradualPin, Label, ListedPin, Notes, Owner, PinId, PinMode, PinPhase, PinRoot, DagNodeId};
-use blockraft_protocol::client::graph::{PinExtent, PinProgress};
+use blockraft_protocol::client::dag::{PinExtent, PinProgress};
 
 use crate::pins::options::{ORDER_NOTE, extent_of};
 

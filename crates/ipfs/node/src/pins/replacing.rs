@@ -13,9 +13,9 @@ use tracing::warn;
 
 use crate::gc::scoped_import::ScopedImport;
 use crate::pins::attempt::refusal;
-use crate::pins::graph::PinError;
+use crate::pins::dag::PinError;
 use crate::pins::keeper::KeeperHost;
-use crate::pins::order::{PinRequest, PinRequestError};
+use crate::pins::pin_request::{PinRequest, PinRequestError};
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;

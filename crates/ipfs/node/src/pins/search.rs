@@ -8,8 +8,8 @@ use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::{PinRow, PinRows, PinSearch};
 use tokio::time::{Instant, timeout_at};
 
-use crate::answer::ReadResponse;
-use crate::pins::orders::PinState;
+use crate::read_response::ReadResponse;
+use crate::pins::pin_requests::PinState;
 use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;

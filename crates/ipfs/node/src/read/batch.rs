@@ -7,14 +7,14 @@ use core::sync::atomic::{AtomicBool, Ordering};
 
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
 use blockraft_catalog::AsOf;
-use blockraft_node_core::member::batch_course::{BatchReadMachine, BatchReadStep};
+use blockraft_node_core::member::batch_read_machine::{BatchReadMachine, BatchReadStep};
 use blockraft_node_core::member::consistency::Consistency;
 use futures::future::{BoxFuture, join_all};
 use futures::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 use tracing::trace;
 
-use crate::answer::ReadResponse;
+use crate::read_response::ReadResponse;
 use crate::read::read_error::ReadError;
 use crate::read::reader::{BlockReader, pace_repairs};
 

@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Lookup, Multihash};
-use blockraft_catalog::cold::{PackRecord, TierLocation};
+use blockraft_catalog::tiering::{PackRecord, TierLocation};
 use blockraft_node_core::tiering::{ReadAttempt, ColdError, PackSource};
 use bytes::Bytes;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use crate::plane::group_gate::InputBatch;
+use crate::data_plane::group_gate::InputBatch;
 use crate::read::read_error::ReadError;
 use crate::read::reader::BlockReader;
 use crate::runtime;

@@ -6,10 +6,10 @@ use blockraft_node_core::payloads::ExchangeInput;
 use futures::future::BoxFuture;
 use tokio::time::{Instant, timeout_at};
 
-use crate::plane::group_gate::InputBatch;
+use crate::data_plane::group_gate::InputBatch;
 use crate::read::read_error::ReadError;
 use crate::read::reader::BlockReader;
-use crate::waiting::RepairOutcome;
+use crate::waiters::RepairOutcome;
 
 impl BlockReader {
     /// The good copy here, if any.

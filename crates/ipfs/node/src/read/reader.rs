@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use blockraft_blocks::store::{LIST_LIMIT_MAX, Lookup};
 use blockraft_blocks::{Block, BlockStore, Multihash};
-use blockraft_catalog::cold::TierLocation;
+use blockraft_catalog::tiering::TierLocation;
 use blockraft_catalog::{
     AsOf, CatalogReader, DagCompleteness, MissingDagNode, PinId, PinPage, BlockRecord, RowError, RowPage, Table, DagNodeId,
 };
@@ -16,8 +16,8 @@ use blockraft_node_core::member::config::NodeLimits;
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::freshness::{ReadFreshness, MonotonicTime};
 use blockraft_node_core::member::inline_pending::InlinePending;
-use blockraft_node_core::member::read_course::{FoundBlock, ReadMachine, ReplicaView, ReadStep, ReadScope};
-use blockraft_node_core::member::write_course::LocalCopyState;
+use blockraft_node_core::member::read_machine::{FoundBlock, ReadMachine, ReplicaView, ReadStep, ReadScope};
+use blockraft_node_core::member::write_machine::LocalCopyState;
 use blockraft_node_core::payloads::ExchangeInput;
 use blockraft_peers::{ReadIndexRequester, ReadIndexFailure, RemovalFence};
 use blockraft_types::{LogIndex, Position};
@@ -26,11 +26,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::trace;
 
-use crate::answer::{ReadResponse, BlockCount, ListPage};
-use crate::cold::bucket::Bucket;
-use crate::cold::cache::BucketReadCache;
+use crate::read_response::{ReadResponse, BlockCount, ListPage};
+use crate::tiering::bucket::Bucket;
+use crate::tiering::cache::BucketReadCache;
 use crate::driver::NodeDriver;
-use crate::gc::collection_policy::GcState;
+use crate::gc::policy::GcState;
 use crate::peers::cluster_clock::ClusterClock;
 use crate::read::disk_stall::DiskStall;
 use crate::read::read_error::ReadError;
@@ -38,7 +38,7 @@ use crate::read::uptime::Uptime;
 use crate::runtime;
 use crate::scrub::state::ScrubState;
 use crate::task_handle::TaskHandle;
-use crate::waiting::PayloadWaiters;
+use crate::waiters::PayloadWaiters;
 use crate::write::verifier::HashVerifier;
 
 /// Blocks to be renewed, and the caller that waits. The answer is the entry of the renewal, or `None` after a failure.

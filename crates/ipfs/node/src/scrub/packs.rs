@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_blocks::Multihash;
-use blockraft_catalog::cold::{ColdChange, ColdCommand, PackRecord, CommandPosition};
+use blockraft_catalog::tiering::{ColdChange, ColdCommand, PackRecord, CommandPosition};
 use blockraft_node_core::tiering::{ColdError, PackSource, pack_key};
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex;
 use tokio::time::timeout_at;
 use tracing::warn;
 
-use crate::cold::host::commit;
+use crate::tiering::host::commit;
 use crate::read::read_error::ReadError;
 use crate::read::reader::BlockReader;
 use crate::write::writer::CommandWriter;

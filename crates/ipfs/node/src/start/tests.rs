@@ -191,7 +191,7 @@ async fn a_node_that_hears_late_that_it_is_behind_its_past_stops_before_it_says_
     let answers = async {
         while let Some(incoming) = witness.receive().await {
             let Incoming::Message { from, frame } = incoming else { continue };
-            if matches!(crate::plane::exchange_frame::decode_clock(&frame), Ok(Some(_))) {
+            if matches!(crate::data_plane::exchange_frame::decode_clock(&frame), Ok(Some(_))) {
                 continue;
             }
             assert_eq!(frame::kind(&frame).expect("a frame"), FrameKind::Node, "it campaigns before it has asked");

@@ -8,9 +8,9 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::swarm::config::SwarmConfig;
-use crate::swarm::key_mail::KeyRequestRouter;
+use crate::swarm::key_requests::KeyRequestRouter;
 use crate::swarm::pin_searches::PinSearches;
-use crate::swarm::seam::Swarm;
+use crate::swarm::traits::Swarm;
 use crate::swarm::status::FetchCounts;
 
 #[derive(Debug, Default)]

@@ -9,7 +9,7 @@ use blockraft_blocks::{Block, Cid};
 use blockraft_catalog::{DagLinks, PinRoot, DagNodeId};
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_node_core::member::write_error::WriteError;
-use blockraft_protocol::client::graph::PinExtent;
+use blockraft_protocol::client::dag::PinExtent;
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::charge_error::ChargeError;
 use crate::pins::linking::links_of;
 use crate::swarm::fetch::{FetchOutcome, RunningFetch, failed, usual};
-use crate::swarm::seam::FetchedBlock;
+use crate::swarm::traits::FetchedBlock;
 
 impl RunningFetch<'_> {
     /// Alternates between the steps of the pin and descents.

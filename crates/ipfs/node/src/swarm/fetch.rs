@@ -10,7 +10,7 @@ use std::sync::Arc;
 use blockraft_blocks::Cid;
 use blockraft_catalog::{MissingPart, PinId, PinRoot, DagNodeId};
 use blockraft_node_core::member::consistency::Consistency;
-use blockraft_protocol::client::graph::PinExtent;
+use blockraft_protocol::client::dag::PinExtent;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
@@ -18,11 +18,11 @@ use crate::account::QuotaAccount;
 use crate::charge_error::ChargeError;
 use crate::node::Node;
 use crate::pins::gradual_pins::PinProgress;
-use crate::pins::graph::PinError;
+use crate::pins::dag::PinError;
 use crate::read::read_error::ReadError;
 use crate::swarm::config::SwarmConfig;
 use crate::swarm::fetch_records::{UnfinishedFetch, FetchNotes};
-use crate::swarm::seam::{BlockSource, SwarmErrorKind};
+use crate::swarm::traits::{BlockSource, SwarmErrorKind};
 use crate::token::{Token, TokenName};
 
 pub(super) struct RunningFetch<'a> {

@@ -17,7 +17,7 @@ use crate::runtime;
 use crate::swarm::config::SwarmConfig;
 use crate::swarm::fetch::{FetchOutcome, RunningFetch};
 use crate::swarm::fetch_records::{UnfinishedFetch, FetchNotes, beat_label, record};
-use crate::swarm::silence::StalledFetchDetector;
+use crate::swarm::stalled_fetches::StalledFetchDetector;
 use crate::task_handle::TaskHandle;
 
 /// Keeps a task for each job of this node, as far as there are places.

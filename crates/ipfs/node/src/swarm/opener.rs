@@ -7,7 +7,7 @@ use async_trait::async_trait;
 
 use crate::node::Node;
 use crate::swarm::config::SwarmConfig;
-use crate::swarm::seam::{Swarm, SwarmError};
+use crate::swarm::traits::{Swarm, SwarmError};
 
 /// Starts a [`Swarm`] from its settings.
 #[async_trait]

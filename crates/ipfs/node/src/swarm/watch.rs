@@ -7,7 +7,7 @@ use blockraft_node_core::member::consistency::Consistency;
 use futures::TryFutureExt;
 use tokio::time::{Instant, sleep};
 
-use crate::pins::orders::PinState;
+use crate::pins::pin_requests::PinState;
 use crate::swarm::fetch::{FetchOutcome, RunningFetch, usual};
 use crate::swarm::fetch_records::{UnfinishedFetch, FetchNotes, TextNoteKind};
 

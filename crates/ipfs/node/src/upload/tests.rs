@@ -12,7 +12,7 @@ use super::{Upload, UploadKind};
 use crate::account::QuotaAccount;
 use crate::node::Node;
 use crate::node::gc::WasteLevel;
-use crate::pins::graph::tests::{block, lone_node};
+use crate::pins::dag::tests::{block, lone_node};
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
 

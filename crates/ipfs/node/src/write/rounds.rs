@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until};
 use tracing::trace;
 
 use crate::runtime;
-use crate::write::distance::PeerRoundTrip;
+use crate::write::round_trip::PeerRoundTrip;
 
 /// Gathers the writes of the next round.
 #[derive(Debug)]

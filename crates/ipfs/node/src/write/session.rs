@@ -9,9 +9,9 @@ use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::{SessionId, RequestId};
 use tokio::time::sleep;
 
-use crate::answer::Written;
+use crate::read_response::Written;
 use crate::node::Node;
-use crate::write::register::SessionRegister;
+use crate::write::session_register::SessionRegister;
 
 /// A session whose writes are carried out once, even if answers are lost.
 ///

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::client::bucket::BucketOperation;
 use crate::client::dump::DumpOperation;
-use crate::client::graph_frame::DagRequest;
+use crate::client::dag_frame::DagRequest;
 use crate::client::inspection::InspectionRequest;
 use crate::client::put_progress::PutProgressRequest;
 use crate::client::request::{Request, WireOperation, WireRequest};

@@ -6,7 +6,7 @@ use blockraft_types::frames::kind::FrameKind;
 use bytes::Bytes;
 
 use crate::client::bucket::BucketOperation;
-use crate::client::bucket_answer::BucketResult;
+use crate::client::bucket_result::BucketResult;
 use crate::client::request::{WireOperation, WireRequest};
 use crate::client::response::{WireResult, WireResponse};
 

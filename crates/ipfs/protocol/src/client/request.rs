@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::client::bucket::BucketOperation;
 use crate::client::consistency::Consistency;
 use crate::client::dump::DumpOperation;
-use crate::client::graph::DagOperation;
+use crate::client::dag::DagOperation;
 use crate::client::inspection::InspectionRequest;
 use crate::client::limits::BLOCKS_MAX;
 use crate::client::swarm::SwarmOperation;

@@ -9,9 +9,9 @@ use blockraft_types::{ChangeRefusal, Position, SessionId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::client::bucket_answer::BucketResult;
+use crate::client::bucket_result::BucketResult;
 use crate::client::dump::WireDumpResult;
-use crate::client::graph::DagResult;
+use crate::client::dag::DagResult;
 use crate::client::inspection::InspectionResult;
 use crate::client::limits::{BLOCKS_MAX, RELEASE_BYTES_MAX, STATUS_ROWS_MAX};
 use crate::client::put_times::PutTimes;

@@ -8,7 +8,7 @@ use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
 use crate::client::cid_bytes;
-use crate::client::graph::{PinId, PinProgress};
+use crate::client::dag::{PinId, PinProgress};
 use crate::client::inspection::shortened;
 use crate::client::owner::PinTerms;
 use crate::client::pin_options::PinOptions;

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 
 use blockraft_blocks::{Cid, Codec, HashCode, Multihash};
-use blockraft_protocol::client::graph::{PinExtent, PinId};
+use blockraft_protocol::client::dag::{PinExtent, PinId};
 use blockraft_protocol::client::swarm::{FetchStatus, PrivateKey, SwarmResult, SwarmFailureKind, SwarmOperation};
 use blockraft_protocol::client::{
     AnyRequest, BucketResult, BucketOperation, DumpResult, DagResult, DagChange, DagOperation, DagRequest,

@@ -17,7 +17,7 @@ use blockraft_types::{
 use super::configurations::{Configurations, is_quorum};
 use super::image::Image;
 use super::node::{Node, Write};
-use super::story;
+use super::transcript;
 use crate::ready::{ChangeOutcome, CommittedRange, OutgoingMessage, PersistBatch, ProposalRefusal, ReadRefusal, Ready};
 use crate::{
     Alarm, AppendRange, BodyHead, ChangeTicket, Config, Input, LogPoint, ProposalTicket, Raft, ReadTicket, Snapshot,
@@ -416,14 +416,14 @@ impl Cluster {
             self.check_member(id);
         }
         if let Some(state) = ready.state {
-            self.note(|| story::state(id, &state));
+            self.note(|| transcript::state(id, &state));
         }
         if let Some(PersistBatch { ticket, reset, hard_state, truncate_from, heads }) = ready.persist {
             let leads = self.raft(id).role() == Role::Leader;
             let led_before = self.node(id).led.is_some_and(|(term, ..)| term == self.raft(id).term());
             assert!(!(leads && led_before && truncate_from.is_some()), "a leader dropped an entry of its own log");
             self.snapshots_installed += u64::from(reset.is_some());
-            self.note(|| story::batch(id, reset, hard_state, truncate_from, &heads));
+            self.note(|| transcript::batch(id, reset, hard_state, truncate_from, &heads));
             let node = self.node_mut(id);
             let reset = reset.map(|point| {
                 // The state machine takes the snapshot before the log is reset.
@@ -459,11 +459,11 @@ impl Cluster {
             self.note(|| format!("{id:?} refuses the proposal: {:?}", refused.reason));
         }
         for answer in &ready.changes {
-            self.note(|| story::change(id, &answer.outcome));
+            self.note(|| transcript::change(id, &answer.outcome));
             self.changes.insert(answer.ticket, answer.outcome);
         }
         if let Some(in_force) = &ready.membership {
-            self.note(|| story::in_force(id, in_force));
+            self.note(|| transcript::in_force(id, in_force));
         }
         for refused in &ready.refused_reads {
             self.note(|| format!("{id:?} refuses the read: {:?}", refused.reason));
@@ -589,7 +589,7 @@ impl Cluster {
             }
             other => assert!(term_is_durable(other.term()), "{id:?} named a term too early"),
         }
-        self.note(|| story::message(id, to, &message));
+        self.note(|| transcript::message(id, to, &message));
         self.sent.push(Envelope { from: id, to, message });
     }
 }

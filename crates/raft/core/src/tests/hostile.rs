@@ -12,7 +12,7 @@ use blockraft_types::{
     Position, Term,
 };
 
-use super::chance::TestRng;
+use super::rng::TestRng;
 use super::solo::Solo;
 use crate::{BodyHead, Input, LogPoint, ProposalTicket, ReadTicket, Snapshot};
 

@@ -8,7 +8,7 @@ use std::vec::Vec;
 use blockraft_test_inputs::rounds;
 use blockraft_types::NodeId;
 
-use super::chance::TestRng;
+use super::rng::TestRng;
 use super::cluster::{Cluster, voters};
 use crate::Config;
 

@@ -8,7 +8,7 @@ use std::vec::Vec;
 
 use blockraft_types::{LogIndex, Membership, MembershipChange, Message, NodeId};
 
-use super::chance::TestRng;
+use super::rng::TestRng;
 use super::cluster::{Cluster, Envelope, incarnation, voters};
 use super::configurations::is_quorum;
 use crate::ready::ChangeOutcome;

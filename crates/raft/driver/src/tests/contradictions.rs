@@ -16,7 +16,7 @@ use crate::config::DriverConfig;
 use crate::contradiction::{LogContradiction, LogCheckResult};
 use crate::driver::{Driver, DriverParts};
 use crate::effect::RangeRead;
-use crate::inquiry::{LogVerification, VerificationStep};
+use crate::log_verification::{LogVerification, VerificationStep};
 use crate::log_thread::LogThread;
 use crate::stop::StopReason;
 use crate::tests::cluster::{GROUP, anchor_of, birth, membership};

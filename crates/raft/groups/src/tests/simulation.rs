@@ -11,7 +11,7 @@
 mod ledger;
 mod operator;
 mod recovery;
-mod world;
+mod run_state;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ use tokio::time::timeout;
 
 use crate::tests::simulation::operator::Operator;
 use crate::tests::simulation::recovery::recover_by_force;
-use crate::tests::simulation::world::{Sabotage, RunState};
+use crate::tests::simulation::run_state::{Sabotage, RunState};
 
 #[test]
 fn groups_survive_faults_while_they_are_created_moved_and_deleted() {

@@ -11,7 +11,7 @@ use blockraft_types::{BootNonce, Incarnation, Membership, NodeId};
 use tokio::time::{advance, timeout};
 
 use super::{GuardedTransport, RECONNECT_TIME, REPEAT_INTERVAL};
-use crate::heard_starts::CloneDetector;
+use crate::clone_detector::CloneDetector;
 use crate::known_members::KnownMembers;
 
 /// A custom transport that reports the given version.

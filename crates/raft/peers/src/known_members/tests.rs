@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{ExitReason, KnownMembers};
-use crate::heard_starts::CloneDetector;
+use crate::clone_detector::CloneDetector;
 use crate::removal_fence::RemovalFence;
 
 fn peer(node: u64, incarnation: u8) -> Peer {

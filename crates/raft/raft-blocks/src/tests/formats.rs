@@ -9,7 +9,7 @@ use blockraft_table::{KeyRange, MemoryTable, Table};
 
 use crate::blocks::Blocks;
 use crate::command::Command::{Delete, Put};
-use crate::copies::OwnershipRecord;
+use crate::tracker::OwnershipRecord;
 use crate::holds::{HoldRules, Holds};
 use crate::key::Key;
 use crate::snapshot::entries::Buffer;

@@ -8,7 +8,7 @@ use cid::Cid;
 use crate::calls::BlockNode;
 use crate::cid_blocks::key;
 use crate::cid_command::cid_of;
-use crate::exchange::BLOCK_BYTES_MAX;
+use crate::fetch_protocol::BLOCK_BYTES_MAX;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, soon};
 use crate::tests::store::{Change, RAW, cid, data};

@@ -13,7 +13,7 @@ use blockraft_testkit::rand::rngs::StdRng;
 use blockraft_testkit::rand::{RngExt, SeedableRng};
 
 use crate::blocks::Blocks;
-use crate::copies::backpressure;
+use crate::tracker::backpressure;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, pass, soon};
 use crate::tests::state::bytes;

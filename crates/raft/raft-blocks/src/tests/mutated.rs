@@ -7,7 +7,7 @@ use blockraft_raft::{App, LogIndex, Snapshot, SnapshotReader};
 use blockraft_test_inputs::check_parser;
 
 use crate::command::Command;
-use crate::exchange::FetchOutcome;
+use crate::fetch_protocol::FetchOutcome;
 use crate::key::Key;
 use crate::replica::Replica;
 use crate::tests::cids::{decode, encode, kinds, with};

@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 use crate::app::App;
 use crate::error::{Error, ErrorKind};
 use crate::external::report::StoreReport;
-use crate::running::{RETRY_PAUSE, RunningMember};
+use crate::running_member::{RETRY_PAUSE, RunningMember};
 
 impl<A: App> RunningMember<A> {
     /// Fails unless the voters can store more blocks. Returns whether the caller must still await

@@ -7,7 +7,7 @@ use blockraft_types::{LogIndex, NodeId};
 use crate::app::App;
 use crate::batch::EncodedCall;
 use crate::error::{Error, ErrorKind};
-use crate::running::RunningMember;
+use crate::running_member::RunningMember;
 use crate::snapshot::decode;
 
 impl<A: App> RunningMember<A> {

@@ -97,7 +97,7 @@ pub(crate) const FROM_BACKUP: &str = "from-backup";
 pub(crate) const FENCED: &str = blockraft_peers::fence_file::NAME;
 
 /// Keeps a lifted fence down.
-pub(crate) const UNDONE: &str = blockraft_peers::undone_file::NAME;
+pub(crate) const UNDONE: &str = blockraft_peers::lifted_fence_file::NAME;
 
 /// The high-water marks of the peers.
 pub(crate) const WITNESS: &str = "witness";

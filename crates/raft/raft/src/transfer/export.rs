@@ -18,7 +18,7 @@ use crate::cancellable::cancellable;
 use crate::external::lookup::snapshot_for;
 use crate::external::store::SnapshotPurpose;
 use crate::message::{ChunkRequest, Message};
-use crate::running::RunningMember;
+use crate::running_member::RunningMember;
 use crate::schema::Schema;
 use crate::schema::notes::SnapshotTypes;
 use crate::storage::checked_file;

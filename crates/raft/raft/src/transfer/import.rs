@@ -15,7 +15,7 @@ use tracing::warn;
 use crate::app::App;
 use crate::applied::AppliedState;
 use crate::message::{ChunkRequest, Message};
-use crate::running::RunningMember;
+use crate::running_member::RunningMember;
 use crate::schema::Schema;
 use crate::schema::items::checksum;
 use crate::storage::checked_file;

@@ -7,8 +7,8 @@ use tokio::sync::mpsc;
 
 use crate::simulation::failure::Invariant;
 use crate::simulation::maintenance::maintain;
-use crate::simulation::watcher::SimulatedNode;
-use crate::simulation::world::RunState;
+use crate::simulation::checked_app::SimulatedNode;
+use crate::simulation::run_state::RunState;
 
 /// Begins requests in bursts, without waiting for answers. Each request holds a clone of `open`.
 pub(crate) async fn make_requests(world: Arc<RunState>, open: mpsc::Sender<()>) {

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::simulation::clients::{read, write};
 use crate::simulation::failure::{Violation, Invariant};
-use crate::simulation::world::{ProcessFault, RunState};
+use crate::simulation::run_state::{ProcessFault, RunState};
 
 /// Damages an entry now and then, among the other faults.
 pub(crate) async fn damage_entries(world: Arc<RunState>) {

@@ -11,7 +11,7 @@ use rand::rngs::StdRng;
 
 use crate::simulation::failure::{Violation, Invariant};
 use crate::simulation::model::{AppInstance, write_snapshot};
-use crate::simulation::watcher::Checker;
+use crate::simulation::checked_app::Checker;
 
 pub(crate) fn run_drills(judge: &Checker, chance: &mut StdRng) -> Result<(), Violation> {
     let (model, total) = (&judge.model, judge.replies.lock().len());

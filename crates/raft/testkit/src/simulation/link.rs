@@ -14,7 +14,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
-use crate::simulation::world::{ProcessFault, RunState};
+use crate::simulation::run_state::{ProcessFault, RunState};
 
 pub(crate) struct SimulatedLink {
     /// Gone at a crash, so that no destructor sends a frame.

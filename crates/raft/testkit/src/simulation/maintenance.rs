@@ -3,8 +3,8 @@
 use blockraft_raft::{Agreement, Comparison, Error, NodeId};
 
 use crate::simulation::failure::Invariant;
-use crate::simulation::watcher::SimulatedNode;
-use crate::simulation::world::RunState;
+use crate::simulation::checked_app::SimulatedNode;
+use crate::simulation::run_state::RunState;
 
 pub(crate) async fn maintain(world: &RunState, node: &SimulatedNode) -> Result<(), Error> {
     match world.draw(0..3) {

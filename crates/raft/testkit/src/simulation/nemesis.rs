@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use blockraft_raft::{Network, NodeId};
 
-use crate::simulation::strain::strain_briefly;
-use crate::simulation::world::{ProcessFault, RunState};
+use crate::simulation::app_faults::strain_briefly;
+use crate::simulation::run_state::{ProcessFault, RunState};
 
 pub(crate) async fn make_faults(world: Arc<RunState>) {
     let gap = 0..world.draw(400..1_600);

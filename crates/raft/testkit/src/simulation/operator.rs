@@ -10,8 +10,8 @@ use tokio::time::timeout_at;
 use crate::addresses::placeholder;
 use crate::simulation::failure::{Violation, Invariant};
 use crate::simulation::process::Process;
-use crate::simulation::watcher::SimulatedNode;
-use crate::simulation::world::{FAULT_TIME, RunState};
+use crate::simulation::checked_app::SimulatedNode;
+use crate::simulation::run_state::{FAULT_TIME, RunState};
 
 pub(crate) struct Operator<'a> {
     world: &'a Arc<RunState>,

@@ -6,7 +6,7 @@ use blockraft_raft::{NodeId, Term};
 use tokio::time::{Instant, sleep};
 
 use crate::simulation::failure::{Violation, Invariant};
-use crate::simulation::world::RunState;
+use crate::simulation::run_state::RunState;
 
 /// After the faults, a member of the highest priority must get the leadership and keep it.
 pub(crate) async fn check_preferred_leader(world: &RunState) -> Result<(), Violation> {

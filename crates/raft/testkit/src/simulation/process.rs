@@ -15,9 +15,9 @@ use tokio::time::Instant;
 use crate::addresses::member_list;
 use crate::simulation::failure::Invariant;
 use crate::simulation::link::SimulatedLink;
-use crate::simulation::strain::delay;
-use crate::simulation::watcher::{INJECTED_FAILURE, PersistedState, CheckedApp};
-use crate::simulation::world::{FAULT_TIME, ProcessFault, RunState};
+use crate::simulation::app_faults::delay;
+use crate::simulation::checked_app::{INJECTED_FAILURE, PersistedState, CheckedApp};
+use crate::simulation::run_state::{FAULT_TIME, ProcessFault, RunState};
 
 pub(crate) struct Process {
     world: Arc<RunState>,

@@ -18,9 +18,9 @@ use crate::simulation::nemesis::make_faults;
 use crate::simulation::operator::Operator;
 use crate::simulation::preferred_leader::{MOVE_TIME_MAX, check_leader_stays, check_preferred_leader};
 use crate::simulation::report::Report;
-use crate::simulation::strain::strain_one_member;
-use crate::simulation::watcher::Checker;
-use crate::simulation::world::{FAULT_TIME, RunState};
+use crate::simulation::app_faults::strain_one_member;
+use crate::simulation::checked_app::Checker;
+use crate::simulation::run_state::{FAULT_TIME, RunState};
 
 /// Adds the run to `report`.
 pub(crate) fn run(model: &Arc<Model>, seed: u64, mut report: Report) -> Result<Report, Violation> {

@@ -4,8 +4,8 @@ use blockraft_node_core::tiering::ColdError;
 
 use crate::bucket::client::check_failure;
 use crate::catch_up::fair;
-use crate::law::Invariant;
-use crate::stage::Environment;
+use crate::invariant::Invariant;
+use crate::environment::Environment;
 use crate::trace::Lines;
 
 #[test]

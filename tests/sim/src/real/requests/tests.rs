@@ -3,13 +3,13 @@
 use blockraft_blocks::{Block, HashCode};
 use blockraft_catalog::{Outcome, RecordedOutcome};
 use blockraft_node::{Consistency, ReadError};
-use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_types::{LogIndex, Position};
 
-use crate::law::Invariant;
+use crate::invariant::Invariant;
 use crate::real::requests::Request;
 use crate::real::tests::in_task;
-use crate::wanted::ClientOperation;
+use crate::client_operation::ClientOperation;
 
 #[test]
 fn a_storage_error_in_a_read_is_a_violation() {

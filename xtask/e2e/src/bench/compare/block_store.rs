@@ -24,7 +24,7 @@ use crate::bench::compare::block_store::group::Group;
 use crate::bench::compare::block_store::load::{Load, Work};
 use crate::bench::compare::block_store::results::Results;
 use crate::bench::compare::block_store::system::System;
-use crate::bench::compare::contestant::SystemUnderTest;
+use crate::bench::compare::system_under_test::SystemUnderTest;
 use crate::bench::compare::etcd::Etcd;
 use crate::bench::compare::score::Compared;
 use crate::bench::stage::{FILL_BYTES, LOAD_TIME_MAX, Stage};

@@ -18,7 +18,7 @@ use xtask::live::reply::Reply;
 use xtask::live::wait;
 use xtask::process;
 
-use crate::bench::compare::contestant::{SystemUnderTest, Servers};
+use crate::bench::compare::system_under_test::{SystemUnderTest, Servers};
 use crate::bench::stage::START_TIME_MAX;
 
 /// A working etcd program.

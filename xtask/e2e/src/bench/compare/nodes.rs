@@ -9,7 +9,7 @@ use xtask::live::members::{Lifetime, Members};
 use xtask::live::network::Network;
 use xtask::live::programs::Programs;
 
-use crate::bench::compare::contestant::{SystemUnderTest, Servers};
+use crate::bench::compare::system_under_test::{SystemUnderTest, Servers};
 use crate::bench::stage::START_TIME_MAX;
 
 /// Three nodes of the same program.
@@ -84,7 +84,7 @@ mod tests {
     use std::fs;
 
     use super::{Nodes, Programs, with_first_member};
-    use crate::bench::compare::contestant::SystemUnderTest as _;
+    use crate::bench::compare::system_under_test::SystemUnderTest as _;
 
     #[test]
     fn the_first_member_does_not_depend_on_the_earlier_order() {

@@ -12,10 +12,10 @@ use xtask::live::network::Network;
 use xtask::live::wait;
 use xtask::process;
 
-use crate::bench::compare::contestant::{SystemUnderTest, Servers};
+use crate::bench::compare::system_under_test::{SystemUnderTest, Servers};
 use crate::bench::compare::plan::Cell;
 use crate::bench::compare::score::{Round, Score};
-use crate::bench::compare::spent::Counters;
+use crate::bench::compare::resource_cost::Counters;
 use crate::bench::kind::Kind;
 use crate::bench::stage::{PutLoad, Stage};
 

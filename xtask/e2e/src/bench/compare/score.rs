@@ -6,7 +6,7 @@ use anyhow::{Result, bail};
 use xtask::live::event::Event;
 
 use crate::bench::compare::plan::Cell;
-use crate::bench::compare::spent::{COSTS, Cost, Counters, ResourceCost};
+use crate::bench::compare::resource_cost::{COSTS, Cost, Counters, ResourceCost};
 use crate::bench::row::Row;
 use crate::bench::samples::{Samples, Spread};
 

@@ -12,9 +12,9 @@ use xtask::process;
 use crate::bench::far_bucket::rig::{Rig, checkpoint};
 use crate::bench::process_table::resident_mib_max;
 use crate::bench::row::Row;
-use crate::cluster::dice::SeededRng;
+use crate::cluster::rng::SeededRng;
 use crate::s3::content::{BLOCK_BYTES, blocks, covering};
-use crate::s3::lone::SingleNode;
+use crate::s3::single_node::SingleNode;
 use crate::s3::objects::curl;
 
 pub(crate) fn site(rig: &Rig, mib: u64, rows: &mut Vec<Row>) -> Result<()> {

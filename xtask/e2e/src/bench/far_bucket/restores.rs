@@ -15,7 +15,7 @@ use crate::bench::row::Row;
 use crate::bench::stage::{CAR, FILL_BYTES};
 use crate::bench::timed::seconds_and_mib;
 use crate::s3::content::blocks;
-use crate::s3::lone::{LOCAL_MIB_MIN, SingleNode};
+use crate::s3::single_node::{LOCAL_MIB_MIN, SingleNode};
 use crate::s3::objects::{Listing, Objects};
 use crate::s3::tenant::target;
 

@@ -14,7 +14,7 @@ use crate::bench::stage::Stage;
 use crate::bench::timed::seconds_and_mib;
 use crate::proxy::Counts;
 use crate::s3::content::{Content, blocks};
-use crate::s3::lone::{LOCAL_MIB_MIN, SingleNode};
+use crate::s3::single_node::{LOCAL_MIB_MIN, SingleNode};
 use crate::s3::server::{Kind, Server};
 
 pub(crate) struct Rig {

@@ -13,7 +13,7 @@ use crate::clients::kubo::VERSION;
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::bench::spread;
 use crate::clients::swarm::content;
-use crate::clients::swarm::lone::SingleNode;
+use crate::clients::swarm::single_node::SingleNode;
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
 use crate::clients::swarm::records::{Records, UNWRITTEN_MAX};

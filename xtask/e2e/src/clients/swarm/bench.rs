@@ -11,7 +11,7 @@ use crate::clients::rpc::Rpc;
 use crate::clients::swarm::content;
 use crate::clients::swarm::peer::{Peer, Role, address_of};
 use crate::clients::swarm::plan::Plan;
-use crate::clients::swarm::scene::LOOPBACK;
+use crate::clients::swarm::fixture::LOOPBACK;
 use crate::clients::swarm::steps::Steps;
 
 /// The seconds of the node, and those of Kubo.

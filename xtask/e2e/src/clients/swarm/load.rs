@@ -10,10 +10,10 @@ use xtask::live::wait;
 use crate::bench::process_table::{forget_resident_bytes_max, resident_mib_max};
 use crate::clients::kubo::output;
 use crate::clients::swarm::content;
-use crate::clients::swarm::orders::{order, status, until_pinned};
+use crate::clients::swarm::pin_requests::{order, status, until_pinned};
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
-use crate::clients::swarm::scene::{LOOPBACK, SwarmFixture};
+use crate::clients::swarm::fixture::{LOOPBACK, SwarmFixture};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {

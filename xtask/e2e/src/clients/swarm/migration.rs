@@ -13,10 +13,10 @@ use xtask::live::wait;
 use crate::clients::kubo::output;
 use crate::clients::swarm::content;
 use crate::clients::swarm::names::until_resolved;
-use crate::clients::swarm::orders::{request, status};
+use crate::clients::swarm::pin_requests::{request, status};
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
-use crate::clients::swarm::scene::{LOOPBACK, SwarmFixture};
+use crate::clients::swarm::fixture::{LOOPBACK, SwarmFixture};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, pins: usize, steps: &mut Steps<'_>) -> Result<()> {

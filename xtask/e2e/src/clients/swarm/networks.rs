@@ -8,10 +8,10 @@ use serde_json::json;
 use xtask::live::wait;
 
 use crate::clients::swarm::content;
-use crate::clients::swarm::lone::SingleNode;
+use crate::clients::swarm::single_node::SingleNode;
 use crate::clients::swarm::names::until_resolved;
-use crate::clients::swarm::nuisances::BadPeers;
-use crate::clients::swarm::orders::{order, until_pinned};
+use crate::clients::swarm::bad_peers::BadPeers;
+use crate::clients::swarm::pin_requests::{order, until_pinned};
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan, Round};
 use crate::clients::swarm::privacy::QUIET;

@@ -16,7 +16,7 @@ use crate::clients::rpc::Rpc;
 use crate::clients::swarm::content;
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
-use crate::clients::swarm::scene::{LOOPBACK, SwarmFixture};
+use crate::clients::swarm::fixture::{LOOPBACK, SwarmFixture};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {

@@ -4,11 +4,11 @@ use anyhow::{Context, Result, ensure};
 use xtask::live::wait;
 
 use crate::clients::swarm::content;
-use crate::clients::swarm::orders::{order, remote_add, status, until_pinned};
+use crate::clients::swarm::pin_requests::{order, remote_add, status, until_pinned};
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan, Round};
 use crate::clients::swarm::readers::{self, Shelf};
-use crate::clients::swarm::scene::{LOOPBACK, SwarmFixture};
+use crate::clients::swarm::fixture::{LOOPBACK, SwarmFixture};
 use crate::clients::swarm::steps::Steps;
 use crate::cluster::files::COLLECTION;
 

@@ -10,10 +10,10 @@ use xtask::live::wait;
 
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::content;
-use crate::clients::swarm::orders::{order, remote_add};
+use crate::clients::swarm::pin_requests::{order, remote_add};
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, PATIENCE, Plan};
-use crate::clients::swarm::scene::{LOOPBACK, SwarmFixture};
+use crate::clients::swarm::fixture::{LOOPBACK, SwarmFixture};
 use crate::clients::swarm::sockets::{self, Socket};
 use crate::clients::swarm::steps::Steps;
 

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use crate::clients::kubo::output;
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, Plan, Round};
-use crate::clients::swarm::scene::SwarmFixture;
+use crate::clients::swarm::fixture::SwarmFixture;
 use crate::clients::swarm::steps::Steps;
 
 /// The pinned content, as its origins read it.

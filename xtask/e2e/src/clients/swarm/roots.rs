@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use xtask::live::words;
+use xtask::live::number_format;
 
 use crate::clients::rpc::Rpc;
 use crate::clients::swarm::content;
 use crate::clients::swarm::peer::Role;
 use crate::clients::swarm::plan::{PATIENCE, Plan};
-use crate::clients::swarm::scene::{LOOPBACK, SwarmFixture};
+use crate::clients::swarm::fixture::{LOOPBACK, SwarmFixture};
 use crate::clients::swarm::steps::Steps;
 
 pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
@@ -29,7 +29,7 @@ pub(crate) fn check(plan: &Plan<'_>, steps: &mut Steps<'_>) -> Result<()> {
         for cid in &shared {
             scene.until_announced(&seeker, cid, limit.saturating_sub(begun.elapsed()))?;
         }
-        println!("all {} roots were looked up {} after the kill", shared.len(), words::time(begun.elapsed()));
+        println!("all {} roots were looked up {} after the kill", shared.len(), number_format::time(begun.elapsed()));
         Ok(())
     });
     steps.run("no private root is found", ("fresh Kubo", 0), || {

@@ -8,7 +8,7 @@ use xtask::live::wait;
 
 use crate::clients::sample::write_random;
 use crate::clients::swarm::bench::spread;
-use crate::clients::swarm::lone::SingleNode;
+use crate::clients::swarm::single_node::SingleNode;
 use crate::clients::swarm::peer::{Peer, Role};
 use crate::clients::swarm::plan::{Control, Plan};
 use crate::clients::swarm::steps::Steps;

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Result;
-use xtask::live::words;
+use xtask::live::number_format;
 
 use crate::clients::row::Row;
 use crate::clients::script::Ended;
@@ -28,7 +28,7 @@ impl<'a> Steps<'a> {
         step: impl FnOnce() -> Result<()>,
     ) {
         let ended = Ended::of(step);
-        println!("{scenario}: {} ({})", ended.failure.as_deref().unwrap_or("ok"), words::time(ended.took));
+        println!("{scenario}: {} ({})", ended.failure.as_deref().unwrap_or("ok"), number_format::time(ended.took));
         self.rows.push(Row { scenario, client, place, ended });
     }
 

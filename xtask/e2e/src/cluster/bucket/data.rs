@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 use xtask::process;
 
-use crate::cluster::dice::SeededRng;
+use crate::cluster::rng::SeededRng;
 use crate::s3::content::{BLOCK_BYTES, Content};
 use crate::s3::tenant::Tenant;
 

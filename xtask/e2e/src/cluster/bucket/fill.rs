@@ -6,11 +6,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use xtask::live::{wait, words};
+use xtask::live::{wait, number_format};
 
 use crate::cluster::bucket::check::{BucketControl, Check};
 use crate::cluster::bucket::data::{Data, Got};
-use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, BucketFixture, mib};
+use crate::cluster::bucket::fixture::{LEVEL_TIME_MAX, BucketFixture, mib};
 use crate::proxy::Outage;
 use crate::s3::content::BLOCK_BYTES;
 
@@ -79,10 +79,10 @@ pub(crate) fn through_outage(scene: &mut BucketFixture<'_>, blocks: u64, time: D
     scene.passed(&format!(
         "outage of {}: {} taken, {} puts refused for lack of room, {failed_reads} cold gets failed, all blocks present; \
          no backlog {} later",
-        words::time(time),
+        number_format::time(time),
         mib(scene.data.bytes() - known.bytes()),
         errors.len(),
-        words::time(end.elapsed()),
+        number_format::time(end.elapsed()),
     ))?;
     let missing: Vec<u64> = numbers.filter(|number| !scene.data.live.contains_key(number)).collect();
     let begun = Instant::now();
@@ -117,7 +117,7 @@ pub(crate) fn next(scene: &mut BucketFixture<'_>, blocks: u64) -> Range<u64> {
 }
 
 fn pace(numbers: &Range<u64>, begun: Instant) -> String {
-    format!("put {} in {}", mib((numbers.end - numbers.start) * BLOCK_BYTES), words::time(begun.elapsed()))
+    format!("put {} in {}", mib((numbers.end - numbers.start) * BLOCK_BYTES), number_format::time(begun.elapsed()))
 }
 
 const KILLS: u64 = 3;

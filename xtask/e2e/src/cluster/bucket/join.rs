@@ -3,11 +3,11 @@
 use std::time::Instant;
 
 use anyhow::{Context, Result, anyhow};
-use xtask::live::words;
+use xtask::live::number_format;
 
 use crate::bench::process_table::bytes_written;
 use crate::cluster::bucket::check::Check;
-use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, BucketFixture};
+use crate::cluster::bucket::fixture::{LEVEL_TIME_MAX, BucketFixture};
 
 /// Fails unless a new voter has taken less than a twentieth of the data. All writes of the process count, also those to
 /// log and catalog, and all reads from the bucket.
@@ -22,9 +22,9 @@ pub(crate) fn check(scene: &mut BucketFixture<'_>) -> Result<()> {
     scene.passed(&format!(
         "node {} became a voter in {}: wrote {} and read {} from the bucket, {percent:.2} % of the data",
         place + 1,
-        words::time(begun.elapsed()),
-        words::bytes(written),
-        words::bytes(read),
+        number_format::time(begun.elapsed()),
+        number_format::bytes(written),
+        number_format::bytes(read),
     ))?;
     if PERCENT_MAX <= percent {
         return Err(anyhow!("{percent:.2} % of the data, and the limit is {PERCENT_MAX} %").context(Check::Join));

@@ -4,11 +4,11 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use xtask::live::ports::free_address;
-use xtask::live::{wait, words};
+use xtask::live::{wait, number_format};
 use xtask::process;
 
 use crate::cluster::bucket::check::{BucketControl, Check};
-use crate::cluster::bucket::scene::{LEVEL_TIME_MAX, BucketFixture, mib};
+use crate::cluster::bucket::fixture::{LEVEL_TIME_MAX, BucketFixture, mib};
 use crate::s3::tenant::{give_keys, target};
 
 /// Restores a checkpoint into the same prefix. The new cluster returns all blocks, replaces half, and purges.
@@ -19,7 +19,7 @@ pub(crate) fn check(scene: &mut BucketFixture<'_>) -> Result<()> {
     let (folder, address) = (scene.members.folder().join("restored"), free_address()?);
     let mut restore = original.command(&format!("backup restore {0} --bucket {0} --address {address}", target()));
     process::capture(restore.arg("--data").arg(&folder))?;
-    let took = words::time(begun.elapsed());
+    let took = number_format::time(begun.elapsed());
 
     let mut copy = scene.data.clone();
     copy.tenant.client = folder.join("client");

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result, anyhow};
 
 use crate::cluster::bucket::check::Check;
-use crate::cluster::bucket::scene::{BucketFixture, mib};
+use crate::cluster::bucket::fixture::{BucketFixture, mib};
 use crate::s3::content::BLOCK_BYTES;
 
 /// Replaces a random half of the blocks in every round, and makes a checkpoint. In the end, all objects of the cluster's

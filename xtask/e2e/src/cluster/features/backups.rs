@@ -7,8 +7,8 @@ use anyhow::{Context, Result};
 use crate::cluster::control::Control;
 use crate::cluster::model::endpoint::{first, text};
 use crate::cluster::model::history::Facts;
-use crate::cluster::model::judge;
-use crate::cluster::model::world::{Case, Feature, RunState};
+use crate::cluster::model::model_checker;
+use crate::cluster::model::run_state::{Case, Feature, RunState};
 
 pub(crate) const FEATURE: Feature =
     Feature { name: NAME, scripts: &[create], pause: Some(Duration::from_secs(4)), check, ..Feature::EMPTY };
@@ -27,14 +27,14 @@ fn create(case: &mut Case<'_>) -> Result<()> {
 /// The last backup under load has a state of its own time, and a new backup equals the cluster.
 fn check(world: &RunState, facts: &Facts) -> Result<()> {
     let (time, id) = world.records().notes.get(NAME).cloned().context("no backup succeeded under load")?;
-    judge::restored(world, "restored-from-load", &[TARGET, "--id", &id], |at| {
-        judge::read(world, at, &judge::facts(world, at, Some(&time))?)
+    model_checker::restored(world, "restored-from-load", &[TARGET, "--id", &id], |at| {
+        model_checker::read(world, at, &model_checker::facts(world, at, Some(&time))?)
     })?;
     if world.control != Some(Control::StaleBackup) {
         world.any()?.run("backup create", &[TARGET])?;
     }
     world.any()?.run("backup verify", &[TARGET])?;
-    judge::restored(world, "restored-backup", &[TARGET], |at| judge::node(world, at, facts))
+    model_checker::restored(world, "restored-backup", &[TARGET], |at| model_checker::node(world, at, facts))
 }
 
 const NAME: &str = "backups";

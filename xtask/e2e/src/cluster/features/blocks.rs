@@ -3,9 +3,9 @@
 use anyhow::{Result, ensure};
 
 use crate::cluster::model::endpoint::{Endpoint, unless};
-use crate::cluster::model::graph::Dag;
+use crate::cluster::model::dag::Dag;
 use crate::cluster::model::history::{Facts, Keys};
-use crate::cluster::model::world::{ABSENT, Case, Feature};
+use crate::cluster::model::run_state::{ABSENT, Case, Feature};
 
 pub(crate) const FEATURE: Feature =
     Feature { name: "blocks", scripts: &[put_and_remove], key: "block", observe, ..Feature::EMPTY };

@@ -10,10 +10,10 @@ use xtask::live::wait;
 
 use crate::cluster::control::Control;
 use crate::cluster::model::endpoint::{first, text, unless};
-use crate::cluster::model::graph::Dag;
+use crate::cluster::model::dag::Dag;
 use crate::cluster::model::history::Facts;
-use crate::cluster::model::world::{Case, Feature, RunState};
-use crate::cluster::model::{judge, pin};
+use crate::cluster::model::run_state::{Case, Feature, RunState};
+use crate::cluster::model::{model_checker, pin};
 
 pub(crate) const FEATURE: Feature = Feature {
     name: "bucket",
@@ -49,12 +49,12 @@ fn request(case: &mut Case<'_>, line: &str) -> Result<()> {
 fn check(world: &RunState, facts: &Facts) -> Result<()> {
     let shutdowns = world.records().shutdowns.clone();
     for (name, moment) in shutdowns {
-        judge::serve(world, name, |at| judge::read(world, at, &judge::facts(world, at, Some(&(moment..moment)))?))?;
+        model_checker::serve(world, name, |at| model_checker::read(world, at, &model_checker::facts(world, at, Some(&(moment..moment)))?))?;
     }
     // A purge under way would remove the checkpoint during the restore.
     world.any()?.cli("bucket purge")?;
     world.any()?.cli("bucket checkpoint")?;
-    judge::restored(world, "restored-checkpoint", &[&world.bucket()], |at| judge::node(world, at, facts))
+    model_checker::restored(world, "restored-checkpoint", &[&world.bucket()], |at| model_checker::node(world, at, facts))
 }
 
 /// Ends the cluster, and judges what the bucket has: an earlier state, and the last one.
@@ -68,11 +68,11 @@ fn finish(world: &RunState, members: &mut Members) -> Result<()> {
         time = newest_point(world)?;
     }
     let target = world.bucket();
-    judge::restored(world, "restored-point", &[&target, "--at", &time], |at| {
-        judge::read(world, at, &judge::facts(world, at, Some(&(moment..moment)))?)
+    model_checker::restored(world, "restored-point", &[&target, "--at", &time], |at| {
+        model_checker::read(world, at, &model_checker::facts(world, at, Some(&(moment..moment)))?)
     })?;
-    judge::restored(world, "taken-over", &[&target, "--take-over", "--wait", "1"], |at| {
-        judge::node(world, at, &judge::facts(world, at, None)?)
+    model_checker::restored(world, "taken-over", &[&target, "--take-over", "--wait", "1"], |at| {
+        model_checker::node(world, at, &model_checker::facts(world, at, None)?)
     })
 }
 

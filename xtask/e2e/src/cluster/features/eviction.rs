@@ -6,9 +6,9 @@ use anyhow::{Context, Result};
 use xtask::live::wait;
 
 use crate::cluster::model::endpoint::{Endpoint, first, text};
-use crate::cluster::model::graph::Dag;
-use crate::cluster::model::judge;
-use crate::cluster::model::world::{Case, Feature};
+use crate::cluster::model::dag::Dag;
+use crate::cluster::model::model_checker;
+use crate::cluster::model::run_state::{Case, Feature};
 
 pub(crate) const FEATURE: Feature = Feature {
     name: "eviction",
@@ -27,7 +27,7 @@ fn prepare(case: &mut Case<'_>) -> Result<()> {
     let mut arguments = String::new();
     for numbers in (0..BALLAST_MIB).collect::<Vec<u8>>().chunks(PUTS_AT_ONCE) {
         let puts = case.ask("put ballast", |at| {
-            judge::each(numbers, |number| at.upload("block/put?pin=true", &vec![*number; 1 << 20]))
+            model_checker::each(numbers, |number| at.upload("block/put?pin=true", &vec![*number; 1 << 20]))
         })?;
         arguments.extend(puts.iter().flatten().map(|put| format!("&arg={}", text(&put["Key"]))));
     }

@@ -7,12 +7,12 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 use crate::cluster::control::Control;
-use crate::cluster::features::orders::poll;
+use crate::cluster::features::pin_requests::poll;
 use crate::cluster::model::endpoint::{Endpoint, Unavailable, first, text, unless};
-use crate::cluster::model::graph::Dag;
+use crate::cluster::model::dag::Dag;
 use crate::cluster::model::history::{Facts, Keys};
 use crate::cluster::model::pin;
-use crate::cluster::model::world::{Case, Fact, Feature, REFUSED_OWNER, RunState};
+use crate::cluster::model::run_state::{Case, Fact, Feature, REFUSED_OWNER, RunState};
 
 /// Each case has owners of its own, and leaves pins for the recount.
 pub(crate) const FEATURE: Feature = Feature {

@@ -7,9 +7,9 @@ mod requests;
 use anyhow::{Result, ensure};
 
 use crate::cluster::model::endpoint::unless;
-use crate::cluster::model::graph::Dag;
+use crate::cluster::model::dag::Dag;
 use crate::cluster::model::pin;
-use crate::cluster::model::world::{Case, Feature};
+use crate::cluster::model::run_state::{Case, Feature};
 
 pub(crate) const FEATURE: Feature =
     Feature { name: "pins", scripts: &[updated, named, over_rpc, race::race], ..Feature::EMPTY };

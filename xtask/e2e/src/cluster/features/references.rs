@@ -9,10 +9,10 @@ use anyhow::{Result, bail};
 use cid::Cid;
 
 use crate::cluster::model::endpoint::{Endpoint, text, unless};
-use crate::cluster::model::graph::Dag;
+use crate::cluster::model::dag::Dag;
 use crate::cluster::model::history::{Facts, Keys};
-use crate::cluster::model::world::{Case, Feature};
-use crate::cluster::model::{judge, pin};
+use crate::cluster::model::run_state::{Case, Feature};
+use crate::cluster::model::{model_checker, pin};
 
 pub(crate) const FEATURE: Feature = Feature {
     name: "references",
@@ -37,7 +37,7 @@ fn published(case: &mut Case<'_>) -> Result<()> {
         rivals.push((case.endpoint()?, moved));
     }
     let moves = case.ask("ref set --expect, twice at once", |_| {
-        judge::each(&rivals, |(at, moved)| {
+        model_checker::each(&rivals, |(at, moved)| {
             let answer = at.cli(&format!("ref set {name} {} --no-pin --expect {root}", moved.1));
             Ok(unless(race::DIFFERS, answer)?.map(|_| moved.clone()))
         })

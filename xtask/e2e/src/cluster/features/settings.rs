@@ -7,9 +7,9 @@ use anyhow::{Context, Result, ensure};
 
 use crate::cluster::control::Control;
 use crate::cluster::model::endpoint::{Endpoint, Unavailable, text};
-use crate::cluster::model::graph::Dag;
+use crate::cluster::model::dag::Dag;
 use crate::cluster::model::history::Facts;
-use crate::cluster::model::world::{Case, Feature, RunState};
+use crate::cluster::model::run_state::{Case, Feature, RunState};
 
 /// A cluster has one list, so one client changes it.
 pub(crate) const FEATURE: Feature = Feature {

@@ -3,9 +3,9 @@
 use anyhow::{Result, ensure};
 
 use crate::cluster::model::endpoint::{Endpoint, first, text, unless};
-use crate::cluster::model::graph::Dag;
+use crate::cluster::model::dag::Dag;
 use crate::cluster::model::history::{Facts, Keys};
-use crate::cluster::model::world::{Case, Feature};
+use crate::cluster::model::run_state::{Case, Feature};
 
 pub(crate) const FEATURE: Feature =
     Feature { name: "tokens", scripts: &[used], key: "token", observe, ..Feature::EMPTY };

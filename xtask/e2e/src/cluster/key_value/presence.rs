@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
 
-use crate::cluster::key_value::judge::Operation;
+use crate::cluster::key_value::checker::Operation;
 
 pub(crate) fn check(history: &[Operation]) -> Result<()> {
     let times = |(at, operation): (usize, &Operation)| [(operation.invoked, false, at), (operation.returned, true, at)];
@@ -59,8 +59,8 @@ fn explore(states: States, open: &BTreeMap<usize, Operation>, unanswered: [usize
 #[cfg(test)]
 mod tests {
     use super::{Operation, check};
-    use crate::cluster::dice::SeededRng;
-    use crate::cluster::key_value::judge::tests::has_order;
+    use crate::cluster::rng::SeededRng;
+    use crate::cluster::key_value::checker::tests::has_order;
 
     #[test]
     fn the_checker_agrees_with_a_search_through_all_orders() {

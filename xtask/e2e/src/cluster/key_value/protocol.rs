@@ -8,9 +8,9 @@ use cid::Cid;
 use multihash_codetable::{Code, MultihashDigest};
 use xtask::live::wait;
 
-use crate::cluster::dice::SeededRng;
+use crate::cluster::rng::SeededRng;
 use crate::cluster::key_value::failure::Failure;
-use crate::cluster::key_value::judge::{self, Operation};
+use crate::cluster::key_value::checker::{self, Operation};
 use crate::cluster::key_value::member::{Member, PATIENCE};
 use crate::cluster::key_value::presence;
 
@@ -56,7 +56,7 @@ impl Protocol {
 
     pub(crate) fn check_history(self, history: &[Operation]) -> Result<()> {
         match self {
-            Self::Keys => judge::check(history),
+            Self::Keys => checker::check(history),
             Self::Blocks => presence::check(history),
         }
     }

@@ -11,10 +11,10 @@ use xtask::live::disk::Disk;
 use xtask::live::signal::{self, Signal};
 use xtask::live::wait;
 
-use crate::cluster::dice::SeededRng;
+use crate::cluster::rng::SeededRng;
 use crate::cluster::key_value::failure::Failure;
 use crate::cluster::key_value::group::{Group, Route};
-use crate::cluster::key_value::judge::Operation;
+use crate::cluster::key_value::checker::Operation;
 use crate::cluster::key_value::member::{Member, PATIENCE};
 use crate::cluster::key_value::protocol::{self, Contents, LostWrite, Protocol};
 

@@ -11,8 +11,8 @@ use xtask::live::wait;
 
 use crate::cluster::control::Control;
 use crate::cluster::files;
-use crate::cluster::model::world::{Case, Feature, Script, RunState};
-use crate::cluster::model::{judge, pin, unknowns};
+use crate::cluster::model::run_state::{Case, Feature, Script, RunState};
+use crate::cluster::model::{model_checker, pin, unknowns};
 use crate::cluster::outcome::Outcome;
 use crate::cluster::stage::Stage;
 use crate::cluster::workload::{Progress, Workload};
@@ -91,12 +91,12 @@ impl Workload for Clients {
         let world = &*self.world;
         let judged = world.ready().and_then(|()| {
             // A healed cluster has to answer every request of every script.
-            judge::each(&world.features, |feature| {
+            model_checker::each(&world.features, |feature| {
                 feature.scripts.iter().for_each(|script| world.play(feature.name, *script));
                 Ok(())
             })?;
             world.play("the end", last_change);
-            let summary = judge::cluster(world)?;
+            let summary = model_checker::cluster(world)?;
             for feature in &world.features {
                 (feature.finish)(world, &mut stage.members).context(feature.name)?;
             }

@@ -12,7 +12,7 @@ use serde_json::Value;
 use xtask::live::reply::{FORM, Reply, connect, file_form, request_head};
 use xtask::process;
 
-use crate::cluster::model::graph::{self, Dag};
+use crate::cluster::model::dag::{self, Dag};
 use crate::s3::tenant::Tenant;
 
 #[derive(Clone, Debug)]
@@ -122,7 +122,7 @@ impl Endpoint {
 
     /// Reads all blocks below a root, and returns their raw names.
     pub(crate) fn export(&self, root: &Cid) -> Result<BTreeSet<Cid>> {
-        Ok(graph::blocks_in(&self.read(&format!("dag/export?arg={root}"))?)?.into_iter().collect())
+        Ok(dag::blocks_in(&self.read(&format!("dag/export?arg={root}"))?)?.into_iter().collect())
     }
 }
 

@@ -11,7 +11,7 @@ use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
 use crate::dag::hamt::{HamtBuilder, TrieRoot};
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::{DirectoryMeasure, NamedBlock, Profile};
-use crate::dag::recipe::UnixFsOptions;
+use crate::dag::unixfs_options::UnixFsOptions;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
 /// Makes the blocks of a directory. Without entries the result is the empty directory.

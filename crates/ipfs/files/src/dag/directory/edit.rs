@@ -10,7 +10,7 @@ use crate::dag::directory::reader::{Listing, DecodedDirectory, ReadDirectoryErro
 use crate::dag::entry::{Entry, UnsafeName, is_safe_name};
 use crate::dag::hamt::{HamtBucket, ShardPosition, Shard, HamtBuilder, TrieRoot};
 use crate::dag::metadata::Metadata;
-use crate::dag::recipe::UnixFsOptions;
+use crate::dag::unixfs_options::UnixFsOptions;
 use crate::dag::step::{Step, WantedBlock};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
@@ -20,7 +20,7 @@ use crate::dag::unixfs::{UnixFs, UnixFsKind};
 ///
 /// ```
 /// use blockraft_files::dag::directory::{DirectoryBuilder, DirectoryEdit};
-/// use blockraft_files::dag::recipe::UnixFsOptions;
+/// use blockraft_files::dag::unixfs_options::UnixFsOptions;
 /// use blockraft_files::dag::step::Step;
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -10,7 +10,7 @@ use crate::dag::entry::Entry;
 use crate::dag::file::tree::{ChildLink, PartialFileTree};
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::{LeafFormat, NamedBlock, Profile};
-use crate::dag::recipe::{DagLayout, UnixFsOptions};
+use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
 /// Makes the blocks of a file while the bytes arrive.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use crate::dag::dag_pb::{PbLink, PbNode};
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::NamedBlock;
-use crate::dag::recipe::{DagLayout, UnixFsOptions};
+use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 
 /// The unfinished nodes, from the root to the parent of the last leaf.

@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use crate::dag::directory::{BuiltNode, DirectoryBuilder, DirectoryEdit, EditDirectoryError};
 use crate::dag::entry::Entry;
 use crate::dag::metadata::Metadata;
-use crate::dag::recipe::UnixFsOptions;
+use crate::dag::unixfs_options::UnixFsOptions;
 use crate::dag::tests::store::Store;
 
 fn entry(name: usize, content: u8) -> Entry {

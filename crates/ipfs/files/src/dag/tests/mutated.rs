@@ -13,7 +13,7 @@ use crate::dag::entry::Entry;
 use crate::dag::file::{FileBuilder, FileReader};
 use crate::dag::links::{LinksLimits, links};
 use crate::dag::path::ContentPath;
-use crate::dag::recipe::UnixFsOptions;
+use crate::dag::unixfs_options::UnixFsOptions;
 use crate::dag::step::Step;
 use crate::dag::tests::values::cid;
 use crate::dag::unixfs::{UnixFs, UnixFsKind, UnixFsTime};

@@ -8,7 +8,7 @@ use futures::{poll, stream};
 use tokio::time::timeout;
 
 use super::{ResponseBuffers, RequestEffect, has_length};
-use crate::connections::patience::STALL_GRACE;
+use crate::connections::timeouts::STALL_GRACE;
 use crate::connections::stall::StallTracker;
 
 fn answer(pieces: usize) -> Response {

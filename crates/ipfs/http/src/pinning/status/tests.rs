@@ -4,7 +4,7 @@ use blockraft_node::{Consistency, PinError};
 use serde_json::json;
 
 use crate::caller::Caller;
-use crate::pinning::order::ParsedPinRequest;
+use crate::pinning::pin_request::ParsedPinRequest;
 use crate::pinning::status::PinningStatus;
 use crate::tests::fake_swarm::{FakeSwarm, remote};
 use crate::tests::site::Site;

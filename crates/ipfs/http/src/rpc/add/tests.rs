@@ -7,11 +7,11 @@ use blockraft_files::TreeOptions;
 use blockraft_node::{QuotaAccount, Consistency, Owner, OwnerUpdate, PinExtent};
 
 use super::AddOperation;
-use crate::connections::patience::UPLOAD_PATIENCE;
+use crate::connections::timeouts::UPLOAD_PATIENCE;
 use crate::rpc::cid_text::CidText;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::output::{StreamFormat, LateFailure, stream};
-use crate::rpc::payer::UploadFactory;
+use crate::rpc::upload_factory::UploadFactory;
 use crate::rpc::pins;
 use crate::rpc::query::RpcQuery;
 use crate::rpc::upload::{BodyChunks, MultipartUpload};

@@ -4,10 +4,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use blockraft_blocks::{Cid, HashCode};
 use blockraft_files::dag::unixfs::UnixFsTime;
-use blockraft_files::mutable::{MfsPath, CidFormat};
+use blockraft_files::mfs::{MfsPath, CidFormat};
 
 use crate::rpc::call::RpcCall;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::follow::block_at;
 use crate::rpc::query::RpcQuery;
 

@@ -4,15 +4,15 @@ use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::FetchError;
 use blockraft_files::dag::unixfs::UnixFsTime;
-use blockraft_files::mutable::{Change, MfsError, MfsPath, CopySource, MfsStat, WriteOptions};
+use blockraft_files::mfs::{Change, MfsError, MfsPath, CopySource, MfsStat, WriteOptions};
 use blockraft_node::{ErrorKind, NodeMfsError, ReadError};
 use serde_json::json;
 use tokio::io::AsyncReadExt;
 
-use crate::empty_folder;
+use crate::empty_directory;
 use crate::rpc::audit::outcome;
 use crate::rpc::call::{RpcCall, json};
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::files::arguments::{naming, now, path_at, path_or_root, stored_content};
 use crate::rpc::files::editor::MfsEditor;
 use crate::rpc::output::StreamFormat;
@@ -33,7 +33,7 @@ pub(crate) async fn cp(call: RpcCall) -> Result<Response, RpcError> {
             if let Some(name) = source.names().last().filter(|_| to.has_slash()) {
                 to = to.join(name.clone());
             }
-            empty_folder::store(call.unpinned_upload(), &cid).await?;
+            empty_directory::store(call.unpinned_upload(), &cid).await?;
             CopySource::Content(MfsStat::read(&call.access(), &cid).await.map_err(refusal).map_err(unread)?)
         }
         None => CopySource::Path(source.clone()),

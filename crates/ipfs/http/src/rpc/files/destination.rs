@@ -1,11 +1,11 @@
 //! The option `to-files` of `add`: the roots of an upload get paths in the mutable folders.
 
-use blockraft_files::mutable::{Change, MfsPath, CopySource, MfsStat};
+use blockraft_files::mfs::{Change, MfsPath, CopySource, MfsStat};
 use blockraft_files::{AddedEntry, EntryKind};
 use blockraft_node::Mfs;
 
 use crate::rpc::call::RpcCall;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::files::change::{failure, refusal, with_cure};
 use crate::rpc::files::editor::MfsEditor;
 

@@ -1,6 +1,6 @@
 //! The mutable folders as a caller may change them.
 
-use blockraft_files::mutable::Change;
+use blockraft_files::mfs::Change;
 use blockraft_node::internal::Upload;
 use blockraft_node::{Mfs, NodeMfsError, Node};
 

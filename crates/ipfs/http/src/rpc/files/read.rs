@@ -3,7 +3,7 @@
 use axum::response::Response;
 use blockraft_blocks::Cid;
 use blockraft_files::internal::{CidMap, LinkStack, download};
-use blockraft_files::mutable::{MfsDraft, MfsError, MfsPath, MfsStat};
+use blockraft_files::mfs::{MfsDraft, MfsError, MfsPath, MfsStat};
 use blockraft_files::{CatError, EntryKind, FetchError};
 use blockraft_node::{ErrorKind, Node};
 use bytes::Bytes;
@@ -13,12 +13,12 @@ use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 use tokio::task::coop::consume_budget;
 
-use crate::empty_folder::ReadAccess;
+use crate::empty_directory::ReadAccess;
 use crate::rpc::block::size_of;
 use crate::rpc::call::{RpcCall, json};
 use crate::rpc::cid_text::CidText;
-use crate::rpc::descent::{is_leaf, push_links};
-use crate::rpc::failure::RpcError;
+use crate::rpc::link_walk::{is_leaf, push_links};
+use crate::rpc::error::RpcError;
 use crate::rpc::files::arguments::{path_at, path_or_root, stored_content};
 use crate::rpc::files::change::{failure, refusal, with_cure};
 use crate::rpc::go_mode::GoMode;

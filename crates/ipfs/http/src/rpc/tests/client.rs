@@ -9,7 +9,7 @@ use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::served::HttpConfig;
+use crate::handler_state::HttpConfig;
 use crate::server::Server;
 use crate::tests::client::{self, Ending};
 use crate::tests::site::{COMPLETE_RESPONSES, node_with};

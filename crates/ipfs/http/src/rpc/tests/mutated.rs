@@ -12,7 +12,7 @@ use crate::AddDefaults;
 use crate::rpc::add_limits::clean_path;
 use crate::rpc::add_options::tree_options;
 use crate::rpc::cid_text::CidText;
-use crate::rpc::failure::RpcError;
+use crate::rpc::error::RpcError;
 use crate::rpc::guard::command_in;
 use crate::rpc::options::COMMANDS;
 use crate::rpc::part_headers::{check_encoding, kind_of, path_and_stat_of};

@@ -5,7 +5,7 @@ use blockraft_types::LogIndex;
 
 use crate::payloads::effect::WriteSpace;
 use crate::payloads::exchange::Exchange;
-use crate::payloads::kept_log::RetentionCost;
+use crate::payloads::retained_log::RetentionCost;
 use crate::payloads::ledger::LogEnd;
 use crate::payloads::ledger::record::PayloadWaiter;
 use crate::payloads::payload::Payload;

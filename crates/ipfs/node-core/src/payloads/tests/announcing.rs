@@ -2,7 +2,7 @@
 
 use blockraft_types::{NodeId, RemoteTicket};
 
-use super::desk::{B, C, Fixture, ME, block, config, fetches, pushes, receipts, ticket_of};
+use super::fixture::{B, C, Fixture, ME, block, config, fetches, pushes, receipts, ticket_of};
 use crate::payloads::input::StoreFailure;
 use crate::payloads::message::{ExchangeMessage, PushBegun, RefusalReason, PushVerdict};
 use crate::payloads::{ExchangeConfig, ExchangeEffect, ExchangeInput, BlockDescriptor, PutId};

@@ -2,7 +2,7 @@
 
 use blockraft_types::LogIndex;
 
-use super::desk::{B, C, Fixture, block, config, deletes, fetches, stores};
+use super::fixture::{B, C, Fixture, block, config, deletes, fetches, stores};
 use super::snapshots::giving;
 use crate::payloads::message::{ExportNeeded, ExchangeMessage};
 use crate::payloads::{ExchangeEffect, LeaseHolder, ExchangeInput, BlockDescriptor};

@@ -1,6 +1,6 @@
 //! The number of fetches in each round trip of a catch-up.
 
-use super::desk::{B, C, Fixture, block, config, fetches, ticket_of};
+use super::fixture::{B, C, Fixture, block, config, fetches, ticket_of};
 use crate::payloads::message::{PayloadRequest, ExchangeMessage, PayloadMissing, MissingReason};
 use crate::payloads::{BulkHeader, ExchangeEffect, ExchangeInput, BlockDescriptor};
 

@@ -2,7 +2,7 @@
 
 use blockraft_types::{BootNonce, LogIndex, RemoteTicket};
 
-use super::desk::{B, C, Fixture, ME, at, block, config, fetches, receipts, stores, ticket_of};
+use super::fixture::{B, C, Fixture, ME, at, block, config, fetches, receipts, stores, ticket_of};
 use crate::payloads::effect::{WriteSpace, StoreIntent};
 use crate::payloads::input::{ServeOutcome, StoreFailure};
 use crate::payloads::message::{PayloadRequest, ExchangeMessage, PayloadMissing, MissingReason, PushVerdict};

@@ -2,11 +2,11 @@
 
 use blockraft_types::{BootNonce, NodeId, RemoteTicket, Term};
 
-use super::desk::{B, C, Fixture, ME, block, config, deletes, pushes, receipts, stores, ticket_of, voters};
+use super::fixture::{B, C, Fixture, ME, block, config, deletes, pushes, receipts, stores, ticket_of, voters};
 use crate::payloads::effect::PutFailure;
 use crate::payloads::input::PushOutcome;
 use crate::payloads::message::{PayloadRequest, ExchangeMessage, RefusalReason, PushVerdict};
-use crate::payloads::room_watch::NOTICE_COUNTER;
+use crate::payloads::capacity_monitor::NOTICE_COUNTER;
 use crate::payloads::{ExchangeConfig, ExchangeEffect, ExchangeInput, BlockDescriptor, PutId};
 
 fn put(desk: &mut Fixture, op: u64, payload: BlockDescriptor) -> Vec<ExchangeEffect<BlockDescriptor>> {

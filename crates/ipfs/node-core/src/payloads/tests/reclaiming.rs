@@ -2,7 +2,7 @@
 
 use blockraft_types::LogIndex;
 
-use super::desk::{B, C, Fixture, ME, at, block, config, deletes, receipts, stores};
+use super::fixture::{B, C, Fixture, ME, at, block, config, deletes, receipts, stores};
 use crate::payloads::effect::WriteSpace;
 use crate::payloads::input::StoreFailure;
 use crate::payloads::message::PushVerdict;
@@ -55,7 +55,7 @@ fn a_gate_that_needs_a_block_in_reclaim_fetches_it_again() {
     desk.offer(3, &[block(1)]);
     desk.effects();
     desk.step(ExchangeInput::Removed { name: block(1).name, result: Ok(()) });
-    assert_eq!(super::desk::fetches(&desk.effects()).len(), 1);
+    assert_eq!(super::fixture::fetches(&desk.effects()).len(), 1);
 }
 
 #[test]
@@ -371,7 +371,7 @@ fn an_inlined_body_that_found_the_disk_full_is_written_later() {
 fn a_lease_of_a_put_keeps_its_block_for_as_long_as_it_takes() {
     let mut desk = Fixture::led_by(ME);
     desk.step(ExchangeInput::Put { op: PutId(1), payload: BlockDescriptor { ..block(1) } });
-    let pushed = super::desk::pushes(&desk.effects(), B);
+    let pushed = super::fixture::pushes(&desk.effects(), B);
     desk.stored(block(1));
     desk.receipt(B, pushed[0].0, block(1), PushVerdict::Durable);
     desk.ticks(10_000);

@@ -2,7 +2,7 @@
 
 use blockraft_types::{LogIndex, Term};
 
-use super::desk::{B, C, Fixture, ME, at, block, config, deletes, fetches, receipts, stores};
+use super::fixture::{B, C, Fixture, ME, at, block, config, deletes, fetches, receipts, stores};
 use crate::payloads::effect::{ProposalRefusal, PutFailure};
 use crate::payloads::input::StoreFailure;
 use crate::payloads::message::PushVerdict;

@@ -2,7 +2,7 @@
 
 use blockraft_test_inputs::rounds;
 
-use super::world::{Coverage, SimulatedCluster};
+use super::cluster_sim::{Coverage, SimulatedCluster};
 #[cfg(mutations)]
 use crate::mutations;
 

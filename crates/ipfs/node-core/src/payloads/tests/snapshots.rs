@@ -4,7 +4,7 @@ use blockraft_blocks::Multihash;
 use blockraft_types::{ChainDigest, LogIndex, LostTail, Membership, NodeId, RemoteTicket, Term};
 use bytes::Bytes;
 
-use super::desk::{B, C, Fixture, ME, at, block, config, fetches, stores, ticket_of, voters};
+use super::fixture::{B, C, Fixture, ME, at, block, config, fetches, stores, ticket_of, voters};
 use crate::payloads::input::StoreFailure;
 use crate::payloads::message::{
     ChunkWanted, ExportNeeded, ExportOpened, ExchangeMessage, PayloadMissing, MissingReason, SnapshotWanted,
@@ -378,7 +378,7 @@ fn shed_by(mut desk: Fixture, stored: &[BlockDescriptor], last: u64, write: Resu
     desk.step(ExchangeInput::StoreListed { entries: stored[..4].to_vec(), next: Some(stored[3].name) });
     desk.chunk(B, 1, chunk(Some(stored[1].name), &stored[3..4], MoreRows::Nothing));
     desk.step(ExchangeInput::StoreListed { entries: stored[4..].to_vec(), next: None });
-    super::desk::deletes(&desk.effects())
+    super::fixture::deletes(&desk.effects())
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use blockraft_types::LogIndex;
 
 use crate::payloads::message::{RefusalReason, PushVerdict};
-use crate::payloads::tests::desk::{B, Fixture, at, block, config, deletes, receipts};
+use crate::payloads::tests::fixture::{B, Fixture, at, block, config, deletes, receipts};
 use crate::payloads::{ExchangeConfig, ExchangeEffect, ExchangeInput, BlockDescriptor};
 
 #[test]

@@ -2,7 +2,7 @@
 
 use blockraft_types::LogIndex;
 
-use super::desk::{B, C, Fixture, block, config, receipts, stores};
+use super::fixture::{B, C, Fixture, block, config, receipts, stores};
 use crate::payloads::message::PushVerdict;
 use crate::payloads::{LeaseHolder, ExchangeInput, PutId};
 

@@ -2,7 +2,7 @@
 
 use blockraft_types::NodeId;
 
-use super::desk::{B, C, Fixture, ME, block, config, pushes};
+use super::fixture::{B, C, Fixture, ME, block, config, pushes};
 use crate::payloads::input::PushOutcome;
 use crate::payloads::message::{RefusalReason, PushVerdict};
 use crate::payloads::{ExchangeConfig, ExchangeInput, PutId};

@@ -17,16 +17,16 @@
 use core::time::Duration;
 
 use blockraft_catalog::audit::AUDIT_ROUND;
-use blockraft_catalog::cold::{Checkpoint, CommandPosition};
+use blockraft_catalog::tiering::{Checkpoint, CommandPosition};
 use blockraft_types::Position;
 use tracing::warn;
 
 use crate::packs::layout::{MANIFESTS, POINTS};
 use crate::packs::manifest::{self, BackupManifest};
 use crate::tiering::error::ColdError;
-use crate::tiering::folder::checkpoint_id;
+use crate::tiering::prefix::checkpoint_id;
 use crate::tiering::parents::{ChunkChecker, find_manifest, read_manifest, unless_refused};
-use crate::tiering::work::TaskRound;
+use crate::tiering::tiering_context::TaskRound;
 
 /// The result of the leader's last check of the published checkpoints and the newest restore point.
 #[derive(Debug, Default)]

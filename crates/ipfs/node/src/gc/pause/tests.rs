@@ -16,11 +16,11 @@ use tokio::time::{self, timeout};
 
 use crate::gc::sweep::CollectError;
 use crate::node::Node;
-use crate::pins::graph::PinError;
-use crate::pins::graph::tests::{block, file, is_there, leaf, root};
+use crate::pins::dag::PinError;
+use crate::pins::dag::tests::{block, file, is_there, leaf, root};
 use crate::pins::linking::LINK_READS_MAX;
 use crate::pins::pin_set::PinSet;
-use crate::pins::placing::tests::{cid, node_with_block, order};
+use crate::pins::request_lifecycle::tests::{cid, node_with_block, order};
 use crate::read::read_error::ReadError;
 use crate::read::reader::SCANS_MAX;
 use crate::testing::settle::until;

@@ -6,10 +6,10 @@ use blockraft_protocol::client::PinOutcome;
 use futures::future::join_all;
 
 use crate::node::Node;
-use crate::pins::graph::PinError;
-use crate::pins::graph::tests::{block, file, leaf, pin};
-use crate::pins::order::PinRequestError;
-use crate::pins::placing::tests::order;
+use crate::pins::dag::PinError;
+use crate::pins::dag::tests::{block, file, leaf, pin};
+use crate::pins::pin_request::PinRequestError;
+use crate::pins::request_lifecycle::tests::order;
 use crate::scrub::state::ScrubPolicy;
 use crate::scrub::tests::cluster;
 use crate::testing::settle::until;

@@ -10,8 +10,8 @@ use tokio::time::Instant;
 
 use super::VERTICES_MAX;
 use crate::node::Node;
-use crate::pins::graph::PinError;
-use crate::pins::graph::tests::{HOUR, lone_node};
+use crate::pins::dag::PinError;
+use crate::pins::dag::tests::{HOUR, lone_node};
 use crate::testing::virtual_time;
 use crate::write::writer::recent_leaves::{GENERATION_MAX, RecentLeaves};
 

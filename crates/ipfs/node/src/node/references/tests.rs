@@ -7,9 +7,9 @@ use blockraft_catalog::{Label, Outcome, OwnerUpdate, ReferenceChange, RequestCom
 use blockraft_node_core::member::consistency::Consistency;
 use blockraft_protocol::client::UnpinOptions;
 
-use crate::gc::collection_policy::{GcMode, GcPolicy};
+use crate::gc::policy::{GcMode, GcPolicy};
 use crate::node::Node;
-use crate::pins::graph::tests::{block, file, is_there, leaf, lone_node};
+use crate::pins::dag::tests::{block, file, is_there, leaf, lone_node};
 use crate::testing::settle::until;
 use crate::testing::virtual_time;
 use crate::write::session::Session;

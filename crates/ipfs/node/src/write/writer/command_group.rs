@@ -1,7 +1,7 @@
 //! Queues many commands at once, so that they share a log entry.
 
 use blockraft_catalog::Command;
-use blockraft_node_core::member::write_course::{CompletedWrite, WriteStep, WriteMachine};
+use blockraft_node_core::member::write_machine::{CompletedWrite, WriteStep, WriteMachine};
 use blockraft_node_core::member::write_error::WriteError;
 use futures::future::join_all;
 use tokio::time::timeout_at;

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_node_core::member::write_error::{NotProposedReason, WriteError};
 
 use crate::write::writer::CommandWriter;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use blockraft_blocks::{Block, Multihash};
 use blockraft_node_core::member::freshness::MonotonicTime;
 use blockraft_node_core::member::pacing::rounds::SMALL_BYTES_MAX;
-use blockraft_node_core::member::write_course::{CommandOutcome, LocalCopyState, CompletedWrite, WriteStep, WriteMachine};
+use blockraft_node_core::member::write_machine::{CommandOutcome, LocalCopyState, CompletedWrite, WriteStep, WriteMachine};
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::RequestId;
 use blockraft_types::frames::node::NotProposed;
@@ -20,7 +20,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{PayloadHold, LATE, OpenPut, PutRequest, STOPPED, QueuedWrite, CommandWriter, not_proposed, submission};
-use crate::answer::Written;
+use crate::read_response::Written;
 use crate::read::reader::BlockReader;
 use crate::write::rounds::RoundGuard;
 

@@ -4,7 +4,7 @@ use core::pin::pin;
 
 use blockraft_blocks::Block;
 use blockraft_catalog::AnyCommand;
-use blockraft_node_core::member::write_course::CompletedWrite;
+use blockraft_node_core::member::write_machine::CompletedWrite;
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::RequestId;
 use futures::future::{BoxFuture, join, try_join_all};

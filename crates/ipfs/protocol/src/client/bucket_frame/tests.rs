@@ -4,7 +4,7 @@ use blockraft_types::NodeId;
 use blockraft_types::frames::frame::PRELUDE_BYTES;
 
 use crate::client::bucket::{BucketMember, BucketOperation, BucketPhase, BucketStatus, BucketTraffic};
-use crate::client::bucket_answer::BucketResult;
+use crate::client::bucket_result::BucketResult;
 
 fn status() -> BucketStatus {
     BucketStatus {

@@ -4,7 +4,7 @@ use blockraft_blocks::Cid;
 use blockraft_types::frames::frame::PRELUDE_BYTES;
 use blockraft_types::{LogIndex, NodeId, Position, Term};
 
-use crate::client::graph::{PinId, PinProgress};
+use crate::client::dag::{PinId, PinProgress};
 use crate::client::owner::PinTerms;
 use crate::client::pin_options::PinOptions;
 use crate::client::swarm::{

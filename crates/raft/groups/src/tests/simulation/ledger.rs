@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use blockraft_raft::{App, Snapshot, SnapshotReader};
 use parking_lot::Mutex;
 
-use crate::tests::simulation::world::RunState;
+use crate::tests::simulation::run_state::RunState;
 
 /// The commands of one group, as the first member has applied each.
 pub(crate) type Ledger = Arc<Mutex<Vec<u64>>>;

@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::host::HostId;
 use crate::tests::line::address;
 use crate::tests::simulation::ledger::{Ledger, Replica};
-use crate::tests::simulation::world::{HOSTS, Member, Sabotage, Stage, RunState};
+use crate::tests::simulation::run_state::{HOSTS, Member, Sabotage, Stage, RunState};
 
 pub(crate) struct Operator {
     world: Arc<RunState>,

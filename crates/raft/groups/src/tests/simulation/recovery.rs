@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use crate::host::HostId;
 use crate::tests::line::address;
-use crate::tests::simulation::world::{Stage, RunState};
+use crate::tests::simulation::run_state::{Stage, RunState};
 
 /// This cuts other groups off from their peers, so they must have been checked.
 pub(crate) async fn recover_by_force(world: &Arc<RunState>, group: &'static str) -> Result<(), String> {

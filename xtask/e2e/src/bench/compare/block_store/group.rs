@@ -14,7 +14,7 @@ use xtask::live::network::Network;
 use xtask::live::ports::free_addresses;
 use xtask::live::wait;
 
-use crate::bench::compare::contestant::Servers;
+use crate::bench::compare::system_under_test::Servers;
 use crate::bench::stage::{LOAD_TIME_MAX, START_TIME_MAX};
 use crate::cluster::key_value::member::{Member, PATIENCE};
 

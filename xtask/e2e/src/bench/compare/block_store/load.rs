@@ -10,7 +10,7 @@ use xtask::live::event::value_of;
 
 use crate::bench::compare::block_store::group::Group;
 use crate::bench::compare::block_store::results::{CatchUp, SystemRun};
-use crate::bench::compare::contestant::{SystemUnderTest, Servers};
+use crate::bench::compare::system_under_test::{SystemUnderTest, Servers};
 use crate::bench::compare::etcd::Etcd;
 use crate::bench::compare::plan::Cell;
 use crate::bench::compare::rounds;

@@ -8,14 +8,14 @@ use cid::Version::{V0, V1};
 use xtask::live::wait;
 
 use crate::cluster::control::Control;
-use crate::cluster::dice::SeededRng;
+use crate::cluster::rng::SeededRng;
 use crate::cluster::features::pins::checker::{self, Filter, Operation, Outcome, Pin, Request};
 use crate::cluster::features::pins::requests::{Interface, SharedFile};
 use crate::cluster::model::clock::Clock;
 use crate::cluster::model::endpoint::Endpoint;
 use crate::cluster::model::history::Facts;
-use crate::cluster::model::judge;
-use crate::cluster::model::world::Case;
+use crate::cluster::model::model_checker;
+use crate::cluster::model::run_state::Case;
 
 pub(crate) fn race(case: &mut Case<'_>) -> Result<()> {
     let race = Race { file: SharedFile::new(case)?, clock: Clock::default(), history: Mutex::default() };
@@ -67,7 +67,7 @@ impl Race<'_> {
                 self.send(at, *interface, *request)
             })
         };
-        case.ask("three clients at once", |_| judge::each_of_race(&clients, work))?;
+        case.ask("three clients at once", |_| model_checker::each_of_race(&clients, work))?;
         case.ask("pin/ls", |at| {
             let list = |version: &_| self.send(at, Interface::Rpc, Request::List(Filter::of_version(*version)));
             [V0, V1].iter().try_for_each(list)

@@ -10,8 +10,8 @@ use xtask::live::wait;
 
 use crate::cluster::features::pins::checker::{Filter, Outcome, Pin, Request};
 use crate::cluster::model::endpoint::{Endpoint, first, unless};
-use crate::cluster::model::graph::Dag;
-use crate::cluster::model::world::{ABSENT, Case, Fact, RunState};
+use crate::cluster::model::dag::Dag;
+use crate::cluster::model::run_state::{ABSENT, Case, Fact, RunState};
 
 /// A file of one case, which has chunks in common with the files of other cases.
 pub(crate) struct SharedFile<'a> {

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 
-use crate::cluster::key_value::judge::{self, Operation};
+use crate::cluster::key_value::checker::{self, Operation};
 
 /// Targets are numbers above 0, and no two updates have the same new target.
 #[derive(Clone, Copy, Debug)]
@@ -56,7 +56,7 @@ pub(crate) fn check(history: &[Access]) -> Result<()> {
             }
         });
     }
-    judge::check(&operations).context("the reference isn't linearizable")
+    checker::check(&operations).context("the reference isn't linearizable")
 }
 
 #[cfg(test)]

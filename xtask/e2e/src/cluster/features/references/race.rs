@@ -8,9 +8,9 @@ use crate::cluster::control::Control;
 use crate::cluster::features::references::checker::{self, Access, Kind};
 use crate::cluster::model::clock::Clock;
 use crate::cluster::model::endpoint::{Endpoint, first, unless};
-use crate::cluster::model::graph::Dag;
-use crate::cluster::model::judge;
-use crate::cluster::model::world::{Case, Fact, RunState};
+use crate::cluster::model::dag::Dag;
+use crate::cluster::model::model_checker;
+use crate::cluster::model::run_state::{Case, Fact, RunState};
 
 pub(crate) fn race(case: &mut Case<'_>) -> Result<()> {
     let race = Race { world: case.world, name: case.name.clone(), clock: Clock::default(), history: Mutex::default() };
@@ -25,7 +25,7 @@ pub(crate) fn race(case: &mut Case<'_>) -> Result<()> {
         clients.push((case.endpoint()?, targets));
     }
     let work = |(at, targets): &(Endpoint, [u64; 2])| targets.iter().try_for_each(|target| race.update(at, *target));
-    let played = case.ask("three clients at once", |_| judge::each_of_race(&clients, work));
+    let played = case.ask("three clients at once", |_| model_checker::each_of_race(&clients, work));
     if case.world.control == Some(Control::RevertedReference) && !case.is_under_load {
         case.ask("the control", |at| at.cli(&set_first))?;
     }

@@ -5,7 +5,7 @@ use std::process::Command;
 use anyhow::Result;
 
 use super::{Clients, Request};
-use crate::cluster::dice::SeededRng;
+use crate::cluster::rng::SeededRng;
 use crate::cluster::key_value::member::Member;
 
 /// A key-value store that responds to every write with an error. With `apply`, the write takes effect anyway.

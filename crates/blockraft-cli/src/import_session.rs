@@ -1,0 +1,134 @@
+//! Reports on the import, the pins and the reference of added graphs.
+
+use blockraft_blocks::Cid;
+use blockraft_client::{Client, DagError, Import, PinOptions, PinOutcome, PinSet};
+use blockraft_input::escape::escaped;
+use futures::{StreamExt, stream};
+
+use crate::commands::pin::expiry::{self, ExpiryDeadline};
+use crate::commands::pin::{failure, open_import};
+use crate::commands::reference;
+use crate::exit::{Exit, CommandError, causes, of_graph};
+use crate::output::Output;
+use crate::block_counter::BlockCounter;
+use crate::versions::StagingPin;
+
+/// Blocks that are being put and will be pinned.
+#[derive(Debug)]
+pub(crate) struct ImportSession {
+    client: Client,
+    import: blockraft_files::PinningImport<PinSet>,
+    /// The reference that gets the root, once the root is pinned.
+    reference: Option<String>,
+    staging: StagingPin,
+    /// The name and the expiry of the pins, if the user gave either.
+    terms: Option<(String, Option<ExpiryDeadline>)>,
+}
+
+impl ImportSession {
+    /// Opens an import before the first put. `keep` is a new number of versions for the reference.
+    pub(crate) async fn begin(client: &Client, reference: Option<String>, keep: Option<u8>) -> Result<Self, CommandError> {
+        let staging = match &reference {
+            Some(name) => StagingPin::of(client, name, keep).await.map_err(|error| failure(&error))?,
+            None => StagingPin::default(),
+        };
+        let import = open_import(client).await.map_err(|error| failure(&error))?;
+        Ok(Self { client: client.clone(), import, reference, staging, terms: None })
+    }
+
+    /// Like [`begin`](Self::begin) without a reference, for pins with a name or an expiry.
+    pub(crate) async fn begin_with(client: &Client, name: String, expires: Option<ExpiryDeadline>) -> Result<Self, CommandError> {
+        let import = open_import(client).await.map_err(|error| failure(&error))?;
+        let terms = Some((name, expires));
+        Ok(Self { client: client.clone(), import, reference: None, staging: StagingPin::default(), terms })
+    }
+
+    /// Leaves the reference as it is, because not all was stored.
+    pub(crate) fn leave_reference(&mut self, output: &Output) {
+        if let Some(name) = self.reference.take() {
+            output.complain(format_args!("the reference {} wasn't changed", escaped(name)));
+        }
+    }
+
+    /// Ends the import without pins. An open import would keep all later blocks from collection until its expiry.
+    pub(crate) async fn abandon(self) {
+        self.import.end().await;
+    }
+
+    /// Pins the roots, and moves the reference. A failed pin is reported, and its blocks stay without a pin.
+    pub(crate) async fn pin(self, roots: &[Cid], output: &Output) -> Exit {
+        let mut exit = Exit::Done;
+        // Roots that the reference won't take get plain pins.
+        let staging = if self.reference.is_some() && roots.len() == 1 { self.staging } else { StagingPin::default() };
+        let expires = self.terms.as_ref().and_then(|(_, expires)| *expires);
+        let (set, options) = match self.terms {
+            Some((name, _)) => {
+                (self.client.pin_set().expiring(expires.map(|it| it.time)), PinOptions::default().named(name))
+            }
+            None => staging.pins(&self.client).await,
+        };
+        let (set, options) = (&set, &options);
+        let pin = move |root: Cid| async move { set.add(&root, options).await };
+        let mut pins = stream::iter(roots.to_vec()).map(pin).buffered(PINS_AT_ONCE).boxed();
+        for (place, root) in roots.iter().enumerate() {
+            let pinned = BlockCounter::new(output.format()).of_pin(&self.client, root, pins.next()).await;
+            if expires.is_some() && matches!(pinned, Some(Ok(PinOutcome::AlreadyPinned))) {
+                output.warn(expiry::only_extended(root));
+            } else if let (Some(deadline), Some(Ok(_))) = (expires, &pinned) {
+                output.remark(expiry::told(root, deadline));
+            }
+            if let Some(Err(error)) = pinned {
+                output.note_cause(&error);
+                output.complain(format_args!("{root} is stored and not pinned: {}", causes(&error)));
+                if let DagError::Incomplete { .. } = error {
+                    output.remark(
+                        "If the import was ended or expired meanwhile, `gc` deleted these blocks: repeat the command.",
+                    );
+                }
+                exit = exit.max(of_graph(&error));
+                let left = roots.len() - place - 1;
+                if of_graph(&error) == Exit::Unreachable && 0 < left {
+                    output.complain(format_args!("no member can be reached: the last {left} roots may have no pin"));
+                    break;
+                }
+            }
+        }
+        drop(pins);
+        if expires.is_some_and(|deadline| deadline.left().is_zero()) {
+            output.complain("the time of --expires passed during the upload; repeat the command with a later time");
+            exit = exit.max(Exit::Failed);
+        }
+        if let Some(name) = &self.reference {
+            exit = exit.max(publish(&self.client, self.import.import(), name, &staging, roots, exit, output).await);
+        }
+        self.import.end().await;
+        exit
+    }
+}
+
+/// Ends the import and moves the reference to the only root, if the root is pinned.
+async fn publish(
+    client: &Client,
+    import: &Import,
+    name: &str,
+    staging: &StagingPin,
+    roots: &[Cid],
+    pinned: Exit,
+    output: &Output,
+) -> Exit {
+    let failure = match (roots, pinned) {
+        ([root], Exit::Done) => match reference::publish(client, import, name, staging, root, output).await {
+            Ok(()) => return Exit::Done,
+            Err(failure) => failure,
+        },
+        _ => {
+            let reason = if pinned == Exit::Done { "it takes a single complete root" } else { "its root isn't pinned" };
+            let message = format!("the reference {} wasn't changed: {reason}", escaped(name));
+            CommandError::new(Exit::Failed, message)
+        }
+    };
+    output.complain_of(&failure);
+    failure.exit
+}
+
+const PINS_AT_ONCE: usize = 16;

@@ -1,0 +1,158 @@
+//! Brings the blocks below roots from the Kubos into the cluster, for many pins at once.
+
+use std::collections::BTreeSet;
+
+use blockraft_blocks::{Cid, CidTarget, Codec, Multihash};
+use blockraft_client::{Consistency, PinExtent};
+use blockraft_files::dag::links::{LinksLimits, links};
+use futures::{StreamExt, stream};
+use tokio::sync::watch;
+
+use crate::exit::{Exit, CommandError, causes};
+use crate::file_failure::file_failure;
+use crate::migration::block_copier::{BATCH, BlockCopier, RunMode};
+use crate::migration::sources::{FetchFailure, BlockSearch, KuboSources};
+
+#[derive(Debug)]
+pub(crate) struct DagCopier<'a> {
+    pub(crate) sources: KuboSources,
+    carrier: &'a BlockCopier<'a>,
+    /// The blocks under way, at most [`CLAIMED_MAX`]. Pins that share a block take turns, so it is fetched once.
+    claimed: watch::Sender<BTreeSet<Multihash>>,
+}
+
+/// What stops the work on a pin.
+#[derive(Debug)]
+pub(crate) enum CopyError {
+    Postponed,
+    Command(CommandError),
+}
+
+struct PinWalk<'a> {
+    wanted: Vec<Cid>,
+    extent: PinExtent,
+    search: &'a BlockSearch,
+    /// The first reason why the graph can't be pinned.
+    obstacle: Option<String>,
+}
+
+impl From<CommandError> for CopyError {
+    fn from(failure: CommandError) -> Self {
+        Self::Command(failure)
+    }
+}
+
+impl<'a> DagCopier<'a> {
+    pub(crate) fn new(sources: KuboSources, carrier: &'a BlockCopier<'a>) -> Self {
+        Self { sources, carrier, claimed: watch::Sender::default() }
+    }
+
+    /// Fetches absent blocks, and for a recursive pin those below them. Returns the first obstacle to a pin.
+    ///
+    /// A dry run also looks below the blocks that the cluster has, since no pin tells it what is missing there.
+    pub(crate) async fn fetch(
+        &self,
+        wanted: Vec<Cid>,
+        extent: PinExtent,
+        search: &BlockSearch,
+    ) -> Result<Option<String>, CopyError> {
+        let (mut walk, mut seen) = (PinWalk { wanted, extent, search, obstacle: None }, BTreeSet::new());
+        while !walk.wanted.is_empty() {
+            if SEEN_MAX < seen.len() {
+                seen.clear();
+            }
+            let mut batch = Vec::new();
+            for cid in walk.wanted.split_off(walk.wanted.len().saturating_sub(BATCH)) {
+                match cid.target() {
+                    CidTarget::Inline(bytes) => walk.follow(&cid, bytes),
+                    CidTarget::Stored(name) if seen.insert((*name, cid.codec())) => batch.push((*name, cid.clone())),
+                    CidTarget::Stored(_) => {}
+                }
+            }
+            let names: Vec<Multihash> = batch.iter().map(|(name, _)| *name).collect();
+            self.claim(&names).await;
+            let carried = self.carry(&names, batch, &mut walk).await;
+            self.claimed.send_modify(|claimed| claimed.retain(|name| !names.contains(name)));
+            carried?;
+        }
+        Ok(walk.obstacle)
+    }
+
+    /// Takes all names at once, so that no two pins wait for each other.
+    async fn claim(&self, names: &[Multihash]) {
+        let mut changes = self.claimed.subscribe();
+        let take = |claimed: &mut BTreeSet<Multihash>| {
+            let is_free =
+                claimed.len() + names.len() <= CLAIMED_MAX && !names.iter().any(|name| claimed.contains(name));
+            if is_free {
+                claimed.extend(names);
+            }
+            is_free
+        };
+        while !self.claimed.send_if_modified(take) && changes.changed().await.is_ok() {}
+    }
+
+    async fn carry(&self, names: &[Multihash], batch: Vec<(Multihash, Cid)>, walk: &mut PinWalk<'_>) -> Result<(), CopyError> {
+        let looks_below = self.carrier.effect == RunMode::DryRun && walk.extent == PinExtent::Recursive;
+        let mut absent = Vec::new();
+        for ((name, cid), is_present) in batch.into_iter().zip(self.carrier.has(names).await?) {
+            if self.carrier.is_left_out(&name) {
+                walk.obstacle.get_or_insert_with(|| self.carrier.lack(&cid));
+            } else if !is_present {
+                absent.push((name, cid));
+            } else if looks_below && cid.codec() != Codec::RAW {
+                let found = self.carrier.client.get(name, Consistency::Confirmed).await;
+                match found.map_err(|error| file_failure(format_args!("reading block {cid}"), &error))? {
+                    Some(block) => walk.follow(&cid, block.bytes()),
+                    None => absent.push((name, cid)),
+                }
+            }
+        }
+        let (search, mut blocks) = (walk.search, Vec::new());
+        let ask = |(name, cid): (Multihash, Cid)| async move { (self.sources.block(&cid, search).await, name, cid) };
+        let mut answers = stream::iter(absent).map(ask).buffer_unordered(REQUESTS_MAX);
+        while let Some((answer, name, cid)) = answers.next().await {
+            match answer {
+                Ok(block) => {
+                    walk.follow(&cid, block.bytes());
+                    blocks.push(block);
+                }
+                Err(FetchFailure::Refused(reasons)) => {
+                    self.carrier.leave_out_refused(name, &cid, &reasons);
+                    walk.obstacle.get_or_insert_with(|| self.carrier.lack(&cid));
+                }
+                Err(FetchFailure::Postponed) => {
+                    drop(answers);
+                    self.carrier.put(blocks).await?;
+                    return Err(CopyError::Postponed);
+                }
+                Err(FetchFailure::AllGone(reason)) => {
+                    let message = format!("fetching block {cid}: {reason}");
+                    let hint = "fix that, and repeat the command: it continues where it stopped";
+                    return Err(CommandError::new(Exit::Failed, message).hint(hint).into());
+                }
+            }
+        }
+        Ok(self.carrier.put(blocks).await?)
+    }
+}
+
+impl PinWalk<'_> {
+    fn follow(&mut self, cid: &Cid, bytes: &[u8]) {
+        if self.extent == PinExtent::Recursive {
+            match links(cid.codec(), bytes, LinksLimits::WIDE) {
+                Ok(links) => self.wanted.extend(links),
+                Err(error) => _ = self.obstacle.get_or_insert_with(|| format!("block {cid}: {}", causes(&error))),
+            }
+        }
+    }
+}
+
+/// The blocks in memory at a time.
+const CLAIMED_MAX: usize = 3 * BATCH;
+
+/// The blocks that one pin fetches at a time.
+const REQUESTS_MAX: usize = 16;
+
+/// The blocks that a walk remembers. Meeting a forgotten block again only takes time.
+const SEEN_MAX: usize = 1 << 14;

@@ -1,0 +1,191 @@
+//! Merges Kubo's mutable folders into those of the cluster. No entry of the cluster is replaced.
+//!
+//! Entries come in batches, each with one new root. A batch that can't be pinned is halved, down to the entry at fault.
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::{FOLDERS_PIN, FOLDERS_REFERENCE};
+use blockraft_client::{Client, Consistency, DagError, PinOptions, ReferenceChange};
+use blockraft_files::mfs::{Change, MfsDraft, MfsError, MfsPath, CopySource, MfsStat};
+use blockraft_files::{BlockAccess, EntryKind, list};
+use futures::TryStreamExt;
+
+use crate::commands::pin::failure;
+use crate::exit::{Exit, CommandError, causes};
+use crate::migration::block_copier::{BlockCopier, RunMode};
+
+/// The result of a merge.
+#[derive(Debug, Default)]
+pub(super) struct MergeResult {
+    /// The entries that were brought in, each with all that is below.
+    pub(super) added: u64,
+    /// The entries that stayed behind, each with the reason.
+    pub(super) failed: Vec<(String, CommandError)>,
+    /// Why this client can't change the folders at all.
+    pub(super) barred: Option<DagError>,
+}
+
+/// An entry of Kubo's folders.
+#[derive(Clone)]
+struct MfsItem {
+    path: MfsPath,
+    cid: Cid,
+    /// False for a folder that can't be pinned. Then its sound entries come along.
+    is_whole: bool,
+}
+
+/// What a draft made of an item.
+enum MergeOutcome {
+    Added(EntryKind),
+    Present,
+    /// The cluster has a folder at the path, and the entries are merged.
+    ByEntries,
+    Failed(CommandError),
+}
+
+/// The caller has an import open, and `blocks` has all blocks below `theirs` that Kubo has. A dry run publishes nothing.
+pub(super) async fn merge(carrier: &BlockCopier<'_>, blocks: &dyn BlockAccess, theirs: Cid) -> Result<MergeResult, CommandError> {
+    let mut merged = MergeResult::default();
+    let mut ahead = vec![vec![MfsItem { path: MfsPath::ROOT, cid: theirs, is_whole: true }]];
+    while let Some(mut batch) = ahead.pop() {
+        let (taken, published) = take(carrier, blocks, &batch).await?;
+        match (published, batch.as_mut_slice(), taken.as_slice()) {
+            (Ok(()), ..) => {
+                for (item, taken) in batch.into_iter().zip(taken) {
+                    ahead.extend(merged.note(blocks, item, taken).await.chunks(BATCH).rev().map(<[MfsItem]>::to_vec));
+                }
+            }
+            (Err(error), ..) if is_barring(&error) => return Ok(MergeResult { barred: Some(error), ..merged }),
+            (Err(error @ (DagError::Unavailable(_) | DagError::Unknown { .. })), ..) => {
+                return Err(failure(&error));
+            }
+            (Err(_), [item], [MergeOutcome::Added(EntryKind::Folder)]) => {
+                item.is_whole = false;
+                ahead.push(batch);
+            }
+            (Err(error), [item], _) => {
+                merged.failed.push((item.path.to_string(), CommandError::new(Exit::Failed, reason_of(&error))));
+            }
+            (Err(_), ..) => {
+                let second = batch.split_off(batch.len() / 2);
+                ahead.extend([second, batch]);
+            }
+        }
+    }
+    Ok(merged)
+}
+
+impl MergeResult {
+    /// Counts a published item, and returns the items below that are yet to come.
+    async fn note(&mut self, blocks: &dyn BlockAccess, MfsItem { path, cid, .. }: MfsItem, taken: MergeOutcome) -> Vec<MfsItem> {
+        match taken {
+            MergeOutcome::Added(_) => self.added += 1,
+            MergeOutcome::Present => {}
+            MergeOutcome::Failed(reason) => self.failed.push((path.to_string(), reason)),
+            MergeOutcome::ByEntries => {
+                let items = list(blocks, cid).map_ok(|entry| MfsItem {
+                    path: path.join(entry.name),
+                    cid: entry.cid,
+                    is_whole: true,
+                });
+                match items.try_collect().await {
+                    Ok(items) => return items,
+                    Err(error) => self.failed.push((path.to_string(), failed(&error))),
+                }
+            }
+        }
+        Vec::new()
+    }
+}
+
+/// Places the items in the latest root. They count only if the new root was published.
+async fn take(
+    carrier: &BlockCopier<'_>,
+    blocks: &dyn BlockAccess,
+    batch: &[MfsItem],
+) -> Result<(Vec<MergeOutcome>, Result<(), DagError>), CommandError> {
+    for _ in 0..ATTEMPTS_MAX {
+        let before = match carrier.client.reference(FOLDERS_REFERENCE, Consistency::Linearizable).await {
+            Ok(reference) => reference.map(|reference| reference.current.target),
+            Err(error) => return Ok((Vec::new(), Err(error))),
+        };
+        let (mut draft, mut taken) = (MfsDraft::new(blocks, before.clone()), Vec::new());
+        for item in batch {
+            taken.push(place(blocks, &mut draft, item).await.unwrap_or_else(|error| MergeOutcome::Failed(failed(&error))));
+        }
+        let stored = draft.store().await.map_err(|error| CommandError::failed("storing the merged folders", &error))?;
+        if carrier.effect == RunMode::DryRun || before.as_ref() == Some(&stored.root) {
+            return Ok((taken, Ok(())));
+        }
+        match publish(carrier.client, before, stored.root).await {
+            Ok(false) => {}
+            published => return Ok((taken, published.map(|_| ()))),
+        }
+    }
+    Err(CommandError::failed("merging the folders", &DagError::ReferenceDiffers))
+}
+
+async fn place<'a>(blocks: &'a dyn BlockAccess, draft: &mut MfsDraft<'a>, item: &MfsItem) -> Result<MergeOutcome, MfsError> {
+    let (MfsItem { path, cid, is_whole }, theirs) = (item, MfsStat::read(blocks, &item.cid).await?);
+    match draft.stat(path).await {
+        Ok(ours) if ours.cid == theirs.cid => Ok(MergeOutcome::Present),
+        Ok(ours) if ours.kind != EntryKind::Folder || theirs.kind != EntryKind::Folder => Ok(MergeOutcome::Failed(
+            CommandError::new(Exit::Failed, "the cluster has other content there; move that away, and repeat"),
+        )),
+        Ok(ours) if path.names().is_empty() && ours.links == 0 && *is_whole => {
+            *draft = MfsDraft::new(blocks, Some(cid.clone()));
+            Ok(MergeOutcome::Added(EntryKind::Folder))
+        }
+        Ok(_) => Ok(MergeOutcome::ByEntries),
+        Err(MfsError::Absent) if *is_whole => {
+            let (kind, from) = (theirs.kind, CopySource::Content(theirs));
+            draft.apply(&Change::Copy { from, to: path.clone(), parents: false, force: false }).await?;
+            Ok(MergeOutcome::Added(kind))
+        }
+        Err(MfsError::Absent) => {
+            let made = Change::MakeFolder { path: path.clone(), parents: false, naming: None };
+            let mode = theirs.metadata.mode.map(|mode| Change::SetMode(path.clone(), mode));
+            let time = theirs.metadata.modified.map(|time| Change::SetTime(path.clone(), time));
+            for change in [Some(made), mode, time].into_iter().flatten() {
+                draft.apply(&change).await?;
+            }
+            Ok(MergeOutcome::ByEntries)
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// The failure of one entry.
+fn failed(error: &(dyn std::error::Error + 'static)) -> CommandError {
+    CommandError::new(Exit::Failed, causes(error)).caused_by(error)
+}
+
+/// The root in the text of an incomplete pin would mean nothing to the reader.
+fn reason_of(error: &DagError) -> String {
+    match error {
+        DagError::Incomplete { missing, .. } if let Some(first) = missing.first() => {
+            format!("Kubo didn't supply block {first}")
+        }
+        error => causes(error),
+    }
+}
+
+/// Whether the client lacks the right to change the folders.
+pub(super) const fn is_barring(error: &DagError) -> bool {
+    matches!(error, DagError::Refused { .. })
+}
+
+/// Whether the reference has moved. Otherwise the leader releases the pin, or has done so too early.
+pub(crate) async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -> Result<bool, DagError> {
+    client.pin_set().add(&root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await?;
+    let change = ReferenceChange { name: FOLDERS_REFERENCE.to_owned(), expected, target: Some(root) };
+    match client.change_reference(change).await {
+        Err(DagError::ReferenceDiffers | DagError::Impossible { .. }) => Ok(false),
+        changed => changed.map(|()| true),
+    }
+}
+
+/// How often a batch is tried while others change the folders.
+pub(crate) const ATTEMPTS_MAX: usize = 100;
+
+/// The entries of a batch. The draft keeps a version of their folder for each.
+const BATCH: usize = 256;

@@ -1,0 +1,160 @@
+//! Takes a member that waits on an empty volume into its cluster.
+//!
+//! The former holder of the address is removed first. That member can't vote any more, so its removal never weakens
+//! the cluster, and the newcomer can later finish the change alone.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::error::Error;
+
+use blockraft_client::{ChangeMembersError, ChangeMembersOutcome, Client, ClientConfig, ConnectError};
+use blockraft_transport::PeerAddress;
+use blockraft_types::{ChangeRefusal, Incarnation, MembershipChange, NodeId};
+use futures::future::join_all;
+use thiserror::Error;
+use tokio::time::{Instant, sleep};
+
+use crate::bootstrap::inquiry::{InquiryResponse, RunningMember, ask};
+
+/// A member after [`admit`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AdmittedMember {
+    /// The member's id.
+    pub node: NodeId,
+    /// The members that this call removed, because they had the same address.
+    pub replaced: BTreeSet<NodeId>,
+    /// Whether the member votes. Otherwise the member is still catching up, and becomes a voter by itself.
+    pub is_voter: bool,
+    /// A sentence for each IPNS key that couldn't be copied to the member.
+    pub key_warnings: Vec<String>,
+}
+
+/// Why a member wasn't admitted. Repeating the call is safe.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum AdmitError {
+    /// No member of this cluster answers at the address.
+    #[error("asking the new member")]
+    NoNewcomer(#[source] Box<dyn Error + Send + Sync>),
+    /// The node at the address has a data directory, and is no member.
+    #[error("the node at this address is no member, and its volume isn't empty")]
+    NotEmpty,
+    /// The member doesn't wait at the address that its list gives for its name.
+    #[error(
+        "the new member's name resolves to {0}, but the member doesn't answer there: check its name and its list, or try again if the member was restarting"
+    )]
+    NotAtItsAddress(String),
+    /// The cluster can't be reached.
+    #[error("connecting to the cluster")]
+    Connect(#[from] ConnectError),
+    /// The request for a change failed.
+    #[error("changing the members")]
+    Change(#[from] ChangeMembersError),
+    /// The leader refused a change.
+    #[error("the leader refused: {0}")]
+    Refused(ChangeRefusal),
+    /// The change wasn't committed in time.
+    #[error("the change wasn't committed in time; a majority of the voters must be running")]
+    TimedOut,
+}
+
+/// Admits the member that waits on an empty volume at `address`, in place of any member that had the address.
+///
+/// `config` is that of the client `admin`. The call waits until the member votes, for the time of one request, and then
+/// copies the IPNS keys to it.
+///
+/// # Errors
+/// See [`AdmitError`].
+pub async fn admit(config: &ClientConfig, address: &PeerAddress) -> Result<AdmittedMember, AdmitError> {
+    let answer = ask(address, &config.credentials, config.cluster).await;
+    let (incarnation, address) = match answer.map_err(|error| AdmitError::NoNewcomer(error.into()))? {
+        // The member's own spelling of its address is the one in the configuration.
+        InquiryResponse::Empty(mut empty) => (empty.incarnation, empty.listed.remove(&empty.name)),
+        InquiryResponse::Running(running) => (running.incarnation, None),
+    };
+    if let Some(address) = &address {
+        check_holder(config, address, incarnation).await?;
+    }
+    let client = Client::connect_within(config.clone(), config.options.request_time_max).await?;
+    let mut admitted = change_members(&client, config, incarnation, address).await;
+    if let Ok(admitted) = &mut admitted {
+        admitted.key_warnings = client.copy_keys_to(admitted.node).await;
+    }
+    client.close().await;
+    admitted
+}
+
+/// Takes the step that the newest configuration calls for, until the member votes. Only an empty member has an `address`.
+async fn change_members(
+    client: &Client,
+    config: &ClientConfig,
+    incarnation: Incarnation,
+    address: Option<String>,
+) -> Result<AdmittedMember, AdmitError> {
+    let deadline = Instant::now() + config.options.request_time_max;
+    let (mut replaced, mut admitted) = (BTreeSet::new(), None);
+    while Instant::now() < deadline {
+        let Some(running) = newest(client, config).await else {
+            sleep(PAUSE).await;
+            continue;
+        };
+        if let Some(member) = running.member(incarnation) {
+            admitted = Some(member.node);
+            if member.is_voter {
+                return Ok(AdmittedMember { node: member.node, replaced, is_voter: true, key_warnings: Vec::new() });
+            }
+        } else if admitted.is_none() {
+            let address = address.as_ref().ok_or(AdmitError::NotEmpty)?;
+            let remove: BTreeSet<NodeId> = running.at(address).map(|member| member.node).collect();
+            if !remove.is_empty() {
+                // The former holder's volume may have been mounted again meanwhile.
+                check_holder(config, address, incarnation).await?;
+            }
+            replaced.extend(&remove);
+            let change = match remove.is_empty() {
+                true => {
+                    MembershipChange::AddLearner { node: running.next_id, incarnation, address: Some(address.clone()) }
+                }
+                false => MembershipChange::Reconfigure { promote: BTreeSet::new(), remove },
+            };
+            match client.change_members(change).await? {
+                // Another member took the id.
+                ChangeMembersOutcome::Refused {
+                    refusal: ChangeRefusal::IdUsed { .. } | ChangeRefusal::OtherIncarnation { .. },
+                } => {}
+                ChangeMembersOutcome::Refused { refusal } => return Err(AdmitError::Refused(refusal)),
+                ChangeMembersOutcome::NotYet { .. }
+                | ChangeMembersOutcome::AlreadySo
+                | ChangeMembersOutcome::Changed => {}
+            }
+        }
+        sleep(PAUSE).await;
+    }
+    admitted
+        .map(|node| AdmittedMember { node, replaced, is_voter: false, key_warnings: Vec::new() })
+        .ok_or(AdmitError::TimedOut)
+}
+
+/// Checks that the volume with `incarnation` answers at `address`, so that no former holder of the address runs there.
+async fn check_holder(config: &ClientConfig, address: &str, incarnation: Incarnation) -> Result<(), AdmitError> {
+    let elsewhere = || AdmitError::NotAtItsAddress(address.to_owned());
+    match ask(&address.parse().map_err(|_| elsewhere())?, &config.credentials, config.cluster).await {
+        Ok(InquiryResponse::Empty(empty)) if empty.incarnation == incarnation => Ok(()),
+        Ok(InquiryResponse::Running(running)) if running.incarnation == incarnation => Ok(()),
+        _ => Err(elsewhere()),
+    }
+}
+
+/// The newest committed configuration that a member reports.
+///
+/// The configuration may be outdated. The leader then refuses its next id, unless that id is still free.
+async fn newest(client: &Client, config: &ClientConfig) -> Option<RunningMember> {
+    let members = client.members();
+    let answers =
+        join_all(members.iter().map(|member| ask(&member.address, &config.credentials, config.cluster))).await;
+    let running = answers.iter().flatten().filter_map(InquiryResponse::running);
+    running.filter(|running| running.is_committed).max_by_key(|running| running.index).cloned()
+}
+
+const PAUSE: Duration = Duration::from_millis(200);

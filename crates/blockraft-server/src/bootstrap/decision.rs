@@ -1,0 +1,130 @@
+//! What an empty member concludes from the answers of the others, without I/O.
+
+use std::collections::BTreeMap;
+
+use blockraft_peers::bootstrap::{BootstrapResponse, Bootstrap, BootstrapDecision};
+use blockraft_types::{Incarnation, NodeId};
+
+use crate::address::listening_for;
+use crate::data_dir::{FORMAT, MemberEntry, NodeFile};
+use crate::bootstrap::inquiry::{InquiryResponse, RunningMember};
+use crate::bootstrap::plan::ClusterPlan;
+use crate::address_file::MemberAddresses;
+
+/// The answers of the other members in one round, by name, or the reason for a missing answer.
+pub(crate) type InquiryRound = BTreeMap<String, Result<InquiryResponse, String>>;
+
+/// The next step of an empty member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum BootstrapStep {
+    /// Format the data directory.
+    Format(NodeFile, MemberAddresses),
+    /// The cluster exists without this volume. Wait for an operator.
+    AwaitAdmission(RunningMember),
+    /// Ask again. The text names the members that hold up a new cluster, if any.
+    AwaitMembers(String),
+}
+
+/// The state of an empty member.
+#[derive(Debug)]
+pub(crate) struct BootstrapDecider<'a> {
+    plan: &'a ClusterPlan,
+    incarnation: Incarnation,
+    founding: Bootstrap<String>,
+    /// Why this member takes part in no bootstrap.
+    pub(crate) veto: Option<String>,
+}
+
+impl<'a> BootstrapDecider<'a> {
+    pub(crate) fn new(plan: &'a ClusterPlan, incarnation: Incarnation) -> Self {
+        let founding = Bootstrap::new(plan.name.clone(), incarnation, plan.members.keys().cloned().collect());
+        Self { plan, incarnation, founding, veto: None }
+    }
+
+    /// Takes a round, which must have begun after the end of the previous round.
+    pub(crate) fn decide(&mut self, round: &InquiryRound) -> BootstrapStep {
+        let running = |name: &String| round.get(name)?.as_ref().ok()?.running();
+        let found = |name: &String| match running(name) {
+            Some(running) => Some(BootstrapResponse::Running { names_us: self.identity_in(running).is_some() }),
+            None => self.incarnation_of(name, round).ok().map(BootstrapResponse::Empty),
+        };
+        let found = round.keys().filter_map(|name| Some((name.clone(), found(name)?))).collect();
+        match self.founding.decide(&found) {
+            BootstrapDecision::Join(name) => {
+                running(&name).and_then(|running| self.identity_in(running)).expect("that answer names this volume")
+            }
+            BootstrapDecision::AwaitAdmission => {
+                let newest = round.keys().filter_map(running).max_by_key(|running| running.index);
+                BootstrapStep::AwaitAdmission(newest.expect("a member runs").clone())
+            }
+            BootstrapDecision::Found(founders) if self.has_usual_size() && self.veto.is_none() => {
+                let addresses: MemberAddresses = (1..).map(NodeId).zip(self.plan.members.values().cloned()).collect();
+                let genesis = addresses.iter().zip(founders.into_values()).map(|((node, address), incarnation)| {
+                    MemberEntry { node: *node, incarnation, address: listening_for(address) }
+                });
+                self.format(NodeId(1), genesis.collect(), addresses)
+            }
+            BootstrapDecision::Found(_) => BootstrapStep::AwaitMembers(self.obstacles(round, &[])),
+            BootstrapDecision::AwaitMembers { copies } => BootstrapStep::AwaitMembers(self.obstacles(round, &copies)),
+        }
+    }
+
+    /// The identity that the first configuration, or a committed one, has for this volume.
+    pub(crate) fn identity_in(&self, running: &RunningMember) -> Option<BootstrapStep> {
+        let founder =
+            running.genesis.iter().find(|member| member.incarnation == self.incarnation).map(|member| member.node);
+        let node = founder.or(running.member(self.incarnation).map(|member| member.node))?;
+        Some(self.format(node, running.genesis.clone(), running.addresses()))
+    }
+
+    fn format(&self, node: NodeId, mut members: Vec<MemberEntry>, mut addresses: MemberAddresses) -> BootstrapStep {
+        let listen = listening_for(&self.plan.address);
+        let mut joined = Some(listen);
+        if let Some(founder) = members.iter_mut().find(|member| member.node == node) {
+            (founder.address, joined) = (listen, None);
+        }
+        addresses.insert(node, self.plan.address.clone());
+        let (cluster, incarnation) = (self.plan.secret.cluster(), self.incarnation);
+        BootstrapStep::Format(NodeFile { format: FORMAT, cluster, node, incarnation, joined, members }, addresses)
+    }
+
+    fn has_usual_size(&self) -> bool {
+        matches!(self.plan.members.len(), 1 | 3 | 5 | 7)
+    }
+
+    /// What holds up a new cluster.
+    fn obstacles(&self, round: &InquiryRound, copies: &[String]) -> String {
+        let mut obstacles = Vec::new();
+        for name in self.plan.members.keys() {
+            if copies.contains(name) {
+                obstacles.push(format!("{name}: has a copy of another member's volume; empty the copy"));
+            } else if let Err(obstacle) = self.incarnation_of(name, round) {
+                obstacles.push(format!("{name}: {obstacle}"));
+            }
+        }
+        if !self.has_usual_size() {
+            obstacles.push(format!("a new cluster has 1, 3, 5 or 7 members, not {}", self.plan.members.len()));
+        }
+        obstacles.join("; ")
+    }
+
+    fn incarnation_of(&self, name: &str, round: &InquiryRound) -> Result<Incarnation, String> {
+        match round.get(name) {
+            _ if name == self.plan.name => self.veto.clone().map_or(Ok(self.incarnation), Err),
+            Some(Ok(InquiryResponse::Empty(empty))) if empty.name != name => {
+                Err(format!("{} answers at that address", empty.name))
+            }
+            Some(Ok(InquiryResponse::Empty(empty))) if empty.listed != self.plan.listed() => {
+                let listed: Vec<String> =
+                    empty.listed.iter().map(|(name, address)| format!("{name}={address}")).collect();
+                Err(format!("has another list of members ({})", listed.join(",")))
+            }
+            Some(Ok(InquiryResponse::Empty(empty))) => empty.veto.clone().map_or(Ok(empty.incarnation), Err),
+            Some(Err(trouble)) => Err(trouble.clone()),
+            Some(Ok(InquiryResponse::Running(_))) | None => Err("is not known to be empty".to_owned()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,159 @@
+//! The question "who are you?", which empty and running members answer on the lane for native clients.
+//!
+//! Answers are TOML, so that later releases can add fields.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use anyhow::{Context, anyhow};
+use blockraft_node::{ActiveMembership, Node, MembershipStatus};
+use blockraft_transport::PeerAddress;
+use blockraft_transport_quic::{ClientConnection, ConnectError, Credentials};
+use blockraft_types::{ClusterId, Incarnation, NodeId};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use crate::data_dir::{DataDir, MemberEntry, hex};
+use crate::bootstrap::volume::MemberVolume;
+use crate::address_file::{self, MemberAddresses};
+
+/// A member's answer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum InquiryResponse {
+    Empty(EmptyMember),
+    Running(RunningMember),
+}
+
+/// A member without a data directory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct EmptyMember {
+    pub(crate) name: String,
+    #[serde(with = "hex")]
+    pub(crate) incarnation: Incarnation,
+    /// The addresses in the member's plan, by name.
+    pub(crate) listed: BTreeMap<String, String>,
+    /// Why the member takes part in no bootstrap.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) veto: Option<String>,
+}
+
+/// A member with a data directory, and its configuration in force.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct RunningMember {
+    #[serde(with = "hex")]
+    pub(crate) incarnation: Incarnation,
+    /// The log index of the configuration.
+    pub(crate) index: u64,
+    pub(crate) is_committed: bool,
+    pub(crate) next_id: NodeId,
+    pub(crate) genesis: Vec<MemberEntry>,
+    pub(crate) members: Vec<KnownMember>,
+    /// The addresses in the member's plan, by name. Empty without a plan.
+    #[serde(default)]
+    pub(crate) listed: BTreeMap<String, String>,
+}
+
+/// A member of a configuration.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct KnownMember {
+    pub(crate) node: NodeId,
+    #[serde(with = "hex")]
+    pub(crate) incarnation: Incarnation,
+    /// Whether the member votes, with no change of voters under way.
+    pub(crate) is_voter: bool,
+    pub(crate) address: Option<String>,
+}
+
+impl RunningMember {
+    pub(crate) fn addresses(&self) -> MemberAddresses {
+        self.members.iter().filter_map(|member| Some((member.node, member.address.as_ref()?.parse().ok()?))).collect()
+    }
+
+    /// The member with this incarnation, if the configuration is committed.
+    pub(crate) fn member(&self, incarnation: Incarnation) -> Option<&KnownMember> {
+        self.members.iter().find(|member| self.is_committed && member.incarnation == incarnation)
+    }
+
+    /// The members that have `address`.
+    pub(crate) fn at(&self, address: &str) -> impl Iterator<Item = &KnownMember> {
+        self.members
+            .iter()
+            .filter(move |member| member.address.as_ref().is_some_and(|own| own.eq_ignore_ascii_case(address)))
+    }
+}
+
+impl InquiryResponse {
+    pub(crate) fn encode(&self) -> Option<Bytes> {
+        toml::to_string(self).ok().map(Bytes::from)
+    }
+
+    pub(crate) const fn running(&self) -> Option<&RunningMember> {
+        match self {
+            Self::Running(running) => Some(running),
+            Self::Empty(_) => None,
+        }
+    }
+}
+
+/// Asks the member at `address`.
+pub(crate) async fn ask(
+    address: &PeerAddress,
+    credentials: &Credentials,
+    cluster: ClusterId,
+) -> Result<InquiryResponse, anyhow::Error> {
+    // Connecting has its own timeouts, which allow for a slow lookup and for several addresses.
+    let connection = ClientConnection::connect(address, credentials, cluster).await.map_err(|error| match error {
+        ConnectError::Handshake { .. } => anyhow!(error).context("no handshake; compare the secrets and the clocks"),
+        _ => anyhow!(error),
+    })?;
+    let answered = timeout(ANSWER_TIMEOUT, connection.request(Bytes::from_static(QUESTION), Bytes::new())).await;
+    connection.close().await;
+    let answered = answered.ok().with_context(|| format!("no answer from {address} in time"))?;
+    toml::from_slice(&answered?.0)
+        .ok()
+        .with_context(|| format!("the response from {address} is unreadable: is it a blockraft node?"))
+}
+
+/// Answers for a running node, if the head of a request is the question.
+///
+/// The function runs in the loop that accepts all native requests, so it reads no file.
+pub(crate) fn answerer(
+    directory: &DataDir,
+    node: &Node,
+    pending_addresses: watch::Receiver<MemberAddresses>,
+) -> impl Fn(&[u8]) -> Option<Bytes> + Send + use<> {
+    let (path, file, memberships) = (directory.path().to_owned(), directory.identity.clone(), node.memberships());
+    // An unreadable plan has stopped the start of a member that has one.
+    let listed = MemberVolume::listed_around(&path).unwrap_or_default();
+    move |head| {
+        if head != QUESTION {
+            return None;
+        }
+        let ActiveMembership { membership, standing, index, .. } = memberships.borrow().clone();
+        let addresses = address_file::of_members_with(pending_addresses.borrow().clone(), &file, &membership);
+        let known = |(node, incarnation)| KnownMember {
+            node,
+            incarnation,
+            is_voter: membership.is_voter(node) && !membership.is_joint(),
+            address: addresses.get(&node).map(ToString::to_string),
+        };
+        let running = RunningMember {
+            incarnation: file.incarnation,
+            index: index.0,
+            is_committed: standing == MembershipStatus::Committed,
+            next_id: membership.next_id(),
+            genesis: file.members.clone(),
+            members: membership.members().map(known).collect(),
+            listed: listed.clone(),
+        };
+        InquiryResponse::Running(running).encode()
+    }
+}
+
+/// The head of the request.
+pub(crate) const QUESTION: &[u8] = b"blockraft inquiry 1";
+
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);

@@ -1,0 +1,125 @@
+//! Replicates the members' names, so that a member is named even if it is down and no running member lists it.
+//!
+//! The reference `blockraft/member/ID` has the name as its record.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use blockraft_catalog::{Reserved, ReferenceTarget};
+use blockraft_client::Client;
+use blockraft_node::{Consistency, Node};
+use blockraft_protocol::health::NodeNames;
+use blockraft_types::{Membership, NodeId};
+use tokio::sync::watch;
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+use tracing::debug;
+
+use crate::bootstrap::names::MemberNames;
+use crate::own_references::{self, ReferenceListing};
+
+/// The names in the catalog of any one member. Needs no quorum, and is empty if no member responds quickly.
+pub async fn recorded_names(client: &Client) -> NodeNames {
+    let read = own_references::list_through(client, PREFIX, blockraft_client::Consistency::Local);
+    let listing = timeout(READ_TIMEOUT, Box::pin(read)).await.ok().and_then(Result::ok);
+    decode(&listing.unwrap_or_default())
+}
+
+/// Records the names in this member's list, and keeps `shown` up to date, until the node stops.
+pub(crate) async fn keep(node: Node, data_dir: PathBuf, shown: watch::Sender<BTreeMap<NodeId, String>>) {
+    let (mut listed, mut listed_for) = (MemberNames::default(), None);
+    loop {
+        // A replacement gives a name another id.
+        let membership = node.memberships().borrow().membership.clone();
+        if listed_for.as_ref() != Some(&membership) {
+            let (data_dir, current) = (data_dir.clone(), membership.clone());
+            if let Ok(Ok(names)) = spawn_blocking(move || MemberNames::read(&data_dir, &current)).await {
+                (listed, listed_for) = (names, Some(membership.clone()));
+            }
+        }
+        if let Ok(listing) = own_references::list(&node, PREFIX, Consistency::Local).await {
+            let mut names = listed.clone();
+            names.complete(&decode(&listing), |id| membership.incarnation(id).is_some());
+            shown.send_replace(names.unique().iter().map(|(id, name)| (id, name.to_owned())).collect());
+            // A write waits for a quorum, and must not keep the names from being shown.
+            if let Ok(Err(error)) = timeout(WRITE_TIMEOUT, record(&node, &membership, &listed, &listing)).await {
+                debug!(%error, "member_names_not_recorded");
+            }
+        }
+        let mut memberships = node.memberships();
+        let changed = memberships.wait_for(|now| now.membership != membership);
+        if let Ok(false) = timeout(INTERVAL, async { changed.await.is_ok() }).await {
+            // The node is stopping.
+            sleep(INTERVAL).await;
+        }
+    }
+}
+
+/// Only a member itself replaces its record, so members whose lists differ don't overwrite each other for ever.
+async fn record(
+    node: &Node,
+    membership: &Membership,
+    listed: &MemberNames,
+    listing: &ReferenceListing,
+) -> Result<(), anyhow::Error> {
+    let own = node.status().node();
+    // A new member first replays the configurations from before its admission.
+    if node.current_leader().is_none() || membership.incarnation(own).is_none() {
+        return Ok(());
+    }
+    for (id, name) in listed.unique().iter() {
+        let key = id.to_string();
+        // A name that is too long for a record is known only from the lists.
+        if let Ok(target) = ReferenceTarget::of_record(&name)
+            && (id == own || !listing.contains_key(&key))
+        {
+            own_references::set(node, PREFIX, listing, &key, Some(target)).await?;
+        }
+    }
+    own_references::delete_those_of_removed(node, PREFIX, listing).await
+}
+
+/// Skips records that commands would read as an id, or that could disturb a terminal.
+fn decode(listing: &ReferenceListing) -> NodeNames {
+    let is_name = |name: &String| !name.is_empty() && name.parse::<u64>().is_err() && !name.contains(char::is_control);
+    let named = |(id, target): (&String, &ReferenceTarget)| {
+        Some((NodeId(id.parse().ok()?), target.record::<String>().ok().filter(is_name)?))
+    };
+    listing.iter().filter_map(named).collect()
+}
+
+const PREFIX: &str = Reserved::MemberName.prefix();
+
+const INTERVAL: Duration = Duration::from_secs(1);
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[cfg(test)]
+mod tests {
+    use blockraft_catalog::ReferenceTarget;
+    use blockraft_test_inputs::check_parser;
+    use blockraft_types::NodeId;
+
+    use super::decode;
+
+    const DB_3: &[u8] = b"\x01\x55\x00\x06\x01\x04db-3";
+
+    #[test]
+    fn a_name_record_has_its_golden_bytes() {
+        let target = ReferenceTarget::of_record(&"db-3").unwrap();
+        assert_eq!(Vec::from(target.clone()), DB_3);
+        assert_eq!(decode(&[("4".to_owned(), target)].into()).label(NodeId(4)), "db-3 (node 4)");
+    }
+
+    #[test]
+    fn mutated_name_records_give_no_id_and_no_control_character() {
+        check_parser(&[DB_3], |bytes| {
+            let Ok(target) = ReferenceTarget::try_from(bytes.to_vec()) else { return false };
+            let names = decode(&[("4".to_owned(), target)].into());
+            let Some(name) = names.get(NodeId(4)) else { return false };
+            assert!(name.parse::<u64>().is_err() && !name.contains(char::is_control));
+            true
+        });
+    }
+}

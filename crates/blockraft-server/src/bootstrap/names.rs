@@ -1,0 +1,118 @@
+//! The names of members that start with a secret.
+//!
+//! A member's list gives each name an address, and its configuration gives that address an id. So a name follows
+//! replacements, and one member can tell the names of all. Replicated records name the members that the lists miss.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use blockraft_client::ClientConfig;
+use blockraft_protocol::health::NodeNames;
+use blockraft_transport::PeerAddress;
+use blockraft_types::{Membership, NodeId};
+use futures::future::join_all;
+
+use crate::data_dir::NodeFile;
+use crate::bootstrap::inquiry::{InquiryResponse, ask};
+use crate::bootstrap::volume::MemberVolume;
+use crate::address_file::{self, MemberAddresses};
+
+/// The names in the members' lists, in lower case. Lists that differ can give a name several meanings.
+#[derive(Clone, Debug, Default)]
+pub struct MemberNames(BTreeMap<String, NameMatches>);
+
+#[derive(Clone, Debug, Default)]
+struct NameMatches {
+    nodes: BTreeSet<NodeId>,
+    addresses: BTreeSet<String>,
+}
+
+impl MemberNames {
+    /// Asks the members of `config`. Those that don't answer, or have no list, add nothing.
+    pub async fn ask(config: &ClientConfig) -> Self {
+        let asking = config.members.iter().map(|member| ask(&member.address, &config.credentials, config.cluster));
+        let answers = join_all(asking).await;
+        let running = || answers.iter().flatten().filter_map(InquiryResponse::running);
+        let mut names = Self::default();
+        let Some(newest) = running().max_by_key(|running| running.index) else { return names };
+        for running in running() {
+            let mut addresses = running.addresses();
+            // A member that lags still knows the id from before a replacement.
+            addresses.retain(|node, _| newest.members.iter().any(|member| member.node == *node));
+            names.add(&running.listed, &addresses);
+        }
+        names
+    }
+
+    /// Reads the names on the volume around a data directory whose configuration is `membership`.
+    ///
+    /// # Errors
+    /// A file can't be read.
+    pub fn read(data_dir: &Path, membership: &Membership) -> Result<Self, anyhow::Error> {
+        let addresses = address_file::of_members(data_dir, &NodeFile::read(data_dir)?, membership);
+        let mut names = Self::default();
+        names.add(&MemberVolume::listed_around(data_dir)?, &addresses);
+        Ok(names)
+    }
+
+    fn add(&mut self, listed: &BTreeMap<String, String>, addresses: &MemberAddresses) {
+        // Commands read a number as an id, which may be that of another member.
+        for (name, address) in listed.iter().filter(|(name, _)| name.parse::<u64>().is_err()) {
+            let holders = addresses.iter().filter(|(_, held)| held.as_str().eq_ignore_ascii_case(address));
+            let meanings = self.0.entry(name.clone()).or_default();
+            meanings.nodes.extend(holders.map(|(node, _)| *node));
+            meanings.addresses.insert(address.clone());
+        }
+    }
+
+    /// Adds the `recorded` names of the members that no list names. The lists are newer, so their names keep their meaning.
+    pub fn complete(&mut self, recorded: &NodeNames, is_member: impl Fn(NodeId) -> bool) {
+        let is_listed = |(node, name)| self.members().any(|listed| listed.0 == name || listed.1 == node);
+        let missing: Vec<_> = recorded.iter().filter(|it| is_member(it.0) && !is_listed(*it)).collect();
+        for (node, name) in missing {
+            self.0.entry(name.to_owned()).or_default().nodes.insert(node);
+        }
+    }
+
+    /// The members that have a name to themselves.
+    #[must_use]
+    pub fn unique(&self) -> NodeNames {
+        self.members().filter_map(|(_, node)| Some((node, self.of(node)?.to_owned()))).collect()
+    }
+
+    /// Each name with each member that it stands for.
+    pub fn members(&self) -> impl Iterator<Item = (&str, NodeId)> {
+        self.0.iter().flat_map(|(name, meanings)| meanings.nodes.iter().map(move |node| (name.as_str(), *node)))
+    }
+
+    /// A name that stands for `node` alone.
+    #[must_use]
+    pub fn of(&self, node: NodeId) -> Option<&str> {
+        self.0.iter().find(|(_, meanings)| meanings.nodes.iter().eq([&node])).map(|(name, _)| name.as_str())
+    }
+
+    /// The addresses that are listed under `name`, with or without a member there.
+    #[must_use]
+    pub fn addresses(&self, name: &str) -> Vec<PeerAddress> {
+        let listed = self.0.get(name).into_iter().flat_map(|meanings| &meanings.addresses);
+        listed.filter_map(|address| address.parse().ok()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use blockraft_types::NodeId;
+
+    use super::MemberNames;
+
+    #[test]
+    fn records_name_only_the_members_that_the_lists_miss() {
+        let mut names = MemberNames::default();
+        let listed = [("a".to_owned(), "a:1".to_owned()), ("b".to_owned(), "moved:1".to_owned())].into();
+        names.add(&listed, &[(NodeId(1), "a:1".parse().unwrap())].into());
+        let recorded = [(1, "renamed"), (2, "b"), (3, "a"), (4, "twice"), (5, "twice"), (6, "removed")];
+        let recorded = recorded.into_iter().map(|(node, name)| (NodeId(node), name.to_owned())).collect();
+        names.complete(&recorded, |node| node != NodeId(6));
+        assert_eq!(names.unique().iter().collect::<Vec<_>>(), [(NodeId(1), "a"), (NodeId(2), "b")]);
+    }
+}

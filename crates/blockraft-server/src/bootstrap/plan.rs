@@ -1,0 +1,103 @@
+//! What a member knows before its first start: its name, the members' addresses and the secret.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use blockraft_transport::PeerAddress;
+use thiserror::Error;
+
+use crate::address::{self, AddressError, ip_of, is_dialable};
+use crate::bootstrap::secret::ClusterSecret;
+
+/// A member's name, the addresses of all members, and the cluster's secret.
+#[derive(Clone, Debug)]
+pub struct ClusterPlan {
+    pub(crate) name: String,
+    pub(crate) address: PeerAddress,
+    /// A new cluster numbers its members in the order of their names.
+    pub(crate) members: BTreeMap<String, PeerAddress>,
+    pub(crate) secret: ClusterSecret,
+    pub(crate) host_state: Option<PathBuf>,
+}
+
+/// Why a list of members can't be used.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum PlanError {
+    /// An entry has no valid address.
+    #[error("invalid member {0:?}")]
+    Address(String, #[source] AddressError),
+    /// Other machines can't reach the address of an entry.
+    #[error("the others can't reach the member {0:?}: name its own address and port")]
+    NotDialable(String),
+    /// An entry has no name.
+    #[error("the member {0:?} needs a name: write NAME=HOST:PORT")]
+    Unnamed(String),
+    /// Two entries have this name or address.
+    #[error("{0} is listed twice: write NAME=HOST:PORT, with another name and address for each member")]
+    Repeated(String),
+    /// The member's own name is not listed.
+    #[error("the name {name:?} is not among the members ({})", listed.join(", "))]
+    #[non_exhaustive]
+    NotListed {
+        /// The member's name.
+        name: String,
+        /// The listed names.
+        listed: Vec<String>,
+    },
+}
+
+impl ClusterPlan {
+    /// The plan of the member `name`.
+    ///
+    /// `members` lists `NAME=HOST:PORT` for each member, in any order, separated by commas or white space. Without
+    /// `NAME=`, a member is named like its host up to the first dot. The case of letters doesn't matter.
+    ///
+    /// # Errors
+    /// See [`PlanError`].
+    pub fn new(name: &str, members: &str, secret: ClusterSecret) -> Result<Self, PlanError> {
+        let text = members.to_lowercase().split('=').map(str::trim).collect::<Vec<_>>().join("=");
+        let mut members = BTreeMap::new();
+        for entry in text
+            .split(|letter: char| matches!(letter, ',' | '"') || letter.is_whitespace())
+            .filter(|entry| !entry.is_empty())
+        {
+            let (name, address) = parse_entry(entry)?;
+            if members.values().any(|other| *other == address) {
+                return Err(PlanError::Repeated(address.to_string()));
+            }
+            if members.insert(name.clone(), address).is_some() {
+                return Err(PlanError::Repeated(name));
+            }
+        }
+        let name = name.trim().trim_matches('"').to_lowercase();
+        match members.get(&name).cloned() {
+            Some(address) => Ok(Self { name, address, members, secret, host_state: None }),
+            None => Err(PlanError::NotListed { name, listed: members.into_keys().collect() }),
+        }
+    }
+
+    /// Records in `dir`, which must be outside the volume, that this host has run a member of the cluster.
+    ///
+    /// On an empty or unmounted volume, the member then waits for admission, and never bootstraps the cluster again.
+    #[must_use]
+    pub fn with_host_state(self, dir: impl Into<PathBuf>) -> Self {
+        Self { host_state: Some(dir.into()), ..self }
+    }
+
+    /// The members' addresses as text, by name.
+    pub(crate) fn listed(&self) -> BTreeMap<String, String> {
+        self.members.iter().map(|(name, address)| (name.clone(), address.to_string())).collect()
+    }
+}
+
+fn parse_entry(entry: &str) -> Result<(String, PeerAddress), PlanError> {
+    let (name, text) = entry.split_once('=').map_or((None, entry), |(name, text)| (Some(name), text));
+    let address = address::parse(text).map_err(|source| PlanError::Address(entry.to_owned(), source))?;
+    if !is_dialable(&address) {
+        return Err(PlanError::NotDialable(entry.to_owned()));
+    }
+    let host = text.split(['.', ':']).next().filter(|_| ip_of(&address).is_none());
+    let name = name.or(host).filter(|name| !name.is_empty()).ok_or_else(|| PlanError::Unnamed(entry.to_owned()))?;
+    Ok((name.to_owned(), address))
+}

@@ -1,0 +1,85 @@
+//! Evidence that an empty member's cluster already exists, which forbids a bootstrap.
+//!
+//! The listed members can't supply it if the list is incomplete, or if all their volumes are unmounted.
+
+use core::time::Duration;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use blockraft_transport_quic::{QuicLimits, QuicTransport, Refusal};
+use tokio::time::{Instant, sleep};
+
+use crate::durable_file;
+use crate::file_access::is_present;
+use crate::bootstrap::plan::ClusterPlan;
+
+/// Why this member must not take part in a bootstrap, with advice. `unfinished` is its unfinished data directory.
+pub(crate) fn find(unfinished: &Path, plan: &ClusterPlan) -> Result<Option<String>, anyhow::Error> {
+    let exists = |file: &Path| is_present(file).with_context(|| format!("reading {}", file.display()));
+    let file = unfinished.join(DIALLED);
+    if exists(&file)? {
+        return Ok(Some(format!(
+            "members of an existing cluster have connected to {}, but aren't listed. Restart with the complete list in \
+             --members. To bootstrap a new cluster instead, stop those members permanently, delete {}, and restart",
+            plan.address,
+            file.display()
+        )));
+    }
+    let Some(file) = host_record(plan) else { return Ok(None) };
+    Ok(exists(&file)?.then(|| {
+        format!(
+            "this host has run a member of the cluster, but the volume is empty. Mount it, and restart. If all volumes \
+             are lost, restore a backup. To bootstrap an empty cluster instead, use a new secret, or delete {} and restart",
+            file.display()
+        )
+    }))
+}
+
+/// Records outside the volume that this host runs a member, if the plan names a place for that.
+pub(crate) fn record_host(plan: &ClusterPlan) -> Result<(), anyhow::Error> {
+    let Some((dir, file)) = plan.host_state.as_ref().zip(host_record(plan)) else { return Ok(()) };
+    let write = || {
+        if is_present(&file)? {
+            return Ok(());
+        }
+        fs::create_dir_all(dir)?;
+        durable_file::replace(&file, b"")
+    };
+    write().with_context(|| format!("writing {}; the host state needs a writable directory", file.display()))
+}
+
+/// An empty file for each cluster.
+fn host_record(plan: &ClusterPlan) -> Option<PathBuf> {
+    Some(plan.host_state.as_ref()?.join(format!("member-of-{}", plan.secret.cluster())))
+}
+
+/// Whether a member of an existing cluster dials `endpoint`, which has a member's id and no wire version.
+///
+/// Members keep dialling a peer that they have lost. They hang up on the id 0 without a trace, hence the member's id.
+pub(crate) async fn is_dialled(endpoint: &QuicTransport) -> bool {
+    let deadline = Instant::now() + QuicLimits::default().dial_pause_max + UNANSWERED_DIAL_TAIL;
+    // Both need a certificate of the cluster. The first is a dial for this id, and the second for another one.
+    let is_by_member = |refusal: &Refusal| matches!(refusal, Refusal::NoCommonVersion | Refusal::UnexpectedNode);
+    while !endpoint.refusals().iter().any(|(refusal, count)| is_by_member(refusal) && *count > 0) {
+        if Instant::now() >= deadline {
+            return false;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    true
+}
+
+/// Keeps the result of [`is_dialled`], since the members may be down at the next start.
+pub(crate) fn record_dial(unfinished: &Path) -> Result<(), anyhow::Error> {
+    let file = unfinished.join(DIALLED);
+    durable_file::replace(&file, b"").with_context(|| format!("writing {}", file.display()))
+}
+
+/// An empty file in the unfinished data directory.
+const DIALLED: &str = "cluster-exists";
+
+/// The time from the last datagram of an unanswered dial until its timeout, and a margin for the next handshake.
+const UNANSWERED_DIAL_TAIL: Duration = Duration::from_millis(2_500);
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -1,0 +1,336 @@
+//! The files beside the data directory of a member that starts with a secret.
+//!
+//! ```text
+//! node/                          the data directory; `node-1/` after a restore
+//! plan.toml                      the member's name and the list of members, as of the last start
+//! client/                        the folder of the client `admin`, which follows the membership
+//! ca.pem ca.key cluster.toml     the authority, as in the folder that `init` makes
+//! ```
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use anyhow::{Context, ensure};
+use blockraft_client::{ClientConfig, MemberAddress};
+use blockraft_input::shell::ShellCommand;
+use blockraft_node::Node;
+use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+use tracing::{info, warn};
+
+use crate::bootstrap_record::BootstrapRecord;
+use crate::certificates::{ADMIN_FOLDER, AUTHORITY_CERTIFICATE, AUTHORITY_KEY, CaDirectory, BIRTH, leads_back};
+use crate::data_dir::{DataDir, FORMAT, NodeFile, read_credentials};
+use crate::error::{ErrorKind, OrKind, ServerError};
+use crate::file_access::{is_present, with_owner};
+use crate::bootstrap::plan::ClusterPlan;
+use crate::bootstrap::secret::ClusterSecret;
+use crate::location::{self, ON_VOLUME};
+use crate::shown_certificate::{INVALID_CHECK_INTERVAL, RENEWAL_DAYS, is_from_the_future};
+use crate::address_file::MemberAddresses;
+use crate::{durable_file, address_file};
+
+/// The folder of a member.
+#[derive(Clone, Debug)]
+pub(crate) struct MemberVolume(PathBuf);
+
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+struct PlanFile {
+    format: u32,
+    name: String,
+    members: BTreeMap<String, String>,
+}
+
+impl MemberVolume {
+    pub(crate) fn at(path: &Path) -> Self {
+        Self(path.to_owned())
+    }
+
+    /// Checks that a data directory belongs to `plan`, and takes over a newer authority and changed addresses.
+    pub(crate) fn around(directory: &mut DataDir, plan: &ClusterPlan) -> Result<Self, ServerError> {
+        let (volume, last) = Self::checked(directory.path(), &directory.identity, plan)?;
+        volume.update(directory, plan, last).or_kind(ErrorKind::Storage)?;
+        Ok(volume)
+    }
+
+    /// Checks that the data directory at `path` belongs to `plan`, without a lock or a change.
+    pub(crate) fn check(path: &Path, plan: &ClusterPlan) -> Result<(), ServerError> {
+        Self::checked(path, &NodeFile::read(path).or_kind(ErrorKind::Storage)?, plan).map(drop)
+    }
+
+    fn checked(path: &Path, file: &NodeFile, plan: &ClusterPlan) -> Result<(Self, Option<PlanFile>), ServerError> {
+        let volume = Self::at(path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new(".")));
+        let last = volume.last_plan().or_kind(ErrorKind::Storage)?;
+        check(path, file, plan, last.as_ref()).or_kind(ErrorKind::Configuration)?;
+        Ok((volume, last))
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.0
+    }
+
+    /// The members' addresses by name, at the last start of a data directory. Empty if it had no plan.
+    pub(crate) fn listed_around(data_dir: &Path) -> Result<BTreeMap<String, String>, anyhow::Error> {
+        let Some(volume) = location::around(data_dir).map(Self) else { return Ok(BTreeMap::new()) };
+        Ok(volume.last_plan()?.map(|plan| plan.members).unwrap_or_default())
+    }
+
+    /// Whether a member has started on this volume with a member list.
+    pub(crate) fn has_plan(&self) -> bool {
+        !matches!(self.last_plan(), Ok(None))
+    }
+
+    fn last_plan(&self) -> Result<Option<PlanFile>, anyhow::Error> {
+        let path = self.0.join(PLAN);
+        let attempt = || format!("reading {}", path.display());
+        match fs::read_to_string(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            text => toml::from_str(&text.map_err(|error| with_owner(&path, error)).with_context(attempt)?)
+                .map(Some)
+                .with_context(attempt),
+        }
+    }
+
+    /// Forgets the name of a data directory that is gone.
+    pub(crate) fn forget_plan(&self) -> io::Result<()> {
+        durable_file::remove(&self.0.join(PLAN))
+    }
+
+    fn update(&self, directory: &mut DataDir, plan: &ClusterPlan, last: Option<PlanFile>) -> Result<(), anyhow::Error> {
+        let file = directory.identity.clone();
+        let secret = self.take_authority(&file, &plan.secret)?;
+        // Before the node listens: after a restart, an operator expects that the old authority isn't trusted.
+        let trusted = secret.authority.certificate_pem();
+        if directory.credentials.authority_pem != trusted && !leads_back(&directory.credentials, trusted)? {
+            CaDirectory::open(&self.0)?.renew_node(directory.path())?;
+            directory.credentials = read_credentials(directory.path())?;
+        }
+        let mut addresses = match ClientConfig::load(&self.0.join(ADMIN_FOLDER)) {
+            Ok(client) if client.cluster == file.cluster => {
+                client.members.into_iter().map(|member| (member.node, member.address)).collect()
+            }
+            _ => address_file::of_members(directory.path(), &file, &file.genesis()),
+        };
+        let now = PlanFile { format: FORMAT, name: plan.name.clone(), members: plan.listed() };
+        if last.as_ref() != Some(&now) {
+            let mut moved = MemberAddresses::new();
+            for (name, old) in last.iter().flat_map(|last| &last.members) {
+                let new = plan.members.get(name).filter(|new| new.as_str() != old);
+                let node = addresses.iter().rfind(|(_, address)| address.as_str() == old).map(|(node, _)| *node);
+                if let Some((node, new)) = node.zip(new) {
+                    info!(node = node.0, old, %new, "member_listed_at_new_address");
+                    moved.insert(node, new.clone());
+                }
+            }
+            moved.insert(file.node, plan.address.clone());
+            address_file::tell(directory.path(), &moved)?;
+            directory.identity = NodeFile::read(directory.path())?;
+            durable_file::replace_toml(&self.0.join(PLAN), &now)?;
+            addresses.extend(moved);
+        }
+        addresses.entry(file.node).or_insert_with(|| plan.address.clone());
+        self.provide_client(&secret, &addresses);
+        Ok(())
+    }
+
+    /// Writes the authority of `secret` unless the volume has a later one, and returns the volume's authority.
+    fn take_authority(&self, file: &NodeFile, secret: &ClusterSecret) -> Result<ClusterSecret, anyhow::Error> {
+        let birth = BootstrapRecord { format: FORMAT, cluster: file.cluster, members: file.members.clone() };
+        // Missing or damaged files are replaced below. Unreadable ones may hold a later CA than the secret.
+        for path in [BIRTH, AUTHORITY_CERTIFICATE, AUTHORITY_KEY].map(|name| self.0.join(name)) {
+            if is_present(&path)? {
+                let read = fs::read(&path).map_err(|error| with_owner(&path, error));
+                read.with_context(|| format!("reading {}", path.display()))?;
+            }
+        }
+        let kept = CaDirectory::open(&self.0).ok().filter(|kept| kept.birth.cluster == file.cluster);
+        if kept.as_ref().is_none_or(|kept| kept.birth != birth) {
+            durable_file::replace_toml(&self.0.join(BIRTH), &birth)?;
+        }
+        let offered = secret.authority.certificate_pem();
+        if let Some(kept) = kept.map(ClusterSecret::of) {
+            if kept.authority.certificate_pem() == offered {
+                return Ok(kept);
+            }
+            if leads_back(&kept.admin()?, offered)? {
+                let advice = format!(
+                    "give all members the output of `{}`",
+                    ShellCommand::new("blockraft secret").option("--ca", self.0.display())
+                );
+                warn!(advice, "secret_has_an_outdated_authority");
+                return Ok(kept);
+            }
+        }
+        for (name, text) in [(AUTHORITY_CERTIFICATE, offered), (AUTHORITY_KEY, &secret.authority.key_pem())] {
+            let path = self.0.join(name);
+            durable_file::replace(&path, text.as_bytes()).with_context(|| format!("writing {}", path.display()))?;
+        }
+        Ok(secret.clone())
+    }
+
+    /// Makes the client's folder, or updates its members. A member runs without the folder too.
+    pub(crate) fn provide_client(&self, secret: &ClusterSecret, addresses: &MemberAddresses) {
+        if let Err(error) = self.write_client(secret, addresses) {
+            warn!(error = format!("{error:#}"), "client_folder_not_updated");
+        }
+    }
+
+    fn write_client(&self, secret: &ClusterSecret, addresses: &MemberAddresses) -> Result<(), anyhow::Error> {
+        let path = self.0.join(ADMIN_FOLDER);
+        if is_present(&path)? {
+            let is_ours = ClientConfig::load(&path)?.cluster == secret.cluster();
+            ensure!(is_ours, "{} belongs to another cluster: remove the folder, and restart", path.display());
+            return self.save_members(addresses);
+        }
+        // No name that an operator would give to a client's folder.
+        let unfinished = path.with_extension("blockraft-part");
+        if is_present(&unfinished)? {
+            fs::remove_dir_all(&unfinished).with_context(|| format!("removing {}", unfinished.display()))?;
+        }
+        ClientConfig::new(secret.cluster(), members(addresses), secret.admin()?).save(&unfinished)?;
+        durable_file::rename(&unfinished, &path).with_context(|| format!("making {}", path.display()))
+    }
+
+    fn save_members(&self, addresses: &MemberAddresses) -> Result<(), anyhow::Error> {
+        let path = self.0.join(ADMIN_FOLDER);
+        let (client, members) = (ClientConfig::load(&path)?, members(addresses));
+        if client.members != members {
+            client.save_members(&path, &members)?;
+        }
+        Ok(())
+    }
+
+    fn renew_client_if_due(&self) -> Result<(), anyhow::Error> {
+        let (path, folder) = (self.0.join(ADMIN_FOLDER), CaDirectory::open(&self.0)?);
+        let held = ClientConfig::load(&path)?.credentials;
+        let is_due = held.validity()?.days_left() < RENEWAL_DAYS || is_from_the_future(&held);
+        if is_due || held.authority_pem != folder.authority().certificate_pem() {
+            folder.renew_client(&path)?;
+        }
+        Ok(())
+    }
+
+    /// Returns once the client's certificate isn't valid yet, as when the clock is set back while the node runs.
+    async fn until_client_is_from_the_future(&self) {
+        loop {
+            sleep(INVALID_CHECK_INTERVAL).await;
+            let path = self.0.join(ADMIN_FOLDER);
+            let check = move || ClientConfig::load(&path).is_ok_and(|client| is_from_the_future(&client.credentials));
+            if matches!(spawn_blocking(check).await, Ok(true)) {
+                return;
+            }
+        }
+    }
+
+    /// After the loss of all listed volumes, a new cluster would form beside the members that aren't listed.
+    fn warn_of_unlisted(&self, addresses: &MemberAddresses) -> Result<(), anyhow::Error> {
+        let listed: Vec<String> = self.last_plan()?.into_iter().flat_map(|plan| plan.members.into_values()).collect();
+        for (node, address) in
+            addresses.iter().filter(|(_, address)| !listed.contains(&address.as_str().to_lowercase()))
+        {
+            let advice = format!("add the member to --members, or run `blockraft members remove {node}` if it is lost");
+            warn!(node = node.0, %address, advice, "member_not_listed");
+        }
+        Ok(())
+    }
+
+    /// Keeps the members and the certificate in the client's folder up to date, until the node stops.
+    pub(crate) async fn keep_client(self, node: Node, data_dir: PathBuf, file: NodeFile) {
+        let mut memberships = node.memberships();
+        loop {
+            let (volume, data_dir, file, membership) =
+                (self.clone(), data_dir.clone(), file.clone(), memberships.borrow_and_update().membership.clone());
+            let updating = spawn_blocking(move || {
+                // A new member first replays the configurations from before its admission.
+                if membership.incarnation(file.node).is_some() {
+                    let addresses = address_file::of_members(&data_dir, &file, &membership);
+                    volume.warn_of_unlisted(&addresses)?;
+                    volume.save_members(&addresses)?;
+                }
+                volume.renew_client_if_due()
+            });
+            if let Ok(Err(error)) = updating.await {
+                warn!(error = format!("{error:#}"), "client_folder_not_updated");
+            }
+            tokio::select! {
+                changed = timeout(RENEWAL_CHECK_INTERVAL, memberships.changed()) => {
+                    if let Ok(Err(_stopped)) = changed {
+                        return;
+                    }
+                }
+                () = self.until_client_is_from_the_future() => {}
+            }
+        }
+    }
+}
+
+fn check(directory: &Path, file: &NodeFile, plan: &ClusterPlan, last: Option<&PlanFile>) -> Result<(), anyhow::Error> {
+    let (path, found, wanted) = (directory.display(), file.cluster, plan.secret.cluster());
+    ensure!(
+        found == wanted,
+        "{path} belongs to cluster {found}, and the secret to cluster {wanted}: use the cluster's own secret, which \
+         `blockraft secret --ca DIR` prints from a folder with ca.key, such as a restored volume"
+    );
+    // The folder of a restored or lone node is a volume too. No other folder may get the authority's key.
+    let is_own = |folder: &Path| last.is_some() || BootstrapRecord::read(folder).is_ok_and(|birth| birth.cluster == found);
+    ensure!(
+        directory.ends_with(ON_VOLUME) || (location::is_lone(directory) && directory.parent().is_some_and(is_own)),
+        "{path} was not made with a secret: start without one, or move the directory to `{ON_VOLUME}` in a folder of its own"
+    );
+    if let Some(PlanFile { name, .. }) = last {
+        ensure!(
+            *name == plan.name,
+            "{path} belongs to the member {name}, not to {}: use that member's own volume, or delete {PLAN} to rename the member",
+            plan.name
+        );
+    }
+    Ok(())
+}
+
+fn members(addresses: &MemberAddresses) -> Vec<MemberAddress> {
+    addresses.iter().map(|(node, address)| MemberAddress { node: *node, address: address.clone() }).collect()
+}
+
+const PLAN: &str = "plan.toml";
+const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(86_400);
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::net::SocketAddr;
+    use std::time::{Duration, SystemTime};
+
+    use blockraft_client::ClientConfig;
+    use blockraft_transport_quic::pki::authority::Validity;
+
+    use super::MemberVolume;
+    use crate::certificates::CaDirectory;
+    use crate::init::{self, InitOptions};
+
+    /// As after one start with a clock that was six years ahead.
+    #[tokio::test(start_paused = true)]
+    async fn a_client_certificate_from_the_future_is_replaced_once() {
+        let temporary = tempfile::tempdir().unwrap();
+        let (dir, addresses) = (temporary.path().join("volume"), vec![SocketAddr::from(([127, 0, 0, 1], 1))]);
+        let client = init::run(InitOptions { dir: dir.clone(), addresses }).unwrap().client_dir;
+        let held = || ClientConfig::load(&client).unwrap().credentials;
+        let in_days = |days: u64| SystemTime::now() + Duration::from_secs(days * 86_400);
+        let (folder, validity) =
+            (CaDirectory::open(&dir).unwrap(), Validity { from: in_days(2_200), until: in_days(4_000) });
+        let early = folder.authority().issue_for(&held().subject().unwrap(), validity).unwrap();
+        fs::write(client.join("client.pem"), &early.certificate_pem).unwrap();
+        fs::write(client.join("client.key"), &early.key_pem).unwrap();
+        assert!(held().check_time().is_err());
+
+        let volume = MemberVolume::at(&dir);
+        volume.until_client_is_from_the_future().await;
+        volume.renew_client_if_due().unwrap();
+        let renewed = held();
+        renewed.check_time().unwrap();
+        volume.renew_client_if_due().unwrap();
+        assert_eq!(held().certificate_pem, renewed.certificate_pem);
+    }
+}

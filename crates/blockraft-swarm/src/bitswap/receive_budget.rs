@@ -1,0 +1,119 @@
+//! The memory for blocks that are arriving.
+//!
+//! A message takes memory as its bytes come, so a slow or silent sender holds little. Once that memory is used up, a
+//! message waits for its whole length in the room for blocks. Thus some messages can always be finished.
+
+use core::time::Duration;
+use std::io;
+use std::sync::Arc;
+
+use futures::AsyncRead;
+use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
+
+use crate::bitswap::liveness::SenderLiveness;
+use crate::bitswap::shared_budget::crowded;
+
+#[derive(Debug)]
+pub(crate) struct ReceiveBudget {
+    blocks_room: Arc<Semaphore>,
+    parts_room: Semaphore,
+    meter: Mutex<ThroughputMeter>,
+}
+
+/// The bytes from all senders, by periods.
+#[derive(Debug)]
+struct ThroughputMeter {
+    begun: Instant,
+    current: usize,
+    last: usize,
+    peak: usize,
+}
+
+impl ReceiveBudget {
+    pub(crate) fn new(blocks_room: Arc<Semaphore>) -> Self {
+        let meter = Mutex::new(ThroughputMeter { begun: Instant::now(), current: 0, last: 0, peak: 0 });
+        Self { blocks_room, parts_room: Semaphore::new(PARTS_ROOM_BYTES), meter }
+    }
+
+    /// Reads to the end, or `length_max` bytes, which must fit into the room for blocks. Returns them with their room.
+    ///
+    /// Fails with `TimedOut` if the sender is silent, and with `ResourceBusy` if others wait for it.
+    pub(crate) async fn read(
+        &self,
+        stream: &mut (impl AsyncRead + Unpin),
+        length_max: usize,
+        pulse: &SenderLiveness,
+    ) -> io::Result<(Vec<u8>, OwnedSemaphorePermit)> {
+        let (_arrival, mut bytes, mut filled) = (pulse.arrival(), Vec::new(), 0);
+        let (mut parts, mut whole) = (Vec::new(), None);
+        while filled == bytes.len() && filled < length_max {
+            let step = FIRST_BYTES.max(4 * filled);
+            let mut length = if length_max < step + step / 2 { length_max } else { step };
+            if let Ok(part) = self.parts_room.try_acquire_many(permits(length - filled)) {
+                parts.push(part);
+            } else {
+                (whole, length) = (Some(self.room(length_max).await?), length_max);
+                parts.clear();
+            }
+            let before = core::mem::replace(&mut bytes, vec![0; length]);
+            let (head, rest) = bytes.split_at_mut(filled);
+            head.copy_from_slice(&before);
+            drop(before);
+            filled += tokio::select! {
+                biased;
+                read = pulse.fill(stream, rest, |part| self.meter.lock().add(part)) => read?,
+                () = self.outstayed(), if whole.is_some() => return Err(io::ErrorKind::ResourceBusy.into()),
+            };
+        }
+        bytes.truncate(filled);
+        bytes.shrink_to_fit();
+        match whole.and_then(|mut whole| whole.split(filled)) {
+            Some(room) => Ok((bytes, room)),
+            None => Ok((bytes, self.room(filled).await?)),
+        }
+    }
+
+    /// Waits for a part of the room for blocks.
+    pub(crate) async fn room(&self, length: usize) -> io::Result<OwnedSemaphorePermit> {
+        Arc::clone(&self.blocks_room).acquire_many_owned(permits(length)).await.map_err(io::Error::other)
+    }
+
+    /// Resolves when others wait for room, although this node's link could carry much more.
+    async fn outstayed(&self) {
+        loop {
+            crowded(&self.blocks_room).await;
+            if self.meter.lock().is_far_below_peak() {
+                return;
+            }
+        }
+    }
+}
+
+impl ThroughputMeter {
+    fn add(&mut self, bytes: usize) {
+        let elapsed = self.begun.elapsed();
+        if PERIOD <= elapsed {
+            self.last = if elapsed < 2 * PERIOD { self.current } else { 0 };
+            (self.begun, self.current) = (Instant::now(), 0);
+        }
+        self.current = self.current.saturating_add(bytes);
+        self.peak = self.peak.max(self.current);
+    }
+
+    fn is_far_below_peak(&mut self) -> bool {
+        self.add(0);
+        self.current.max(self.last) <= self.peak / 4
+    }
+}
+
+pub(crate) const fn permits(length: usize) -> u32 {
+    length as u32 // at most the room
+}
+
+const PARTS_ROOM_BYTES: usize = 32 << 20;
+
+const FIRST_BYTES: usize = 16 << 10;
+
+const PERIOD: Duration = Duration::from_secs(5);

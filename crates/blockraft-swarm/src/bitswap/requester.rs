@@ -1,0 +1,84 @@
+//! Asks a peer for blocks.
+
+use core::fmt;
+use core::time::Duration;
+
+use blockraft_blocks::Cid;
+
+use crate::bitswap::message::{BitswapMessage, Wantlist};
+use crate::bitswap::outbound_stream::OutboundStream;
+use crate::bitswap::peer::BitswapPeer;
+use crate::bitswap::wants::{ReceivedBlock, WantReply, WantType};
+
+/// Why a source sent no block.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum FetchFailure {
+    Absent,
+    /// The source is of no use for now.
+    Failed(String),
+}
+
+/// Asks for a block. With [`WantType::Presence`], the block is asked for only after a HAVE.
+pub(crate) async fn ask(peer: &BitswapPeer, cid: &Cid, first: WantType) -> Result<ReceivedBlock, FetchFailure> {
+    for wanted in [first, WantType::Block] {
+        match want(peer, cid, wanted).await? {
+            WantReply::Block(received) => return Ok(received),
+            WantReply::DontHave => break,
+            WantReply::Have => {}
+        }
+    }
+    Err(FetchFailure::Absent)
+}
+
+async fn want(peer: &BitswapPeer, cid: &Cid, wanted: WantType) -> Result<WantReply, FetchFailure> {
+    let failed = |reason: &str| FetchFailure::Failed(reason.to_owned());
+    let asking = async {
+        let (places, patience) = match wanted {
+            WantType::Presence => (&peer.presences, PRESENCE_PATIENCE),
+            WantType::Block => (&peer.blocks, BLOCK_PATIENCE),
+        };
+        let _place = places.acquire().await;
+        peer.note_use();
+        let (ticket, reply) = peer.wants.add(cid, wanted);
+        tokio::select! {
+            biased;
+            reply = reply => reply.map_err(|_| failed("takes no Bitswap messages")),
+            () = peer.pulse.silence(patience) => Err(failed("sent no answer, or wrong bytes")),
+            never = ticket.remind() => match never {},
+        }
+    };
+    peer.gone.run_until_cancelled(asking).await.unwrap_or_else(|| Err(failed(CLOSED)))
+}
+
+/// Sends wants and cancels, on a separate stream, which unread blocks can't hold up.
+pub(crate) async fn send_wants(peer: &BitswapPeer) {
+    let mut outlet = OutboundStream::to(peer);
+    loop {
+        outlet.idle(peer.wants.changed.notified()).await;
+        for entries in peer.wants.changes().chunks(ENTRIES_MAX) {
+            let wantlist = Some(Wantlist { entries: entries.to_vec(), is_full: false });
+            if outlet.send(&BitswapMessage { wantlist, ..BitswapMessage::default() }.frame()).await.is_err() {
+                peer.wants.fail();
+                break;
+            }
+        }
+    }
+}
+
+impl fmt::Display for FetchFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Absent => f.write_str("doesn't have the block"),
+            Self::Failed(reason) => f.write_str(reason),
+        }
+    }
+}
+
+pub(crate) const CLOSED: &str = "closed the connection";
+
+const PRESENCE_PATIENCE: Duration = Duration::from_secs(10);
+
+/// On a thin link the first frame takes long. Other suppliers are asked much earlier.
+const BLOCK_PATIENCE: Duration = Duration::from_secs(30);
+
+const ENTRIES_MAX: usize = 256;

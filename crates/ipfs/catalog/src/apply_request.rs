@@ -1,0 +1,166 @@
+//! Applies request commands, and records their outcomes in sessions.
+
+use blockraft_types::{Position, RequestId};
+
+use crate::callers::imports::ImportsRun;
+use crate::callers::session::SessionLookup;
+use crate::callers::session_code::SessionCode;
+use crate::callers::sessions::SessionsRun;
+use crate::commands::cluster_version::ClusterVersion;
+use crate::commands::request_command::RequestCommand;
+use crate::dag::node_id::DagNodeId;
+use crate::lists::backlog::IndexBacklog;
+use crate::outcomes::dag_outcome::DagOutcome;
+use crate::outcomes::outcome::{Outcome, RecordedOutcome};
+use crate::pins::gradual_pin::HoldMode;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_root::PinRoot;
+use crate::pins::pin_rules::{PinRules, OwnerFilter};
+use crate::storage::consistent_view::RowError;
+
+/// One request command at its place in the log.
+pub(crate) struct RequestRun<'run, 'view> {
+    pub(crate) pins: PinRules<'run, 'view>,
+    pub(crate) imports: &'run mut ImportsRun<'view>,
+    pub(crate) position: Position,
+    /// The place of the command in its entry.
+    pub(crate) number: u32,
+    pub(crate) turn: Option<RequestId>,
+}
+
+impl RequestRun<'_, '_> {
+    /// Carries the command out, unless its session has already done so or refuses.
+    pub(crate) fn settle(
+        mut self,
+        sessions: &mut SessionsRun<'_>,
+        command: RequestCommand,
+    ) -> Result<DagOutcome, RowError> {
+        self.pins.gradual.begin(self.pins.dag)?;
+        self.pins.gradual.raise_version(ClusterVersion::Requests);
+        let (author, command) = command.split_author();
+        self.pins.gradual.author = author;
+        let outcome = self.take_turn(sessions, command);
+        self.pins.gradual.author = None;
+        outcome
+    }
+
+    fn take_turn(&mut self, sessions: &mut SessionsRun<'_>, command: RequestCommand) -> Result<DagOutcome, RowError> {
+        let Some(turn) = self.turn else { return self.obey(command) };
+        match sessions.meet(&turn, self.position.index) {
+            SessionLookup::Nothing => {
+                let outcome = self.obey(command)?;
+                sessions.settle(&turn, RecordedOutcome { outcome: SessionCode::of(outcome).stored(), position: self.position });
+                Ok(outcome)
+            }
+            SessionLookup::Settled(first) => self.recall(&command, first),
+            SessionLookup::Refused(outcome) => Ok(DagOutcome::Refused { outcome }),
+        }
+    }
+
+    fn obey(&mut self, command: RequestCommand) -> Result<DagOutcome, RowError> {
+        if self.concerns_owners(&command) && !self.pins.gradual.knows_upkeep() {
+            return Ok(DagOutcome::NotAllowed);
+        }
+        if let Some(refusal) = self.pins.refusal(&command)? {
+            return Ok(refusal);
+        }
+        let (pins, position) = (&mut self.pins, self.position);
+        let new_id = PinId { opened: position.index, number: self.number };
+        match command {
+            RequestCommand::Enable => Ok(DagOutcome::Enabled),
+            RequestCommand::IndexPins { through } => {
+                IndexBacklog::advance(&mut pins.gradual.store, pins.dag.view(), through).map(|()| DagOutcome::Done)
+            }
+            RequestCommand::RaiseVersion(version) => {
+                if ClusterVersion::Upkeep <= version && !pins.gradual.knows_upkeep() {
+                    IndexBacklog::begin(&mut pins.gradual.store, pins.dag, new_id)?;
+                }
+                if ClusterVersion::Hosting <= version && !pins.gradual.knows_hosting() {
+                    pins.gradual.convert_usage(pins.dag.view())?;
+                }
+                pins.gradual.raise_version(version);
+                pins.dag.raised = pins.dag.raised.max(version);
+                Ok(DagOutcome::Enabled)
+            }
+            RequestCommand::OpenImport(holder) => {
+                let import = holder.import(position.index, self.number, self.turn.as_ref());
+                let is_opened = !self.imports.is_open(&import) && self.imports.open(import) == Outcome::ImportOpened;
+                Ok(if is_opened { DagOutcome::ImportOpened { import } } else { DagOutcome::ImportsFull })
+            }
+            RequestCommand::AddPin(request) => pins.add(position, new_id, &request, HoldMode::Shared),
+            RequestCommand::AddPrivatePin(request) => pins.add(position, new_id, &request, HoldMode::Private),
+            RequestCommand::CommitFolders(commit) => pins.commit_folders(position, new_id, *commit),
+            RequestCommand::PinLeaf(request) => pins.add_leaf(position, new_id, &request),
+            RequestCommand::ConvertPin(pin) => pins.gradual.convert(pins.dag, &pin),
+            RequestCommand::SetPinSize { pin, size } => pins.gradual.set_size(pins.dag, &pin, size),
+            RequestCommand::AbandonPin { pin, notes } => pins.abandon(&pin, &notes),
+            RequestCommand::RemovePins(selection) => pins.remove(&selection, OwnerFilter::Visible),
+            RequestCommand::RemoveOwnPins(selection) => pins.remove(&selection, OwnerFilter::Own),
+            RequestCommand::Lifetime(command) => pins.obey_lifetime(position, command),
+            RequestCommand::SetExpiry(request) => pins.set_expiry(&request),
+            RequestCommand::UpdatePin(update) => pins.update(new_id, &update),
+            RequestCommand::ReleasePin(pin) => pins.gradual.release(pins.dag, &pin),
+            RequestCommand::Owner(owner, change) => pins.change_owner(position.index, &owner, change),
+            RequestCommand::Refund { names, through } => pins.gradual.refund(pins.dag, &names, through),
+            // `settle` has taken the author off, and no command has two.
+            RequestCommand::Authored(_) => Ok(DagOutcome::NotAllowed),
+            RequestCommand::ReplacePin { old, new } => pins.replace(&old, &new),
+            RequestCommand::FinishReplacement { old, new } => pins.gradual.finish_replacement(pins.dag, old, new),
+            RequestCommand::ChangeReference(change) => pins.gradual.move_reference(pins.dag, position, change),
+            RequestCommand::Publish { import, change } => {
+                if !self.imports.is_open(&import) {
+                    return Ok(DagOutcome::ImportExpired);
+                }
+                if let Some(root) = change.target.as_ref().and_then(|target| DagNodeId::of(&target.0))
+                    && !pins.is_pinned_for(&change.name, PinRoot::any(root))?
+                {
+                    return Ok(DagOutcome::PinIncomplete);
+                }
+                let outcome = pins.gradual.publish(pins.dag, position, None, Some(change))?;
+                if outcome == DagOutcome::Published {
+                    self.imports.end(import);
+                }
+                Ok(outcome)
+            }
+        }
+    }
+
+    const fn concerns_owners(&self, command: &RequestCommand) -> bool {
+        self.pins.gradual.author.is_some()
+            || matches!(
+                command,
+                RequestCommand::Lifetime(_) | RequestCommand::SetExpiry(_) | RequestCommand::UpdatePin(_)
+            )
+            || matches!(command, RequestCommand::Owner(..) | RequestCommand::Refund { .. })
+    }
+
+    /// The outcome of a repetition. The pin of a repeated request may be gone, and isn't opened again.
+    fn recall(&self, command: &RequestCommand, first: RecordedOutcome) -> Result<DagOutcome, RowError> {
+        let refused = DagOutcome::Refused { outcome: first.outcome };
+        let Some(code) = SessionCode::from_stored(first.outcome) else { return Ok(refused) };
+        Ok(match (command, code) {
+            (RequestCommand::OpenImport(holder), SessionCode::ImportOpenedOrPinKept) => {
+                DagOutcome::ImportOpened { import: holder.import(first.position.index, 0, self.turn.as_ref()) }
+            }
+            (
+                RequestCommand::AddPin(request) | RequestCommand::AddPrivatePin(request),
+                SessionCode::PinAdded | SessionCode::AlreadyPinned,
+            ) => {
+                match self.pins.joined(request)? {
+                    None => DagOutcome::PinAbsent,
+                    // Another client has opened the pin anew.
+                    Some((_, pin)) if !request.waits && !pin.notes.includes(&request.notes) => DagOutcome::PinAbsent,
+                    Some((pin, _)) if code == SessionCode::AlreadyPinned => DagOutcome::AlreadyPinned { pin },
+                    Some((pin, _)) => DagOutcome::PinExists { pin },
+                }
+            }
+            (_, SessionCode::Done) if !self.concerns_owners(command) => DagOutcome::Enabled,
+            (_, SessionCode::OwnerAbsent | SessionCode::OverQuota | SessionCode::NotAllowed)
+                if !self.concerns_owners(command) =>
+            {
+                refused
+            }
+            (_, code) => code.outcome().unwrap_or(refused),
+        })
+    }
+}

@@ -1,0 +1,95 @@
+//! The search for missing parts in a graph of any size.
+
+use std::collections::BTreeSet;
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_table::table::Table;
+
+use crate::dag::walk::{MissingPart, MissingDagNode, LinkLookup};
+use crate::dag::node_id::DagNodeId;
+use crate::reader::CatalogReader;
+use crate::storage::consistent_view::{RowError, sight_in};
+
+/// A walk along the recorded links, depth first and in short steps.
+///
+/// The walk keeps the links along one path, and remembers up to 2^19 parents. In a graph with more parents, a repeated
+/// subgraph may be read again, but never so often that the work grows exponentially.
+#[derive(Debug)]
+pub struct DagCheck {
+    ahead: Vec<DagNodeId>,
+    /// The newer and the older half of the remembered parents.
+    followed: [BTreeSet<DagNodeId>; 2],
+    /// The ancestors that still have links in `ahead`, each with the index of its lowest one.
+    path: Vec<(DagNodeId, usize)>,
+    /// Parents that were on `path` when others were forgotten. Reading them again would multiply the work.
+    kept: BTreeSet<DagNodeId>,
+    pub(crate) half_max: usize,
+    lost: BTreeSet<Multihash>,
+    missing: Vec<MissingDagNode>,
+}
+
+impl DagCheck {
+    /// A walk that begins at `root`.
+    #[must_use]
+    pub fn new(root: DagNodeId) -> Self {
+        Self {
+            ahead: vec![root],
+            followed: Default::default(),
+            path: Vec::new(),
+            kept: BTreeSet::new(),
+            half_max: HALF_MAX,
+            lost: BTreeSet::new(),
+            missing: Vec::new(),
+        }
+    }
+
+    /// Counts these blocks as missing, although the catalog lists them. The walk still follows their links.
+    #[must_use]
+    pub fn with_lost(self, lost: BTreeSet<Multihash>) -> Self {
+        Self { lost, ..self }
+    }
+
+    /// The missing parts, at most [`LIST_LIMIT_MAX`]; `None` while steps are left.
+    #[must_use]
+    pub fn missing(&self) -> Option<&[MissingDagNode]> {
+        (self.ahead.is_empty() || LIST_LIMIT_MAX <= self.missing.len()).then_some(&self.missing)
+    }
+
+    /// Examines the next vertices in the present state.
+    ///
+    /// # Errors
+    /// The table is damaged or can't be read.
+    pub fn step<T: Table>(mut self, reader: &CatalogReader<T>) -> Result<Self, RowError> {
+        let view = reader.view();
+        let (_, keys) = reader.moment(view.as_ref())?;
+        for _ in 0..STEP_VERTICES {
+            let Some(vertex) = self.ahead.pop().filter(|_| self.missing.len() < LIST_LIMIT_MAX) else { break };
+            let index = self.ahead.len();
+            self.path.truncate(self.path.partition_point(|(_, lowest)| *lowest < index));
+            let [newer, older] = &mut self.followed;
+            if newer.contains(&vertex) || older.contains(&vertex) || self.kept.contains(&vertex) {
+                continue;
+            }
+            match sight_in(view.as_ref(), keys, &vertex)? {
+                LinkLookup::Known(links) if self.lost.contains(&vertex.multihash) => {
+                    self.missing.push(MissingDagNode { vertex, lack: MissingPart::Block });
+                    self.ahead.extend(links.as_slice().iter().rev());
+                }
+                LinkLookup::Known(links) if links.as_slice().is_empty() => continue,
+                LinkLookup::Known(links) => self.ahead.extend(links.as_slice().iter().rev()),
+                LinkLookup::Lacks(lack) => self.missing.push(MissingDagNode { vertex, lack }),
+            }
+            newer.insert(vertex);
+            self.path.push((vertex, index));
+            if self.half_max <= newer.len() {
+                self.kept.extend(self.path.iter().map(|(parent, _)| *parent));
+                *older = core::mem::take(newer);
+            }
+        }
+        Ok(self)
+    }
+}
+
+const STEP_VERTICES: usize = 4_096;
+const HALF_MAX: usize = 1 << 18;

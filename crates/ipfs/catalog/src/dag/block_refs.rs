@@ -1,0 +1,134 @@
+//! The recorded links and the pins of a visible block.
+//!
+//! Most blocks have neither, and therefore no bond. A bond is removed together with the row of the block.
+
+use std::collections::BTreeSet;
+
+use blockraft_blocks::Codec;
+use blockraft_blocks::identity_placeholder::IdentityPlaceholder;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::dag::links::DagLinks;
+use crate::dag::node_id::DagNodeId;
+use crate::pins::pin::PinMode;
+use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
+
+/// The links and pins that bind a block to other blocks.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BlockRefs {
+    /// The codecs under which links of the block are recorded.
+    pub linked: BTreeSet<Codec>,
+    /// The pins whose root is the block.
+    pub pins: BTreeSet<(Codec, PinMode)>,
+    /// The number of pins that cover the block, including its own pins. The recursive pins of
+    /// [requests](crate::RequestCommand) together count once per codec. Above 0, the block can be neither deleted nor
+    /// collected.
+    pub holders: u64,
+}
+
+impl BlockRefs {
+    /// Whether a pin covers the block.
+    #[must_use]
+    pub const fn is_held(&self) -> bool {
+        0 < self.holders
+    }
+
+    /// Whether the block may have shared holds under several codecs.
+    pub(crate) fn may_have_twin(&self) -> bool {
+        1 < self.holders && !self.linked.is_empty()
+    }
+
+    /// Whether the block has neither links nor pins.
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        encode(self)
+    }
+
+    pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
+        decode::<Self>(record)?.checked()
+    }
+
+    pub(crate) fn codecs(&self) -> BTreeSet<Codec> {
+        self.linked.iter().copied().chain(self.pins.iter().map(|(codec, _)| *codec)).collect()
+    }
+
+    fn checked(self) -> Result<Self, DecodeRecordError> {
+        let places = self.codecs().into_iter().filter(|codec| !is_plain(*codec)).count();
+        if self.is_empty() || CODECS_MAX < places || self.holders < self.pins.len() as u64 {
+            return Err(DecodeRecordError::Bond);
+        }
+        Ok(self)
+    }
+}
+
+/// A bond together with the links, as a snapshot carries it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SnapshotBlockRefs {
+    /// The bond.
+    pub bond: BlockRefs,
+    /// The links under each codec of [`BlockRefs::linked`], in the same order.
+    pub links: Vec<DagLinks>,
+}
+
+impl SnapshotBlockRefs {
+    /// The encoded bond; never empty.
+    #[must_use]
+    pub fn encode(&self) -> Bytes {
+        self.encode_as(BOND_VERSION)
+    }
+
+    /// Encodes the bond for a snapshot with gradual pins. The counted holders include those pins, so the receiver
+    /// insists on their records.
+    pub(crate) fn encode_with_gradual_pins(&self) -> Bytes {
+        self.encode_as(GRADUAL_VERSION)
+    }
+
+    /// Whether an encoded bond belongs to a snapshot with gradual pins.
+    pub(crate) fn is_with_gradual_pins(bytes: &[u8]) -> bool {
+        bytes.first() == Some(&GRADUAL_VERSION)
+    }
+
+    fn encode_as(&self, version: u8) -> Bytes {
+        let links: Vec<&[DagNodeId]> = self.links.iter().map(DagLinks::as_slice).collect();
+        encode_as(version, &(&self.bond, links)).into()
+    }
+
+    /// Decodes the output of [`encode`](Self::encode), also from an untrusted peer.
+    ///
+    /// # Errors
+    /// The bytes are not a valid bond.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeRecordError> {
+        let version = if Self::is_with_gradual_pins(bytes) { GRADUAL_VERSION } else { BOND_VERSION };
+        let (bond, links): (BlockRefs, Vec<Vec<DagNodeId>>) = decode_as(version, bytes)?;
+        let bond = bond.checked()?;
+        let links: Vec<DagLinks> =
+            links.into_iter().map(DagLinks::wide).collect::<Result<_, _>>().map_err(|_| DecodeRecordError::Bond)?;
+        if links.len() != bond.linked.len() {
+            return Err(DecodeRecordError::Bond);
+        }
+        Ok(Self { bond, links })
+    }
+}
+
+/// Whether the format of a codec has no links.
+pub(crate) fn is_plain(codec: Codec) -> bool {
+    PLAIN_CODECS.contains(&IdentityPlaceholder::unmarked(codec))
+}
+
+/// The most codecs under which links or pins of one block are recorded. From
+/// [`ClusterVersion::Upkeep`](crate::ClusterVersion::Upkeep) on, raw, CBOR and JSON count only with recorded links.
+pub const CODECS_MAX: usize = 4;
+
+/// [`CODECS_MAX`] plus the codecs that don't count, each also as that of a stand-in.
+pub const ALL_CODECS_MAX: usize = CODECS_MAX + 2 * PLAIN_CODECS.len();
+
+const PLAIN_CODECS: [Codec; 3] = [Codec::RAW, Codec::CBOR, Codec::JSON];
+
+/// A bond as a snapshot without gradual pins carries it.
+const BOND_VERSION: u8 = 1;
+/// A bond as a snapshot with gradual pins carries it.
+const GRADUAL_VERSION: u8 = 2;

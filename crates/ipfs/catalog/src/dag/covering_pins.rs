@@ -1,0 +1,60 @@
+//! The pins that cover a block.
+
+use std::collections::BTreeSet;
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_blocks::{Codec, Multihash};
+use blockraft_table::table::Table;
+
+use crate::audit::underflows::UnderflowCount;
+use crate::pins::gradual_pin::{GradualPin, PinPhase};
+use crate::pins::pin::PinMode;
+use crate::pins::pin_id::PinId;
+use crate::pins::pin_reader::holders_in;
+use crate::reader::{AsOf, CatalogReader};
+use crate::storage::consistent_view::{RowError, bond_in, pin_in};
+
+/// A page of the pins that cover a block.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CoveringPinPage {
+    /// The immediate pins whose root is the block, on the first page.
+    pub immediate: BTreeSet<(Codec, PinMode)>,
+    /// The gradual pins that hold the block and aren't being released, the oldest first.
+    pub gradual: Vec<GradualPin>,
+    /// The number of immediate pins of other roots, which only a walk can name. Counted only if one page has all pins.
+    pub untraced: u64,
+    /// The `after` for the next page; `None` at the end.
+    pub next: Option<PinId>,
+}
+
+impl<T: Table> CatalogReader<T> {
+    /// Lists the pins that cover a block. `limit` counts gradual pins, and is clamped to 1 to [`LIST_LIMIT_MAX`].
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn cover(&self, multihash: &Multihash, after: Option<PinId>, limit: usize) -> Result<AsOf<CoveringPinPage>, RowError> {
+        let limit = limit.clamp(1, LIST_LIMIT_MAX);
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        let last_hold = after.map(|id| (id, Codec(u64::MAX)));
+        let (holds, counted) = holders_in(view.as_ref(), keys, multihash, last_hold, limit)?;
+        // A pin may hold a block under several codecs.
+        let ids: BTreeSet<PinId> = holds.items.iter().map(|(id, _)| *id).collect();
+        let mut cover = CoveringPinPage { next: holds.next.map(|(id, _)| id), ..CoveringPinPage::default() };
+        for id in &ids {
+            let pin = pin_in(view.as_ref(), keys, id)?;
+            cover.gradual.extend(pin.filter(|pin| pin.phase != PinPhase::Releasing));
+        }
+        if after.is_none() {
+            let bond = bond_in(view.as_ref(), keys, multihash)?.unwrap_or_default();
+            if cover.next.is_none() {
+                let mut underflows = UnderflowCount::default();
+                cover.untraced = bond.holders;
+                underflows.take(&mut cover.untraced, (counted + bond.pins.len()) as u64);
+                self.note(underflows);
+            }
+            cover.immediate = bond.pins;
+        }
+        Ok(AsOf { position, value: cover })
+    }
+}

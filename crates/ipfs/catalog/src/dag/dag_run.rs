@@ -1,0 +1,356 @@
+//! Blocks, links and pins under construction while entries are applied.
+
+use std::collections::BTreeMap;
+
+use blockraft_blocks::Multihash;
+use blockraft_types::{LogIndex, Position};
+
+use crate::audit::underflows::UnderflowCount;
+use crate::commands::cluster_version::ClusterVersion;
+use crate::dag::block_refs::{BlockRefs, CODECS_MAX, is_plain};
+use crate::dag::links::DagLinks;
+use crate::dag::walk::{WalkExtent, MissingPart, DagWalk, LinkLookup};
+use crate::dag::node_id::DagNodeId;
+use crate::outcomes::outcome::Outcome;
+use crate::pins::pin::{PinLimits, PinMode};
+use crate::pins::totals::version_in;
+use crate::storage::cache::RecordCache;
+use crate::storage::keys::KeySpace;
+use crate::storage::consistent_view::{RowError, bond_in, bonds_in, bonds_of, links_in, links_of, row_in, rows_of};
+use crate::storage::row::BlockRecord;
+use blockraft_table::table::{Change, View};
+
+/// Changes on top of a view of the table.
+pub(crate) struct DagRun<'a> {
+    view: Box<dyn View + 'a>,
+    keys: KeySpace,
+    limits: PinLimits,
+    /// The version that these entries have brought. The view may have a higher one.
+    pub(crate) raised: ClusterVersion,
+    rows: RecordCache<Multihash, BlockRecord>,
+    bonds: RecordCache<Multihash, BlockRefs>,
+    /// Only the changed links, since lists can be long. `None` stands for removed links.
+    links: BTreeMap<DagNodeId, Option<DagLinks>>,
+    /// Links in the view that the current step of a pin has read ahead. Changed links take precedence.
+    links_ahead: RecordCache<DagNodeId, DagLinks>,
+    /// The position of the current command, which gives renewed rows their age; `None` until the first collection by
+    /// age.
+    renewal: Option<Position>,
+    pub(crate) underflows: UnderflowCount,
+    /// The roots of the immediate pins that were set or removed.
+    pub(crate) repinned: Vec<Multihash>,
+    /// The blocks that are no uploads after the current command: they got a hold, or have no row.
+    pub(crate) discharged: Vec<Multihash>,
+    /// The blocks that lost their last holder in the current command.
+    pub(crate) unpinned: Vec<Multihash>,
+}
+
+/// The result of removing a block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RemovalOutcome {
+    Removed(BlockRecord),
+    Absent,
+    /// A pin covers the block.
+    Held,
+}
+
+impl<'a> DagRun<'a> {
+    pub(crate) fn on(view: Box<dyn View + 'a>, keys: KeySpace, limits: PinLimits) -> Self {
+        Self {
+            view,
+            keys,
+            limits,
+            raised: ClusterVersion::Initial,
+            rows: RecordCache::new(),
+            bonds: RecordCache::new(),
+            links: BTreeMap::new(),
+            links_ahead: RecordCache::new(),
+            renewal: None,
+            underflows: UnderflowCount::default(),
+            repinned: Vec::new(),
+            discharged: Vec::new(),
+            unpinned: Vec::new(),
+        }
+    }
+
+    /// Looks up the blocks of coming puts and links together, which costs less than one by one.
+    pub(crate) fn look_ahead(&mut self, names: Vec<Multihash>) {
+        self.rows.look_ahead(names, |names| rows_of(self.view.as_ref(), self.keys, names));
+    }
+
+    /// As [`look_ahead`](Self::look_ahead), for the bonds of the blocks.
+    pub(crate) fn look_ahead_bonds(&mut self, names: Vec<Multihash>) {
+        self.bonds.look_ahead(names, |names| bonds_of(self.view.as_ref(), self.keys, names));
+    }
+
+    /// Looks up what a pin needs to hold `vertices`. Returns the first `limit` links that were found, in the order in
+    /// which a step would examine them.
+    pub(crate) fn look_below(&mut self, mut vertices: Vec<DagNodeId>, limit: usize) -> Vec<DagNodeId> {
+        let names = |vertices: &[DagNodeId]| vertices.iter().map(|vertex| vertex.multihash).collect();
+        self.look_ahead(names(&vertices));
+        vertices.retain(|vertex| self.row(&vertex.multihash).is_ok_and(|row| row.is_some()));
+        self.look_ahead_bonds(names(&vertices));
+        let is_short = |vertex: &DagNodeId| self.length(&vertex.multihash).is_ok_and(|bytes| bytes <= SHORT_BYTES_MAX);
+        vertices.retain(|vertex| !vertex.is_raw() && is_short(vertex));
+        let stored = vertices.iter().copied().filter(|vertex| !self.links.contains_key(vertex)).collect();
+        self.links_ahead.look_ahead(stored, |stored| links_of(self.view.as_ref(), self.keys, stored));
+        let mut below = Vec::new();
+        for links in vertices.iter().filter_map(|vertex| self.links_in_memory(vertex).flatten()) {
+            below.extend(links.as_slice().iter().rev().take(limit - below.len()));
+        }
+        below
+    }
+
+    /// Prepares for a command; `None` before the first collection by age.
+    pub(crate) fn begin(&mut self, renewal: Option<Position>) {
+        self.renewal = renewal;
+        self.links_ahead.clear();
+    }
+
+    /// Gives a visible block the age of a new one, which also protects the block for all open imports.
+    pub(crate) fn renew(&mut self, multihash: &Multihash) -> Result<(), RowError> {
+        if let Some(now) = self.renewal
+            && let Some(row) = self.row(multihash)?
+        {
+            self.rows.set(*multihash, Some(BlockRecord { created: now, ..row }));
+        }
+        Ok(())
+    }
+
+    /// The entry that put or renewed a block; `None` if the block isn't visible.
+    pub(crate) fn created(&self, multihash: &Multihash) -> Result<Option<LogIndex>, RowError> {
+        Ok(self.row(multihash)?.map(|row| row.created.index))
+    }
+
+    /// Makes a block visible.
+    pub(crate) fn put(&mut self, multihash: Multihash, length: u32, created: Position) -> Result<Outcome, RowError> {
+        if self.row(&multihash)?.is_some() {
+            self.renew(&multihash)?;
+            return Ok(Outcome::AlreadyPresent);
+        }
+        self.rows.set(multihash, Some(BlockRecord { length, created }));
+        Ok(Outcome::Created)
+    }
+
+    /// Makes a block invisible and removes its links, unless a pin covers the block.
+    pub(crate) fn remove(&mut self, multihash: Multihash) -> Result<RemovalOutcome, RowError> {
+        let Some(row) = self.row(&multihash)? else { return Ok(RemovalOutcome::Absent) };
+        let bond = self.bond(&multihash)?;
+        if bond.is_held() {
+            return Ok(RemovalOutcome::Held);
+        }
+        self.rows.set(multihash, None);
+        self.discharged.push(multihash);
+        for &codec in &bond.linked {
+            self.links.insert(DagNodeId { multihash, codec }, None);
+        }
+        if !bond.is_empty() {
+            self.bonds.set(multihash, None);
+        }
+        Ok(RemovalOutcome::Removed(row))
+    }
+
+    /// Records the links of a visible block. The first record stands, since the bytes of the block don't change.
+    pub(crate) fn link(&mut self, parent: DagNodeId, links: DagLinks) -> Result<Outcome, RowError> {
+        if self.row(&parent.multihash)?.is_none() {
+            return Ok(Outcome::Absent);
+        }
+        let mut bond = self.bond(&parent.multihash)?;
+        if parent.is_raw() || bond.linked.contains(&parent.codec) {
+            return Ok(Outcome::AlreadyPresent);
+        }
+        if !self.has_room(&bond, parent, &links)? {
+            return Ok(Outcome::TooManyCodecs);
+        }
+        bond.linked.insert(parent.codec);
+        self.set_bond(parent.multihash, bond);
+        self.links.insert(parent, Some(links));
+        Ok(Outcome::Linked)
+    }
+
+    /// Sets a pin and holds all covered blocks, unless a block or its links are missing.
+    pub(crate) fn pin(&mut self, root: DagNodeId, mode: PinMode) -> Result<Outcome, RowError> {
+        let bond = self.bond(&root.multihash)?;
+        if bond.pins.contains(&(root.codec, mode)) {
+            return Ok(Outcome::AlreadyPinned);
+        }
+        if !self.has_room(&bond, root, &DagLinks::default())? {
+            return Ok(Outcome::TooManyCodecs);
+        }
+        let reach = self.reach(root, mode)?;
+        if reach.extent == WalkExtent::TooLarge {
+            return Ok(Outcome::TooLarge);
+        }
+        if !reach.missing.is_empty() {
+            return Ok(Outcome::Incomplete);
+        }
+        for multihash in reach.found {
+            let mut bond = self.bond(&multihash)?;
+            bond.holders += 1;
+            self.set_bond(multihash, bond);
+        }
+        let mut bond = self.bond(&root.multihash)?;
+        bond.pins.insert((root.codec, mode));
+        self.set_bond(root.multihash, bond);
+        self.repinned.push(root.multihash);
+        Ok(Outcome::Pinned)
+    }
+
+    /// Removes a pin. The walk meets the same blocks as when the pin was set: neither the row nor the links of a held
+    /// block can vanish or change.
+    pub(crate) fn unpin(&mut self, root: DagNodeId, mode: PinMode) -> Result<Outcome, RowError> {
+        let mut bond = self.bond(&root.multihash)?;
+        if !bond.pins.remove(&(root.codec, mode)) {
+            return Ok(Outcome::NotPinned);
+        }
+        self.set_bond(root.multihash, bond);
+        for multihash in self.reach(root, mode)?.found {
+            self.drop_holder(multihash)?;
+        }
+        self.repinned.push(root.multihash);
+        Ok(Outcome::Unpinned)
+    }
+
+    /// Whether a root has an immediate pin.
+    pub(crate) fn has_pin(&self, root: DagNodeId, mode: PinMode) -> Result<bool, RowError> {
+        Ok(self.bond(&root.multihash)?.pins.contains(&(root.codec, mode)))
+    }
+
+    pub(crate) fn has_more_bonds_than(&self, most: usize) -> Result<bool, RowError> {
+        let stored = bonds_in(self.view(), self.keys, None, None, most + 1 + self.bonds.count_changed(|_| true))?;
+        let unchanged = stored.iter().filter(|(name, _)| !self.bonds.is_changed(name)).count();
+        Ok(most < unchanged + self.bonds.count_changed(Option::is_some))
+    }
+
+    /// Whether any pin covers a block.
+    pub(crate) fn has_holder(&self, multihash: &Multihash) -> Result<bool, RowError> {
+        Ok(self.bond(multihash)?.is_held())
+    }
+
+    /// Whether the block of a held vertex may have a shared hold under another codec too.
+    pub(crate) fn may_have_twin(&self, vertex: &DagNodeId) -> Result<bool, RowError> {
+        Ok(self.bond(&vertex.multihash)?.may_have_twin())
+    }
+
+    /// One more gradual pin holds a visible block. Returns the length of the block.
+    pub(crate) fn hold(&mut self, multihash: Multihash) -> Result<u64, RowError> {
+        let mut bond = self.bond(&multihash)?;
+        bond.holders += 1;
+        self.set_bond(multihash, bond);
+        self.length(&multihash)
+    }
+
+    /// A gradual pin gives a block back. Returns the length of the block.
+    pub(crate) fn give_back(&mut self, multihash: Multihash) -> Result<u64, RowError> {
+        self.drop_holder(multihash)?;
+        self.length(&multihash)
+    }
+
+    /// As [`give_back`](Self::give_back), without reading the length.
+    pub(crate) fn drop_holder(&mut self, multihash: Multihash) -> Result<(), RowError> {
+        let mut bond = self.bond(&multihash)?;
+        self.count_down(&mut bond);
+        self.let_go(multihash, bond)
+    }
+
+    /// The links that a pin follows from a vertex, or the missing part.
+    pub(crate) fn sight(&self, vertex: &DagNodeId, mode: PinMode) -> Result<LinkLookup, RowError> {
+        if self.row(&vertex.multihash)?.is_none() {
+            return Ok(LinkLookup::Lacks(MissingPart::Block));
+        }
+        if vertex.is_raw() || mode == PinMode::Direct {
+            return Ok(LinkLookup::Known(DagLinks::default()));
+        }
+        Ok(self.links(vertex)?.map_or(LinkLookup::Lacks(MissingPart::Links), LinkLookup::Known))
+    }
+
+    pub(crate) fn view(&self) -> &dyn View {
+        self.view.as_ref()
+    }
+
+    pub(crate) fn cached_records(&self) -> usize {
+        self.rows.len() + self.bonds.len()
+    }
+
+    /// The changes to write to the table, with room for `further` changes.
+    pub(crate) fn finish(self, further: usize) -> Vec<Change> {
+        let Self { keys, rows, bonds, links, .. } = self;
+        let changed = |key, value| match value {
+            Some(value) => Change::Set { key, value },
+            None => Change::Remove { key },
+        };
+        let mut changes = Vec::with_capacity(rows.len() + bonds.len() + links.len() + further);
+        let rows = rows.finish(|name| keys.row(name), BlockRecord::encode);
+        let bonds = bonds.sorted_if_large().finish(|name| keys.bond(name), BlockRefs::encode);
+        let links = links.iter().map(|(vertex, links)| changed(keys.links(vertex), links.as_ref().map(DagLinks::encode)));
+        changes.extend(rows.chain(bonds).chain(links));
+        changes
+    }
+
+    /// Whether the block stays within [`CODECS_MAX`] if `new` is recorded with `links`.
+    fn has_room(&self, bond: &BlockRefs, new: DagNodeId, links: &DagLinks) -> Result<bool, RowError> {
+        let mut codecs = bond.codecs();
+        codecs.insert(new.codec);
+        let mut places = codecs.len();
+        if CODECS_MAX < places && ClusterVersion::Upkeep <= self.raised.max(version_in(self.view(), self.keys)?) {
+            for codec in codecs.into_iter().filter(|codec| is_plain(*codec)) {
+                let recorded = self.links(&DagNodeId { codec, ..new })?;
+                let links = recorded.as_ref().or((codec == new.codec).then_some(links));
+                places -= usize::from(links.is_none_or(|links| links.as_slice().is_empty()));
+            }
+        }
+        Ok(places <= CODECS_MAX)
+    }
+
+    /// The blocks that a pin of `root` covers, and the missing parts.
+    fn reach(&self, root: DagNodeId, mode: PinMode) -> Result<DagWalk, RowError> {
+        DagWalk::from(root, self.limits, |vertex| self.sight(vertex, mode))
+    }
+
+    fn length(&self, multihash: &Multihash) -> Result<u64, RowError> {
+        Ok(self.row(multihash)?.map_or(0, |row| u64::from(row.length)))
+    }
+
+    pub(crate) fn row(&self, multihash: &Multihash) -> Result<Option<BlockRecord>, RowError> {
+        self.rows.get(multihash, || row_in(self.view(), self.keys, multihash))
+    }
+
+    /// The bond of a block; an empty bond if none is recorded.
+    pub(crate) fn bond(&self, multihash: &Multihash) -> Result<BlockRefs, RowError> {
+        Ok(self.bonds.get(multihash, || bond_in(self.view(), self.keys, multihash))?.unwrap_or_default())
+    }
+
+    /// A bond with fewer holders than pins couldn't be decoded again.
+    fn count_down(&mut self, bond: &mut BlockRefs) {
+        self.underflows.take_above(bond.pins.len() as u64, &mut bond.holders, 1);
+    }
+
+    /// Records a bond with one holder less. Without a holder, the block has the age of a new one: imports may have
+    /// found the block while a pin held it, and a user may want the pin back.
+    fn let_go(&mut self, multihash: Multihash, bond: BlockRefs) -> Result<(), RowError> {
+        if bond.holders == 0 {
+            self.renew(&multihash)?;
+            self.unpinned.push(multihash);
+        }
+        self.set_bond(multihash, bond);
+        Ok(())
+    }
+
+    fn set_bond(&mut self, multihash: Multihash, bond: BlockRefs) {
+        if bond.holders == 1 {
+            self.discharged.push(multihash);
+        }
+        self.bonds.set(multihash, Some(bond).filter(|bond| !bond.is_empty()));
+    }
+
+    fn links(&self, vertex: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
+        self.links_in_memory(vertex).map_or_else(|| links_in(self.view.as_ref(), self.keys, vertex), Ok)
+    }
+
+    fn links_in_memory(&self, vertex: &DagNodeId) -> Option<Option<DagLinks>> {
+        self.links.get(vertex).cloned().or_else(|| self.links_ahead.peek(vertex))
+    }
+}
+
+/// The links of a longer block aren't read ahead: the list may be long, and the step may end before it gets there.
+const SHORT_BYTES_MAX: u64 = 4 << 10;

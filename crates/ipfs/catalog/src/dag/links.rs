@@ -1,0 +1,126 @@
+//! The links of a vertex.
+
+use std::sync::Arc;
+
+use foldhash::fast::RandomState;
+use indexmap::IndexSet;
+use thiserror::Error;
+
+use crate::dag::node_id::DagNodeId;
+use crate::storage::record::{DecodeRecordError, decode, encode};
+
+/// The links of one vertex, without repetitions, in the order of the block.
+///
+/// Clones share the memory.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct DagLinks(Arc<[DagNodeId]>);
+
+/// More links than can be recorded: a block with so many links can't be part of a recursive pin.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum LinksError {
+    /// The block has too many links.
+    #[error("a block may link to {LINKS_MAX} others at most")]
+    TooMany,
+    /// The encoded links take too many bytes in all.
+    #[error("the links of a block may take {LINKS_BYTES_MAX} bytes at most")]
+    TooLong,
+    /// The encoded links take too many bytes even for [`DagLinks::wide`].
+    #[error("the links of a block may take {WIDE_LINKS_BYTES_MAX} bytes at most")]
+    TooWide,
+}
+
+impl DagLinks {
+    /// Collects the links of a block.
+    ///
+    /// Of repeated links the first is kept.
+    ///
+    /// # Errors
+    /// [`LinksError`] beyond [`LINKS_MAX`] or [`LINKS_BYTES_MAX`]. No further links are taken from `links` then.
+    pub fn new(links: impl IntoIterator<Item = DagNodeId>) -> Result<Self, LinksError> {
+        Self::collect(links, check_narrow)
+    }
+
+    /// Like [`new`](Self::new), with room for the links of any block of up to 4 MiB.
+    ///
+    /// # Errors
+    /// [`LinksError::TooWide`] beyond [`WIDE_LINKS_BYTES_MAX`].
+    pub fn wide(links: impl IntoIterator<Item = DagNodeId>) -> Result<Self, LinksError> {
+        Self::collect(links, |_, bytes| if WIDE_LINKS_BYTES_MAX < bytes { Err(LinksError::TooWide) } else { Ok(()) })
+    }
+
+    /// Whether the links are beyond the limits of [`new`](Self::new).
+    #[must_use]
+    pub fn is_wide(&self) -> bool {
+        check_narrow(self.0.len(), self.0.iter().map(encoded_bytes).sum()).is_err()
+    }
+
+    /// `check` gets the number of links so far, and their bytes.
+    fn collect(
+        links: impl IntoIterator<Item = DagNodeId>,
+        check: impl Fn(usize, usize) -> Result<(), LinksError>,
+    ) -> Result<Self, LinksError> {
+        // The set keeps the order of insertion, so the hasher's seed affects no result.
+        let (mut kept, mut bytes) = (IndexSet::<DagNodeId, RandomState>::default(), 0);
+        for link in links {
+            if !kept.insert(link) {
+                continue;
+            }
+            bytes += encoded_bytes(&link);
+            check(kept.len(), bytes)?;
+        }
+        Ok(Self(kept.into_iter().collect()))
+    }
+
+    /// All links.
+    #[must_use]
+    pub fn as_slice(&self) -> &[DagNodeId] {
+        &self.0
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        encode(&self.as_slice())
+    }
+
+    /// Decodes what [`encode`](Self::encode) wrote to this replica's table, which has no repetitions.
+    pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
+        let links: Vec<DagNodeId> = decode(record)?;
+        if WIDE_LINKS_BYTES_MAX < links.iter().map(encoded_bytes).sum() {
+            return Err(DecodeRecordError::Bond);
+        }
+        Ok(Self(links.into()))
+    }
+}
+
+impl Default for DagLinks {
+    /// No links at all.
+    fn default() -> Self {
+        Self(Arc::new([]))
+    }
+}
+
+const fn check_narrow(links: usize, bytes: usize) -> Result<(), LinksError> {
+    if LINKS_MAX < links {
+        Err(LinksError::TooMany)
+    } else if LINKS_BYTES_MAX < bytes {
+        Err(LinksError::TooLong)
+    } else {
+        Ok(())
+    }
+}
+
+/// The bytes of a link in a batch and in a table: a length, the multihash, and the codec as a varint.
+fn encoded_bytes(link: &DagNodeId) -> usize {
+    let codec_bits = (u64::BITS - link.codec.0.leading_zeros()) as usize;
+    let codec_bytes = if codec_bits == 0 { 1 } else { codec_bits.div_ceil(7) };
+    1 + link.multihash.as_bytes().len() + codec_bytes
+}
+
+/// The most links of one vertex that all releases decode.
+pub const LINKS_MAX: usize = 10_000;
+
+/// The most bytes for the links of one vertex that all releases decode.
+pub const LINKS_BYTES_MAX: usize = 512 * 1024;
+
+/// The most bytes for the links of one vertex. The rest of the command fits beside them in one batch.
+pub const WIDE_LINKS_BYTES_MAX: usize = (4 * 1024 - 64) * 1024;

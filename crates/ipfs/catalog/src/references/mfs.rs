@@ -1,0 +1,64 @@
+//! The root of the mutable folders: a reference, and the pin that goes with the reference.
+//!
+//! Once the log has request commands, three rules keep the content from collection, whichever command asks:
+//!
+//! 1. The reference moves only to a root with a complete pin named [`FOLDERS_PIN`].
+//! 2. That pin isn't released while the reference names its root.
+//! 3. The release begins with the command that moves the reference on.
+//!
+//! So a node may release any pin of that name at any time, such as the pin of a change that a crash left behind.
+
+use serde::{Deserialize, Serialize};
+
+use crate::dag::node_id::DagNodeId;
+use crate::pins::label::Label;
+use crate::references::reference::{ReferenceChange, ReferenceTarget};
+use crate::references::reserved::Reserved;
+
+/// A new root for the mutable folders, with the links that its pin needs.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct MfsCommit {
+    /// The root that the changes were applied to; `None` before the first change.
+    pub expected: Option<ReferenceTarget>,
+    /// The new root.
+    pub root: ReferenceTarget,
+    /// The new blocks, each with its links.
+    pub links: Vec<(DagNodeId, Vec<DagNodeId>)>,
+}
+
+impl MfsCommit {
+    /// A commit of these parts.
+    #[must_use]
+    pub const fn new(expected: Option<ReferenceTarget>, root: ReferenceTarget, links: Vec<(DagNodeId, Vec<DagNodeId>)>) -> Self {
+        Self { expected, root, links }
+    }
+
+    /// The compare-and-swap alone.
+    #[must_use]
+    pub fn change(&self) -> ReferenceChange {
+        let (expected, target) = (self.expected.clone(), Some(self.root.clone()));
+        ReferenceChange { name: Label::folders_reference(), expected, target }
+    }
+}
+
+/// The reference that names the root of the mutable folders.
+pub const FOLDERS_REFERENCE: &str = Reserved::MfsRoot.prefix();
+
+/// The name of the pins of the mutable folders. Listings and removals by root pass over these pins. No command line can
+/// hold the first byte, so no pin of a user has the name.
+pub const FOLDERS_PIN: &str = "\0blockraft/files";
+
+impl Label {
+    /// [`FOLDERS_REFERENCE`] as a label.
+    #[must_use]
+    pub fn folders_reference() -> Self {
+        Self::new(FOLDERS_REFERENCE).expect("the name is short")
+    }
+
+    /// [`FOLDERS_PIN`] as a label.
+    #[must_use]
+    pub fn folders_pin() -> Self {
+        Self::new(FOLDERS_PIN).expect("the name is short")
+    }
+}

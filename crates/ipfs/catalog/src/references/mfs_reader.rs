@@ -1,0 +1,20 @@
+//! What a node reads to prepare a commit of the mutable folders.
+
+use blockraft_table::table::Table;
+
+use crate::dag::node_id::DagNodeId;
+use crate::reader::{AsOf, CatalogReader};
+use crate::sharing::view::SharesView;
+use crate::storage::consistent_view::RowError;
+
+impl<T: Table> CatalogReader<T> {
+    /// Whether recursive pins share a hold on a vertex and on all vertices below, so that a new pin stops there.
+    ///
+    /// # Errors
+    /// As [`visible`](Self::visible).
+    pub fn is_held_whole(&self, vertex: &DagNodeId) -> Result<AsOf<bool>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        Ok(AsOf { position, value: SharesView::new(view.as_ref(), keys).share(vertex)?.is_whole() })
+    }
+}

@@ -1,0 +1,222 @@
+//! Reading the state and its rows from one view of the table.
+
+use blockraft_blocks::Multihash;
+use serde::de::DeserializeOwned;
+use thiserror::Error;
+
+use crate::dag::block_refs::BlockRefs;
+use crate::dag::links::DagLinks;
+use crate::dag::walk::{MissingPart, LinkLookup};
+use crate::dag::node_id::DagNodeId;
+use crate::pins::gradual_pin::GradualPin;
+use crate::pins::pin_id::PinId;
+use crate::storage::keys::{KeySpace, RecordKind};
+use crate::storage::record::{DecodeRecordError, decode};
+use crate::storage::row::{BlockRecord, StorageSlot};
+use crate::storage::state_record::StateRecord;
+use blockraft_table::table::{KeyRange, Pair, ReadError, View};
+
+/// Why a row could not be read.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum RowError {
+    /// A row is damaged.
+    #[error("the row of block {multihash} is damaged")]
+    Row {
+        /// The block.
+        multihash: Multihash,
+        /// The reason.
+        #[source]
+        source: DecodeRecordError,
+    },
+    /// The record of a block's links or pins is damaged.
+    #[error("the links or pins of block {multihash} are damaged")]
+    Bond {
+        /// The block.
+        multihash: Multihash,
+        /// The reason.
+        #[source]
+        source: DecodeRecordError,
+    },
+    /// The key of a row or a bond contains no valid multihash.
+    #[error("a row's key is damaged")]
+    Key {
+        /// The reason.
+        #[source]
+        source: DecodeRecordError,
+    },
+    /// No entry was applied yet.
+    #[error("the catalog has no state yet")]
+    NoState,
+    /// The state record is damaged.
+    #[error("the catalog's state is damaged")]
+    State {
+        /// The reason.
+        #[source]
+        source: DecodeRecordError,
+    },
+    /// The record of a gradual pin is damaged.
+    #[error("a record of a gradual pin is damaged")]
+    Pin {
+        /// The reason.
+        #[source]
+        source: DecodeRecordError,
+    },
+    /// A record of the bucket is damaged.
+    #[error("a record of the bucket is damaged")]
+    Bucket {
+        /// The reason.
+        #[source]
+        source: DecodeRecordError,
+    },
+    /// The table couldn't be read.
+    #[error("reading a row")]
+    Table {
+        /// The error of the table.
+        #[source]
+        source: ReadError,
+    },
+}
+
+/// The state in `view`, if one exists yet, and the keys of its rows.
+pub(crate) fn moment_of(view: &dyn View, group: KeySpace) -> Result<(Option<StateRecord>, KeySpace), RowError> {
+    let record = view.get(&group.state()).map_err(|source| RowError::Table { source })?;
+    let record = record.map(|record| StateRecord::decode(&record)).transpose();
+    let record = record.map_err(|source| RowError::State { source })?;
+    Ok((record, group.in_slot(record.map_or(StorageSlot::First, |record| record.slot))))
+}
+
+/// At most `limit` rows with names after `after`.
+pub(crate) fn rows_in(
+    view: &dyn View,
+    keys: KeySpace,
+    after: Option<Multihash>,
+    limit: usize,
+) -> Result<Vec<(Multihash, BlockRecord)>, RowError> {
+    let first = after.map_or_else(|| keys.first(RecordKind::Rows), |after| keys.behind(RecordKind::Rows, &after));
+    let range = KeyRange { first: &first, end: &keys.end(RecordKind::Rows) };
+    let pairs = view.scan(range, limit).map_err(|source| RowError::Table { source })?;
+    let row = |(key, record): Pair| {
+        let multihash = keys.multihash(RecordKind::Rows, &key).map_err(|source| RowError::Key { source })?;
+        let row = BlockRecord::decode(&record).map_err(|source| RowError::Row { multihash, source })?;
+        Ok((multihash, row))
+    };
+    pairs.into_iter().map(row).collect()
+}
+
+pub(crate) fn row_in(view: &dyn View, keys: KeySpace, multihash: &Multihash) -> Result<Option<BlockRecord>, RowError> {
+    let record = view.get(&keys.row(multihash)).map_err(|source| RowError::Table { source })?;
+    decode_row(multihash, record)
+}
+
+/// As [`row_in`], for each block.
+pub(crate) fn rows_of(view: &dyn View, keys: KeySpace, multihashes: &[Multihash]) -> Result<Vec<Option<BlockRecord>>, RowError> {
+    // Most reads ask for one block, and the lists below would only cost them allocations.
+    if let [multihash] = multihashes {
+        return Ok(vec![row_in(view, keys, multihash)?]);
+    }
+    let keys = keys.rows(multihashes);
+    let records = view.get_many(&keys.as_slices()).map_err(|source| RowError::Table { source })?;
+    let mut rows = Vec::with_capacity(records.len());
+    for (multihash, record) in multihashes.iter().zip(records) {
+        rows.push(decode_row(multihash, record)?);
+    }
+    Ok(rows)
+}
+
+fn decode_row(multihash: &Multihash, record: Option<Vec<u8>>) -> Result<Option<BlockRecord>, RowError> {
+    let row = record.map(|record| BlockRecord::decode(&record)).transpose();
+    row.map_err(|source| RowError::Row { multihash: *multihash, source })
+}
+
+/// At most `limit` bonds of blocks after `after`, up to `last` if given.
+pub(crate) fn bonds_in<'a>(
+    view: &dyn View,
+    keys: KeySpace,
+    after: Option<Multihash>,
+    last: impl Into<Option<&'a Multihash>>,
+    limit: usize,
+) -> Result<Vec<(Multihash, BlockRefs)>, RowError> {
+    let first = after.map_or_else(|| keys.first(RecordKind::Bonds), |after| keys.behind(RecordKind::Bonds, &after));
+    let end = last.into().map_or_else(|| keys.end(RecordKind::Bonds), |last| keys.behind(RecordKind::Bonds, last));
+    let range = KeyRange { first: &first, end: &end };
+    let pairs = view.scan(range, limit).map_err(|source| RowError::Table { source })?;
+    let bond = |(key, record): Pair| {
+        let multihash = keys.multihash(RecordKind::Bonds, &key).map_err(|source| RowError::Key { source })?;
+        let bond = BlockRefs::decode(&record).map_err(|source| RowError::Bond { multihash, source })?;
+        Ok((multihash, bond))
+    };
+    pairs.into_iter().map(bond).collect()
+}
+
+pub(crate) fn bond_in(view: &dyn View, keys: KeySpace, multihash: &Multihash) -> Result<Option<BlockRefs>, RowError> {
+    let record = view.get(&keys.bond(multihash)).map_err(|source| RowError::Table { source })?;
+    let bond = record.map(|record| BlockRefs::decode(&record)).transpose();
+    bond.map_err(|source| RowError::Bond { multihash: *multihash, source })
+}
+
+/// The recorded links of a vertex.
+pub(crate) fn links_in(view: &dyn View, keys: KeySpace, vertex: &DagNodeId) -> Result<Option<DagLinks>, RowError> {
+    let record = view.get(&keys.links(vertex)).map_err(|source| RowError::Table { source })?;
+    let links = record.map(|record| DagLinks::decode(&record)).transpose();
+    links.map_err(|source| RowError::Bond { multihash: vertex.multihash, source })
+}
+
+/// As [`bond_in`], for each block.
+pub(crate) fn bonds_of(view: &dyn View, keys: KeySpace, multihashes: &[Multihash]) -> Result<Vec<Option<BlockRefs>>, RowError> {
+    let decode =
+        |&multihash: &_, record: &_| BlockRefs::decode(record).map_err(|source| RowError::Bond { multihash, source });
+    records_of(view, multihashes, |multihash| keys.bond(multihash), decode)
+}
+
+/// As [`links_in`], for each vertex.
+pub(crate) fn links_of(view: &dyn View, keys: KeySpace, vertices: &[DagNodeId]) -> Result<Vec<Option<DagLinks>>, RowError> {
+    let decode = |&DagNodeId { multihash, .. }: &_, record: &_| {
+        DagLinks::decode(record).map_err(|source| RowError::Bond { multihash, source })
+    };
+    records_of(view, vertices, |vertex| keys.links(vertex), decode)
+}
+
+/// The record for each of `names`, read in one batch.
+pub(crate) fn records_of<N, R>(
+    view: &dyn View,
+    names: &[N],
+    key_of: impl Fn(&N) -> Vec<u8>,
+    decode: impl Fn(&N, &[u8]) -> Result<R, RowError>,
+) -> Result<Vec<Option<R>>, RowError> {
+    let keys: Vec<_> = names.iter().map(key_of).collect();
+    let keys: Vec<_> = keys.iter().map(Vec::as_slice).collect();
+    let records = view.get_many(&keys).map_err(|source| RowError::Table { source })?;
+    names.iter().zip(records).map(|(name, record)| record.map(|record| decode(name, &record)).transpose()).collect()
+}
+
+/// The links of a vertex, or the missing part.
+pub(crate) fn sight_in(view: &dyn View, keys: KeySpace, vertex: &DagNodeId) -> Result<LinkLookup, RowError> {
+    if row_in(view, keys, &vertex.multihash)?.is_none() {
+        return Ok(LinkLookup::Lacks(MissingPart::Block));
+    }
+    if vertex.is_raw() {
+        return Ok(LinkLookup::Known(DagLinks::default()));
+    }
+    Ok(links_in(view, keys, vertex)?.map_or(LinkLookup::Lacks(MissingPart::Links), LinkLookup::Known))
+}
+
+pub(crate) fn scan(view: &dyn View, first: &[u8], end: &[u8], limit: usize) -> Result<Vec<Pair>, RowError> {
+    view.scan(KeyRange { first, end }, limit).map_err(|source| RowError::Table { source })
+}
+
+pub(crate) fn record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {
+    let record = view.get(key).map_err(|source| RowError::Table { source })?;
+    record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Pin { source })
+}
+
+/// As [`record_in`], for a record of the bucket.
+pub(crate) fn cold_record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {
+    let record = view.get(key).map_err(|source| RowError::Table { source })?;
+    record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Bucket { source })
+}
+
+pub(crate) fn pin_in(view: &dyn View, keys: KeySpace, id: &PinId) -> Result<Option<GradualPin>, RowError> {
+    let record = view.get(&keys.pin(id)).map_err(|source| RowError::Table { source })?;
+    record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| RowError::Pin { source })
+}

@@ -1,0 +1,73 @@
+//! The place of a block: in the queue, or in a pack.
+//!
+//! Each place has two records: one by the name of the block, and one in the order of the queue or of the pack.
+
+use blockraft_blocks::Multihash;
+use blockraft_table::table::Pair;
+use blockraft_types::LogIndex;
+use serde::{Deserialize, Serialize};
+
+use crate::tiering::command_position::CommandPosition;
+use crate::storage::keys::{KeySpace, RecordKind};
+use crate::storage::record::{DecodeRecordError, decode};
+
+/// Where a visible block is kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum TierLocation {
+    /// On every member, until a pack takes the block.
+    Queued {
+        /// The command that put the block.
+        order: CommandPosition,
+    },
+    /// In a pack that was read back.
+    Packed {
+        /// The pack.
+        pack: CommandPosition,
+        /// The offset of the block's bytes.
+        offset: u32,
+        /// The last entry that put the block or first gave it a place in a pack. A member keeps its copy while its log
+        /// has this entry.
+        needed: LogIndex,
+    },
+}
+
+/// A block in the queue or in a pack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TieredBlock {
+    /// The block.
+    pub name: Multihash,
+    /// The length of the block.
+    pub length: u32,
+    /// The pack; `None` in the queue.
+    pub pack: Option<CommandPosition>,
+    /// The offset in the pack, or the order in the queue.
+    pub at: u64,
+}
+
+impl TierLocation {
+    /// The block `name` at this place.
+    #[must_use]
+    pub const fn of(self, name: Multihash, length: u32) -> TieredBlock {
+        match self {
+            Self::Queued { order } => TieredBlock { name, length, pack: None, at: order.0 },
+            Self::Packed { pack, offset, .. } => TieredBlock { name, length, pack: Some(pack), at: offset as u64 },
+        }
+    }
+}
+
+impl TieredBlock {
+    /// The key of the record in the order of places.
+    pub(crate) fn key(&self, keys: KeySpace) -> Vec<u8> {
+        [&keys.contents_of(self.pack)[..], &self.at.to_be_bytes(), self.name.as_bytes()].concat()
+    }
+
+    pub(crate) fn decode(keys: KeySpace, (key, value): &Pair) -> Result<Self, DecodeRecordError> {
+        let rest = key.strip_prefix(keys.first(RecordKind::Contents).as_slice()).unwrap_or_default();
+        let (pack, rest) = rest.split_first_chunk().ok_or(DecodeRecordError::Bucket)?;
+        let (at, name) = rest.split_first_chunk().ok_or(DecodeRecordError::Bucket)?;
+        let name = Multihash::from_bytes(name).map_err(|source| DecodeRecordError::Key { source })?;
+        let pack = Some(CommandPosition(u64::from_be_bytes(*pack))).filter(|pack| *pack != CommandPosition::ZERO);
+        Ok(Self { name, length: decode(value)?, pack, at: u64::from_be_bytes(*at) })
+    }
+}

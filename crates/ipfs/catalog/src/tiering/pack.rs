@@ -1,0 +1,84 @@
+//! The record of a pack in the bucket.
+
+use serde::{Deserialize, Serialize};
+
+use crate::audit::underflows::UnderflowCount;
+use crate::tiering::command_position::CommandPosition;
+
+/// The record of a pack, from before its upload until after its removal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PackRecord {
+    /// The reserving command.
+    pub id: CommandPosition,
+    /// The epoch of the reservation.
+    pub epoch: Epoch,
+    /// The uploader's random number, which is part of the object's key.
+    pub nonce: u32,
+    /// The length of the object.
+    pub length: u32,
+    /// The blocks in the object.
+    pub written: BlockTotals,
+    /// The blocks whose place is in this pack.
+    pub live: BlockTotals,
+    /// The step in the life of the pack.
+    pub state: PackState,
+    /// The last command that sealed the pack or took a block from the pack.
+    pub changed: CommandPosition,
+    /// Since when the object may hold bytes of deleted blocks.
+    pub dead_since: Option<CommandPosition>,
+    /// Whether the object was read back. Otherwise the upload is under way, or was abandoned.
+    pub is_verified: bool,
+    /// Whether the object was found missing or wrong.
+    pub is_damaged: bool,
+    /// When the object was last read whole, in seconds since 1970.
+    pub checked: u64,
+}
+
+/// The steps in the life of a pack. No step is ever undone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PackState {
+    /// Blocks may get a place in the pack.
+    Open,
+    /// Blocks only leave the pack.
+    Sealed,
+    /// Nothing needs the object.
+    Condemned {
+        /// Since when, in seconds since 1970.
+        time: u64,
+    },
+}
+
+/// One history of a cluster. A forced recovery begins a new epoch, and an epoch removes only its own objects.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Epoch(pub u32);
+
+/// A number of blocks, and their total length.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct BlockTotals {
+    /// The number of blocks.
+    pub blocks: u64,
+    /// The total length in bytes.
+    pub bytes: u64,
+}
+
+impl PackRecord {
+    /// Whether the pack is damaged, and blocks still depend on it.
+    #[must_use]
+    pub const fn needs_healing(&self) -> bool {
+        self.is_damaged && 0 < self.live.blocks
+    }
+}
+
+impl BlockTotals {
+    /// Counts a block.
+    pub fn add(&mut self, length: u32) {
+        self.blocks += 1;
+        self.bytes += u64::from(length);
+    }
+
+    pub(crate) fn take(&mut self, length: u32, underflows: &mut UnderflowCount) {
+        underflows.take(&mut self.blocks, 1);
+        underflows.take(&mut self.bytes, length.into());
+    }
+}

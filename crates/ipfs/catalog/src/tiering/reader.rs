@@ -1,0 +1,153 @@
+//! Reading the records of a bucket. Every call fails only as [`CatalogReader::visible`] does.
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_table::table::{Table, View};
+use blockraft_types::LogIndex;
+use serde::de::DeserializeOwned;
+
+use crate::tiering::snapshot_location;
+use crate::tiering::pack::PackRecord;
+use crate::tiering::location::{TierLocation, TieredBlock};
+use crate::tiering::command_position::CommandPosition;
+use crate::tiering::tier::BucketTier;
+use crate::transfer::snapshot::{CatalogExport, ExportRow};
+use crate::reader::{AsOf, CatalogReader};
+use crate::storage::keys::{KeySpace, RecordKind};
+use crate::storage::consistent_view::{RowError, cold_record_in, row_in, scan};
+use crate::storage::overlay::{after_prefix, behind};
+use crate::storage::record::decode;
+
+/// A block in a pack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PackedBlock {
+    /// The pack.
+    pub pack: PackRecord,
+    /// The offset of the block's bytes.
+    pub offset: u32,
+    /// The length of the block.
+    pub length: u32,
+}
+
+impl<T: Table> CatalogReader<T> {
+    /// The record of the bucket, if the log ever named one.
+    pub fn tier(&self) -> Result<AsOf<Option<BucketTier>>, RowError> {
+        self.record(|keys| keys.first(RecordKind::Tier))
+    }
+
+    /// The record of a pack.
+    pub fn pack(&self, id: CommandPosition) -> Result<AsOf<Option<PackRecord>>, RowError> {
+        self.record(|keys| keys.pack(id))
+    }
+
+    /// The place of a block.
+    pub fn place(&self, name: &Multihash) -> Result<AsOf<Option<TierLocation>>, RowError> {
+        self.record(|keys| keys.place(name))
+    }
+
+    /// The places of many blocks at one moment, in the order of `names`.
+    pub fn places(&self, names: &[Multihash]) -> Result<Vec<Option<TierLocation>>, RowError> {
+        let view = self.view();
+        let (_, keys) = self.moment(view.as_ref())?;
+        let keys: Vec<Vec<u8>> = names.iter().map(|name| keys.place(name)).collect();
+        let keys: Vec<&[u8]> = keys.iter().map(Vec::as_slice).collect();
+        let records = view.get_many(&keys).map_err(|source| RowError::Table { source })?;
+        let place = |record: Vec<u8>| decode(&record).map_err(|source| RowError::Bucket { source });
+        records.into_iter().map(|record| record.map(place).transpose()).collect()
+    }
+
+    /// The pack and the range of a block, if it is in a pack.
+    pub fn located(&self, name: &Multihash) -> Result<Option<PackedBlock>, RowError> {
+        let view = self.view();
+        let (view, (_, keys)) = (view.as_ref(), self.moment(view.as_ref())?);
+        let Some(TierLocation::Packed { pack, offset, .. }) = cold_record_in(view, &keys.place(name))? else {
+            return Ok(None);
+        };
+        let found = cold_record_in(view, &keys.pack(pack))?.zip(row_in(view, keys, name)?);
+        Ok(found.map(|(pack, row)| PackedBlock { pack, offset, length: row.length }))
+    }
+
+    /// The next packs after `after`, oldest first. `limit` is at most [`LIST_LIMIT_MAX`].
+    pub fn packs(&self, after: CommandPosition, limit: usize) -> Result<Vec<PackRecord>, RowError> {
+        let view = self.view();
+        let (_, keys) = self.moment(view.as_ref())?;
+        let pairs = scan(view.as_ref(), &behind(keys.pack(after)), &keys.end(RecordKind::Packs), limit.min(LIST_LIMIT_MAX))?;
+        pairs.iter().map(|(_, pack)| decode(pack).map_err(|source| RowError::Bucket { source })).collect()
+    }
+
+    /// The next blocks of a pack, or of the queue for `None`: at most [`LIST_LIMIT_MAX`], and none at the end.
+    pub fn contents(&self, pack: Option<CommandPosition>, after: Option<&TieredBlock>) -> Result<AsOf<Vec<TieredBlock>>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        Ok(AsOf { position, value: contents_in(view.as_ref(), keys, pack, after)? })
+    }
+
+    /// For each block that may be evicted, the entry that must leave the log first.
+    ///
+    /// Such a block is in a [trusted](BucketTier::trusts) pack, and a snapshot in the other slot doesn't need its bytes.
+    pub fn evictable(&self, names: &[Multihash]) -> Result<Vec<Option<LogIndex>>, RowError> {
+        let view = self.view();
+        let (view, (_, keys)) = (view.as_ref(), self.moment(view.as_ref())?);
+        let tier: Option<BucketTier> = cold_record_in(view, &keys.first(RecordKind::Tier))?;
+        let Some(tier) = tier else { return Ok(vec![None; names.len()]) };
+        let needed = |name| {
+            let Some(TierLocation::Packed { pack, needed, .. }) = cold_record_in(view, &keys.place(name))? else {
+                return Ok(None);
+            };
+            let is_trusted = is_trusted(view, keys, &tier, pack)?;
+            Ok((is_trusted && !snapshot_needs(view, keys.in_other_slot(), name)?).then_some(needed))
+        };
+        names.iter().map(needed).collect()
+    }
+
+    fn record<R: DeserializeOwned>(&self, key: impl FnOnce(KeySpace) -> Vec<u8>) -> Result<AsOf<Option<R>>, RowError> {
+        let view = self.view();
+        let (position, keys) = self.moment(view.as_ref())?;
+        Ok(AsOf { position, value: cold_record_in(view.as_ref(), &key(keys))? })
+    }
+}
+
+impl CatalogExport<'_> {
+    /// Puts the place of a block, if it has one, in front of its bond.
+    pub(crate) fn add_place(&self, tier: &BucketTier, row: &mut ExportRow) -> Result<(), RowError> {
+        let (view, keys) = (self.view.as_ref(), self.keys);
+        let Some(place) = cold_record_in(view, &keys.place(&row.multihash))? else { return Ok(()) };
+        let is_trusted =
+            if let TierLocation::Packed { pack, .. } = place { is_trusted(view, keys, tier, pack)? } else { false };
+        row.bond = snapshot_location::join(place, is_trusted, &row.bond);
+        Ok(())
+    }
+
+    /// The next blocks that wait for a pack: at most [`LIST_LIMIT_MAX`], and none at the end.
+    ///
+    /// # Errors
+    /// The table is damaged or can't be read.
+    pub fn queued(&self, after: Option<&TieredBlock>) -> Result<Vec<TieredBlock>, RowError> {
+        contents_in(self.view.as_ref(), self.keys, None, after)
+    }
+}
+
+fn is_trusted(view: &dyn View, keys: KeySpace, tier: &BucketTier, pack: CommandPosition) -> Result<bool, RowError> {
+    Ok(cold_record_in(view, &keys.pack(pack))?.is_some_and(|pack| tier.trusts(&pack)))
+}
+
+/// Whether the slot has a row of the block, and a member that installs the slot must have the bytes.
+fn snapshot_needs(view: &dyn View, keys: KeySpace, name: &Multihash) -> Result<bool, RowError> {
+    if row_in(view, keys, name)?.is_none() {
+        return Ok(false);
+    }
+    Ok(!matches!(cold_record_in(view, &keys.place(name))?, Some(TierLocation::Packed { .. })))
+}
+
+fn contents_in(
+    view: &dyn View,
+    keys: KeySpace,
+    pack: Option<CommandPosition>,
+    after: Option<&TieredBlock>,
+) -> Result<Vec<TieredBlock>, RowError> {
+    let all = keys.contents_of(pack);
+    let first = after.map_or_else(|| all.clone(), |after| behind(after.key(keys)));
+    let pairs = scan(view, &first, &after_prefix(all), LIST_LIMIT_MAX)?;
+    pairs.iter().map(|pair| TieredBlock::decode(keys, pair).map_err(|source| RowError::Bucket { source })).collect()
+}

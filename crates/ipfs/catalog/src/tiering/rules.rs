@@ -1,0 +1,299 @@
+//! The rules of the commands for a bucket. Each rule is decided from the replicated state alone.
+
+use blockraft_types::ChainDigest;
+
+use crate::tiering::command::{ColdChange, ColdCommand, BlockOffsets};
+use crate::tiering::history::{RestorePointHistory, HistoryChange, RestorePoint};
+use crate::tiering::pack::{BlockTotals, Epoch, PackRecord, PackState};
+use crate::tiering::location::TierLocation;
+use crate::tiering::run::ColdRun;
+use crate::tiering::command_position::CommandPosition;
+use crate::tiering::prefix_claim::PrefixClaim;
+use crate::tiering::tier::{CHECKPOINTS_MAX, Checkpoint, CheckpointState, TierPhase, REPORTS_MAX, BucketTier};
+use crate::commands::names::Names;
+use crate::dag::dag_run::DagRun;
+use crate::outcomes::dag_outcome::DagOutcome;
+use crate::storage::consistent_view::RowError;
+
+impl ColdRun {
+    pub(crate) fn obey(&mut self, dag: &mut DagRun<'_>, command: ColdCommand) -> Result<DagOutcome, RowError> {
+        if let ColdChange::Locate(_, BlockOffsets(blocks)) = &command.change {
+            dag.look_ahead(blocks.iter().map(|(name, _)| *name).collect());
+        }
+        let stamp = self.now;
+        Ok(if self.carry_out(dag, command)? { DagOutcome::ColdDone { stamp } } else { DagOutcome::ColdRefused })
+    }
+
+    /// A new member may have none of the blocks, so a detachment asks all members again.
+    pub(crate) fn members_changed(&mut self) {
+        if let Some(tier) = self.tier.as_mut().filter(|tier| tier.phase == TierPhase::Detaching) {
+            tier.ask_anew(TierPhase::Detaching, self.now);
+        }
+    }
+
+    /// Begins an epoch at the entry of a forced recovery, whose digest is `chain`.
+    pub(crate) fn begin_epoch(&mut self, chain: ChainDigest) {
+        let Some(tier) = self.tier.as_mut().filter(|tier| tier.is_in_use()) else { return };
+        let [a, b, c, d, ..] = *chain.as_bytes();
+        tier.former.append(&mut tier.adopted);
+        tier.former.push(core::mem::replace(&mut tier.epoch, Epoch(u32::from_le_bytes([a, b, c, d]))));
+        (tier.is_in_doubt, tier.purge_wanted, tier.checkpoint_wanted) = (true, tier.purged, self.now);
+    }
+
+    /// Whether the command was carried out.
+    fn carry_out(&mut self, dag: &DagRun<'_>, ColdCommand { tier: id, change }: ColdCommand) -> Result<bool, RowError> {
+        let now = self.now;
+        if let ColdChange::Propose(address) = change {
+            let is_free = self.tier.as_ref().is_none_or(|tier| !tier.is_in_use());
+            if is_free {
+                self.tier = Some(BucketTier { id, address, since: now, ..BucketTier::default() });
+            }
+            return Ok(is_free);
+        }
+        let Some(tier) = self.tier.as_mut().filter(|tier| tier.id == id) else { return Ok(false) };
+        match (change, tier.phase) {
+            (ColdChange::Report(since, report), _) if since == tier.since => {
+                tier.reports.retain(|other| other.node != report.node);
+                tier.reports.push(report);
+                tier.reports.drain(..tier.reports.len().saturating_sub(REPORTS_MAX));
+            }
+            (ColdChange::BeginMove { folder, id, address }, TierPhase::Attached) if id != tier.id => {
+                tier.ask_anew(TierPhase::Attached, now);
+                tier.change_history(HistoryChange::Keep, now);
+                tier.tenure.get_or_insert(PrefixClaim { folder, ..PrefixClaim::default() }).destination = Some((id, address));
+            }
+            (ColdChange::EndMove(since), TierPhase::Attached) if since == tier.since => {
+                // The new id refuses the commands of chores that still write to the old folder.
+                let Some(moved) = tier.moved() else { return Ok(false) };
+                *tier = BucketTier { is_in_doubt: true, checkpoint_wanted: now, ..moved };
+                tier.reports.iter_mut().for_each(|report| report.trouble = None);
+            }
+            (ColdChange::Attach(since), TierPhase::Attached) if since == tier.since && tier.is_moving() => {
+                tier.ask_anew(TierPhase::Attached, now);
+            }
+            (ColdChange::Attach(since), TierPhase::Probing | TierPhase::Attached) if since == tier.since => {
+                tier.phase = TierPhase::Attached;
+            }
+            (ColdChange::Attach(since), TierPhase::Detaching) if since == tier.since => tier.ask_anew(TierPhase::Attached, now),
+            (ColdChange::BeginDetach, TierPhase::Attached) => tier.ask_anew(TierPhase::Detaching, now),
+            (ColdChange::BeginDetach, TierPhase::Detaching) => {}
+            (ColdChange::Detach(since), TierPhase::Probing | TierPhase::Detaching | TierPhase::Detached) if since == tier.since => {
+                let address = core::mem::take(&mut tier.address);
+                self.wipe(BucketTier { id, address, since, phase: TierPhase::Detached, ..BucketTier::default() });
+            }
+            _ if tier.is_moving() => return Ok(false),
+            (ColdChange::MarkDamaged(pack), TierPhase::Attached | TierPhase::Detaching) => {
+                return self.change_pack(dag, pack, |pack, _| Some(PackRecord { is_damaged: true, ..pack }));
+            }
+            (change, TierPhase::Attached) => return self.carry_out_attached(dag, change),
+            _ => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    fn carry_out_attached(&mut self, dag: &DagRun<'_>, change: ColdChange) -> Result<bool, RowError> {
+        let now = self.now;
+        let Some(tier) = &mut self.tier else { return Ok(false) };
+        match change {
+            ColdChange::Enqueue(names, through) => {
+                tier.backfill = tier.backfill.max(through);
+                self.backfill(dag, &names)?;
+            }
+            ColdChange::Reserve { nonce, length, written, seen, time } if tier.purge_wanted <= seen => {
+                let pack = PackRecord::open((tier.epoch, now, nonce), length, written, time);
+                self.replace_pack(None, Some(pack));
+            }
+            ColdChange::TakeOver { folder, holder, epoch, former, time }
+                if tier.packs == 0 && !former.contains(&epoch) =>
+            {
+                tier.checkpoint_time = time;
+                tier.change_history(HistoryChange::Keep, now);
+                tier.tenure = Some(PrefixClaim { folder, holder: Some(holder), destination: None });
+                (tier.epoch, tier.former, tier.checkpoint_wanted) = (epoch, former, now);
+            }
+            ColdChange::Inherit { id, epoch, nonce, length, written, time } if CommandPosition::ZERO < id && id < now => {
+                if self.pack(dag.view(), id)?.is_some() {
+                    return Ok(false);
+                }
+                self.replace_pack(None, Some(PackRecord::open((epoch, id, nonce), length, written, time)));
+            }
+            ColdChange::Locate(pack, offsets) => return self.locate(dag, pack, offsets),
+            ColdChange::Seal(pack) => return self.change_pack(dag, pack, |pack, _| Some(pack.sealed(now))),
+            ColdChange::MarkChecked(pack, checked) => {
+                return self.change_pack(dag, pack, |pack, _| Some(PackRecord { checked, ..pack }));
+            }
+            ColdChange::Condemn(pack, time) => {
+                return self.change_pack(dag, pack, |pack, tier| {
+                    let is_unused = pack.state == PackState::Sealed && pack.live.blocks == 0;
+                    (is_unused && !tier.holds(&pack)).then_some(PackRecord { state: PackState::Condemned { time }, ..pack })
+                });
+            }
+            ColdChange::Forget(pack) => match self.pack(dag.view(), pack)? {
+                Some(PackRecord { state: PackState::Open | PackState::Sealed, .. }) => return Ok(false),
+                condemned => self.replace_pack(condemned, None),
+            },
+            ColdChange::WantPurge if tier.former.is_empty() => tier.purge_wanted = now,
+            ColdChange::EndPurge(wanted) if wanted == tier.purge_wanted => tier.purged = wanted,
+            ColdChange::Surveyed(epoch) if epoch == tier.epoch => tier.is_in_doubt = false,
+            ColdChange::Adopt => tier.adopted.append(&mut tier.former),
+            ColdChange::History(change) => return Ok(tier.change_history(change, now)),
+            change => return Ok(tier.change_checkpoints(&change, now)),
+        }
+        Ok(true)
+    }
+
+    fn backfill(&mut self, dag: &DagRun<'_>, names: &Names) -> Result<(), RowError> {
+        for name in names.as_slice() {
+            if let Some(row) = dag.row(name)?
+                && self.place(dag.view(), name)?.is_none()
+            {
+                self.enqueue(*name, row.length, CommandPosition::of(row.created.index, 0));
+            }
+        }
+        Ok(())
+    }
+
+    /// Moves the blocks that are still visible into an open pack.
+    fn locate(&mut self, dag: &DagRun<'_>, id: CommandPosition, BlockOffsets(blocks): BlockOffsets) -> Result<bool, RowError> {
+        let view = dag.view();
+        let Some(before) = self.pack(view, id)?.filter(|pack| pack.state == PackState::Open) else { return Ok(false) };
+        let mut after = PackRecord { is_verified: true, ..before };
+        for (name, offset) in blocks {
+            let Some(row) = dag.row(&name)? else { continue };
+            let place = self.place(view, &name)?;
+            let needed = match place {
+                Some(TierLocation::Packed { pack, .. }) if pack == id => continue,
+                Some(TierLocation::Packed { needed, .. }) => {
+                    // Only a newer checkpoint lets the old pack go.
+                    self.outdate_checkpoints();
+                    needed
+                }
+                Some(TierLocation::Queued { .. }) | None => self.now.index(),
+            };
+            if let Some(place) = place {
+                self.vacate(view, name, row.length, place)?;
+            }
+            self.set_place(name, row.length, TierLocation::Packed { pack: id, offset, needed });
+            self.count(|tier| tier.packed.add(row.length));
+            after.live.add(row.length);
+        }
+        self.replace_pack(Some(before), Some(after));
+        Ok(true)
+    }
+
+    /// Whether the pack exists, and `change` has a new record for it.
+    fn change_pack(
+        &mut self,
+        dag: &DagRun<'_>,
+        id: CommandPosition,
+        change: impl FnOnce(PackRecord, &BucketTier) -> Option<PackRecord>,
+    ) -> Result<bool, RowError> {
+        let before = self.pack(dag.view(), id)?;
+        let Some(after) = before.zip(self.tier.as_ref()).and_then(|(pack, tier)| change(pack, tier)) else {
+            return Ok(false);
+        };
+        self.replace_pack(before, Some(after));
+        Ok(true)
+    }
+}
+
+impl PackRecord {
+    fn open((epoch, id, nonce): (Epoch, CommandPosition, u32), length: u32, written: BlockTotals, checked: u64) -> Self {
+        Self {
+            id,
+            epoch,
+            nonce,
+            length,
+            written,
+            live: BlockTotals::default(),
+            state: PackState::Open,
+            changed: id,
+            dead_since: None,
+            is_verified: false,
+            is_damaged: false,
+            checked,
+        }
+    }
+
+    fn sealed(self, now: CommandPosition) -> Self {
+        if self.state != PackState::Open {
+            return self;
+        }
+        // A block without a place here may have been deleted before the reservation.
+        let dead_since = (self.live != self.written).then_some(self.id);
+        Self { state: PackState::Sealed, changed: now, dead_since, ..self }
+    }
+}
+
+impl BucketTier {
+    fn ask_anew(&mut self, phase: TierPhase, now: CommandPosition) {
+        (self.phase, self.since, self.reports) = (phase, now, Vec::new());
+        self.tenure.iter_mut().for_each(|tenure| tenure.destination = None);
+    }
+
+    /// Whether `change` concerns checkpoints, and was carried out.
+    fn change_checkpoints(&mut self, change: &ColdChange, now: CommandPosition) -> bool {
+        use CheckpointState::{Complete, Dropped, Open, Published};
+        match *change {
+            ColdChange::WantCheckpoint => self.checkpoint_wanted = now,
+            ColdChange::BeginCheckpoint(time) if self.checkpoints.len() < CHECKPOINTS_MAX => {
+                self.checkpoint_time = time.max(self.checkpoint_time.saturating_add(1));
+                let (time, epoch) = (self.checkpoint_time, self.epoch);
+                self.checkpoints.push(Checkpoint { begun: now, through: CommandPosition(u64::MAX), time, epoch, state: Open });
+            }
+            ColdChange::CompleteCheckpoint(begun, through) => {
+                let Some(checkpoint) = self.checkpoint(begun, &[Open, Complete]) else { return false };
+                (checkpoint.state, checkpoint.through) = (Complete, through);
+            }
+            ColdChange::PublishCheckpoint(begun) => {
+                let Some(checkpoint) = self.checkpoint(begun, &[Complete, Published]) else { return false };
+                checkpoint.state = Published;
+            }
+            ColdChange::DropCheckpoint(begun) => {
+                // The manifest of a complete checkpoint may arrive at any time, and must not be the newest then.
+                let has_successor = self.published().any(|other| begun < other.begun);
+                let states: &[_] = if has_successor { &[Open, Complete, Published, Dropped] } else { &[Open, Dropped] };
+                let Some(checkpoint) = self.checkpoint(begun, states) else { return false };
+                checkpoint.state = Dropped;
+            }
+            ColdChange::ForgetCheckpoint(begun) => {
+                self.checkpoints.retain(|checkpoint| checkpoint.begun != begun || checkpoint.state != Dropped);
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    /// Whether `change` was carried out.
+    fn change_history(&mut self, change: HistoryChange, now: CommandPosition) -> bool {
+        let next_time = self.checkpoint_time.saturating_add(1);
+        let latest = self.published().find(|it| it.time == self.checkpoint_time).map(|it| it.begun);
+        if change == HistoryChange::Keep {
+            let start = RestorePoint::new(now, next_time, next_time);
+            self.history.get_or_insert_with(|| RestorePointHistory { oldest: start, begun: start, ..RestorePointHistory::default() });
+        }
+        let Some(history) = &mut self.history else { return false };
+        match change {
+            HistoryChange::Keep => {}
+            HistoryChange::Want => history.wanted = now,
+            HistoryChange::SetStopping(node, is_stopping) => history.set_stopping(node, is_stopping),
+            HistoryChange::Begin(time, base) if history.begun.base <= base => {
+                self.checkpoint_time = time.max(next_time);
+                history.begun = RestorePoint::new(now, self.checkpoint_time, base);
+            }
+            HistoryChange::Share(begun, base) if history.begun.base <= base && latest == Some(begun) => {
+                history.begun = RestorePoint::new(begun, self.checkpoint_time, base);
+            }
+            HistoryChange::Publish(begun) if begun == history.begun.stamp => history.newest = history.begun,
+            HistoryChange::Expire(point) if (history.oldest.time..=history.newest.time).contains(&point.time) => {
+                history.oldest = point;
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    fn checkpoint(&mut self, begun: CommandPosition, states: &[CheckpointState]) -> Option<&mut Checkpoint> {
+        self.checkpoints.iter_mut().find(|checkpoint| checkpoint.begun == begun && states.contains(&checkpoint.state))
+    }
+}

@@ -1,0 +1,174 @@
+//! Places and packs under construction while entries are applied.
+
+use blockraft_blocks::Multihash;
+use blockraft_table::table::{Change, View};
+use serde::de::DeserializeOwned;
+
+use crate::audit::underflows::UnderflowCount;
+use crate::tiering::pack::PackRecord;
+use crate::tiering::location::TierLocation;
+use crate::tiering::command_position::CommandPosition;
+use crate::tiering::tier::BucketTier;
+use crate::storage::keys::{KeySpace, RecordKind};
+use crate::storage::consistent_view::RowError;
+use crate::storage::overlay::RecordOverlay;
+use crate::storage::record::{decode, encode};
+
+/// The records of a bucket on top of a view of the table. Every method keeps the totals right.
+pub(crate) struct ColdRun {
+    keys: KeySpace,
+    pub(super) tier: Option<BucketTier>,
+    /// The stamp of the current command.
+    pub(super) now: CommandPosition,
+    records: RecordOverlay,
+    /// Whether the places and packs in the view are gone.
+    is_wiped: bool,
+    pub(crate) underflows: UnderflowCount,
+}
+
+impl ColdRun {
+    pub(crate) fn on(keys: KeySpace, tier: Option<BucketTier>) -> Self {
+        Self {
+            keys,
+            tier,
+            now: CommandPosition::ZERO,
+            records: RecordOverlay::default(),
+            is_wiped: false,
+            underflows: UnderflowCount::default(),
+        }
+    }
+
+    /// Prepares for a command.
+    pub(crate) const fn begin(&mut self, now: CommandPosition) {
+        self.now = now;
+    }
+
+    /// The current command may change what a checkpoint would hold.
+    pub(crate) const fn outdate_checkpoints(&mut self) {
+        if let Some(tier) = &mut self.tier {
+            tier.changed = self.now;
+        }
+    }
+
+    /// A put has made a block visible.
+    pub(crate) fn created(&mut self, name: Multihash, length: u32) {
+        if self.is_in_use() {
+            self.enqueue(name, length, self.now);
+        }
+    }
+
+    /// An entry has put a visible block: the members need their copies for that entry.
+    pub(crate) fn put_again(&mut self, view: &dyn View, name: &Multihash) -> Result<(), RowError> {
+        if let Some(TierLocation::Packed { pack, offset, .. }) = self.place(view, name)? {
+            self.records.set(self.keys.place(name), encode(&TierLocation::Packed { pack, offset, needed: self.now.index() }));
+        }
+        Ok(())
+    }
+
+    /// Takes a block from its place, if it has one.
+    pub(crate) fn unplace(&mut self, view: &dyn View, name: Multihash, length: u32) -> Result<(), RowError> {
+        let Some(place) = self.place(view, &name)? else { return Ok(()) };
+        self.vacate(view, name, length, place)
+    }
+
+    /// Takes a block from `place`, which must be its current place.
+    pub(super) fn vacate(
+        &mut self,
+        view: &dyn View,
+        name: Multihash,
+        length: u32,
+        place: TierLocation,
+    ) -> Result<(), RowError> {
+        self.records.remove(self.keys.place(&name));
+        self.records.remove(place.of(name, length).key(self.keys));
+        match place {
+            TierLocation::Queued { .. } => self.count_down(|tier, underflows| tier.queued.take(length, underflows)),
+            TierLocation::Packed { pack, .. } => {
+                self.count_down(|tier, underflows| tier.packed.take(length, underflows));
+                if let Some(before) = self.pack(view, pack)? {
+                    let dead_since = before.dead_since.or(Some(self.now));
+                    let mut after = PackRecord { changed: self.now, dead_since, ..before };
+                    after.live.take(length, &mut self.underflows);
+                    self.replace_pack(Some(before), Some(after));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Queues a block without a place.
+    pub(super) fn enqueue(&mut self, name: Multihash, length: u32, order: CommandPosition) {
+        self.count(|tier| tier.queued.add(length));
+        self.set_place(name, length, TierLocation::Queued { order });
+    }
+
+    /// Writes both records of a place. The caller counts the block.
+    pub(super) fn set_place(&mut self, name: Multihash, length: u32, place: TierLocation) {
+        self.records.set(self.keys.place(&name), encode(&place));
+        self.records.set(place.of(name, length).key(self.keys), encode(&length));
+    }
+
+    pub(super) fn place(&self, view: &dyn View, name: &Multihash) -> Result<Option<TierLocation>, RowError> {
+        if self.is_in_use() { self.record(view, &self.keys.place(name)) } else { Ok(None) }
+    }
+
+    pub(super) fn pack(&self, view: &dyn View, id: CommandPosition) -> Result<Option<PackRecord>, RowError> {
+        self.record(view, &self.keys.pack(id))
+    }
+
+    /// Adds, changes or removes the record of a pack.
+    pub(super) fn replace_pack(&mut self, before: Option<PackRecord>, after: Option<PackRecord>) {
+        if let Some(pack) = before {
+            self.records.remove(self.keys.pack(pack.id));
+            self.count_down(|tier, underflows| {
+                underflows.take(&mut tier.packs, 1);
+                underflows.take(&mut tier.pack_bytes, pack.length.into());
+                underflows.take(&mut tier.damaged_packs, pack.needs_healing().into());
+            });
+        }
+        if let Some(pack) = after {
+            self.records.set(self.keys.pack(pack.id), encode(&pack));
+            self.count(|tier| {
+                tier.packs += 1;
+                tier.pack_bytes += u64::from(pack.length);
+                tier.damaged_packs += u64::from(pack.needs_healing());
+            });
+        }
+    }
+
+    /// Replaces the tier, and removes all places and packs.
+    pub(super) fn wipe(&mut self, tier: BucketTier) {
+        (self.tier, self.records, self.is_wiped) = (Some(tier), RecordOverlay::default(), true);
+    }
+
+    pub(super) fn count(&mut self, change: impl FnOnce(&mut BucketTier)) {
+        self.tier.as_mut().map(change);
+    }
+
+    fn count_down(&mut self, change: impl FnOnce(&mut BucketTier, &mut UnderflowCount)) {
+        if let Some(tier) = &mut self.tier {
+            change(tier, &mut self.underflows);
+        }
+    }
+
+    /// The tier after the last entry, and the changes to write.
+    pub(crate) fn finish(self) -> (Option<BucketTier>, Vec<Change>) {
+        let Self { keys, tier, records, is_wiped, .. } = self;
+        let wiped = [RecordKind::Packs, RecordKind::Places, RecordKind::Contents].into_iter().filter(|_| is_wiped);
+        let wiped = wiped.map(|kind| Change::RemoveRange { first: keys.first(kind), end: keys.end(kind) });
+        let record = tier.as_ref().map(|tier| Change::Set { key: keys.first(RecordKind::Tier), value: encode(tier) });
+        (tier, wiped.chain(records.finish()).chain(record).collect())
+    }
+
+    fn is_in_use(&self) -> bool {
+        self.tier.as_ref().is_some_and(BucketTier::is_in_use)
+    }
+
+    fn record<R: DeserializeOwned>(&self, view: &dyn View, key: &[u8]) -> Result<Option<R>, RowError> {
+        let record = match self.is_wiped {
+            true => self.records.changed(key),
+            false => self.records.get(view, key).map_err(|source| RowError::Table { source })?,
+        };
+        record.map(|record| decode(&record)).transpose().map_err(|source| RowError::Bucket { source })
+    }
+}

@@ -1,0 +1,196 @@
+//! Increments over a dump: the records that changed since an earlier state, in the order of a dump.
+
+use core::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_types::LogIndex;
+use bytes::Bytes;
+
+use crate::transfer::dump::{PageContent, DumpPage};
+use crate::transfer::journal::{self, rank};
+use crate::transfer::pin_records::{PAGE_BYTES_MAX, PinRecord};
+use crate::transfer::snapshot::{CatalogExport, ExportRow};
+use crate::storage::keys::RecordKind;
+use crate::storage::consistent_view::{RowError, bond_in, row_in};
+use crate::storage::record::{DecodeRecordError, decode, encode};
+use crate::storage::row::{CatalogState, BlockRecord};
+
+/// Makes the pages of a whole dump from *layers*: a dump, and the increments over it. Holds a page of each layer.
+#[derive(Debug)]
+pub struct DumpMerger {
+    layers: Vec<VecDeque<(RankedKey, Option<Bytes>)>>,
+    /// The next record of each layer. Of equal names, that of the newest layer comes first.
+    heads: BTreeMap<(RankedKey, Reverse<usize>), Option<Bytes>>,
+    /// The layers that have no head, and haven't ended.
+    headless: Vec<usize>,
+    last: Option<RankedKey>,
+    state: Option<CatalogState>,
+    rows: Vec<ExportRow>,
+    records: Vec<PinRecord>,
+    page_bytes: usize,
+    has_ended: bool,
+}
+
+/// What a [`DumpMerger`] does next.
+#[derive(Debug)]
+pub enum MergeStep {
+    /// The merge waits to be [fed](DumpMerger::feed) from this layer. The dump is layer 0.
+    Needs(usize),
+    /// The next page of the result.
+    Page(DumpPage),
+    /// The result is complete.
+    End,
+}
+
+/// The name of a record, behind its [`rank`].
+type RankedKey = (usize, Bytes);
+
+impl CatalogExport<'_> {
+    /// The pages of the increment over the state at `since`. The sequence ends after the first error, which is
+    /// [`RowError::NoState`] unless the member [knows the changes](crate::CatalogReader::knows_changes).
+    pub fn increment(&self, since: LogIndex) -> impl Iterator<Item = Result<DumpPage, RowError>> {
+        let (mut names, mut after, mut has_more) = (BTreeSet::new(), None, true);
+        let mut next = move || {
+            if names.is_empty() && has_more {
+                names = self.changed_names(since, after.as_ref())?;
+                (after, has_more) = (names.last().cloned(), names.len() == NAMES_IN_MEMORY);
+            }
+            let (mut changes, mut bytes) = (Vec::new(), 0);
+            while !is_full(changes.len(), bytes)
+                && let Some((_, name)) = names.pop_first()
+            {
+                let value = self.value_of(&name)?;
+                bytes += name.len() + value.as_ref().map_or(0, Vec::len);
+                changes.push((name, value.map(Bytes::from)));
+            }
+            Ok((!changes.is_empty()).then_some(DumpPage(PageContent::Changes(changes))))
+        };
+        let state = Ok(DumpPage(PageContent::State(self.manifest().state)));
+        core::iter::successors(Some(state), move |page| if page.is_ok() { next().transpose() } else { None })
+    }
+
+    /// The first changed names after `after`.
+    fn changed_names(&self, since: LogIndex, after: Option<&RankedKey>) -> Result<BTreeSet<RankedKey>, RowError> {
+        let mut names = BTreeSet::new();
+        let reached = journal::read(self.view.as_ref(), self.keys, since, |name| {
+            let name = rank(name).map(|rank| (rank, Bytes::copy_from_slice(name)));
+            names.extend(name.filter(|name| after < Some(name)));
+            if NAMES_IN_MEMORY < names.len() {
+                names.pop_last();
+            }
+        })?;
+        if reached == self.manifest().state.position.index { Ok(names) } else { Err(RowError::NoState) }
+    }
+
+    fn value_of(&self, name: &[u8]) -> Result<Option<Vec<u8>>, RowError> {
+        let (view, keys) = (self.view.as_ref(), self.keys);
+        let found = RecordKind::ALL.into_iter().find_map(|kind| Some((kind, name.strip_prefix(&[kind.name()])?)));
+        let (kind, key) = found.ok_or(RowError::Key { source: DecodeRecordError::Pin })?;
+        if kind != RecordKind::Rows {
+            return view.get(&[&keys.first(kind)[..], key].concat()).map_err(|source| RowError::Table { source });
+        }
+        let multihash = block_of(name).map_err(|source| RowError::Key { source })?;
+        let Some(row) = row_in(view, keys, &multihash)? else { return Ok(None) };
+        let bond = bond_in(view, keys, &multihash)?.map(|bond| self.carried(multihash, bond)).transpose()?;
+        Ok(Some(encode(&(row, &*bond.unwrap_or_default()))))
+    }
+}
+
+impl DumpMerger {
+    /// A merge of so many layers.
+    #[must_use]
+    pub fn new(layers: usize) -> Self {
+        Self {
+            layers: vec![VecDeque::new(); layers],
+            heads: BTreeMap::new(),
+            headless: (0..layers).collect(),
+            last: None,
+            state: None,
+            rows: Vec::new(),
+            records: Vec::new(),
+            page_bytes: 0,
+            has_ended: false,
+        }
+    }
+
+    /// Takes the next page of the [needed](MergeStep::Needs) layer; `None` at its end.
+    ///
+    /// # Errors
+    /// The page has a record of a newer release.
+    pub fn feed(&mut self, page: Option<DumpPage>) -> Result<(), DecodeRecordError> {
+        let Some((layer, DumpPage(content))) = self.headless.pop().zip(page) else { return Ok(()) };
+        self.headless.push(layer);
+        let of_row = |ExportRow { multihash, row, bond }| {
+            ([&[RecordKind::Rows.name()], multihash.as_bytes()].concat().into(), Some(encode(&(row, &*bond)).into()))
+        };
+        let changes = match content {
+            PageContent::State(state) => {
+                // The newest layer is fed first.
+                self.state.get_or_insert(state);
+                Vec::new()
+            }
+            PageContent::Rows(rows) => rows.into_iter().map(of_row).collect(),
+            PageContent::Records(records) => records.into_iter().map(|record| (record.name, Some(record.value))).collect(),
+            PageContent::Changes(changes) => changes,
+        };
+        for (name, value) in changes {
+            self.layers[layer].push_back(((rank(&name).ok_or(DecodeRecordError::Pin)?, name), value));
+        }
+        Ok(())
+    }
+
+    /// Goes on until a page is needed or complete.
+    ///
+    /// # Errors
+    /// A row is malformed.
+    pub fn step(&mut self) -> Result<MergeStep, DecodeRecordError> {
+        loop {
+            while let Some(&layer) = self.headless.last() {
+                let Some((name, value)) = self.layers[layer].pop_front() else { return Ok(MergeStep::Needs(layer)) };
+                self.heads.insert((name, Reverse(layer)), value);
+                self.headless.pop();
+            }
+            if let Some(content) = self.complete_page() {
+                self.page_bytes = 0;
+                return Ok(MergeStep::Page(DumpPage(content)));
+            }
+            let Some(((name, Reverse(layer)), value)) = self.heads.pop_first() else { return Ok(MergeStep::End) };
+            self.headless.push(layer);
+            let is_newest = self.last.replace(name.clone()).as_ref() != Some(&name);
+            let ((rank, name), Some(value)) = (name, value.filter(|_| is_newest)) else { continue };
+            self.page_bytes += name.len() + value.len();
+            if rank == 0 {
+                let (row, bond): (BlockRecord, &[u8]) = decode(&value)?;
+                self.rows.push(ExportRow { multihash: block_of(&name)?, row, bond: value.slice_ref(bond) });
+            } else {
+                self.records.push(PinRecord { name, value });
+            }
+        }
+    }
+
+    /// A dump ends with a page of records, even an empty one.
+    fn complete_page(&mut self) -> Option<PageContent> {
+        let next = self.heads.keys().next().map(|((rank, _), _)| *rank);
+        let is_full = is_full(self.rows.len() + self.records.len(), self.page_bytes);
+        if let Some(state) = self.state.take() {
+            Some(PageContent::State(state))
+        } else if !self.rows.is_empty() {
+            (is_full || next != Some(0)).then(|| PageContent::Rows(core::mem::take(&mut self.rows)))
+        } else {
+            let is_last = next.is_none() && !core::mem::replace(&mut self.has_ended, true);
+            (is_full || is_last).then(|| PageContent::Records(core::mem::take(&mut self.records)))
+        }
+    }
+}
+
+fn block_of(name: &[u8]) -> Result<Multihash, DecodeRecordError> {
+    Multihash::from_bytes(name.get(1..).unwrap_or_default()).map_err(|source| DecodeRecordError::Key { source })
+}
+
+const fn is_full(records: usize, bytes: usize) -> bool {
+    LIST_LIMIT_MAX <= records || PAGE_BYTES_MAX <= bytes
+}
+
+const NAMES_IN_MEMORY: usize = if cfg!(test) { 16 } else { 1 << 18 };

@@ -1,0 +1,121 @@
+//! The names of the dumped records that each batch has changed, while a cluster keeps restore points.
+//!
+//! The journal is local: no snapshot or digest has it. Its key is the last entry of a batch. Its value has the last entry
+//! of the batch before, so a reader notices the gap that a snapshot leaves.
+
+use blockraft_table::table::{Change, Table, View};
+use blockraft_types::LogIndex;
+
+use crate::audit::names::AUDIT_ALARM;
+use crate::tiering::tier::BucketTier;
+use crate::transfer::pin_records::place;
+use crate::reader::CatalogReader;
+use crate::storage::keys::{KeySpace, RecordKind};
+use crate::storage::consistent_view::{RowError, scan};
+use crate::storage::record::{decode, encode};
+
+impl<T: Table> CatalogReader<T> {
+    /// Whether this member can make an [increment](crate::CatalogExport::increment) over the state at `since`, at little cost.
+    ///
+    /// # Errors
+    /// The table can't be read.
+    pub fn knows_changes(&self, since: LogIndex) -> Result<bool, RowError> {
+        let (view, mut names) = (self.view(), 0);
+        let (position, keys) = self.moment(view.as_ref())?;
+        Ok(read(view.as_ref(), keys, since, |_| names += 1)? == position.index && names <= NAMES_MAX)
+    }
+}
+
+/// Adds the journal's changes to a batch that leads from the state `before` to the state `after`.
+pub(crate) fn write(
+    keys: KeySpace,
+    [(before, old), (after, new)]: [(LogIndex, Option<&BucketTier>); 2],
+    changes: &mut Vec<Change>,
+) {
+    let (old, new) = (start(before, old), start(after, new));
+    if new.is_some()
+        && let Some(value) = record(keys, before, changes)
+    {
+        changes.push(Change::Set { key: keys.journal(after), value });
+    }
+    if old != new && new != Some(LogIndex::ZERO) {
+        let end = keys.journal(new.unwrap_or(after));
+        changes.push(Change::RemoveRange { first: keys.journal(LogIndex::ZERO), end });
+    }
+}
+
+/// Visits the names that changed after `since`, some of them repeatedly. Returns how far the journal has no gap.
+///
+/// A batch that spans `since` counts as a gap: it may omit a record that it changed before `since` and changed back after.
+pub(crate) fn read(
+    view: &dyn View,
+    keys: KeySpace,
+    since: LogIndex,
+    mut visit: impl FnMut(&[u8]),
+) -> Result<LogIndex, RowError> {
+    let (mut reached, end) = (since, keys.journal(LogIndex(u64::MAX)));
+    loop {
+        let page = scan(view, &keys.journal(LogIndex(reached.0.saturating_add(1))), &end, PAGE_BATCHES)?;
+        for (key, value) in &page {
+            let batch = decode::<(LogIndex, Vec<&[u8]>)>(value).ok().filter(|(before, _)| *before == reached);
+            let Some(((_, names), last)) = batch.zip(key.last_chunk()) else { return Ok(reached) };
+            names.into_iter().for_each(&mut visit);
+            reached = LogIndex(u64::from_be_bytes(*last));
+        }
+        if page.len() < PAGE_BATCHES {
+            return Ok(reached);
+        }
+    }
+}
+
+/// The place of a name's kind in a dump; `None` for the kinds that dumps lack.
+pub(crate) fn rank(name: &[u8]) -> Option<usize> {
+    if name.first() == Some(&RecordKind::Rows.name()) {
+        return Some(0);
+    }
+    let (kind, tier) = (place(name).ok()?.0, place(&[RecordKind::Tier.name()]).ok()?.0);
+    (kind < tier).then_some(kind + 1)
+}
+
+/// The first entry that the journal keeps; `None` without a journal.
+fn start(applied: LogIndex, tier: Option<&BucketTier>) -> Option<LogIndex> {
+    let newest = tier.filter(|tier| tier.history.is_some())?.published().next_back();
+    let bound = LogIndex((applied.0 / ENTRIES_KEPT).saturating_sub(1) * ENTRIES_KEPT);
+    Some(newest.map_or(bound, |checkpoint| checkpoint.begun.index().max(bound)))
+}
+
+/// `None` if the changes don't name their records, or concern an alarm: earlier states may be copies of a wrong catalog.
+fn record(keys: KeySpace, before: LogIndex, changes: &[Change]) -> Option<Vec<u8>> {
+    let (letter_at, mut names) = (keys.first(RecordKind::Rows).len() - 1, Vec::new());
+    let kinds = RecordKind::ALL.map(|kind| (keys.first(kind), kind));
+    let alarm = keys.reference(AUDIT_ALARM);
+    for change in changes {
+        let (Change::Set { key, .. } | Change::Remove { key } | Change::RemoveRange { first: key, .. }) = change;
+        if *key == alarm {
+            return None;
+        }
+        let Some((_, kind)) = kinds.iter().find(|(first, _)| first.last() == key.get(letter_at)) else { continue };
+        let rest = key.get(letter_at + 1..)?;
+        // A dump has bonds and links within their rows.
+        let (kind, rest) = match kind {
+            RecordKind::Bonds => (RecordKind::Rows, rest),
+            RecordKind::Links => (RecordKind::Rows, rest.split_last_chunk::<8>()?.0),
+            kind => (*kind, rest),
+        };
+        if rank(&[kind.name()]).is_some() {
+            if matches!(change, Change::RemoveRange { .. }) {
+                return None;
+            }
+            names.push([&[kind.name()], rest].concat());
+        }
+    }
+    Some(encode(&(before, names)))
+}
+
+const PAGE_BATCHES: usize = 32;
+
+/// Without checkpoints, as in an outage, the journal keeps between one and two times so many entries.
+const ENTRIES_KEPT: u64 = 1 << 23;
+
+/// An increment reads the journal once for each part of its names.
+const NAMES_MAX: u64 = 8 << 20;

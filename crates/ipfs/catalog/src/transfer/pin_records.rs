@@ -1,0 +1,168 @@
+//! The records of gradual pins, references, the ledger, the bucket and its packs, as a snapshot carries them.
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use bytes::Bytes;
+
+use crate::tiering::pack::PackRecord;
+use crate::tiering::tier::BucketTier;
+use crate::owners::charges::{CHARGED_BLOCKS, CHARGES, BlockCharges};
+use crate::owners::pin_usage::{ROOT_SIZES, RootSizes};
+use crate::owners::record::{OWNERS, OwnerRecord};
+use crate::owners::uncharged_bytes::{GARBAGE, HAS_ORIGINS, ORIGINS, BlockOrigin, WASTE, UnchargedBytes};
+use crate::pins::gradual_pin::GradualPin;
+use crate::pins::pin_id::PinId;
+use crate::pins::totals::{RecordCounts, TotalsRecord};
+use crate::references::reference::Reference;
+use crate::sharing::share::SharedHold;
+use crate::storage::keys::{KeySpace, RecordKind};
+use crate::storage::consistent_view::RowError;
+use crate::storage::record::{DecodeRecordError, decode};
+use blockraft_table::table::{Change, KeyRange, View};
+
+/// A record of gradual pins.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PinRecord {
+    /// The name of the record: a letter for the kind, then the key.
+    pub name: Bytes,
+    /// The encoded record.
+    pub value: Bytes,
+}
+
+/// A page of the records of gradual pins.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PinRecordPage {
+    /// Records in a fixed order.
+    pub records: Vec<PinRecord>,
+    /// The `after` for the next page; `None` at the end. The last page may be empty.
+    pub next: Option<Bytes>,
+}
+
+/// The records that an importer has received.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ReceivedRecords {
+    after: Option<(usize, Bytes)>,
+    expected: Option<RecordCounts>,
+    found: RecordCounts,
+    tier: Option<BucketTier>,
+    packs: u64,
+}
+
+impl PinRecordPage {
+    /// At most `limit` records after the record with the name `after`.
+    pub(crate) fn read(view: &dyn View, keys: KeySpace, after: Option<&[u8]>, limit: usize) -> Result<Self, RowError> {
+        let limit = limit.clamp(1, LIST_LIMIT_MAX);
+        let (from, mut behind) = match after {
+            None => (0, None),
+            Some(after) => {
+                let (kind, key) = place(after).map_err(|source| RowError::Pin { source })?;
+                (kind, Some([&keys.first(KINDS[kind])[..], key, &[0]].concat()))
+            }
+        };
+        let (mut records, mut bytes) = (Vec::new(), 0);
+        for &kind in KINDS.iter().skip(from) {
+            let (start, end) = (keys.first(kind), keys.end(kind));
+            let first = behind.take().unwrap_or_else(|| start.clone());
+            let range = KeyRange { first: &first, end: &end };
+            let pairs = view.scan(range, limit - records.len()).map_err(|source| RowError::Table { source })?;
+            for (key, value) in pairs {
+                let name = [&[kind.name()], key.get(start.len()..).unwrap_or_default()].concat();
+                bytes += name.len() + value.len();
+                records.push(PinRecord { name: name.into(), value: value.into() });
+                if records.len() == limit || PAGE_BYTES_MAX <= bytes {
+                    let next = records.last().map(|record| record.name.clone());
+                    return Ok(Self { records, next });
+                }
+            }
+        }
+        Ok(Self { records, next: None })
+    }
+}
+
+impl ReceivedRecords {
+    /// Checks the next records, and returns the changes that write them.
+    pub(crate) fn take(&mut self, keys: KeySpace, records: &[PinRecord]) -> Result<Vec<Change>, DecodeRecordError> {
+        let mut changes = Vec::with_capacity(records.len());
+        for PinRecord { name, value } in records {
+            let (number, rest) = place(name)?;
+            let (kind, here) = (KINDS[number], Some((number, name.slice_ref(rest))));
+            if here <= self.after {
+                return Err(DecodeRecordError::Pin);
+            }
+            let key = [&keys.first(kind)[..], rest].concat();
+            match kind {
+                RecordKind::Totals if rest.is_empty() => self.expected = Some(TotalsRecord::decode(value)?.totals),
+                RecordKind::Pins => {
+                    keys.pin_id(&key)?;
+                    GradualPin::decode(value)?;
+                }
+                RecordKind::References => {
+                    keys.reference_name(&key)?;
+                    decode::<Reference>(value)?;
+                }
+                RecordKind::Roots => drop(decode::<PinId>(value)?),
+                RecordKind::Shares => drop(decode::<SharedHold>(value)?),
+                RecordKind::Frontiers | RecordKind::Holds | RecordKind::Referrers => decode::<()>(value)?,
+                RecordKind::Ledger => match rest {
+                    [OWNERS, key @ ..] => drop(OwnerRecord::decode(key, value)?),
+                    [CHARGES, key @ ..] => drop(BlockCharges::decode(key, value)?),
+                    [CHARGED_BLOCKS] => drop(decode::<u64>(value)?),
+                    [ROOT_SIZES, ..] => drop(decode::<RootSizes>(value)?),
+                    [ORIGINS, ..] => drop(decode::<BlockOrigin>(value)?),
+                    [WASTE, ..] => drop(decode::<UnchargedBytes>(value)?),
+                    [GARBAGE, ..] | [HAS_ORIGINS] => decode::<()>(value)?,
+                    [b'0'..=b'9' | b'A'..=b'Z', ..] => {}
+                    _ => return Err(DecodeRecordError::Pin),
+                },
+                RecordKind::Tier if rest.is_empty() => self.tier = Some(decode(value)?),
+                RecordKind::Packs if key == keys.pack(decode::<PackRecord>(value)?.id) => self.packs += 1,
+                _ => return Err(DecodeRecordError::Pin),
+            }
+            if let Some(found) = self.found.of(kind) {
+                *found += 1;
+            }
+            changes.push(Change::Set { key, value: value.to_vec() });
+            self.after = here;
+        }
+        Ok(changes)
+    }
+
+    /// Whether the snapshot has all records that its totals count.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.expected.unwrap_or_default() == self.found && self.tier.as_ref().map_or(0, |tier| tier.packs) == self.packs
+    }
+
+    /// The number of rows that must have a place.
+    pub(crate) fn places(&self) -> u64 {
+        self.tier.as_ref().map_or(0, |tier| tier.queued.blocks.saturating_add(tier.packed.blocks))
+    }
+
+    /// Whether the snapshot has any record.
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.expected.is_none()
+    }
+}
+
+/// The kind of the record named `name`, as an index of [`KINDS`], and the key.
+pub(crate) fn place(name: &[u8]) -> Result<(usize, &[u8]), DecodeRecordError> {
+    let (letter, key) = name.split_first().ok_or(DecodeRecordError::Pin)?;
+    let kind = KINDS.iter().position(|kind| kind.name() == *letter).ok_or(DecodeRecordError::Pin)?;
+    Ok((kind, key))
+}
+
+/// The kinds in the order of a snapshot: the totals first.
+const KINDS: [RecordKind; 11] = [
+    RecordKind::Totals,
+    RecordKind::Pins,
+    RecordKind::Roots,
+    RecordKind::Frontiers,
+    RecordKind::Holds,
+    RecordKind::References,
+    RecordKind::Shares,
+    RecordKind::Referrers,
+    RecordKind::Ledger,
+    RecordKind::Tier,
+    RecordKind::Packs,
+];
+
+/// A page ends after this number of bytes.
+pub const PAGE_BYTES_MAX: usize = 512 * 1024;

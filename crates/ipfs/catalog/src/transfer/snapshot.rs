@@ -1,0 +1,548 @@
+//! Snapshots of the catalog: export on one node, import on another.
+//!
+//! A table has two slots for rows. One slot holds the state. A snapshot is written to the other slot, one range of
+//! names after the other, while entries are still applied to the first. [`Catalog::install`](crate::Catalog::install)
+//! switches to the other slot in one batch, so that a crash leaves either the old state or the new state, and never a
+//! mixture.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_types::{LogIndex, Membership, Position, SessionId};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use crate::callers::clients::Clients;
+use crate::callers::imports::OpenImports;
+use crate::callers::session::Session;
+use crate::callers::sessions::Sessions;
+use crate::tiering::snapshot_location;
+use crate::tiering::tier::BucketTier;
+use crate::transfer::pin_records::{PinRecord, PinRecordPage, ReceivedRecords};
+use crate::dag::block_refs::{BlockRefs, SnapshotBlockRefs};
+use crate::dag::node_id::DagNodeId;
+use crate::pins::totals::TotalsRecord;
+use crate::storage::keys::{KeySpace, RecordKind};
+use crate::storage::consistent_view::{RowError, bonds_in, cold_record_in, links_in, moment_of, rows_in};
+use crate::storage::overlay::after_prefix;
+use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
+use crate::storage::row::{CatalogState, BlockRecord};
+use crate::storage::shared::SharedCatalog;
+use crate::storage::state_record::StateRecord;
+use blockraft_table::table::{Change, FlushError, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
+
+/// The metadata of a snapshot: the full content without rows and [`Clients`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SnapshotManifest {
+    /// The last entry that the snapshot covers, with its chain digest, and the totals.
+    pub state: CatalogState,
+    /// The configuration in force at that entry, with the index of the entry that brought it; `None` while the initial
+    /// configuration of the group is in force.
+    pub membership: Option<(LogIndex, Membership)>,
+}
+
+/// A row as a snapshot carries it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExportRow {
+    /// The block.
+    pub multihash: Multihash,
+    /// The row of the block.
+    pub row: BlockRecord,
+    /// The encoded [bond](SnapshotBlockRefs) of the block; empty without a bond. In a cluster with a bucket,
+    /// the block's [place](crate::tiering::without_place) comes first.
+    pub bond: Bytes,
+}
+
+/// A page of a snapshot.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExportPage {
+    /// Rows in the order of their multihashes.
+    pub rows: Vec<ExportRow>,
+    /// The `after` for the next page; `None` at the end. The last page may be empty.
+    pub next: Option<Multihash>,
+}
+
+/// The catalog at one moment, readable while entries are applied.
+///
+/// While an `CatalogExport` exists, the table can't reclaim the space of replaced rows, so drop it soon.
+pub struct CatalogExport<'a> {
+    pub(crate) view: Box<dyn View + 'a>,
+    pub(crate) keys: KeySpace,
+    manifest: SnapshotManifest,
+    /// Whether the catalog has records of gradual pins, which a receiver must not miss.
+    has_totals: bool,
+    tier: Option<BucketTier>,
+}
+
+impl<'a> CatalogExport<'a> {
+    pub(crate) fn new(view: Box<dyn View + 'a>, group: KeySpace) -> Result<Self, RowError> {
+        let (record, keys) = moment_of(view.as_ref(), group)?;
+        let StateRecord { state, .. } = record.ok_or(RowError::NoState)?;
+        let membership = view.get(&keys.membership()).map_err(|source| RowError::Table { source })?;
+        let membership = membership.map(|record| decode(&record)).transpose();
+        let membership = membership.map_err(|source| RowError::State { source })?;
+        let tier = cold_record_in(view.as_ref(), &keys.first(RecordKind::Tier))?;
+        let has_totals = view.get(&keys.totals()).map_err(|source| RowError::Table { source })?.is_some();
+        Ok(Self { view, keys, manifest: SnapshotManifest { state, membership }, has_totals, tier })
+    }
+
+    /// The metadata of the snapshot.
+    #[must_use]
+    pub const fn manifest(&self) -> &SnapshotManifest {
+        &self.manifest
+    }
+
+    /// Rows in the order of their multihashes, from the first row after `after`.
+    ///
+    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. A page ends early once its bonds take [`PAGE_BOND_BYTES_MAX`],
+    /// but has at least one row.
+    ///
+    /// # Errors
+    /// The table is damaged or can't be read. A page is never short unless [`ExportPage::next`] says so.
+    pub fn rows(&self, after: Option<Multihash>, limit: usize) -> Result<ExportPage, RowError> {
+        let mut page = self.rows_without_places(after, limit)?;
+        let Some(tier) = self.tier.as_ref().filter(|tier| tier.is_in_use()) else { return Ok(page) };
+        page.rows.iter_mut().try_for_each(|row| self.add_place(tier, row))?;
+        Ok(page)
+    }
+
+    pub(crate) fn rows_without_places(&self, after: Option<Multihash>, limit: usize) -> Result<ExportPage, RowError> {
+        let limit = limit.clamp(1, LIST_LIMIT_MAX);
+        let found = rows_in(self.view.as_ref(), self.keys, after, limit)?;
+        let mut bonds = match found.last() {
+            Some((last, _)) => BTreeMap::from_iter(bonds_in(self.view.as_ref(), self.keys, after, last, limit)?),
+            None => BTreeMap::new(),
+        };
+        let (mut rows, mut bond_bytes) = (Vec::with_capacity(found.len()), 0);
+        for &(multihash, row) in &found {
+            let bond = bonds.remove(&multihash).map(|bond| self.carried(multihash, bond)).transpose()?;
+            let bond = bond.unwrap_or_default();
+            bond_bytes += bond.len();
+            if !rows.is_empty() && PAGE_BOND_BYTES_MAX < bond_bytes {
+                break;
+            }
+            rows.push(ExportRow { multihash, row, bond });
+        }
+        // A page that isn't full is the last.
+        let is_last = rows.len() == found.len() && found.len() < limit;
+        let next = rows.last().map(|row| row.multihash).filter(|_| !is_last);
+        Ok(ExportPage { rows, next })
+    }
+
+    /// The sessions and imports at the moment of the export.
+    ///
+    /// Pass them to [`put_clients`](SnapshotImporter::put_clients).
+    ///
+    /// # Errors
+    /// The table is damaged or can't be read.
+    pub fn clients(&self) -> Result<Clients, RowError> {
+        let unloaded = |error| match error {
+            LoadError::Table(source) => RowError::Table { source },
+            LoadError::Record(source) => RowError::State { source },
+        };
+        let sessions = Sessions::load(self.view.as_ref(), self.keys).map_err(unloaded)?;
+        Ok(Clients { sessions, imports: OpenImports::load(self.view.as_ref(), self.keys).map_err(unloaded)? })
+    }
+
+    /// The records of gradual pins, from the first record after the record named `after`.
+    ///
+    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. A page ends early at
+    /// [`PAGE_BYTES_MAX`](crate::pin_records::PAGE_BYTES_MAX). Pass all records to
+    /// [`put_pins`](SnapshotImporter::put_pins). A catalog without gradual pins has no records.
+    ///
+    /// # Errors
+    /// The table is damaged or can't be read, or `after` names no record.
+    pub fn pins(&self, after: Option<&[u8]>, limit: usize) -> Result<PinRecordPage, RowError> {
+        PinRecordPage::read(self.view.as_ref(), self.keys, after, limit)
+    }
+
+    /// The number of [records of gradual pins](Self::pins).
+    ///
+    /// # Errors
+    /// The table is damaged or can't be read.
+    pub fn pin_records(&self) -> Result<u64, RowError> {
+        let record = TotalsRecord::load(self.view.as_ref(), self.keys).map_err(|error| match error {
+            LoadError::Table(source) => RowError::Table { source },
+            LoadError::Record(source) => RowError::Pin { source },
+        })?;
+        let of_bucket = self.tier.as_ref().map_or(0, |tier| tier.packs.saturating_add(1));
+        Ok(record.map_or(0, |record| record.totals.sum().saturating_add(1)).saturating_add(of_bucket))
+    }
+
+    pub(crate) fn carried(&self, multihash: Multihash, bond: BlockRefs) -> Result<Bytes, RowError> {
+        let links = |&codec| {
+            let links = links_in(self.view.as_ref(), self.keys, &DagNodeId { multihash, codec })?;
+            links.ok_or(RowError::Bond { multihash, source: DecodeRecordError::Bond })
+        };
+        let links = bond.linked.iter().map(links).collect::<Result<_, _>>()?;
+        let carried = SnapshotBlockRefs { bond, links };
+        Ok(if self.has_totals { carried.encode_with_gradual_pins() } else { carried.encode() })
+    }
+}
+
+/// Rebuilds a snapshot in the slot that isn't in force.
+///
+/// Use one importer at a time, from any thread.
+///
+/// The next importer replaces the rows of an interrupted import range by range. Until then the old rows still name
+/// their blocks ([`CatalogReader::names_many`](crate::CatalogReader::names_many)), so that no payload has to be fetched
+/// twice.
+#[derive(Debug)]
+pub struct SnapshotImporter<T: Table> {
+    shared: Arc<SharedCatalog<T>>,
+    group: KeySpace,
+    /// The last name written: the next range begins after it.
+    after: Option<Multihash>,
+    blocks: u64,
+    bytes: u64,
+    /// The number of rows with a place.
+    places: u64,
+    state: SnapshotImportState,
+    pins: PinExpectation,
+    /// The records of gradual pins, for the import with this number.
+    received: (u64, ReceivedRecords),
+    /// The number of the import: an import that begins again forgets the records of the previous one.
+    import: u64,
+}
+
+/// Whether the rows belong to a snapshot with gradual pins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum PinExpectation {
+    Unknown,
+    Expected,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SnapshotImportState {
+    Open,
+    /// All rows are written.
+    Complete,
+}
+
+/// Why a snapshot couldn't be rebuilt.
+///
+/// The state in force is unchanged.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum SnapshotImportError {
+    /// The rows are not in ascending order, or don't follow the previous rows.
+    #[error("rows of a snapshot are out of order")]
+    OutOfOrder,
+    /// The snapshot is incomplete, or the rows don't match the totals in the manifest.
+    #[error("snapshot block count or sizes don't match: expected {expected} blocks, received {found}")]
+    Totals {
+        /// The number of blocks in the manifest.
+        expected: u64,
+        /// The number of blocks written.
+        found: u64,
+    },
+    /// The sessions and imports can't be decoded.
+    #[error("reading a snapshot's sessions and imports")]
+    Clients {
+        /// The reason.
+        #[source]
+        source: DecodeRecordError,
+    },
+    /// A record of gradual pins can't be decoded, or does not follow the previous records.
+    #[error("reading a snapshot's records of gradual pins")]
+    Pins {
+        /// The reason.
+        #[source]
+        source: DecodeRecordError,
+    },
+    /// The snapshot has gradual pins, and some of their records are missing.
+    #[error("the snapshot is missing gradual pin records")]
+    PinTotals,
+    /// A bond can't be decoded.
+    #[error("reading what a snapshot says of the links and pins of block {multihash}")]
+    Bond {
+        /// The block.
+        multihash: Multihash,
+        /// The reason.
+        #[source]
+        source: DecodeRecordError,
+    },
+    /// The table couldn't be read.
+    #[error("looking for a snapshot's rows")]
+    Read {
+        /// The error of the table.
+        #[source]
+        source: ReadError,
+    },
+    /// The table couldn't be written. The member stops, as after any failed write.
+    #[error("writing a snapshot's rows")]
+    Write {
+        /// The error of the table.
+        #[source]
+        source: WriteError,
+    },
+    /// The table couldn't be made durable. The member stops.
+    #[error("flushing a snapshot's rows")]
+    Flush {
+        /// The error of the table.
+        #[source]
+        source: FlushError,
+    },
+}
+
+impl<T: Table> SnapshotImporter<T> {
+    pub(crate) fn new(shared: Arc<SharedCatalog<T>>, group: KeySpace) -> Self {
+        let received = (0, ReceivedRecords::default());
+        let (state, pins) = (SnapshotImportState::Open, PinExpectation::Unknown);
+        Self { shared, group, after: None, blocks: 0, bytes: 0, places: 0, state, pins, received, import: 0 }
+    }
+
+    /// Writes the next rows, and removes the rows of an earlier import in their range.
+    ///
+    /// `last` marks the end of the snapshot.
+    ///
+    /// # Errors
+    /// See [`SnapshotImportError`].
+    pub fn put(&mut self, rows: &[ExportRow], last: bool) -> Result<(), SnapshotImportError> {
+        let mut names = self.after.iter().chain(rows.iter().map(|row| &row.multihash));
+        let mut next = names.clone().skip(1);
+        let in_order = names.all(|name| next.next().is_none_or(|next| name < next));
+        if self.state == SnapshotImportState::Complete || !in_order {
+            return Err(SnapshotImportError::OutOfOrder);
+        }
+        let keys = self.keys();
+        let first = self.after.map_or_else(|| keys.first(RecordKind::Rows), |after| keys.behind(RecordKind::Rows, &after));
+        let newest = rows.last().map(|row| row.multihash).or(self.after);
+        let end = match newest {
+            Some(newest) if !last => keys.behind(RecordKind::Rows, &newest),
+            _ => keys.end(RecordKind::Rows),
+        };
+        let mut changes = vec![Change::RemoveRange { first, end }];
+        if self.after.is_none() {
+            self.received = (self.import, ReceivedRecords::default());
+            // The previously sealed snapshot is no longer complete.
+            changes.push(Change::Remove { key: self.group.next() });
+            let others = RecordKind::ALL.into_iter().filter(|&kind| kind != RecordKind::Rows);
+            changes.extend(others.map(|kind| Change::RemoveRange { first: keys.first(kind), end: keys.end(kind) }));
+        }
+        let mut places = 0;
+        for row in rows {
+            changes.push(Change::Set { key: keys.row(&row.multihash), value: row.row.encode() });
+            let multihash = row.multihash;
+            let (place, bond) =
+                snapshot_location::split(&row.bond).map_err(|source| SnapshotImportError::Bond { multihash, source })?;
+            if let Some(place) = place {
+                let (length, key) = (row.row.length, keys.place(&multihash));
+                changes.push(Change::Set { key, value: encode(&place) });
+                changes.push(Change::Set { key: place.of(multihash, length).key(keys), value: encode(&length) });
+                places += 1;
+            }
+            put_bond(multihash, bond, keys, &mut changes)?;
+        }
+        self.write(changes)?;
+        if rows.iter().any(|row| SnapshotBlockRefs::is_with_gradual_pins(&row.bond)) {
+            self.pins = PinExpectation::Expected;
+        }
+        self.after = newest;
+        self.places += places;
+        self.blocks += rows.len() as u64;
+        self.bytes += rows.iter().map(|row| u64::from(row.row.length)).sum::<u64>();
+        if last {
+            self.state = SnapshotImportState::Complete;
+        }
+        Ok(())
+    }
+
+    /// Writes the sessions and imports, after the first call of [`put`](Self::put).
+    ///
+    /// Without this call the snapshot has neither.
+    ///
+    /// # Errors
+    /// [`SnapshotImportError::Write`].
+    pub fn put_clients(&self, clients: &Clients) -> Result<(), SnapshotImportError> {
+        let keys = self.keys();
+        let set =
+            |(id, session): (&SessionId, &Session)| Change::Set { key: keys.session(id), value: session.encode() };
+        self.write(clients.sessions.iter().map(set).chain(clients.imports.changes(keys)).collect())
+    }
+
+    /// Writes the next [records of gradual pins](CatalogExport::pins), after the first call of [`put`](Self::put) with rows.
+    ///
+    /// Without these records, no snapshot with gradual pins can be [sealed](Self::seal).
+    ///
+    /// # Errors
+    /// [`SnapshotImportError::Pins`] if the records are malformed or out of order: the snapshot can't be sealed any more. See
+    /// [`SnapshotImportError`].
+    pub fn put_pins(&mut self, records: &[PinRecord]) -> Result<(), SnapshotImportError> {
+        if self.received.0 != self.import {
+            self.received = (self.import, ReceivedRecords::default());
+        }
+        let keys = self.keys();
+        let changes = self.received.1.take(keys, records).map_err(|source| {
+            self.pins = PinExpectation::Expected;
+            SnapshotImportError::Pins { source }
+        })?;
+        self.write(changes)
+    }
+
+    /// Records the manifest of the snapshot and makes all rows durable, so that the snapshot can be installed.
+    ///
+    /// # Errors
+    /// [`SnapshotImportError::Totals`] if the snapshot is incomplete; see [`SnapshotImportError`].
+    pub fn seal(&self, manifest: &SnapshotManifest) -> Result<(), SnapshotImportError> {
+        let CatalogState { blocks, bytes, .. } = manifest.state;
+        if self.state == SnapshotImportState::Open || (self.blocks, self.bytes) != (blocks, bytes) {
+            return Err(SnapshotImportError::Totals { expected: blocks, found: self.blocks });
+        }
+        let received = (self.received.0 == self.import).then_some(&self.received.1);
+        let has_places = received.map_or(0, ReceivedRecords::places) == self.places;
+        let is_whole = has_places && received.is_none_or(ReceivedRecords::is_whole);
+        if !is_whole || self.pins == PinExpectation::Expected && received.is_none_or(ReceivedRecords::is_empty) {
+            return Err(SnapshotImportError::PinTotals);
+        }
+        self.write(vec![Change::Set { key: self.group.next(), value: encode(manifest) }])?;
+        self.shared.table().flush().map_err(|source| {
+            self.shared.fail_flushes();
+            SnapshotImportError::Flush { source }
+        })
+    }
+
+    /// Empties the slot that isn't in force, after an abandoned import or after an installation.
+    ///
+    /// Returns whether the slot had any content.
+    ///
+    /// # Errors
+    /// See [`SnapshotImportError`].
+    pub fn clear(&mut self) -> Result<bool, SnapshotImportError> {
+        let keys = self.keys();
+        self.restart();
+        let ranges = RecordKind::ALL.map(|kind| (keys.first(kind), keys.end(kind)));
+        let mut found = false;
+        for (first, end) in &ranges {
+            let pairs = self.shared.table().view().scan(KeyRange { first, end }, 1);
+            found |= !pairs.map_err(|source| SnapshotImportError::Read { source })?.is_empty();
+        }
+        if found {
+            let removals = ranges.into_iter().map(|(first, end)| Change::RemoveRange { first, end });
+            self.write([Change::Remove { key: self.group.next() }].into_iter().chain(removals).collect())?;
+        }
+        Ok(found)
+    }
+
+    /// Removes the counted records whose keys begin with `prefix` from a sealed snapshot.
+    pub(crate) fn remove_below(&self, kind: RecordKind, prefix: &[u8]) -> Result<(), SnapshotImportError> {
+        let keys = self.keys();
+        let first = [&keys.first(kind), prefix].concat();
+        let end = after_prefix(first.clone());
+        let unread = |source| SnapshotImportError::Read { source };
+        loop {
+            let view = self.shared.table().view();
+            let found = view.scan(KeyRange { first: &first, end: &end }, LIST_LIMIT_MAX).map_err(unread)?;
+            let Some(totals) = view.get(&keys.totals()).map_err(unread)?.filter(|_| !found.is_empty()) else {
+                return Ok(());
+            };
+            drop(view);
+            let mut record = TotalsRecord::decode(&totals).map_err(|source| SnapshotImportError::Pins { source })?;
+            let total = record.totals.of(kind).ok_or(SnapshotImportError::PinTotals)?;
+            *total = total.checked_sub(found.len() as u64).ok_or(SnapshotImportError::PinTotals)?;
+            let removals = found.into_iter().map(|(key, _)| Change::Remove { key });
+            self.write(removals.chain([Change::Set { key: keys.totals(), value: record.encode() }]).collect())?;
+        }
+    }
+
+    /// Begins again from the first name, with another snapshot.
+    pub const fn restart(&mut self) {
+        (self.after, self.blocks, self.bytes, self.state) = (None, 0, 0, SnapshotImportState::Open);
+        (self.places, self.pins, self.import) = (0, PinExpectation::Unknown, self.import + 1);
+    }
+
+    fn keys(&self) -> KeySpace {
+        self.group.in_slot(self.shared.slot().other())
+    }
+
+    fn write(&self, changes: Vec<Change>) -> Result<(), SnapshotImportError> {
+        self.shared.table().write(WriteBatch { changes }).map_err(|source| {
+            // A later flush can't tell which writes it makes durable.
+            self.shared.fail_flushes();
+            SnapshotImportError::Write { source }
+        })
+    }
+}
+
+/// Why a snapshot wasn't installed.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum InstallError {
+    /// No complete snapshot exists in the other slot, or the snapshot is of another entry.
+    #[error("this node has no complete snapshot at entry {index}")]
+    Absent {
+        /// The last entry that the snapshot should cover.
+        index: LogIndex,
+    },
+    /// The catalog has already applied the last entry of the snapshot: the installation would go back in time.
+    #[error("a snapshot of entry {found} does not come after {applied}, which was applied last")]
+    Backward {
+        /// The last entry that the snapshot covers.
+        found: Position,
+        /// The last applied entry.
+        applied: Position,
+    },
+    /// The table couldn't be read.
+    #[error("reading a snapshot")]
+    Read {
+        /// The error of the table.
+        #[source]
+        source: ReadError,
+    },
+    /// The switch couldn't be written. Whether a restart finds the old or the new state is unknown.
+    #[error("switching to a snapshot")]
+    Write {
+        /// The error of the table.
+        #[source]
+        source: WriteError,
+    },
+    /// The switch couldn't be made durable. The state after a restart is unknown, too.
+    #[error("making a snapshot durable")]
+    Flush {
+        /// The error of the table.
+        #[source]
+        source: FlushError,
+    },
+    /// A session or an import in the snapshot can't be decoded.
+    #[error("reading the sessions and imports of a snapshot")]
+    Clients {
+        /// The reason.
+        #[source]
+        source: DecodeRecordError,
+    },
+    /// A write or a flush failed before.
+    #[error("the catalog stopped after a failed write or flush")]
+    Stopped,
+}
+
+/// Adds the changes that write a row's bond and its links.
+fn put_bond(
+    multihash: Multihash,
+    bond: &[u8],
+    keys: KeySpace,
+    changes: &mut Vec<Change>,
+) -> Result<(), SnapshotImportError> {
+    if bond.is_empty() {
+        return Ok(());
+    }
+    let carried = SnapshotBlockRefs::decode(bond).map_err(|source| SnapshotImportError::Bond { multihash, source })?;
+    changes.push(Change::Set { key: keys.bond(&multihash), value: carried.bond.encode() });
+    for (&codec, links) in carried.bond.linked.iter().zip(&carried.links) {
+        changes.push(Change::Set { key: keys.links(&DagNodeId { multihash, codec }), value: links.encode() });
+    }
+    Ok(())
+}
+
+/// The limit for the bonds in a page, in bytes.
+///
+/// A single bond may take up to 16 MiB, and is then alone in its page.
+pub const PAGE_BOND_BYTES_MAX: usize = 512 * 1024;
+
+impl core::fmt::Debug for CatalogExport<'_> {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.debug_struct("Export").field("manifest", &self.manifest).finish_non_exhaustive()
+    }
+}

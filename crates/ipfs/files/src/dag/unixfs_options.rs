@@ -1,0 +1,245 @@
+//! Recipes: a profile, and the rarer choices behind a CID.
+
+use blockraft_blocks::cid::{CidVersion, INLINE_BYTES_MAX};
+use blockraft_blocks::{Block, Cid, Codec, HashCode};
+use bytes::Bytes;
+use thiserror::Error;
+
+use crate::dag::chunker::{Chunker, RabinParameters};
+use crate::dag::profile::{NamedBlock, Profile};
+use crate::dag::protobuf::push_varint;
+
+/// All choices behind the CIDs of files and directories: the options of `ipfs add`.
+///
+/// The `set_` methods check values from users. The builders accept any value in the fields.
+///
+/// ```
+/// use blockraft_files::dag::profile::Profile;
+/// use blockraft_files::dag::unixfs_options::{DagLayout, UnixFsOptions};
+///
+/// let mut recipe = UnixFsOptions::from(Profile::default());
+/// recipe.layout = DagLayout::Trickle;
+/// recipe.set_chunker("buzhash", 2 << 20)?;
+/// # Ok::<(), blockraft_files::dag::unixfs_options::UnixFsOptionsError>(())
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct UnixFsOptions {
+    /// The common choices.
+    pub profile: Profile,
+    /// The hash function. Any other than sha2-256 gives CIDv1, whatever the profile says.
+    pub hash: HashCode,
+    /// The shape of a file's tree.
+    pub layout: DagLayout,
+    /// Where a file is cut into leaves.
+    pub chunker: Chunker,
+    /// Blocks of at most this length, and of at most 128 bytes, become identity CIDs. The builders don't return them.
+    pub inline_bytes_max: Option<usize>,
+    /// A directory with more entries is sharded, even below the profile's size.
+    pub directory_links_max: Option<usize>,
+    /// Buckets of a shard: a power of two from 8 to 1,024. Another number counts as the next such one.
+    pub shard_fanout: usize,
+}
+
+/// The shape of a file's tree.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum DagLayout {
+    /// All leaves are equally deep.
+    #[default]
+    Balanced,
+    /// Each node has leaves first, and then ever deeper trees. The first bytes are close to the root.
+    Trickle,
+}
+
+/// A choice outside of the possible values.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum UnixFsOptionsError {
+    /// The text names no chunker.
+    #[error("chunker {text:?} is not supported: use size-BYTES, buzhash, rabin, rabin-AVG or rabin-MIN-AVG-MAX")]
+    Chunker {
+        /// The text.
+        text: String,
+    },
+    /// The chunks would be empty, or not fit a block.
+    #[error("chunker {text:?} is not supported: a chunk has 1 to {bytes_max} bytes")]
+    ChunkBytes {
+        /// The text.
+        text: String,
+        /// The longest possible chunk.
+        bytes_max: usize,
+    },
+    /// The lengths of `rabin` are too small, or out of order.
+    #[error("chunker {text:?} is not supported: it needs 16 <= MIN < AVG < MAX, and MIN is AVG/3 by default")]
+    RabinBytes {
+        /// The text.
+        text: String,
+    },
+    /// Too few or too many links in a node of a file.
+    #[error("option max-file-links is 2 to {FILE_LINKS_MAX}")]
+    FileLinks,
+    /// An identity CID can't be that long.
+    #[error("option inline-limit is at most {INLINE_BYTES_MAX} bytes")]
+    InlineBytes,
+    /// A shard can't have that many buckets.
+    #[error("option max-hamt-fanout is a power of two from {FANOUT_MIN} to {FANOUT_MAX}")]
+    Fanout,
+}
+
+impl UnixFsOptions {
+    /// The profile, with sha2-256, balanced trees, fixed chunks, no inlining, and shards of 256 buckets.
+    #[must_use]
+    pub const fn new(profile: Profile) -> Self {
+        Self {
+            profile,
+            hash: HashCode::Sha2_256,
+            layout: DagLayout::Balanced,
+            chunker: Chunker::Fixed,
+            inline_bytes_max: None,
+            directory_links_max: None,
+            shard_fanout: 256,
+        }
+    }
+
+    /// Takes a text of `ipfs add --chunker`. An empty text and `default` change nothing.
+    ///
+    /// # Errors
+    ///
+    /// [`UnixFsOptionsError`] for an unknown text, or if a leaf could be longer than `block_bytes_max`.
+    pub fn set_chunker(&mut self, text: &str, block_bytes_max: usize) -> Result<(), UnixFsOptionsError> {
+        let number = |word: &str, label: &str| {
+            let digits = word.strip_prefix(label).unwrap_or(word);
+            digits.parse::<usize>().map_err(|_| UnixFsOptionsError::Chunker { text: text.to_owned() })
+        };
+        let rabin = |min, average, max| {
+            RabinParameters::new(min, average, max).map(Chunker::Rabin).ok_or(UnixFsOptionsError::RabinBytes { text: text.to_owned() })
+        };
+        let around = |average: usize| rabin(average / 3, average, average.saturating_add(average / 2));
+        let mut changed = *self;
+        changed.chunker = match *text.splitn(5, '-').collect::<Vec<_>>() {
+            ["" | "default"] => return Ok(()),
+            ["size", bytes] => {
+                changed.profile.chunk_bytes = number(bytes, "")?;
+                Chunker::Fixed
+            }
+            ["buzhash"] => Chunker::Buzhash,
+            ["rabin"] => around(RABIN_AVERAGE_BYTES)?,
+            ["rabin", average] => around(number(average, "")?)?,
+            ["rabin", min, average, max] => {
+                rabin(number(min, "min:")?, number(average, "avg:")?, number(max, "max:")?)?
+            }
+            _ => return Err(UnixFsOptionsError::Chunker { text: text.to_owned() }),
+        };
+        let bytes_max = block_bytes_max.saturating_sub(LEAF_OVERHEAD_MAX);
+        if !(1..=bytes_max).contains(changed.chunker.lengths(changed.profile.chunk_bytes).end()) {
+            return Err(UnixFsOptionsError::ChunkBytes { text: text.to_owned(), bytes_max });
+        }
+        *self = changed;
+        Ok(())
+    }
+
+    /// Takes the number of `ipfs add --max-file-links`.
+    ///
+    /// # Errors
+    ///
+    /// [`UnixFsOptionsError::FileLinks`] outside of 2 to 10,000.
+    pub fn set_file_links(&mut self, links: u64) -> Result<(), UnixFsOptionsError> {
+        let links = usize::try_from(links).ok().filter(|links| (2..=FILE_LINKS_MAX).contains(links));
+        self.profile.links_per_node = links.ok_or(UnixFsOptionsError::FileLinks)?;
+        Ok(())
+    }
+
+    /// Turns inlining on, with the number of `ipfs add --inline-limit`; by default 32.
+    ///
+    /// # Errors
+    ///
+    /// [`UnixFsOptionsError::InlineBytes`] above 128.
+    pub fn set_inline(&mut self, bytes_max: Option<u64>) -> Result<(), UnixFsOptionsError> {
+        let bytes_max = usize::try_from(bytes_max.unwrap_or(32)).ok().filter(|bytes| *bytes <= INLINE_BYTES_MAX);
+        self.inline_bytes_max = Some(bytes_max.ok_or(UnixFsOptionsError::InlineBytes)?);
+        Ok(())
+    }
+
+    /// Takes the number of `ipfs add --max-directory-links`; 0 is no limit.
+    pub fn set_directory_links(&mut self, links: u64) {
+        self.directory_links_max = usize::try_from(links).ok().filter(|links| *links != 0);
+    }
+
+    /// Takes the number of `ipfs add --max-hamt-fanout`; 0 changes nothing.
+    ///
+    /// # Errors
+    ///
+    /// [`UnixFsOptionsError::Fanout`] unless a power of two from 8 to 1,024.
+    pub fn set_shard_fanout(&mut self, fanout: u64) -> Result<(), UnixFsOptionsError> {
+        match fanout {
+            0 => {}
+            FANOUT_MIN..=FANOUT_MAX if fanout.is_power_of_two() => self.shard_fanout = fanout as usize,
+            _ => return Err(UnixFsOptionsError::Fanout),
+        }
+        Ok(())
+    }
+
+    /// Bytes of the shortest chunk, apart from the last of a file. At least 1.
+    #[must_use]
+    pub fn chunk_bytes_min(&self) -> usize {
+        (*self.chunker.lengths(self.profile.chunk_bytes).start()).max(1)
+    }
+
+    /// Hashes a dag-pb node. The CID may be an identity CID.
+    pub(crate) fn name_node(&self, bytes: Vec<u8>) -> NamedBlock {
+        self.name(Codec::DAG_PB, Block::hash(self.hash, Bytes::from(bytes)))
+    }
+
+    /// Adds the CID of a block.
+    pub(crate) fn name(&self, codec: Codec, block: Block) -> NamedBlock {
+        let is_small = self.inline_bytes_max.is_some_and(|bytes_max| block.bytes().len() <= bytes_max);
+        let inlined = if is_small { identity(codec, block.bytes()) } else { None };
+        let cid = inlined.unwrap_or_else(|| match self.profile.cid_version {
+            CidVersion::V0 if codec == Codec::DAG_PB => {
+                Cid::v0(*block.multihash()).unwrap_or_else(|_| block.cid(codec))
+            }
+            CidVersion::V0 | CidVersion::V1 => block.cid(codec),
+        });
+        NamedBlock { cid, block }
+    }
+}
+
+impl From<Profile> for UnixFsOptions {
+    fn from(profile: Profile) -> Self {
+        Self::new(profile)
+    }
+}
+
+impl Default for UnixFsOptions {
+    /// The default profile.
+    fn default() -> Self {
+        Self::new(Profile::default())
+    }
+}
+
+/// The identity CID of a block, unless the block is too long.
+fn identity(codec: Codec, bytes: &[u8]) -> Option<Cid> {
+    let mut cid = Vec::new();
+    // Version, codec, hash function and length.
+    for number in [1, codec.0, 0, bytes.len() as u64] {
+        push_varint(&mut cid, number);
+    }
+    cid.extend_from_slice(bytes);
+    Cid::from_bytes(&cid).ok()
+}
+
+/// Bytes of a leaf beside the bytes of the file, with a mode and a time.
+const LEAF_OVERHEAD_MAX: usize = 64;
+
+/// The most links of a node of a file. They stay in memory until the node is full.
+const FILE_LINKS_MAX: usize = 10_000;
+
+/// The average of a plain `rabin`.
+const RABIN_AVERAGE_BYTES: usize = 256 << 10;
+
+/// The fewest buckets of a shard: a byte of the bit field.
+pub(crate) const FANOUT_MIN: u64 = 8;
+
+/// The most buckets of a readable shard, as in kubo.
+pub(crate) const FANOUT_MAX: u64 = 1024;

@@ -1,0 +1,46 @@
+//! The version and the hash function of new CIDs.
+
+use blockraft_blocks::cid::CidVersion;
+use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
+use bytes::Bytes;
+
+use crate::dag::profile::{NamedBlock, Profile};
+use crate::dag::unixfs_options::UnixFsOptions;
+
+/// How new blocks get their CIDs. New entries inherit the naming of their folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum CidFormat {
+    /// CIDv0 with SHA2-256. Raw blocks have a CIDv1 all the same.
+    V0,
+    /// CIDv1 with a hash function.
+    V1(HashCode),
+}
+
+impl CidFormat {
+    /// The naming that gave `cid`. A changed block may outgrow an identity CID, and gets SHA2-256.
+    pub(super) fn of(cid: &Cid) -> Self {
+        match cid.version() {
+            CidVersion::V0 => Self::V0,
+            CidVersion::V1 => Self::V1(cid.multihash().map_or(HashCode::Sha2_256, Multihash::hash_code)),
+        }
+    }
+
+    pub(super) fn name(self, codec: Codec, bytes: impl Into<Bytes>) -> NamedBlock {
+        let block = Block::hash(self.recipe().hash, bytes);
+        let short = (self == Self::V0 && codec == Codec::DAG_PB).then(|| Cid::v0(*block.multihash()).ok());
+        NamedBlock { cid: short.flatten().unwrap_or_else(|| block.cid(codec)), block }
+    }
+
+    /// Kubo's defaults with this naming.
+    pub(super) fn recipe(self) -> UnixFsOptions {
+        match self {
+            Self::V0 => Profile::UNIXFS_V0_2015.into(),
+            Self::V1(hash) => {
+                let mut recipe = UnixFsOptions::from(Profile::KUBO_CID_V1);
+                recipe.hash = hash;
+                recipe
+            }
+        }
+    }
+}

@@ -1,0 +1,360 @@
+//! The rules of each change, which are those of Kubo's `ipfs files`.
+
+use std::{fmt, io};
+
+use blockraft_blocks::{Cid, Codec};
+use bytes::Bytes;
+use futures::{Stream, StreamExt, TryStreamExt, stream};
+use tokio::io::AsyncRead;
+
+use crate::access::BlockAccess;
+use crate::cat::cat;
+use crate::dag::entry::Entry;
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
+use crate::list::{ListError, list};
+use crate::mfs::change::{Change, CopySource, WriteOptions, WrittenFile};
+use crate::mfs::error::MfsError;
+use crate::mfs::file_writer::{read_pieces, write_file};
+use crate::mfs::cid_format::CidFormat;
+use crate::mfs::path::MfsPath;
+use crate::mfs::stat::{MfsStat, encode, leaf, read_node};
+use crate::mfs::tree::{MfsTree, empty_folder};
+use crate::tree::EntryKind;
+use crate::writing::put;
+
+/// A version of the mutable folders that takes changes. The changed folders stay in memory until [`store`](Self::store).
+pub struct MfsDraft<'a> {
+    tree: MfsTree<'a>,
+    only_adds: bool,
+}
+
+/// The result of a draft.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct StoredDraft {
+    /// The new root.
+    pub root: Cid,
+    /// The folders' new blocks.
+    pub blocks: Vec<Cid>,
+}
+
+/// A root to replace all folders with: `root` if that is a stored folder, and for `None` an empty folder, which is put.
+///
+/// # Errors
+///
+/// [`MfsError::UnfitRoot`], or a fault of the root's block.
+pub async fn checked_root(access: &dyn BlockAccess, root: Option<Cid>) -> Result<Cid, MfsError> {
+    let draft = MfsDraft::new(access, root);
+    let found = draft.stat(&MfsPath::ROOT).await?;
+    if found.kind != EntryKind::Folder || found.cid.multihash().is_none() {
+        return Err(MfsError::UnfitRoot);
+    }
+    Ok(draft.store().await?.root)
+}
+
+impl<'a> MfsDraft<'a> {
+    /// Begins with the folder `root`, or with an empty folder.
+    #[must_use]
+    pub fn new(access: &'a dyn BlockAccess, root: Option<Cid>) -> Self {
+        Self { tree: MfsTree::new(access, root), only_adds: false }
+    }
+
+    /// Refuses changes that replace, alter or remove an entry.
+    #[must_use]
+    pub const fn adding_only(mut self, only_adds: bool) -> Self {
+        self.only_adds = only_adds;
+        self
+    }
+
+    /// The entry at `path`.
+    ///
+    /// # Errors
+    ///
+    /// [`MfsError::Absent`], or a fault of the blocks on the way.
+    pub async fn stat(&self, path: &MfsPath) -> Result<MfsStat, MfsError> {
+        self.tree.find(path).await?.ok_or(MfsError::Absent)
+    }
+
+    /// The entries of a folder from [`stat`](Self::stat), as [`list`](crate::list()) gives them.
+    pub fn list(&self, folder: Cid) -> impl Stream<Item = Result<Entry, MfsError>> + Send + Unpin + '_ {
+        list(&self.tree.blocks as &dyn BlockAccess, folder).boxed().map_err(|error| match error {
+            ListError::Fetch(error) => error.into(),
+            ListError::Directory(error) => error.into(),
+        })
+    }
+
+    /// Stores a new version of a file, with `input` written into the file. [`Change::Write`] puts that version in place.
+    ///
+    /// # Errors
+    ///
+    /// [`MfsError`]; some of the blocks may be stored.
+    pub async fn write(
+        &mut self,
+        path: MfsPath,
+        options: WriteOptions,
+        input: impl AsyncRead + Unpin + Send,
+    ) -> Result<WrittenFile, MfsError> {
+        let before = self.file_before(&path, options).await?;
+        let (after, bytes) =
+            write_file(&self.tree.blocks, &before.cid, options, |sink| read_pieces(input, &sink)).await?;
+        Ok(WrittenFile { path, options, before, after: Box::new(after), bytes })
+    }
+
+    /// Like [`write`](Self::write) and [`apply`](Self::apply) in a row, for bytes in memory.
+    ///
+    /// # Errors
+    ///
+    /// As [`write`](Self::write). The draft is unchanged then.
+    pub async fn write_in_place(
+        &mut self,
+        path: &MfsPath,
+        options: WriteOptions,
+        bytes: Bytes,
+    ) -> Result<(), MfsError> {
+        let root = self.tree.root.clone();
+        let written = async {
+            let before = self.file_to_write(path, options).await?;
+            let pieces = stream::iter([Ok(bytes)]).boxed();
+            let (after, _) = write_file(&self.tree.blocks, &before.cid, options, |_| pieces).await?;
+            self.tree.set(path, Some(&after)).await
+        };
+        let written = written.await;
+        written.inspect_err(|_| self.tree.root = root)
+    }
+
+    /// The bytes of all versions of the changed folders, which are in memory.
+    #[must_use]
+    pub fn unstored_bytes(&self) -> usize {
+        self.tree.blocks.new_bytes()
+    }
+
+    /// Repeats a write on this draft's version of the file, after [`MfsError::Overtaken`].
+    ///
+    /// # Errors
+    ///
+    /// As [`write`](Self::write).
+    pub async fn rewrite(&mut self, written: &WrittenFile) -> Result<WrittenFile, MfsError> {
+        let WrittenFile { path, options, after, bytes, .. } = written;
+        let before = self.file_before(path, *options).await?;
+        let access: &dyn BlockAccess = &self.tree.blocks;
+        let range = options.offset..options.offset.saturating_add(*bytes);
+        let pieces = cat(access, after.cid.clone(), range).boxed().map_err(io::Error::other).boxed();
+        let (after, _) = write_file(access, &before.cid, *options, |_| pieces).await?;
+        Ok(WrittenFile { before, after: Box::new(after), ..written.clone() })
+    }
+
+    /// Applies a change, whole or not at all.
+    ///
+    /// # Errors
+    ///
+    /// [`MfsError`].
+    pub async fn apply(&mut self, change: &Change) -> Result<(), MfsError> {
+        let root = self.tree.root.clone();
+        let applied = match change {
+            Change::MakeFolder { path, parents, naming } => self.make_folder(path, *parents, *naming).await,
+            Change::Copy { from, to, parents, force } => self.copy(from, to, *parents, *force).await,
+            Change::Move { from, to } => self.rename(from, to).await,
+            Change::Remove { path, recursive, force } => self.remove(path, *recursive, *force).await,
+            Change::Write(written) => self.place(written).await,
+            Change::SetNaming(path, naming) => self.set_naming(path, *naming).await,
+            Change::SetMode(path, mode) => {
+                // The upper bits are reserved, and stay.
+                let merged = |old: Option<u32>| (old.unwrap_or(0) & !PERMISSIONS) | (mode & PERMISSIONS);
+                self.set_metadata(path, |message| message.mode = Some(merged(message.mode)).filter(|mode| *mode != 0))
+                    .await
+            }
+            Change::SetTime(path, time) => self.set_metadata(path, |message| message.modified = Some(*time)).await,
+        };
+        if applied.is_err() {
+            self.tree.root = root;
+        }
+        applied
+    }
+
+    /// Puts the new blocks.
+    ///
+    /// # Errors
+    ///
+    /// [`MfsError::Access`]; some of the blocks may be stored.
+    pub async fn store(self) -> Result<StoredDraft, MfsError> {
+        let MfsTree { blocks: access, root } = self.tree;
+        let (cids, blocks): (_, Vec<_>) =
+            access.take_below(&root).into_iter().map(|named| (named.cid, named.block)).unzip();
+        if !blocks.is_empty() {
+            put(&access, blocks).await?;
+        }
+        Ok(StoredDraft { root, blocks: cids })
+    }
+
+    async fn make_folder(
+        &mut self,
+        path: &MfsPath,
+        parents: bool,
+        naming: Option<CidFormat>,
+    ) -> Result<(), MfsError> {
+        match self.tree.find(path).await? {
+            Some(found) if found.kind != EntryKind::Folder || !parents => return Err(MfsError::Exists),
+            Some(_) => {
+                return match naming.filter(|_| !path.names.is_empty() && !self.only_adds) {
+                    Some(naming) => self.set_naming(path, naming).await,
+                    None => Ok(()),
+                };
+            }
+            None => {}
+        }
+        let (mut above, mut inherited) = (MfsPath::ROOT, CidFormat::of(&self.tree.root));
+        for name in &path.names {
+            above = above.join(name.clone());
+            match self.tree.find(&above).await? {
+                Some(found) => inherited = CidFormat::of(&found.cid),
+                None if parents || above.names == path.names => {
+                    self.tree.set_node(&above, &empty_folder(), naming.unwrap_or(inherited)).await?;
+                }
+                None => return Err(MfsError::Absent),
+            }
+        }
+        Ok(())
+    }
+
+    async fn copy(&mut self, from: &CopySource, to: &MfsPath, parents: bool, force: bool) -> Result<(), MfsError> {
+        let (content, name) = match from {
+            CopySource::Path(path) => (self.stat(path).await?, path.names.last().cloned()),
+            CopySource::Content(content) => (content.clone(), Some(content.cid.to_string().into())),
+        };
+        let to = if to.has_slash { to.join(name.ok_or(MfsError::Root)?) } else { to.clone() };
+        self.folder_above(&to, parents).await?;
+        match self.tree.find(&to).await? {
+            Some(_) if !force => return Err(MfsError::Taken),
+            Some(found) if found.kind == EntryKind::Folder => return Err(MfsError::NoFile(to)),
+            Some(_) => self.check_altering(&to)?,
+            None => {}
+        }
+        self.tree.set(&to, Some(&content)).await
+    }
+
+    async fn rename(&mut self, from: &MfsPath, to: &MfsPath) -> Result<(), MfsError> {
+        let name = from.names.last().ok_or(MfsError::Root)?;
+        let mut to = if to.has_slash { to.join(name.clone()) } else { to.clone() };
+        self.folder_above(&to, false).await?;
+        let content = self.stat(from).await?;
+        self.check_altering(from)?;
+        if self.tree.find(&to).await?.is_some_and(|found| found.kind == EntryKind::Folder) {
+            to = to.join(name.clone());
+            if self.tree.has(&to).await? {
+                return Err(MfsError::Taken);
+            }
+        }
+        if to.names == from.names {
+            return Ok(());
+        }
+        if to.names.starts_with(&from.names) {
+            return Err(MfsError::IntoItself(from.clone()));
+        }
+        self.tree.set(&to, Some(&content)).await?;
+        self.tree.set(from, None).await
+    }
+
+    async fn remove(&mut self, path: &MfsPath, recursive: bool, force: bool) -> Result<(), MfsError> {
+        if path.names.is_empty() {
+            return Err(MfsError::RootRemoval);
+        }
+        // With `force`, an entry goes even if its block is no UnixFS.
+        if force && !self.tree.has(path).await? {
+            return Ok(());
+        }
+        if !force && self.stat(path).await?.kind == EntryKind::Folder && !recursive {
+            return Err(MfsError::IsFolder);
+        }
+        self.check_altering(path)?;
+        self.tree.set(path, None).await
+    }
+
+    async fn place(&mut self, written: &WrittenFile) -> Result<(), MfsError> {
+        let WrittenFile { path, options, before, after, bytes } = written;
+        let now = self.file_to_write(path, *options).await?;
+        // Of an emptied file, only the mode and the use of times last.
+        let lasting = |file: &MfsStat| (file.metadata.mode, file.metadata.modified.is_some());
+        if now.cid == before.cid || (options.truncate && lasting(&now) == lasting(before)) {
+            return self.tree.set(path, Some(after)).await;
+        }
+        if QUICK_BYTES_MAX < *bytes {
+            return Err(MfsError::Overtaken);
+        }
+        let again = self.rewrite(written).await?;
+        self.tree.set(path, Some(&again.after)).await
+    }
+
+    /// Like `file_to_write`, without new folders in the draft.
+    async fn file_before(&mut self, path: &MfsPath, options: WriteOptions) -> Result<Box<MfsStat>, MfsError> {
+        let root = self.tree.root.clone();
+        let before = self.file_to_write(path, options).await;
+        self.tree.root = root;
+        before.map(Box::new)
+    }
+
+    /// The file at `path`, or the empty file to begin with.
+    async fn file_to_write(&mut self, path: &MfsPath, options: WriteOptions) -> Result<MfsStat, MfsError> {
+        let no_file = || MfsError::NoFile(path.clone());
+        let (above, _) = path.split().ok_or_else(no_file)?;
+        if options.parents {
+            self.make_folder(&above, true, options.naming).await?;
+        }
+        // The search for the file tells whether this is a folder, which saves decoding a wide one twice.
+        let (_, folder) = self.tree.trail(&above.names).await?;
+        match self.tree.find(path).await? {
+            Some(found) if found.kind == EntryKind::File => self.check_altering(path).map(|()| found),
+            Some(_) => Err(no_file()),
+            None if !options.create => Err(MfsError::Absent),
+            None if path.has_slash => Err(no_file()),
+            None => {
+                let naming = options.naming.unwrap_or_else(|| CidFormat::of(&folder));
+                let (empty, block) = encode(&leaf(UnixFsKind::File, Bytes::new()), Codec::DAG_PB, naming);
+                self.tree.blocks.add([block]);
+                Ok(empty)
+            }
+        }
+    }
+
+    /// Checks that a folder can hold an entry at `path`.
+    async fn folder_above(&mut self, path: &MfsPath, parents: bool) -> Result<(), MfsError> {
+        let (above, _) = path.split().ok_or(MfsError::Root)?;
+        if parents {
+            self.make_folder(&above, true, None).await?;
+        }
+        if self.stat(&above).await?.kind == EntryKind::Folder { Ok(()) } else { Err(MfsError::NoFolder(above)) }
+    }
+
+    async fn set_naming(&mut self, path: &MfsPath, naming: CidFormat) -> Result<(), MfsError> {
+        let found = self.stat(path).await?;
+        if found.kind != EntryKind::Folder {
+            return Err(MfsError::NoFolder(path.clone()));
+        }
+        self.check_altering(path)?;
+        let (node, _) = read_node(&self.tree.blocks, &found.cid).await?;
+        self.tree.set_node(path, &node, naming).await
+    }
+
+    /// As in Kubo, the changed block gets a CIDv0.
+    async fn set_metadata(&mut self, path: &MfsPath, set: impl FnOnce(&mut UnixFs)) -> Result<(), MfsError> {
+        let found = self.stat(path).await?;
+        self.check_altering(path)?;
+        let (mut node, _) = read_node(&self.tree.blocks, &found.cid).await?;
+        set(&mut node.message);
+        self.tree.set_node(path, &node, CidFormat::V0).await
+    }
+
+    fn check_altering(&self, path: &MfsPath) -> Result<(), MfsError> {
+        if self.only_adds { Err(MfsError::Protected(path.clone())) } else { Ok(()) }
+    }
+}
+
+impl fmt::Debug for MfsDraft<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Draft").field("root", &self.tree.root).finish_non_exhaustive()
+    }
+}
+
+const PERMISSIONS: u32 = 0o7777;
+
+/// The longest write that a change repeats by itself. Other changes wait meanwhile.
+const QUICK_BYTES_MAX: u64 = 1 << 20;

@@ -1,0 +1,90 @@
+//! What the root block of an entry tells.
+
+use blockraft_blocks::{Cid, CidTarget, Codec};
+use bytes::Bytes;
+
+use crate::access::BlockAccess;
+use crate::dag::dag_pb::PbNode;
+use crate::dag::metadata::Metadata;
+use crate::dag::node::UnixFsNode;
+use crate::dag::profile::NamedBlock;
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
+use crate::fetch::fetch;
+use crate::mfs::error::MfsError;
+use crate::mfs::cid_format::CidFormat;
+use crate::tree::EntryKind;
+
+/// A file, folder or link.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MfsStat {
+    /// The root.
+    pub cid: Cid,
+    /// The kind.
+    pub kind: EntryKind,
+    /// Bytes of a file, or of a link's target; 0 for a folder.
+    pub size: u64,
+    /// Bytes of the root, and of all blocks below as the root's links claim.
+    pub total_size: u64,
+    /// The number of the root's links.
+    pub links: usize,
+    /// The stored mode and time.
+    pub metadata: Metadata,
+}
+
+impl MfsStat {
+    /// Reads the block of `cid`.
+    ///
+    /// # Errors
+    ///
+    /// [`MfsError`] if the block is absent, or neither raw nor UnixFS.
+    pub async fn read<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) -> Result<Self, MfsError> {
+        let (node, bytes) = read_node(access, cid).await?;
+        Ok(Self::of(cid.clone(), &node, bytes))
+    }
+
+    /// `bytes` is the length of the node's block.
+    pub(super) fn of(cid: Cid, UnixFsNode { links, message }: &UnixFsNode, bytes: usize) -> Self {
+        let (kind, size) = match message.kind {
+            UnixFsKind::Directory | UnixFsKind::HamtShard => (EntryKind::Folder, 0),
+            UnixFsKind::Symlink => (EntryKind::Link, message.data.as_ref().map_or(0, Bytes::len) as u64),
+            UnixFsKind::File | UnixFsKind::Raw | UnixFsKind::Metadata => {
+                (EntryKind::File, message.file_size.unwrap_or(0))
+            }
+        };
+        let total_size = links.iter().fold(bytes as u64, |sum, link| sum.saturating_add(link.size.unwrap_or(0)));
+        Self { cid, kind, size, total_size, links: links.len(), metadata: Metadata::of(message) }
+    }
+}
+
+/// The node of `cid`, and the length of its block. A raw block reads as a file without links.
+pub(super) async fn read_node<A: BlockAccess + ?Sized>(
+    access: &A,
+    cid: &Cid,
+) -> Result<(UnixFsNode, usize), MfsError> {
+    let bytes = match cid.target() {
+        CidTarget::Inline(bytes) => bytes.clone(),
+        CidTarget::Stored(_) => {
+            fetch(access, std::slice::from_ref(cid)).await?.pop().map(|block| block.into_bytes()).unwrap_or_default()
+        }
+    };
+    let length = bytes.len();
+    let node = if cid.codec() == Codec::RAW { leaf(UnixFsKind::File, bytes) } else { UnixFsNode::read(cid, &bytes)? };
+    Ok((node, length))
+}
+
+/// A node with these bytes of a file.
+pub(super) fn leaf(kind: UnixFsKind, bytes: Bytes) -> UnixFsNode {
+    let (file_size, data) = (Some(bytes.len() as u64), Some(bytes).filter(|bytes| !bytes.is_empty()));
+    UnixFsNode { links: Vec::new(), message: UnixFs { data, file_size, ..UnixFs::new(kind) } }
+}
+
+/// The block of a node under `codec`. A raw block holds the node's bytes alone.
+pub(super) fn encode(node: &UnixFsNode, codec: Codec, naming: CidFormat) -> (MfsStat, NamedBlock) {
+    let bytes = match codec {
+        Codec::RAW => node.message.data.clone().unwrap_or_default(),
+        _ => PbNode { links: node.links.clone(), data: Some(node.message.encode().into()) }.encode().into(),
+    };
+    let named = naming.name(codec, bytes);
+    (MfsStat::of(named.cid.clone(), node, named.block.bytes().len()), named)
+}

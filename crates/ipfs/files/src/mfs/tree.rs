@@ -1,0 +1,108 @@
+//! A root with its new blocks: finds the entry at a path, and replaces that entry up to the root.
+
+use blockraft_blocks::{Cid, Codec};
+use bytes::Bytes;
+
+use crate::access::BlockAccess;
+use crate::dag::directory::{DirectoryEdit, DirectoryLookup, ReadDirectoryError};
+use crate::dag::entry::Entry;
+use crate::dag::node::UnixFsNode;
+use crate::dag::unixfs::{UnixFs, UnixFsKind};
+use crate::fetch::drive;
+use crate::mfs::error::MfsError;
+use crate::mfs::cid_format::CidFormat;
+use crate::mfs::overlay::BlockOverlay;
+use crate::mfs::path::MfsPath;
+use crate::mfs::stat::{MfsStat, encode};
+
+/// One version of the mutable folders.
+pub(super) struct MfsTree<'a> {
+    pub(super) blocks: BlockOverlay<'a>,
+    pub(super) root: Cid,
+}
+
+impl<'a> MfsTree<'a> {
+    /// Without a root, the tree is Kubo's empty folder.
+    pub(super) fn new(access: &'a dyn BlockAccess, root: Option<Cid>) -> Self {
+        let blocks = BlockOverlay::on(access);
+        let root = root.unwrap_or_else(|| {
+            let (empty, block) = encode(&empty_folder(), Codec::DAG_PB, CidFormat::V0);
+            blocks.add([block]);
+            empty.cid
+        });
+        Self { blocks, root }
+    }
+
+    /// The entry at `path`; `None` if a name on the way is absent.
+    pub(super) async fn find(&self, path: &MfsPath) -> Result<Option<MfsStat>, MfsError> {
+        match self.trail(&path.names).await {
+            Ok((_, end)) => MfsStat::read(&self.blocks, &end).await.map(Some),
+            Err(MfsError::Absent) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Whether `path` has an entry, whose block isn't read.
+    pub(super) async fn has(&self, path: &MfsPath) -> Result<bool, MfsError> {
+        match self.trail(&path.names).await {
+            Err(MfsError::Absent) => Ok(false),
+            trail => trail.map(|_| true),
+        }
+    }
+
+    /// Makes a block of `node`, and sets the entry at `path` to that block.
+    pub(super) async fn set_node(
+        &mut self,
+        path: &MfsPath,
+        node: &UnixFsNode,
+        naming: CidFormat,
+    ) -> Result<(), MfsError> {
+        let (stat, block) = encode(node, Codec::DAG_PB, naming);
+        self.blocks.add([block]);
+        self.set(path, Some(&stat)).await
+    }
+
+    /// Adds, replaces or removes the entry at `path`, whose folder has to exist.
+    pub(super) async fn set(&mut self, path: &MfsPath, content: Option<&MfsStat>) -> Result<(), MfsError> {
+        let mut below = content.map(|content| (content.cid.clone(), content.total_size));
+        if let Some((above, _)) = path.split() {
+            let (mut folders, last) = self.trail(&above.names).await?;
+            folders.push(last);
+            for (folder, name) in folders.into_iter().zip(&path.names).rev() {
+                let (recipe, name) = (CidFormat::of(&folder).recipe(), name.clone());
+                let mut edit = match below {
+                    Some((cid, total_size)) => DirectoryEdit::set(folder, recipe, Entry { name, cid, total_size }),
+                    None => DirectoryEdit::remove(folder, recipe, name),
+                };
+                let built: Result<_, MfsError> =
+                    drive(&self.blocks, &mut edit, DirectoryEdit::step, DirectoryEdit::give).await;
+                let built = built?;
+                self.blocks.add(built.blocks);
+                below = Some((built.cid, built.total_size));
+            }
+        }
+        self.root = below.ok_or(MfsError::Root)?.0;
+        Ok(())
+    }
+
+    /// The folders on the way from the root, and the end of the way.
+    pub(super) async fn trail(&self, names: &[Bytes]) -> Result<(Vec<Cid>, Cid), MfsError> {
+        let (mut folders, mut end) = (Vec::new(), self.root.clone());
+        for name in names {
+            let mut lookup = DirectoryLookup::new(end.clone(), name.clone());
+            let entry = match drive(&self.blocks, &mut lookup, DirectoryLookup::step, DirectoryLookup::give).await {
+                Err(MfsError::Directory(ReadDirectoryError::Node(_) | ReadDirectoryError::Kind { .. })) => {
+                    let names = names.iter().take(folders.len()).cloned().collect();
+                    return Err(MfsError::NoFolder(MfsPath { names, has_slash: false }));
+                }
+                found => found?.ok_or(MfsError::Absent)?,
+            };
+            folders.push(std::mem::replace(&mut end, entry.cid));
+        }
+        Ok((folders, end))
+    }
+}
+
+pub(super) const fn empty_folder() -> UnixFsNode {
+    UnixFsNode { links: Vec::new(), message: UnixFs::new(UnixFsKind::Directory) }
+}

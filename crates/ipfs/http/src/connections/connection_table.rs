@@ -1,0 +1,270 @@
+//! Room for connections. Where none is left, an idle connection gives way to a new one.
+//!
+//! The client with the most connections loses the one that has been idle for longest. So a flood from some addresses
+//! leaves the connections from other addresses alone. A new connection never waits for a request to end: if it can't
+//! get a place, it becomes an overflow connection, which serves one health check or refuses one request.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+use std::mem;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use crate::connections::fair_slots::{SlotUsage, client_of};
+
+/// The connections to one address of the server.
+#[derive(Debug)]
+pub(crate) struct ConnectionTable {
+    capacity: usize,
+    kind: ConnectionKind,
+    shared: Arc<SharedConnections>,
+}
+
+/// Which connections a [`ConnectionTable`] holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ConnectionKind {
+    Regular,
+    /// These count as idle even during their request, so there is always a place for a new one.
+    Overflow,
+}
+
+/// How many connections an address may have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ConnectionAllowance {
+    /// One client's share.
+    Share,
+    /// All that are free.
+    All,
+}
+
+/// The place of a connection, until the value is dropped.
+#[derive(Debug)]
+pub(crate) struct ConnectionPermit {
+    guest: Arc<ConnectionHandle>,
+}
+
+/// A connection, as its requests see it.
+#[derive(Debug)]
+pub(crate) struct ConnectionHandle {
+    client: IpAddr,
+    kind: ConnectionKind,
+    standing: Mutex<ConnectionState>,
+    farewell: Arc<IdleClose>,
+    shared: Arc<SharedConnections>,
+}
+
+/// A request under way. Its connection doesn't give way.
+#[derive(Debug)]
+pub(crate) struct RunningRequest {
+    guest: Arc<ConnectionHandle>,
+}
+
+#[derive(Debug, Default)]
+struct SharedConnections {
+    taken: Mutex<OpenConnections>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ConnectionState {
+    /// Since the turn. A connection without an entry for the turn was told to leave.
+    Idle(u64),
+    /// With this number of requests. The last bytes of an answer may be under way after the last request.
+    Busy(usize),
+    Gone,
+}
+
+/// The end of an idle connection.
+#[derive(Debug, Default)]
+struct IdleClose {
+    told: Notify,
+    gone: Notify,
+}
+
+#[derive(Debug, Default)]
+struct OpenConnections {
+    all: usize,
+    /// A client without connections takes no memory.
+    clients: HashMap<IpAddr, ClientConnections>,
+    /// Grows with each connection that becomes idle.
+    turn: u64,
+}
+
+/// The connections of a client.
+#[derive(Debug, Default)]
+struct ClientConnections {
+    all: usize,
+    /// By turn, so the first has been idle for longest. Each with the time when it became idle.
+    idle: BTreeMap<u64, (Instant, Arc<IdleClose>)>,
+}
+
+/// What a new connection finds.
+enum AdmissionOutcome {
+    Free,
+    /// The place of an idle connection.
+    Behind(Arc<IdleClose>),
+    /// No place that the client may take.
+    Closed,
+}
+
+impl ConnectionTable {
+    pub(crate) fn new(capacity: usize, kind: ConnectionKind) -> Self {
+        Self { capacity, kind, shared: Arc::default() }
+    }
+
+    /// Takes a place, after an idle connection has left if need be. `None` if the client can't have one.
+    pub(crate) async fn admit(&mut self, address: IpAddr, allowance: ConnectionAllowance) -> Option<ConnectionPermit> {
+        let (client, kind) = (client_of(address), self.kind);
+        let way = self.shared.taken.lock().way_for(client, allowance, self.capacity, kind);
+        match way {
+            AdmissionOutcome::Free => {}
+            AdmissionOutcome::Behind(farewell) => {
+                farewell.told.notify_one();
+                farewell.gone.notified().await;
+            }
+            AdmissionOutcome::Closed => return None,
+        }
+        let farewell = Arc::<IdleClose>::default();
+        let mut taken = self.shared.taken.lock();
+        taken.all += 1;
+        taken.clients.entry(client).or_default().all += 1;
+        let standing = Mutex::new(taken.rest(client, &farewell));
+        drop(taken);
+        Some(ConnectionPermit { guest: Arc::new(ConnectionHandle { client, kind, standing, farewell, shared: Arc::clone(&self.shared) }) })
+    }
+}
+
+impl ConnectionPermit {
+    pub(crate) fn guest(&self) -> Arc<ConnectionHandle> {
+        Arc::clone(&self.guest)
+    }
+
+    /// Returns when the connection has to give way to another one.
+    pub(crate) async fn is_needed(&self) {
+        self.guest.farewell.told.notified().await;
+    }
+}
+
+impl Drop for ConnectionPermit {
+    fn drop(&mut self) {
+        let ConnectionHandle { client, standing, farewell, shared, .. } = &*self.guest;
+        let standing = mem::replace(&mut *standing.lock(), ConnectionState::Gone);
+        let mut taken = shared.taken.lock();
+        if let ConnectionState::Idle(turn) = standing
+            && !taken.wake(*client, turn)
+        {
+            // The place was given away before.
+            farewell.gone.notify_one();
+        } else {
+            taken.leave(*client);
+        }
+    }
+}
+
+impl ConnectionHandle {
+    pub(crate) fn is_overflow(&self) -> bool {
+        self.kind == ConnectionKind::Overflow
+    }
+
+    /// The number of the current idle period; `None` from the start of a request until its response is sent.
+    pub(crate) fn idle_period(&self) -> Option<u64> {
+        match *self.standing.lock() {
+            ConnectionState::Idle(turn) => Some(turn),
+            ConnectionState::Busy(_) | ConnectionState::Gone => None,
+        }
+    }
+
+    /// Begins a request. `None` if the connection has to give way: the request must have no effect.
+    pub(crate) fn begin(self: &Arc<Self>) -> Option<RunningRequest> {
+        let mut standing = self.standing.lock();
+        *standing = match *standing {
+            ConnectionState::Idle(turn) if self.is_overflow() => ConnectionState::Idle(turn),
+            ConnectionState::Idle(turn) if self.shared.taken.lock().wake(self.client, turn) => ConnectionState::Busy(1),
+            ConnectionState::Busy(requests) => ConnectionState::Busy(requests + 1),
+            ConnectionState::Idle(_) | ConnectionState::Gone => return None,
+        };
+        Some(RunningRequest { guest: Arc::clone(self) })
+    }
+
+    /// Makes a connection without requests idle. All answers have been sent.
+    pub(crate) fn rest(&self) {
+        let mut standing = self.standing.lock();
+        if *standing == ConnectionState::Busy(0) {
+            *standing = self.shared.taken.lock().rest(self.client, &self.farewell);
+        }
+    }
+}
+
+impl RunningRequest {
+    /// Ends the request, and makes the connection idle if no other request is under way.
+    pub(crate) fn rest(self) {
+        let guest = Arc::clone(&self.guest);
+        drop(self);
+        guest.rest();
+    }
+}
+
+impl Drop for RunningRequest {
+    fn drop(&mut self) {
+        if let ConnectionState::Busy(requests) = &mut *self.guest.standing.lock() {
+            *requests = requests.saturating_sub(1);
+        }
+    }
+}
+
+impl OpenConnections {
+    /// Finds a place, and takes the place from an idle connection if need be.
+    fn way_for(&mut self, client: IpAddr, allowance: ConnectionAllowance, capacity: usize, kind: ConnectionKind) -> AdmissionOutcome {
+        let own = self.clients.get(&client).map_or(0, |connections| connections.all);
+        let is_free = match allowance {
+            ConnectionAllowance::Share => SlotUsage { own, all: self.all, capacity }.allows_another(),
+            ConnectionAllowance::All => self.all < capacity,
+        };
+        if is_free {
+            return AdmissionOutcome::Free;
+        }
+        let loser = self.clients.iter().filter_map(|(other, connections)| {
+            let (turn, (since, _)) = connections.idle.first_key_value()?;
+            let may_replace_own = || kind == ConnectionKind::Overflow || OWN_IDLE_MIN <= since.elapsed();
+            let may_lose = own < connections.all || (*other == client && may_replace_own());
+            may_lose.then_some((connections.all, Reverse(*turn), *other))
+        });
+        let Some((_, Reverse(turn), loser)) = loser.max() else { return AdmissionOutcome::Closed };
+        let idle = self.clients.get_mut(&loser).and_then(|connections| connections.idle.remove(&turn));
+        idle.map_or(AdmissionOutcome::Closed, |(_, farewell)| {
+            self.leave(loser);
+            AdmissionOutcome::Behind(farewell)
+        })
+    }
+
+    fn rest(&mut self, client: IpAddr, farewell: &Arc<IdleClose>) -> ConnectionState {
+        self.turn += 1;
+        self.clients.entry(client).or_default().idle.insert(self.turn, (Instant::now(), Arc::clone(farewell)));
+        ConnectionState::Idle(self.turn)
+    }
+
+    /// Whether the connection was idle, and had not been told to leave.
+    fn wake(&mut self, client: IpAddr, turn: u64) -> bool {
+        self.clients.get_mut(&client).is_some_and(|connections| connections.idle.remove(&turn).is_some())
+    }
+
+    fn leave(&mut self, client: IpAddr) {
+        self.all -= 1;
+        if let Some(connections) = self.clients.get_mut(&client) {
+            connections.all -= 1;
+            if connections.all == 0 {
+                self.clients.remove(&client);
+            }
+        }
+    }
+}
+
+/// A client replaces its own connection only after this time, or a burst would close connections before their request.
+const OWN_IDLE_MIN: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,284 @@
+//! Shares a limited number of slots among clients, so that no client can take them all, and no stalled client keeps one
+//! that another needs.
+
+use std::collections::{HashMap, VecDeque};
+use std::net::{IpAddr, Ipv6Addr};
+use std::sync::Arc;
+
+use blockraft_node::Owner;
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout};
+
+use crate::caller::Caller;
+use crate::connections::timeouts::{SLOT_TIMEOUT, STALL_GRACE};
+use crate::connections::stall::StallTracker;
+use crate::token::TokenName;
+
+/// The slots in use, by client. A client without slots takes no memory.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FairSlots {
+    slots: Arc<Mutex<SlotCounts>>,
+}
+
+#[derive(Debug, Default)]
+struct SlotCounts {
+    /// By the number of the slot.
+    holders: HashMap<u64, SlotClaim>,
+    clients: HashMap<ClientKey, usize>,
+    last_number: u64,
+    /// In arrival order, each with its capacity.
+    waiters: VecDeque<(SlotClaim, usize, oneshot::Sender<SlotPermit>)>,
+}
+
+/// A request that wants or holds a slot.
+#[derive(Clone, Debug)]
+pub(crate) struct SlotClaim {
+    pub(crate) client: ClientKey,
+    /// Those of its upload and its response. Without any, it never loses its slot.
+    pub(crate) stalls: Option<[StallTracker; 2]>,
+}
+
+/// Whose share a request uses. Further tokens or addresses don't enlarge an owner's share.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum ClientKey {
+    Owner(Owner),
+    Token(TokenName),
+    Address(IpAddr),
+}
+
+/// A slot, until the value is dropped.
+#[derive(Debug)]
+pub(crate) struct SlotPermit {
+    crowd: FairSlots,
+    number: u64,
+}
+
+/// The use of a limited number of slots, as one client sees it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SlotUsage {
+    pub(crate) own: usize,
+    pub(crate) all: usize,
+    pub(crate) capacity: usize,
+}
+
+impl FairSlots {
+    /// Takes one of `capacity` slots, unless the client has used up its share.
+    pub(crate) fn admit(&self, client: &ClientKey, capacity: usize) -> Option<SlotPermit> {
+        let mut slots = self.slots.lock();
+        let is_free = slots.usage(client, capacity).allows_another();
+        is_free.then(|| self.insert(&mut slots, SlotClaim { client: client.clone(), stalls: None }))
+    }
+
+    /// As [`admit`](Self::admit), but if need be ends the longest stall and takes its slot.
+    pub(crate) fn take(&self, claim: &SlotClaim, capacity: usize) -> Option<SlotPermit> {
+        let mut slots = self.slots.lock();
+        slots.make_space(&claim.client, capacity).then(|| self.insert(&mut slots, claim.clone()))
+    }
+
+    /// As [`take`](Self::take), but waits up to [`SLOT_TIMEOUT`]. The caller limits the number of waiters. Cancel safe.
+    pub(crate) async fn wait(&self, claim: &SlotClaim, capacity: usize) -> Option<SlotPermit> {
+        let (sender, granted) = oneshot::channel();
+        {
+            let mut slots = self.slots.lock();
+            if slots.usage(&claim.client, capacity).allows_another() {
+                return Some(self.insert(&mut slots, claim.clone()));
+            }
+            slots.waiters.retain(|(_, _, waiter)| !waiter.is_closed());
+            slots.waiters.push_back((claim.clone(), capacity, sender));
+        }
+        let granted = timeout(SLOT_TIMEOUT, granted).await;
+        granted.ok().and_then(Result::ok).or_else(|| self.take(claim, capacity))
+    }
+
+    fn insert(&self, slots: &mut SlotCounts, claim: SlotClaim) -> SlotPermit {
+        slots.last_number += 1;
+        *slots.clients.entry(claim.client.clone()).or_default() += 1;
+        slots.holders.insert(slots.last_number, claim);
+        SlotPermit { crowd: self.clone(), number: slots.last_number }
+    }
+}
+
+impl SlotCounts {
+    fn usage(&self, client: &ClientKey, capacity: usize) -> SlotUsage {
+        SlotUsage { own: self.clients.get(client).copied().unwrap_or(0), all: self.holders.len(), capacity }
+    }
+
+    /// Whether `client` can have a slot now. A client with its whole share can only replace its own requests.
+    fn make_space(&mut self, client: &ClientKey, capacity: usize) -> bool {
+        let usage = self.usage(client, capacity);
+        if usage.allows_another() {
+            return true;
+        }
+        let is_below_share = SlotUsage { all: usage.own, ..usage }.allows_another();
+        let now = Instant::now();
+        let longest = (self.holders.iter())
+            .filter(|(_, holder)| is_below_share || holder.client == *client)
+            .filter_map(|(number, holder)| Some((*number, holder.stalls.as_ref()?)))
+            .map(|(number, stalls @ [upload, download])| {
+                (upload.duration(now).max(download.duration(now)), number, stalls)
+            })
+            .max_by_key(|(duration, ..)| *duration);
+        let Some((duration, number, stalls)) = longest else { return false };
+        // Both directions must end: an upload isn't polled while its response is blocked.
+        let has_ended = STALL_GRACE <= duration && stalls.each_ref().map(StallTracker::end).contains(&true);
+        if has_ended {
+            self.remove(number);
+        }
+        has_ended
+    }
+
+    /// Does nothing if the slot was taken away before.
+    fn remove(&mut self, number: u64) {
+        if let Some(SlotClaim { client, .. }) = self.holders.remove(&number)
+            && let Some(own) = self.clients.get_mut(&client)
+        {
+            *own -= 1;
+            if *own == 0 {
+                self.clients.remove(&client);
+            }
+        }
+    }
+}
+
+impl ClientKey {
+    pub(crate) fn of(caller: Option<&Caller>, address: IpAddr) -> Self {
+        match caller {
+            Some(Caller::Holder(name, token)) => {
+                token.owner().cloned().map_or_else(|| Self::Token(name.clone()), Self::Owner)
+            }
+            Some(Caller::Local | Caller::Reader | Caller::Anybody) | None => Self::Address(client_of(address)),
+        }
+    }
+}
+
+impl Drop for SlotPermit {
+    fn drop(&mut self) {
+        let mut slots = self.crowd.slots.lock();
+        slots.remove(self.number);
+        let next = slots.waiters.iter().position(|(claim, capacity, waiter)| {
+            !waiter.is_closed() && slots.usage(&claim.client, *capacity).allows_another()
+        });
+        if let Some((claim, _, waiter)) = next.and_then(|next| slots.waiters.remove(next)) {
+            let slot = self.crowd.insert(&mut slots, claim);
+            // If the waiter has just left, the slot is dropped here, which needs the lock.
+            drop(slots);
+            let _cancelled = waiter.send(slot);
+        }
+    }
+}
+
+impl SlotUsage {
+    /// Any client may take the first three quarters. The rest is for clients that hold less than a quarter of what is
+    /// free, so only many clients together can use it up.
+    pub(crate) const fn allows_another(self) -> bool {
+        !self.is_in_reserve() || 4 * self.own < self.free()
+    }
+
+    const fn is_in_reserve(self) -> bool {
+        self.free() <= self.capacity / 4
+    }
+
+    const fn free(self) -> usize {
+        self.capacity.saturating_sub(self.all)
+    }
+}
+
+/// One address for all that a client may have.
+pub(crate) fn client_of(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        // Providers give a customer all addresses with the same first 64 bits.
+        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
+        address => address,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::{Context, Poll, Waker};
+    use std::time::Duration;
+
+    use futures::poll;
+    use tokio::time::{Instant, advance};
+
+    use super::{SlotClaim, ClientKey, SlotPermit, FairSlots};
+    use crate::connections::timeouts::{SLOT_TIMEOUT, STALL_GRACE};
+    use crate::connections::stall::StallTracker;
+
+    fn claim(host: u8) -> SlotClaim {
+        SlotClaim { client: ClientKey::Address([10, 0, 0, host].into()), stalls: Some(Default::default()) }
+    }
+
+    fn stall(claim: &SlotClaim) -> &StallTracker {
+        &claim.stalls.as_ref().unwrap()[0]
+    }
+
+    /// Moves `bytes` and waits for more. Returns whether the transfer still runs.
+    fn transfer(claim: &SlotClaim, bytes: usize) -> bool {
+        let context = Context::from_waker(Waker::noop());
+        let _moved = stall(claim).watch(&context, Poll::Ready(()), |()| bytes);
+        stall(claim).watch(&context, Poll::<()>::Pending, |()| 0).is_pending()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_longest_stall_ends_first_and_only_real_progress_keeps_a_slot() {
+        let crowd = FairSlots::default();
+        let claims = [1, 2, 3].map(claim);
+        let _slots = claims.each_ref().map(|claim| crowd.take(claim, 3).unwrap());
+        for claim in &claims {
+            transfer(claim, 0);
+            advance(Duration::from_secs(1)).await;
+        }
+        assert!(crowd.take(&claim(4), 3).is_none(), "no stall is long enough");
+        advance(STALL_GRACE).await;
+        let [working, trickling, silent] = &claims;
+        assert!(transfer(working, 16 << 10) && transfer(trickling, 1));
+        let _first = crowd.take(&claim(4), 3).unwrap();
+        assert!(!transfer(trickling, 0) && transfer(silent, 0));
+        let _second = crowd.take(&claim(5), 3).unwrap();
+        assert!(!transfer(silent, 0) && crowd.take(&claim(6), 3).is_none() && transfer(working, 0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_with_its_whole_share_ends_only_its_own_stalls() {
+        let crowd = FairSlots::default();
+        let claims = [1, 1, 1, 2].map(claim);
+        let _slots = claims.each_ref().map(|claim| crowd.take(claim, 4).unwrap());
+        transfer(&claims[3], 0);
+        advance(STALL_GRACE).await;
+        assert!(crowd.take(&claim(1), 4).is_none());
+        transfer(&claims[0], 0);
+        advance(STALL_GRACE).await;
+        assert!(crowd.take(&claim(1), 4).is_some() && !transfer(&claims[0], 0) && transfer(&claims[3], 0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waiters_get_slots_in_arrival_order_or_time_out() {
+        let crowd = FairSlots::default();
+        let claims = [1, 2, 3].map(claim);
+        let slot = crowd.take(&claim(4), 1).unwrap();
+        let [mut cancelled, mut first, mut second] = claims.each_ref().map(|claim| Box::pin(crowd.wait(claim, 1)));
+        for waiter in [&mut cancelled, &mut first, &mut second] {
+            assert!(poll!(waiter).is_pending());
+        }
+        let began = Instant::now();
+        drop((cancelled, slot));
+        let _slot = first.await.unwrap();
+        assert_eq!(began.elapsed(), Duration::ZERO);
+        assert!(second.await.is_none() && SLOT_TIMEOUT <= began.elapsed());
+    }
+
+    #[test]
+    fn greedy_clients_leave_slots_for_the_next() {
+        let crowd = FairSlots::default();
+        let take_all = |address: &str| -> Vec<SlotPermit> {
+            let client = ClientKey::of(None, address.parse().unwrap());
+            std::iter::from_fn(|| crowd.admit(&client, 640)).collect()
+        };
+        let held = ["2001:db8::1", "2001:db8::2", "2001:db8:0:1::1", "127.0.0.1"].map(take_all);
+        assert_eq!(held.each_ref().map(Vec::len), [480, 0, 32, 26]);
+        drop(held);
+        let slots = crowd.slots.lock();
+        assert!(slots.holders.is_empty() && slots.clients.is_empty());
+    }
+}

@@ -1,0 +1,227 @@
+//! The form of an answer, chosen by the query or the header `Accept`.
+
+use axum::http::{HeaderMap, StatusCode, header};
+use blockraft_blocks::Codec;
+
+use crate::gateway::query::GatewayQuery;
+use crate::gateway::error::GatewayError;
+
+/// What the client wants to have of the block, file or directory at the end of a path.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ResponseFormat {
+    /// The bytes of the block.
+    Raw,
+    /// Blocks in a CAR file.
+    Car(CarFormat),
+    /// Files and directories in a tar archive.
+    Tar,
+    /// The bytes of the block, provided that the block is of a codec.
+    Value(ValueFormat),
+    /// Whatever the content is: a file or a directory.
+    Content,
+}
+
+/// The choice of blocks for a CAR file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct CarFormat {
+    pub(crate) scope: DagScope,
+    pub(crate) repeats: CarRepeats,
+}
+
+/// The blocks below the end of the path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DagScope {
+    /// The block at the end of the path alone.
+    Block,
+    /// What reading a file, or listing a directory, takes.
+    Entity(EntityBytes),
+    /// Everything.
+    All,
+}
+
+/// A part of a file: offsets of the first and the last byte. Negative offsets count from the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct EntityBytes {
+    pub(crate) first: i64,
+    /// `None` for the end of the file.
+    pub(crate) last: Option<i64>,
+}
+
+/// Whether a block comes again for each link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CarRepeats {
+    Sent,
+    LeftOut,
+}
+
+/// A form of blocks with a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ValueFormat {
+    pub(crate) name: &'static str,
+    pub(crate) media_type: &'static str,
+    pub(crate) codecs: &'static [Codec],
+}
+
+/// A form with the place of the choice.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ChosenFormat {
+    pub(crate) form: ResponseFormat,
+    /// The parameters that would choose the same form in the query, if the query doesn't.
+    pub(crate) missing_in_query: Option<Vec<(&'static str, String)>>,
+}
+
+impl ChosenFormat {
+    /// Content as it is.
+    pub(crate) const CONTENT: Self = Self { form: ResponseFormat::Content, missing_in_query: None };
+
+    /// Chooses the form. The query wins over the header.
+    pub(crate) fn read(query: &GatewayQuery, headers: &HeaderMap) -> Result<Self, GatewayError> {
+        let accepted = accepted(headers);
+        let (name, is_in_query) = match (query.filled("format"), &accepted) {
+            (Some(name), _) => (name, true),
+            (None, Some(accepted)) => (accepted.format, false),
+            (None, None) => return Ok(Self::CONTENT),
+        };
+        let mut parameters = Vec::new();
+        let form = match name {
+            "raw" => ResponseFormat::Raw,
+            "car" => {
+                parameters =
+                    accepted.filter(|accepted| accepted.format == "car").map_or(Vec::new(), |it| it.parameters);
+                parameters.retain(|(name, _)| query.get(name).is_none());
+                ResponseFormat::Car(CarFormat::read(query, &parameters)?)
+            }
+            "tar" => ResponseFormat::Tar,
+            "ipns-record" => {
+                let text = "only /ipns/NAME has an ipns-record; ask for raw, car or tar";
+                return Err(GatewayError::new(StatusCode::NOT_ACCEPTABLE, text));
+            }
+            name => match VALUE_FORMS.iter().find(|form| form.name == name) {
+                Some(form) => ResponseFormat::Value(*form),
+                None => return Ok(Self::CONTENT),
+            },
+        };
+        let missing_in_query = (!is_in_query || !parameters.is_empty()).then(|| {
+            let format = (!is_in_query).then(|| ("format", name.to_owned()));
+            format.into_iter().chain(parameters).collect()
+        });
+        Ok(Self { form, missing_in_query })
+    }
+}
+
+/// Whether the client asks for an IPNS record. The query wins over the header.
+pub(crate) fn is_record(query: &GatewayQuery, headers: &HeaderMap) -> bool {
+    query.filled("format").filter(|name| is_format(name)).or_else(|| Some(accepted(headers)?.format))
+        == Some("ipns-record")
+}
+
+/// Whether the specifications have a format of this name.
+pub(crate) fn is_format(name: &str) -> bool {
+    matches!(name, "raw" | "car" | "tar" | "ipns-record") || VALUE_FORMS.iter().any(|form| form.name == name)
+}
+
+impl CarFormat {
+    fn read(query: &GatewayQuery, accepted: &[(&'static str, String)]) -> Result<Self, GatewayError> {
+        let bad = |name: &str, value: &str, known: &str| {
+            GatewayError::new(StatusCode::BAD_REQUEST, format!("{name}={value} isn't supported: {known}"))
+        };
+        let parameter = |name: &str| {
+            let accepted = accepted.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str());
+            query.get(name).or(accepted)
+        };
+        match parameter("car-version") {
+            None | Some("1") => {}
+            Some(other) => return Err(bad("car-version", other, "the version is 1")),
+        }
+        match parameter("car-order") {
+            None | Some("dfs" | "unk") => {}
+            Some(other) => return Err(bad("car-order", other, "the order is dfs or unk")),
+        }
+        let repeats = match parameter("car-dups") {
+            None | Some("n") => CarRepeats::LeftOut,
+            Some("y") => CarRepeats::Sent,
+            Some(other) => return Err(bad("car-dups", other, "y or n")),
+        };
+        let scope = match query.get("dag-scope") {
+            None | Some("all") => DagScope::All,
+            Some("entity") => DagScope::Entity(EntityBytes::ALL),
+            Some("block") => DagScope::Block,
+            Some(other) => return Err(bad("dag-scope", other, "block, entity or all")),
+        };
+        let scope = match query.get("entity-bytes") {
+            None => scope,
+            Some(text) => {
+                let known = "FROM:TO with whole numbers, negative ones from the end, and * for the end";
+                DagScope::Entity(EntityBytes::parse(text).ok_or_else(|| bad("entity-bytes", text, known))?)
+            }
+        };
+        Ok(Self { scope, repeats })
+    }
+}
+
+impl EntityBytes {
+    pub(crate) const ALL: Self = Self { first: 0, last: None };
+
+    fn parse(text: &str) -> Option<Self> {
+        let (first, last) = text.split_once(':')?;
+        let last = if last == "*" { None } else { Some(last.parse().ok()?) };
+        Some(Self { first: first.parse().ok()?, last })
+    }
+}
+
+/// The first known form in the header, under the names that the query has.
+struct AcceptedFormat {
+    format: &'static str,
+    parameters: Vec<(&'static str, String)>,
+}
+
+fn accepted(headers: &HeaderMap) -> Option<AcceptedFormat> {
+    let values = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());
+    values.flat_map(|value| value.split(',')).find_map(|choice| {
+        let mut parts = choice.split(';').map(str::trim);
+        let media_type = parts.next()?;
+        let format = match media_type.to_ascii_lowercase().as_str() {
+            "application/vnd.ipld.raw" => "raw",
+            "application/vnd.ipld.car" => "car",
+            "application/x-tar" => "tar",
+            "application/vnd.ipfs.ipns-record" => "ipns-record",
+            other => VALUE_FORMS.iter().find(|form| form.media_type == other)?.name,
+        };
+        let parameters = parts.filter_map(|parameter| {
+            let (name, value) = parameter.split_once('=')?;
+            let name = match name.trim().to_ascii_lowercase().as_str() {
+                "version" => "car-version",
+                "order" => "car-order",
+                "dups" => "car-dups",
+                _ => return None,
+            };
+            Some((name, value.trim().trim_matches('"').to_owned()))
+        });
+        Some(AcceptedFormat { format, parameters: parameters.collect() })
+    })
+}
+
+impl ValueFormat {
+    /// The form of blocks of `codec`, if they hold a value.
+    pub(crate) fn of(codec: Codec) -> Option<Self> {
+        VALUE_FORMS.into_iter().find(|form| form.codecs.first() == Some(&codec))
+    }
+
+    /// Whether browsers can show the bytes.
+    pub(crate) fn is_text(&self) -> bool {
+        self.name.ends_with("json")
+    }
+
+    /// Whether files can have the media type too.
+    pub(crate) fn is_common(&self) -> bool {
+        matches!(self.name, "json" | "cbor")
+    }
+}
+
+/// The forms of blocks with a value. The first codec is the form's own.
+const VALUE_FORMS: [ValueFormat; 4] = [
+    ValueFormat { name: "dag-json", media_type: "application/vnd.ipld.dag-json", codecs: &[Codec::DAG_JSON] },
+    ValueFormat { name: "dag-cbor", media_type: "application/vnd.ipld.dag-cbor", codecs: &[Codec::DAG_CBOR] },
+    ValueFormat { name: "json", media_type: "application/json", codecs: &[Codec::JSON, Codec::DAG_JSON] },
+    ValueFormat { name: "cbor", media_type: "application/cbor", codecs: &[Codec::CBOR, Codec::DAG_CBOR] },
+];

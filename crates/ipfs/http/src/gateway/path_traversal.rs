@@ -1,0 +1,266 @@
+//! The way along a path, with the blocks that prove the way.
+
+use std::sync::Arc;
+
+use axum::http::StatusCode;
+use blockraft_blocks::{Block, Cid, CidTarget, Codec};
+use blockraft_files::dag::path::ContentPath;
+use blockraft_files::dag::value::{NoSuchStep, Value};
+use blockraft_files::dag::{codec, dag_jose};
+use blockraft_files::internal::{DirectoryIndex, DirectoryNode, LinkTarget, decode_aside};
+use blockraft_files::{AbsentBlock, BlockAccess, FetchError};
+use bytes::Bytes;
+
+use crate::gateway::public_blocks::PublicBlocks;
+use crate::gateway::error::GatewayError;
+
+/// The way from a root to the end of a path.
+#[derive(Clone, Debug)]
+pub(crate) struct PathTraversal {
+    /// The root, and for each name the block that it leads to or into. The last one is the end.
+    pub(crate) roots: Vec<Cid>,
+    /// The blocks in front of the end, in order. Empty unless the proof is [`ProofMode::Kept`].
+    pub(crate) blocks: Vec<(Cid, Block)>,
+    /// The block at the end of the path.
+    pub(crate) end: Cid,
+    pub(crate) rest: PathRemainder,
+    /// The value at the end of a path that ends inside of a dag-cbor or dag-json block, in that codec.
+    pub(crate) value: Option<Bytes>,
+    proof: ProofMode,
+    passed_blocks: usize,
+    passed_bytes: usize,
+}
+
+/// What happens to the blocks on the way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ProofMode {
+    /// The response contains them, so each is read.
+    Kept,
+    /// Cached directories aren't read again.
+    Dropped,
+}
+
+/// The part of a path that leads into the last block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PathRemainder {
+    /// The path ends at the block.
+    Nothing,
+    /// The path ends at a value inside of the block.
+    Inside,
+}
+
+/// Follows a path through directories, sharded ones too, and through dag-cbor and dag-json blocks.
+pub(crate) async fn follow(access: &PublicBlocks, path: &ContentPath, proof: ProofMode) -> Result<PathTraversal, GatewayError> {
+    follow_in(access, Some(access), path, proof).await
+}
+
+/// As [`follow`], in any blocks. Only a gateway has a `cache` of directories.
+pub(crate) async fn follow_in(
+    access: &impl BlockAccess,
+    cache: Option<&PublicBlocks>,
+    path: &ContentPath,
+    proof: ProofMode,
+) -> Result<PathTraversal, GatewayError> {
+    let mut trail = PathTraversal::at(path.root.clone(), proof);
+    let mut names = path.names.as_slice();
+    while let Some((name, behind)) = names.split_first() {
+        let end = match trail.end.codec() {
+            Codec::DAG_PB => {
+                names = behind;
+                trail.look_up(access, cache, name).await?
+            }
+            Codec::DAG_CBOR | Codec::DAG_JSON | dag_jose::CODEC | Codec::CBOR | Codec::JSON => {
+                match trail.step_into(access, names).await? {
+                    Some((end, left)) => {
+                        trail.stay((names.len() - left).saturating_sub(1))?;
+                        names = names.get(names.len() - left..).unwrap_or_default();
+                        end
+                    }
+                    None => {
+                        trail.stay(names.len())?;
+                        trail.rest = PathRemainder::Inside;
+                        return Ok(trail);
+                    }
+                }
+            }
+            codec => {
+                let text = format!("no {:?} in {}: {codec} has no names", String::from_utf8_lossy(name), trail.end);
+                return Err(GatewayError::new(StatusCode::NOT_FOUND, text));
+            }
+        };
+        trail.roots.push(end.clone());
+        trail.end = end;
+    }
+    Ok(trail)
+}
+
+/// Programs search for the words of Kubo, or for those of earlier releases.
+pub(crate) fn no_link(name: &[u8], parent: &Cid) -> String {
+    let name = String::from_utf8_lossy(name);
+    format!("no link named {name:?} under {parent} (no {name:?} in {parent})")
+}
+
+impl PathTraversal {
+    /// The trail of a path without names.
+    pub(crate) fn at(root: Cid, proof: ProofMode) -> Self {
+        let (roots, blocks) = (vec![root.clone()], Vec::new());
+        Self { roots, blocks, end: root, rest: PathRemainder::Nothing, value: None, proof, passed_blocks: 0, passed_bytes: 0 }
+    }
+
+    async fn look_up(
+        &mut self,
+        access: &impl BlockAccess,
+        cache: Option<&PublicBlocks>,
+        name: &Bytes,
+    ) -> Result<Cid, GatewayError> {
+        let mut node = DirectoryNode::root(self.end.clone());
+        loop {
+            let index = self.index(access, cache, &node).await?;
+            match index.find(name) {
+                Some(LinkTarget::Entry(cid)) => return Ok(cid),
+                Some(LinkTarget::Shard(below)) => node = below,
+                None => return Err(GatewayError::new(StatusCode::NOT_FOUND, no_link(name, &self.end))),
+            }
+        }
+    }
+
+    /// Passes one block of a directory.
+    async fn index(
+        &mut self,
+        access: &impl BlockAccess,
+        cache: Option<&PublicBlocks>,
+        node: &DirectoryNode,
+    ) -> Result<Arc<DirectoryIndex>, GatewayError> {
+        let decode = |bytes: &Bytes| {
+            let (node, bytes) = (node.clone(), bytes.clone());
+            decode_aside(bytes.len(), move || {
+                let index = DirectoryIndex::decode(&node, &bytes);
+                index.map(Arc::new).map_err(|error| GatewayError::of(StatusCode::NOT_FOUND, &error))
+            })
+        };
+        if let CidTarget::Inline(bytes) = node.cid().target() {
+            return decode(bytes).await;
+        }
+        if self.proof == ProofMode::Dropped
+            && let Some(cache) = cache
+            && let Some(index) = cache.cached_index(node).await?
+        {
+            self.count(index.block_bytes())?;
+            return Ok(index);
+        }
+        let block = fetch(access, node.cid()).await?;
+        let index = decode(block.bytes()).await?;
+        if let Some(cache) = cache {
+            cache.cache_index(node, &index);
+        }
+        self.pass(node.cid().clone(), block)?;
+        Ok(index)
+    }
+
+    /// The link behind the first names, and the number of names left; `None` if all names lead to a value of the block.
+    async fn step_into(&mut self, access: &impl BlockAccess, names: &[Bytes]) -> Result<Option<(Cid, usize)>, GatewayError> {
+        let cid = self.end.clone();
+        let block = match cid.target() {
+            CidTarget::Inline(_) => None,
+            CidTarget::Stored(_) => Some(fetch(access, &cid).await?),
+        };
+        let bytes = match (&block, cid.target()) {
+            (Some(block), _) => block.bytes(),
+            (None, CidTarget::Inline(bytes)) => bytes,
+            (None, CidTarget::Stored(_)) => return Ok(None),
+        };
+        let (inside, bytes, names) = (cid.clone(), bytes.clone(), names.to_vec());
+        match decode_aside(bytes.len(), move || resolve_inside(&inside, &bytes, &names)).await? {
+            InBlockTarget::Link(link, left) => {
+                if let Some(block) = block {
+                    self.pass(cid, block)?;
+                }
+                Ok(Some((link, left)))
+            }
+            InBlockTarget::Value(value) => {
+                self.value = value;
+                Ok(None)
+            }
+        }
+    }
+
+    /// Notes names that lead to values inside of the last block.
+    fn stay(&mut self, names: usize) -> Result<(), GatewayError> {
+        if ROOTS_MAX < self.roots.len() + names {
+            return Err(GatewayError::new(StatusCode::BAD_REQUEST, "the path has too many segments"));
+        }
+        self.roots.extend(std::iter::repeat_n(self.end.clone(), names));
+        Ok(())
+    }
+
+    fn pass(&mut self, cid: Cid, block: Block) -> Result<(), GatewayError> {
+        self.count(block.bytes().len())?;
+        if self.proof == ProofMode::Kept {
+            self.blocks.push((cid, block));
+        }
+        Ok(())
+    }
+
+    /// Cached blocks count too, so that no response depends on the cache.
+    fn count(&mut self, block_bytes: usize) -> Result<(), GatewayError> {
+        self.passed_blocks += 1;
+        self.passed_bytes += block_bytes;
+        if TRAIL_BYTES_MAX < self.passed_bytes || TRAIL_BLOCKS_MAX < self.passed_blocks {
+            return Err(GatewayError::new(StatusCode::BAD_REQUEST, "the path leads through too many blocks"));
+        }
+        Ok(())
+    }
+}
+
+/// Where names lead within a block.
+enum InBlockTarget {
+    /// A link, and the number of names left.
+    Link(Cid, usize),
+    /// See [`PathTraversal::value`].
+    Value(Option<Bytes>),
+}
+
+fn resolve_inside(cid: &Cid, bytes: &[u8], names: &[Bytes]) -> Result<InBlockTarget, GatewayError> {
+    let not_found = |text: String| GatewayError::new(StatusCode::NOT_FOUND, text);
+    let value = codec::decode(cid.codec(), bytes).map_err(|error| GatewayError::of(StatusCode::NOT_FOUND, &error))?;
+    let steps: Result<Vec<&str>, _> = names.iter().map(|name| str::from_utf8(name)).collect();
+    let steps = steps.map_err(|_| not_found(format!("{cid} only has UTF-8 link names")))?;
+    let resolved = value.resolve(&steps).map_err(|missing| {
+        let NoSuchStep { step, taken } = &missing;
+        let before = steps.get(..*taken).and_then(|before| value.resolve(before).ok());
+        match before.map(|before| before.value) {
+            Some(Value::Map(_) | Value::List(_)) | None => GatewayError::of(StatusCode::NOT_FOUND, &missing),
+            Some(_) => {
+                let text = format!("can't resolve {step:?} in {cid}: its parent is not a link, map or list");
+                GatewayError::new(StatusCode::NOT_IMPLEMENTED, text)
+            }
+        }
+    })?;
+    match resolved.value {
+        Value::Link(link) => Ok(InBlockTarget::Link((**link).clone(), resolved.rest.len())),
+        Value::ForeignLink(link) => Err(not_found(format!("the cluster can't store a block with the CID {link}"))),
+        inside if matches!(cid.codec(), Codec::DAG_CBOR | Codec::DAG_JSON) => {
+            match codec::encode(cid.codec(), inside) {
+                Ok(bytes) => Ok(InBlockTarget::Value(Some(bytes.into()))),
+                Err(error) => Err(GatewayError::of(StatusCode::NOT_IMPLEMENTED, &error)),
+            }
+        }
+        _ => Ok(InBlockTarget::Value(None)),
+    }
+}
+
+async fn fetch(access: &impl BlockAccess, cid: &Cid) -> Result<Block, GatewayError> {
+    let absent = || FetchError::Absent(AbsentBlock { cid: cid.clone() });
+    let name = cid.multihash().ok_or_else(absent)?;
+    let block = access.get_blocks(std::slice::from_ref(name)).await?.pop().flatten();
+    Ok(block.ok_or_else(absent)?)
+}
+
+/// The most bytes of blocks on the way.
+const TRAIL_BYTES_MAX: usize = 32 << 20;
+
+/// The most blocks on the way.
+const TRAIL_BLOCKS_MAX: usize = 256;
+
+/// The most names of a path through values. The headers of an answer name as many roots.
+const ROOTS_MAX: usize = 1024;

@@ -1,0 +1,124 @@
+//! A request to the gateway, taken apart.
+
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, Method, StatusCode, header};
+use blockraft_blocks::Cid;
+use blockraft_files::dag::path::{ContentPath, ParsePathError};
+use bytes::Bytes;
+
+use crate::gateway::format::{ChosenFormat, is_format};
+use crate::gateway::query::GatewayQuery;
+use crate::gateway::error::GatewayError;
+
+/// A request: path, form and conditions.
+#[derive(Debug)]
+pub(crate) struct GatewayRequest {
+    pub(crate) path: ContentPath,
+    /// The path in the client's spelling: percent-encoded.
+    pub(crate) spelled: String,
+    /// The query in the client's spelling.
+    pub(crate) spelled_query: Option<String>,
+    pub(crate) start: PathRoot,
+    pub(crate) query: GatewayQuery,
+    pub(crate) chosen: ChosenFormat,
+    pub(crate) headers: HeaderMap,
+    pub(crate) wants: BodyMode,
+}
+
+/// What names the root.
+#[derive(Debug)]
+pub(crate) enum PathRoot {
+    /// `/ipfs/CID`.
+    Cid,
+    /// The host.
+    Host,
+    /// `/ipns/NAME`, whose value has the first `depth` names of the path.
+    Name { spelled: String, depth: usize },
+}
+
+/// Whether the answer has a body.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BodyMode {
+    Bytes,
+    HeadersOnly,
+}
+
+impl GatewayRequest {
+    /// A request for `/ipfs/CID/…`.
+    pub(crate) fn read(request: Parts) -> Result<Self, GatewayError> {
+        let spelled = request.uri.path().to_owned();
+        Self::new(request, PathRoot::Cid, &spelled.clone(), spelled)
+    }
+
+    /// A request to a host that stands for `root`.
+    pub(crate) fn below(root: &Cid, request: Parts) -> Result<Self, GatewayError> {
+        // In `Location`, two slashes in front would name another host. Browsers take a backslash for a slash.
+        let spelled = format!("/{}", request.uri.path().trim_start_matches('/').replace('\\', "%5C"));
+        Self::new(request, PathRoot::Host, &format!("/ipfs/{root}{spelled}"), spelled)
+    }
+
+    /// A request below `start`, which is `/ipns/NAME` with this value.
+    pub(crate) fn named(start: &str, value: &ContentPath, request: Parts) -> Result<Self, GatewayError> {
+        let (spelled, ContentPath { root, names }) = (request.uri.path().to_owned(), value);
+        let rest = spelled.strip_prefix(start).unwrap_or_default();
+        let start = PathRoot::Name { spelled: start.to_owned(), depth: names.len() };
+        // The names of the value come later, so that `..` can't lead above them.
+        let mut asked = Self::new(request, start, &format!("/ipfs/{root}{rest}"), spelled)?;
+        asked.path.names.splice(0..0, names.iter().cloned());
+        Ok(asked)
+    }
+
+    /// A request to a host that stands for a path below a root.
+    pub(crate) fn below_path(value: &ContentPath, request: Parts) -> Result<Self, GatewayError> {
+        let mut asked = Self::below(&value.root, request)?;
+        asked.start = PathRoot::Name { spelled: String::new(), depth: value.names.len() };
+        asked.path.names.splice(0..0, value.names.iter().cloned());
+        Ok(asked)
+    }
+
+    /// `whole` is the percent-encoded path under `/ipfs/`.
+    fn new(request: Parts, start: PathRoot, whole: &str, spelled: String) -> Result<Self, GatewayError> {
+        let Parts { method, uri, headers, .. } = request;
+        let below = whole.strip_prefix("/ipfs/").unwrap_or_default();
+        let path = format!("ipfs://{below}").parse().map_err(|error: ParsePathError| {
+            let text = format!("invalid path {spelled:?}");
+            let GatewayError { text: cause, .. } = GatewayError::of(StatusCode::BAD_REQUEST, &error);
+            GatewayError::new(StatusCode::BAD_REQUEST, format!("{text}: {cause}"))
+        })?;
+        let mut query = GatewayQuery::parse(uri.query().unwrap_or_default());
+        // Other formats belong to the scripts of a page.
+        if query.get("format").is_some_and(|name| !is_format(name)) {
+            query.remove("format");
+        }
+        let chosen = ChosenFormat::read(&query, &headers)?;
+        let wants = if method == Method::HEAD { BodyMode::HeadersOnly } else { BodyMode::Bytes };
+        let asked =
+            Self { path, spelled, start, spelled_query: uri.query().map(str::to_owned), query, chosen, headers, wants };
+        if asked.headers.contains_key("service-worker") && asked.path.names.is_empty() && !asked.is_folder() {
+            // Browsers would give a worker from `/ipfs/CID` power over all content under `/ipfs/`.
+            return Err(GatewayError::new(StatusCode::BAD_REQUEST, "a service worker needs a path below a content root"));
+        }
+        Ok(asked)
+    }
+
+    /// The names that the client wrote.
+    pub(crate) fn spelled_names(&self) -> &[Bytes] {
+        match self.start {
+            PathRoot::Name { depth, .. } => self.path.names.get(depth..).unwrap_or_default(),
+            PathRoot::Cid | PathRoot::Host => &self.path.names,
+        }
+    }
+
+    /// Whether the path has a slash at the end.
+    pub(crate) fn is_folder(&self) -> bool {
+        self.spelled.ends_with('/')
+    }
+
+    /// Whether the client asks for stored content only, without a wait.
+    pub(crate) fn only_if_cached(&self) -> bool {
+        let values = self.headers.get_all(header::CACHE_CONTROL).iter().filter_map(|value| value.to_str().ok());
+        values
+            .flat_map(|value| value.split(','))
+            .any(|directive| directive.trim().eq_ignore_ascii_case("only-if-cached"))
+    }
+}

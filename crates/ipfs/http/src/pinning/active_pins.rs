@@ -1,0 +1,103 @@
+//! Lets pins take hold of their blocks, behind the answers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use blockraft_catalog::PinId;
+use blockraft_node::{Node, Owner, PinError, ReadError};
+use parking_lot::{Mutex, MutexGuard};
+use tokio::task::JoinHandle;
+
+use crate::connections::fair_slots::{ClientKey, SlotPermit, FairSlots};
+
+/// The pins that this node works on, at most [`PINS_MAX`], shared among their owners.
+///
+/// Further pins wait for the leader, or until a client asks again: their status says `queued` or `pinning`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ActivePins {
+    pins: Arc<Mutex<BTreeSet<PinId>>>,
+    owners: FairSlots,
+    /// The pins whose last work here ended with a failure of the bucket, at most [`PINS_MAX`].
+    stalled: Arc<Mutex<BTreeMap<PinId, ReadError>>>,
+}
+
+/// A place among the pins under way.
+struct ActivePinPermit {
+    filling: ActivePins,
+    pin: PinId,
+    _slot: SlotPermit,
+}
+
+impl ActivePins {
+    /// Begins the work; `None` if the work is under way, or the pin's owner has used up its share.
+    pub(crate) fn begin(
+        &self,
+        node: &Node,
+        pin: PinId,
+        owner: Option<&Owner>,
+    ) -> Option<JoinHandle<Result<(), PinError>>> {
+        let slot = self.admit(owner)?;
+        if !self.lock().insert(pin) {
+            return None;
+        }
+        let (place, node) = (ActivePinPermit { filling: self.clone(), pin, _slot: slot }, node.clone());
+        Some(tokio::spawn(async move {
+            // The closure takes the whole place, which stays taken until the end of the work.
+            let place = place;
+            let filled = node.pin_set().fill(place.pin).await;
+            place.filling.note(place.pin, &filled);
+            filled
+        }))
+    }
+
+    /// The failure of the bucket that ended the last work on the pin here.
+    pub(crate) fn obstacle(&self, pin: PinId) -> Option<ReadError> {
+        self.stalled.lock().get(&pin).cloned()
+    }
+
+    /// Pins without an owner have one share together.
+    fn admit(&self, owner: Option<&Owner>) -> Option<SlotPermit> {
+        let client = owner.cloned().map_or(ClientKey::Address(Ipv4Addr::UNSPECIFIED.into()), ClientKey::Owner);
+        self.owners.admit(&client, PINS_MAX)
+    }
+
+    fn note(&self, pin: PinId, filled: &Result<(), PinError>) {
+        let mut stalled = self.stalled.lock();
+        stalled.remove(&pin);
+        if let Err(PinError::Read(error @ ReadError::Bucket { .. })) = filled {
+            if PINS_MAX <= stalled.len() {
+                stalled.pop_first();
+            }
+            stalled.insert(pin, error.clone());
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<PinId>> {
+        self.pins.lock()
+    }
+}
+
+impl Drop for ActivePinPermit {
+    fn drop(&mut self) {
+        self.filling.lock().remove(&self.pin);
+    }
+}
+
+/// One owner gets 64 of these.
+const PINS_MAX: usize = 85;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_node::Owner;
+
+    use super::ActivePins;
+
+    #[test]
+    fn the_pins_of_one_owner_leave_slots_for_others() {
+        let (filling, owner) = (ActivePins::default(), "alice".parse::<Owner>().unwrap());
+        let held: Vec<_> = std::iter::from_fn(|| filling.admit(Some(&owner))).collect();
+        assert!(filling.admit(None).is_some());
+        assert_eq!(held.len(), 64);
+    }
+}

@@ -1,0 +1,195 @@
+//! Failed commands, in the words of Kubo.
+
+use std::any::Any;
+use std::error::Error;
+
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use blockraft_blocks::Cid;
+use blockraft_catalog::PinRoot;
+use blockraft_files::{CatError, ExportError, FetchError, ListError, OpenError, ResolvePathError};
+use blockraft_node::swarm::{SwarmError, SwarmErrorKind};
+use blockraft_node::{ErrorKind, PinError, error_kind};
+use serde_json::{Value, json};
+
+use crate::quorum_failure::marked;
+use crate::rpc::json::json as answer;
+use crate::rpc::upload_rate::is_too_slow;
+
+/// A failed command.
+#[derive(Debug)]
+pub(crate) struct RpcError {
+    fault: RpcErrorKind,
+    kind: ErrorKind,
+    message: String,
+}
+
+/// Who can mend a failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RpcErrorKind {
+    /// The client: bad arguments.
+    Request,
+    /// The cluster, or the client with another block.
+    Answer,
+    /// The operator, with a larger quota or disk.
+    Space,
+    /// The client, with a faster upload.
+    Pace,
+    /// The operator, with a token of a wider scope.
+    Scope,
+}
+
+impl RpcError {
+    pub(crate) fn new(message: impl Into<String>) -> Self {
+        Self { fault: RpcErrorKind::Answer, kind: ErrorKind::Failed, message: message.into() }
+    }
+
+    pub(crate) fn bad_request(message: impl Into<String>) -> Self {
+        Self { fault: RpcErrorKind::Request, kind: ErrorKind::Invalid, message: message.into() }
+    }
+
+    pub(crate) fn too_slow(message: impl Into<String>) -> Self {
+        Self { fault: RpcErrorKind::Pace, kind: ErrorKind::Failed, message: message.into() }
+    }
+
+    pub(crate) fn forbidden(message: impl Into<String>) -> Self {
+        Self { fault: RpcErrorKind::Scope, kind: ErrorKind::Forbidden, message: message.into() }
+    }
+
+    /// Names what the failure concerns.
+    pub(crate) fn about(self, subject: &str) -> Self {
+        Self { message: format!("{subject}: {}", self.message), ..self }
+    }
+
+    /// Adds a detail in parentheses.
+    pub(crate) fn noting(self, detail: &str) -> Self {
+        Self { message: format!("{} ({detail})", self.message), ..self }
+    }
+
+    /// An absent block. Clients look for the words of a Kubo that asks no network.
+    pub(crate) fn absent(cid: &Cid) -> Self {
+        let message = format!("block was not found locally (offline): ipld: could not find {cid}");
+        Self { kind: ErrorKind::MissingBlock, ..Self::new(message) }
+    }
+
+    pub(crate) const fn kind(&self) -> ErrorKind {
+        self.kind
+    }
+
+    pub(crate) fn message(&self) -> &str {
+        &self.message
+    }
+
+    /// The error as clients of Kubo read one, in an answer of its own or as the last line of another.
+    pub(crate) fn to_json(&self) -> Value {
+        let code = match self.fault {
+            RpcErrorKind::Request => 1,
+            RpcErrorKind::Answer | RpcErrorKind::Space | RpcErrorKind::Pace | RpcErrorKind::Scope => 0,
+        };
+        json!({ "Message": self.message, "Code": code, "Type": "error" })
+    }
+}
+
+/// Takes the text of any error with all causes.
+impl<E: Error + Send + Sync + 'static> From<E> for RpcError {
+    fn from(error: E) -> Self {
+        if let Some(cid) = absent_block(&error) {
+            return Self::absent(cid);
+        }
+        if let Some(PinError::Incomplete { missing, .. }) = (&error as &dyn Any).downcast_ref()
+            && let Some(first) = missing.first()
+        {
+            return Self::absent(&PinRoot::any(first.vertex).cid());
+        }
+        let mut fault = fault_of(&error).unwrap_or(RpcErrorKind::Answer);
+        let mut message = error.to_string();
+        let mut cause = error.source();
+        while let Some(error) = cause {
+            fault = fault_of(error).unwrap_or(fault);
+            message = format!("{message}: {error}");
+            cause = error.source();
+        }
+        let kind = error_kind(&error);
+        if matches!(kind, ErrorKind::StorageFull | ErrorKind::QuotaExceeded) {
+            fault = RpcErrorKind::Space;
+        }
+        Self { fault, kind, message }
+    }
+}
+
+impl IntoResponse for RpcError {
+    fn into_response(self) -> Response {
+        let status = match self.fault {
+            RpcErrorKind::Request => StatusCode::BAD_REQUEST,
+            RpcErrorKind::Answer => StatusCode::INTERNAL_SERVER_ERROR,
+            // The status for a sound request without room for the result. 413 is about the length of the request alone, and
+            // 429 promises that waiting helps.
+            RpcErrorKind::Space => StatusCode::INSUFFICIENT_STORAGE,
+            RpcErrorKind::Pace => StatusCode::REQUEST_TIMEOUT,
+            RpcErrorKind::Scope => StatusCode::FORBIDDEN,
+        };
+        let Self { fault, kind, message } = self;
+        marked(kind, message, move |message| {
+            answer(status, &Self { fault, kind, message: message.to_owned() }.to_json())
+        })
+    }
+}
+
+/// What an error in a chain of causes says about the whole.
+fn fault_of(error: &(dyn Error + 'static)) -> Option<RpcErrorKind> {
+    if let Some(SwarmError { kind: SwarmErrorKind::Invalid, .. }) = error.downcast_ref() {
+        return Some(RpcErrorKind::Request);
+    }
+    if matches!(error.downcast_ref(), Some(PinError::NotAllowed | PinError::OwnerAbsent)) {
+        return Some(RpcErrorKind::Scope);
+    }
+    is_too_slow(error).then_some(RpcErrorKind::Pace)
+}
+
+/// The absent block behind an error of `blockraft-files`.
+fn absent_block(error: &dyn Any) -> Option<&Cid> {
+    let fetch = match (error.downcast_ref(), error.downcast_ref(), error.downcast_ref(), error.downcast_ref()) {
+        (Some(CatError::Fetch(fetch)), ..)
+        | (_, Some(ListError::Fetch(fetch)), ..)
+        | (_, _, Some(OpenError::Fetch(fetch)), _)
+        | (.., Some(ResolvePathError::Fetch(fetch))) => Some(fetch),
+        _ => error.downcast_ref(),
+    };
+    match (fetch, error.downcast_ref()) {
+        (Some(FetchError::Absent(absent)), _) | (_, Some(ExportError::Absent(absent))) => Some(&absent.cid),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use axum::response::IntoResponse;
+    use blockraft_files::{AccessError, ImportError};
+    use blockraft_node::{ChargeError, NotProposedReason, PinError, WriteError};
+
+    use super::RpcError;
+
+    #[test]
+    fn an_import_beyond_the_quota_gets_status_507() {
+        let error = ImportError::from(AccessError::new("putting", ChargeError::OverQuota));
+        assert_eq!(RpcError::from(error).into_response().status(), 507);
+    }
+
+    #[test]
+    fn a_message_that_only_quotes_a_full_disk_gets_status_500() {
+        let error = std::io::Error::other(NotProposedReason::DiskFull.to_string());
+        assert_eq!(RpcError::from(error).into_response().status(), 500);
+    }
+
+    #[test]
+    fn a_full_disk_gets_status_507_and_names_no_time_limit() {
+        let full =
+            WriteError::NotProposed { within: Duration::from_secs(10), reason: NotProposedReason::DiskFull, leader: None };
+        for failure in [RpcError::from(AccessError::new("putting", full.clone())), PinError::from(full).into()] {
+            assert!(failure.message().contains("not written: a member's disk is full"), "{failure:?}");
+            assert_eq!(failure.into_response().status(), 507);
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! All that some roots lead to, depth first. Blocks without links are named, and not read.
+
+use std::mem;
+
+use blockraft_blocks::{Cid, Codec};
+use blockraft_catalog::PinRoot;
+use blockraft_files::dag::dag_pb::PbNode;
+use blockraft_files::dag::links::{LinksLimits, links};
+use blockraft_files::internal::{CidMap, LinkStack, decode_aside, decoding_cost};
+use blockraft_node::Node;
+use bytes::Bytes;
+use tokio::task::coop::consume_budget;
+
+use crate::read_filter::ReadFilter;
+use crate::rpc::call::bytes_of;
+use crate::rpc::error::RpcError;
+use crate::rpc::repeat_limit::RepeatLimit;
+
+/// A walk as a sequence of links. Its state moves to temporary files as it grows.
+pub(crate) struct LinkWalk {
+    node: Node,
+    filter: ReadFilter,
+    /// Links with their depths. Below the links of a block is the previous `parent`, with [`RETURN`] as its depth.
+    pending: LinkStack,
+    /// The block that has the next link.
+    parent: Option<Cid>,
+    seen: VisitedBlocks,
+    depth_max: u64,
+    has_names: bool,
+}
+
+enum VisitedBlocks {
+    /// The least depth at which each block was met.
+    Depths(CidMap),
+    /// Each link to a block is followed again.
+    Counted(RepeatLimit),
+}
+
+/// A link, or a root.
+#[derive(Clone, Debug)]
+pub(crate) struct FoundLink {
+    pub(crate) cid: Cid,
+    /// The block with the link; `None` for a root.
+    pub(crate) parent: Option<Cid>,
+    /// The name of a dag-pb link, in a walk with names.
+    pub(crate) name: Bytes,
+}
+
+/// The treatment of a second link to a block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RepeatPolicy {
+    Skipped,
+    /// Up to the [`RepeatLimit`].
+    Followed,
+}
+
+impl LinkWalk {
+    pub(crate) fn new(node: Node, repeats: RepeatPolicy, depth_max: u64) -> Self {
+        let seen = match repeats {
+            RepeatPolicy::Skipped => VisitedBlocks::Depths(CidMap::new(node.memory_budget())),
+            RepeatPolicy::Followed => VisitedBlocks::Counted(RepeatLimit::new(node.memory_budget())),
+        };
+        Self {
+            node,
+            filter: ReadFilter::default(),
+            pending: LinkStack::default(),
+            parent: None,
+            seen,
+            depth_max,
+            has_names: false,
+        }
+    }
+
+    /// Makes the walk fail where it would read the links of a denied block.
+    pub(crate) fn filtered(self, filter: ReadFilter) -> Self {
+        Self { filter, ..self }
+    }
+
+    pub(crate) fn with_names(self) -> Self {
+        Self { has_names: true, ..self }
+    }
+
+    /// Makes `root` the next to be found. The walk still remembers the blocks below earlier roots.
+    pub(crate) fn begin(&mut self, root: &Cid) -> Result<(), RpcError> {
+        Ok(self.pending.push(root, &[], 0)?)
+    }
+
+    /// The next link or root, in the order of the links.
+    pub(crate) async fn next(&mut self) -> Result<Option<FoundLink>, RpcError> {
+        while let Some((cid, name, depth)) = self.pending.pop()? {
+            // Leaves and repeats need no read, so nothing else would let other tasks run.
+            consume_budget().await;
+            if depth == RETURN {
+                self.parent = Some(cid);
+                continue;
+            }
+            let before = match &mut self.seen {
+                VisitedBlocks::Depths(depths) => depths.set_min(&key_of(&cid), depth)?,
+                VisitedBlocks::Counted(limit) => limit.count(&cid).map(|()| None)?,
+            };
+            // Met nearer to the root, a block leads further within the limit.
+            if before.is_some_and(|before| self.depth_max == u64::MAX || before <= depth) {
+                continue;
+            }
+            let parent = self.parent.clone().filter(|_| depth != 0);
+            if !is_leaf(cid.codec()) && depth < self.depth_max {
+                self.filter.check_cid(&cid)?;
+                if let Some(parent) = &parent {
+                    self.pending.push(parent, &[], RETURN)?;
+                }
+                self.parent = Some(cid.clone());
+                push_links(&self.node, &mut self.pending, &cid, depth + 1, self.has_names).await?;
+            }
+            if before.is_none() {
+                return Ok(Some(FoundLink { cid, parent, name }));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// One CID for all spellings of `cid`.
+pub(crate) fn key_of(cid: &Cid) -> Cid {
+    let vertex = PinRoot::for_cid(cid).vertex();
+    Cid::v1(vertex.codec, vertex.multihash)
+}
+
+/// Pushes the links of `cid`, each with `number`, so that the first is on top.
+pub(crate) async fn push_links(
+    node: &Node,
+    pending: &mut LinkStack,
+    cid: &Cid,
+    number: u64,
+    has_names: bool,
+) -> Result<(), RpcError> {
+    let (codec, bytes) = (cid.codec(), bytes_of(node, cid).await?);
+    let mut stack = mem::take(pending);
+    *pending = decode_aside(decoding_cost(codec, &bytes), move || -> Result<LinkStack, RpcError> {
+        if codec == Codec::DAG_PB {
+            for link in PbNode::decode_shared(&bytes)?.links.into_iter().rev() {
+                stack.push(&link.cid, &link.name.filter(|_| has_names).unwrap_or_default(), number)?;
+            }
+        } else {
+            for cid in links(codec, &bytes, LinksLimits::WIDE)?.iter().rev() {
+                stack.push(cid, &[], number)?;
+            }
+        }
+        Ok(stack)
+    })
+    .await?;
+    Ok(())
+}
+
+/// Whether blocks of `codec` have no links.
+pub(crate) fn is_leaf(codec: Codec) -> bool {
+    matches!(codec, Codec::RAW | Codec::CBOR | Codec::JSON)
+}
+
+const RETURN: u64 = u64::MAX;

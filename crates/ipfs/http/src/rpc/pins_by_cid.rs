@@ -1,0 +1,98 @@
+//! The pins by CID, since Kubo lists each CID once.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_blocks::{Cid, Multihash};
+use blockraft_catalog::{PinListPosition, PinQuery, DagNodeId};
+use blockraft_node::{Consistency, PinInfo, PinSet};
+
+use crate::rpc::error::RpcError;
+
+/// A listing, page by page.
+pub(crate) struct PinsByCid {
+    pins: PinSet,
+    after: Option<Multihash>,
+    /// The place in the index of an owner.
+    place: Option<PinListPosition>,
+    /// The listed roots that have pins on other pages of that index. Beyond [`ROOTS_MAX`], a root is listed again.
+    listed: BTreeSet<DagNodeId>,
+    is_over: bool,
+}
+
+/// The pins of each CID, the oldest first.
+pub(crate) type PinsByCidPage = BTreeMap<Cid, Vec<PinInfo>>;
+
+impl PinsByCid {
+    pub(crate) fn new(pins: &PinSet) -> Self {
+        Self { pins: pins.clone(), after: None, place: None, listed: BTreeSet::new(), is_over: false }
+    }
+
+    /// The next page, which may be empty; `None` behind the last.
+    pub(crate) async fn next_page(&mut self) -> Result<Option<PinsByCidPage>, RpcError> {
+        if self.is_over {
+            return Ok(None);
+        }
+        if self.pins.owner().is_some() {
+            return Ok(Some(by_cid(self.next_of_owner(LIST_LIMIT_MAX).await?)));
+        }
+        let page = self.pins.list(self.after, Consistency::default()).await?.value;
+        (self.after, self.is_over) = (page.next, page.next.is_none());
+        Ok(Some(by_cid(page.items)))
+    }
+
+    /// All pins of the next roots in the owner's index. The listing by root would read the pins of all owners.
+    async fn next_of_owner(&mut self, limit: usize) -> Result<Vec<PinInfo>, RpcError> {
+        let page =
+            self.pins.search(&PinQuery::default(), self.place.take(), limit, Consistency::default()).await?.value;
+        (self.is_over, self.place) = (page.next.is_none(), page.next);
+        let (ids, roots): (BTreeSet<_>, BTreeSet<_>) = page.items.iter().map(|pin| (pin.id, pin.root.vertex())).unzip();
+        let pins = self.pins.of_roots(&roots - &self.listed).await?;
+        if self.listed.len() < ROOTS_MAX {
+            self.listed.extend(pins.iter().filter(|pin| !ids.contains(&pin.id)).map(|pin| pin.root.vertex()));
+        }
+        Ok(pins)
+    }
+}
+
+fn by_cid(pins: Vec<PinInfo>) -> PinsByCidPage {
+    let mut page = PinsByCidPage::new();
+    for pin in pins {
+        page.entry(pin.cid.clone()).or_default().push(pin);
+    }
+    page
+}
+
+/// The CIDs with a complete recursive pin.
+pub(crate) fn whole_graphs(page: PinsByCidPage) -> Vec<Cid> {
+    page.into_iter().filter(|(_, pins)| pins.iter().any(PinInfo::keeps_graph)).map(|(cid, _)| cid).collect()
+}
+
+/// The most roots that a listing remembers.
+const ROOTS_MAX: usize = 1 << 18;
+
+#[cfg(test)]
+mod tests {
+    use blockraft_blocks::Codec;
+    use blockraft_node::{Owner, OwnerUpdate, PinOptions};
+
+    use super::PinsByCid;
+    use crate::tests::site::Site;
+
+    #[tokio::test]
+    async fn the_pins_of_a_root_come_together_and_once_from_the_pages_of_an_owner() {
+        let (site, alice) = (Site::new().await, "alice".parse::<Owner>().unwrap());
+        site.access.node.set_owner(None, alice.clone(), OwnerUpdate::default()).await.unwrap();
+        let (all, own) = (site.access.node.pin_set(), site.access.node.pin_set().of_owner(alice));
+        for (set, bytes, name) in [(&own, "1", "a"), (&own, "2", "b"), (&own, "1", "c"), (&all, "1", "d")] {
+            set.add(&site.add_block(Codec::RAW, bytes).await, &PinOptions::default().named(name)).await.unwrap();
+        }
+        let (mut listing, mut pages) = (PinsByCid::new(&own), Vec::<String>::new());
+        while !listing.is_over {
+            let page = listing.next_of_owner(1).await.unwrap();
+            pages.push(page.iter().map(|pin| pin.name.as_str()).collect());
+        }
+        pages.retain(|names| !names.is_empty());
+        assert_eq!(pages, ["ac", "b"]);
+    }
+}

@@ -1,0 +1,52 @@
+//! The pace that is demanded of an upload.
+
+use std::error::Error;
+use std::time::Duration;
+use std::{io, iter};
+
+use bytes::Bytes;
+use futures::{Stream, StreamExt, stream};
+use thiserror::Error;
+use tokio::time::{Instant, timeout};
+
+use crate::connections::timeouts::UPLOAD_RATE_MIN;
+use crate::connections::stall::StallError;
+
+/// The client sends too little.
+#[derive(Debug, Error)]
+#[error("the upload was slower than {UPLOAD_RATE_MIN} bytes a second for {patience_max:?}")]
+struct TooSlow {
+    patience_max: Duration,
+}
+
+/// Ends an upload that is too slow: an upload holds a place for a request, and delays collections.
+///
+/// The wait for the client uses up the patience, and each piece restores some. The time that the server needs for a piece
+/// doesn't count.
+pub(crate) fn paced(
+    body: impl Stream<Item = io::Result<Bytes>> + Send + Unpin,
+    patience_max: Duration,
+) -> impl Stream<Item = io::Result<Bytes>> + Send {
+    let next = move |state: Option<(_, Duration)>| async move {
+        let (mut body, patience) = state?;
+        let asked = Instant::now();
+        let Ok(next) = timeout(patience, StreamExt::next(&mut body)).await else {
+            return Some((Err(io::Error::new(io::ErrorKind::TimedOut, TooSlow { patience_max })), None));
+        };
+        let piece: io::Result<Bytes> = next?;
+        let bytes = piece.as_ref().map_or(0, Bytes::len);
+        let restored = Duration::from_secs(bytes as u64) / UPLOAD_RATE_MIN;
+        let patience = patience.saturating_sub(asked.elapsed()) + restored;
+        Some((piece, Some((body, patience.min(patience_max)))))
+    };
+    stream::unfold(Some((body, patience_max)), next).fuse()
+}
+
+/// Whether an error of [`paced`] is the direct cause, or the upload lost its slot in a stall.
+pub(crate) fn is_too_slow(error: &(dyn Error + 'static)) -> bool {
+    error.downcast_ref().and_then(io::Error::get_ref).is_some_and(|cause| cause.is::<TooSlow>())
+        || iter::successors(Some(error), |&error| error.source()).any(<dyn Error>::is::<StallError>)
+}
+
+#[cfg(test)]
+mod tests;

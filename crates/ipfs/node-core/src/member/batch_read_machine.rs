@@ -1,0 +1,109 @@
+//! A batch of reads as a state machine without I/O.
+//!
+//! Like [`ReadMachine`](crate::member::read_machine::ReadMachine), a batch course only names the next step. Its driver carries the
+//! step out: the reader of a node, which waits, or a simulation, which doesn't.
+
+use blockraft_catalog::{AsOf, BlockRecord};
+use blockraft_types::{LogIndex, Position};
+
+use crate::member::consistency::Consistency;
+use crate::member::read_machine::{ReadBasis, ReplicaView, fresh};
+
+/// The progress of a batch of reads.
+#[derive(Clone, Debug)]
+pub struct BatchReadMachine {
+    /// The index that must be applied before the first look, unless a proof of freshness replaces it.
+    at_least: LogIndex,
+    grounds: ReadBasis,
+    rows: AsOf<Vec<Option<BlockRecord>>>,
+    stage: BatchReadStage,
+}
+
+/// The next step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BatchReadStep {
+    /// Take a read index, wait until the read index and `at_least` are applied here, then go on with [`BatchReadStep::Look`].
+    ComeUp {
+        /// The index that must also be applied here.
+        at_least: LogIndex,
+    },
+    /// Look at all rows at one moment, then call [`looked`](BatchReadMachine::looked).
+    Look,
+    /// The [rows](BatchReadMachine::rows) are final: read the bytes, then call [`finish`](BatchReadMachine::finish), or answer if
+    /// the bytes are already read.
+    Stand,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum BatchReadStage {
+    Reading,
+    /// A present block was deleted, and its bytes reclaimed, before they were read.
+    Lacking,
+    Finishing,
+}
+
+impl BatchReadMachine {
+    /// Begins a batch of reads.
+    #[must_use]
+    pub fn begin(consistency: Consistency, sight: ReplicaView<'_>) -> (Self, BatchReadStep) {
+        let proof = match consistency {
+            Consistency::Confirmed { at_least } => fresh(at_least, sight),
+            Consistency::Local | Consistency::Linearizable => None,
+        };
+        let must_apply = consistency.must_apply();
+        let (grounds, step) = match (proof, must_apply) {
+            (Some(proof), _) => (ReadBasis::Freshness(proof), BatchReadStep::Look),
+            (None, Some(at_least)) => (ReadBasis::Sufficient, BatchReadStep::ComeUp { at_least }),
+            (None, None) => (ReadBasis::Sufficient, BatchReadStep::Look),
+        };
+        let rows = AsOf { position: Position::ZERO, value: Vec::new() };
+        let at_least = must_apply.unwrap_or(LogIndex::ZERO);
+        (Self { at_least, grounds, rows, stage: BatchReadStage::Reading }, step)
+    }
+
+    /// Takes the rows of a look, in the order of the request.
+    pub fn looked(&mut self, rows: AsOf<Vec<Option<BlockRecord>>>) -> BatchReadStep {
+        let rests_on_proof = matches!(self.grounds, ReadBasis::Freshness(_));
+        if self.stage == BatchReadStage::Reading && rests_on_proof && !rows.value.iter().all(Option::is_some) {
+            // Absence is reported only after a read index that is younger than the request.
+            self.grounds = ReadBasis::Sufficient;
+            return BatchReadStep::ComeUp { at_least: self.at_least };
+        }
+        self.rows = rows;
+        BatchReadStep::Stand
+    }
+
+    /// Reports that the bytes of a present block are gone: the block was deleted before they were read.
+    pub const fn lack(&mut self) {
+        self.stage = BatchReadStage::Lacking;
+    }
+
+    /// Reports that all available bytes are read.
+    pub fn finish(&mut self, sight: ReplicaView<'_>) -> BatchReadStep {
+        let lacks = self.stage == BatchReadStage::Lacking;
+        self.stage = BatchReadStage::Finishing;
+        let is_founded = match self.grounds {
+            ReadBasis::Sufficient => true,
+            // A block that vanished meanwhile may have been put again before the request: only a read index can tell.
+            ReadBasis::Freshness(proof) => !lacks && sight.freshness.holds(proof, sight.now),
+        };
+        if !is_founded {
+            // A block vanished, or the proof expired because reading took long or this process was paused. The bytes
+            // are right, but the blocks may have been deleted: take a read index.
+            return BatchReadStep::ComeUp { at_least: LogIndex::ZERO };
+        }
+        if lacks { BatchReadStep::Look } else { BatchReadStep::Stand }
+    }
+
+    /// The rows as of the last look, in the order asked.
+    #[must_use]
+    pub fn rows(&self) -> &[Option<BlockRecord>] {
+        &self.rows.value
+    }
+
+    /// The position of the last look, and of the answer.
+    #[must_use]
+    pub const fn position(&self) -> Position {
+        self.rows.position
+    }
+}

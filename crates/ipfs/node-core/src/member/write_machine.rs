@@ -1,0 +1,448 @@
+//! A write as a state machine without I/O.
+//!
+//! Like [`ReadMachine`](crate::member::read_machine::ReadMachine), a write course only names the next step. Its driver carries the
+//! step out and reports the result: the writer of a node, which waits, or a simulation, which doesn't.
+//!
+//! Two rules prevent lost and repeated writes. A command that is certainly in no log may be submitted again. A command
+//! with an unknown fate may be submitted again only if a session carries it out once, or if the command is
+//! [idempotent](AnyCommand::is_idempotent). From then on the course never answers "not written", since the first attempt
+//! may have succeeded.
+
+use core::time::Duration;
+
+use blockraft_blocks::Block;
+use blockraft_catalog::batch::INLINE_BYTES_MAX;
+use blockraft_catalog::tiering::TierLocation;
+use blockraft_catalog::{
+    AnyCommand, AnyOutcome, Command, ForeignOutcome, DagOutcome, Outcome, PutOutcome, Request, RecordedOutcome, SessionRejection,
+};
+use blockraft_types::frames::node::NotProposed;
+use blockraft_types::{NodeId, Position, RequestId};
+
+use crate::member::config::NodeLimits;
+use crate::member::freshness::MonotonicTime;
+use crate::member::write_error::{NotProposedReason, WriteError};
+use crate::payloads::effect::PutFailure;
+
+/// The progress of a write.
+#[derive(Clone, Debug)]
+pub struct WriteMachine {
+    turn: Option<RequestId>,
+    /// The command to submit. A put names its block; the bytes are added only if inlined in the log.
+    command: AnyCommand,
+    bytes: PutBytes,
+    /// The position at which the block was confirmed visible, if it was.
+    present: Option<Position>,
+    inline_bytes_max: u32,
+    /// A longer block is inlined only if this node has no room to spread the block.
+    divert_above: u32,
+    within: Duration,
+    deadline: MonotonicTime,
+    pause: Duration,
+    /// Why the fate of an earlier attempt is unknown; `None` if no attempt is open.
+    left_open: Option<&'static str>,
+}
+
+/// The bytes of a put's block.
+#[derive(Clone, Debug)]
+enum PutBytes {
+    /// The command has no bytes, or they are already in place.
+    Settled,
+    /// The bytes have yet to be inlined or replicated.
+    Here(Block),
+    /// The bytes are being replicated, although the limits allow inlining.
+    Diverted(Block),
+    /// The bytes are inlined, because this node had no room to replicate them.
+    InlinedInstead,
+    /// The block is visible with a complete copy here, so most likely every member has a copy: first submit the entry
+    /// without bytes.
+    Everywhere(Block),
+}
+
+/// The next step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WriteStep {
+    /// Take a read index, apply it, look up whether the block is visible, and call
+    /// [`confirmed`](WriteMachine::confirmed).
+    Confirm,
+    /// Read this node's copy of the block, repair a damaged copy, and call [`checked`](WriteMachine::checked).
+    CheckCopy,
+    /// Wait until this node has room for the write, then call [`admitted`](WriteMachine::admitted). The time limit of
+    /// the request starts then.
+    Admit,
+    /// Make the bytes durable on a commit quorum that includes the leader, and call [`spread`](WriteMachine::spread).
+    /// The bytes are held until the course has an answer.
+    Spread(Block),
+    /// Put the command into an entry, and call [`submitted`](WriteMachine::submitted).
+    Submit(Request),
+    /// Wait for another role, term or leader, but at most until `until`, then call [`resumed`](WriteMachine::resumed).
+    Pause {
+        /// The time for the next attempt.
+        until: MonotonicTime,
+    },
+    /// The write is finished.
+    Answer(Result<CompletedWrite, WriteError>),
+}
+
+/// The result of a successful write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CompletedWrite {
+    /// The outcome, and the position of the entry; [`Nothing`](Outcome::Nothing) for a command with a
+    /// `graph` outcome.
+    pub settled: RecordedOutcome,
+    /// The outcome of a command for gradual pins or references.
+    pub graph: Option<DagOutcome>,
+    /// The index of the command in its entry, from 0.
+    pub number: u32,
+}
+
+/// The state of the node at the end of a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NodeView {
+    /// The current time.
+    pub now: MonotonicTime,
+    /// The leader, as far as this node knows.
+    pub leader: Option<NodeId>,
+    /// Whether this node is stopping and refuses writes.
+    pub is_stopping: bool,
+}
+
+/// The result of a read index for the block of a put.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConfirmedPresence {
+    /// The block was visible at this position.
+    Present(Position),
+    /// The block isn't visible any more.
+    Absent,
+    /// No quorum confirmed a read index in time.
+    Nothing,
+}
+
+/// The state of this node's copy of a block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LocalCopyState {
+    /// The copy is complete.
+    Whole,
+    /// The copy is complete, but other members' stores may lack the block: it is still on its way from the log to the
+    /// block store, or it is in a bucket.
+    Pending,
+    /// The copy is damaged or absent, or couldn't be read in time.
+    Doubtful,
+}
+
+impl LocalCopyState {
+    /// The state of a complete copy in the store, for a block at this place.
+    #[must_use]
+    pub const fn whole_at(place: Option<TierLocation>) -> Self {
+        if matches!(place, Some(TierLocation::Packed { .. })) { Self::Pending } else { Self::Whole }
+    }
+}
+
+/// The fate of a submitted command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CommandOutcome {
+    /// The command is committed and applied.
+    Settled(CompletedWrite),
+    /// The command is in no log and never will be.
+    NotProposed {
+        /// The reason.
+        reason: NotProposed,
+        /// The leader, as far as the refusing node knows.
+        leader: Option<NodeId>,
+    },
+    /// The command may or may not be committed.
+    Unknown {
+        /// The reason.
+        reason: &'static str,
+    },
+}
+
+impl CompletedWrite {
+    /// The result of the command with index `number` in the entry at `position`.
+    #[must_use]
+    pub const fn of(outcome: AnyOutcome, position: Position, number: u32) -> Self {
+        let graph = match outcome {
+            AnyOutcome::Graph(outcome) => Some(outcome),
+            _ => None,
+        };
+        Self { settled: outcome.settled(position), graph, number }
+    }
+}
+
+impl WriteMachine {
+    /// Begins a put of `block`.
+    ///
+    /// `is_visible` tells whether the block is visible here.
+    ///
+    /// In a session the put always goes through the log, so that every replica records its outcome.
+    #[must_use]
+    pub fn put(turn: Option<RequestId>, block: Block, is_visible: bool, limits: &NodeLimits) -> (Self, WriteStep) {
+        let multihash = *block.multihash();
+        let length = block.bytes().len() as u32; // a block is at most 64 MiB
+        let mut course = Self::new(turn, Command::Put { multihash, length, inline: None }.into(), limits);
+        course.bytes = PutBytes::Here(block);
+        let step = match turn {
+            _ if !is_visible => WriteStep::Admit,
+            None => WriteStep::Confirm,
+            Some(_) => WriteStep::CheckCopy,
+        };
+        (course, step)
+    }
+
+    /// Begins a command without payload.
+    #[must_use]
+    pub fn command(turn: Option<RequestId>, command: impl Into<AnyCommand>, limits: &NodeLimits) -> (Self, WriteStep) {
+        (Self::new(turn, command.into(), limits), WriteStep::Admit)
+    }
+
+    const fn new(turn: Option<RequestId>, command: AnyCommand, limits: &NodeLimits) -> Self {
+        Self {
+            turn,
+            command,
+            bytes: PutBytes::Settled,
+            present: None,
+            inline_bytes_max: limits.inline_bytes_max,
+            divert_above: u32::MAX,
+            within: limits.request_timeout,
+            deadline: MonotonicTime(Duration::MAX),
+            pause: RETRY_PAUSE_MIN,
+            left_open: None,
+        }
+    }
+
+    /// Spreads a block of more than `bytes`, even if the limits allow inlining. Call this method before
+    /// [`admitted`](Self::admitted).
+    ///
+    /// After [`PutFailure::Full`] the block is inlined after all: the other members may have room.
+    pub const fn divert_above(&mut self, bytes: u32) {
+        self.divert_above = bytes;
+    }
+
+    /// When the write gives up.
+    ///
+    /// The driver waits no longer than this for other nodes.
+    #[must_use]
+    pub const fn deadline(&self) -> MonotonicTime {
+        self.deadline
+    }
+
+    /// Reports the result of the read index for the block.
+    pub fn confirmed(&mut self, confirmed: ConfirmedPresence, view: NodeView) -> WriteStep {
+        match confirmed {
+            ConfirmedPresence::Present(position) => {
+                self.present = Some(position);
+                WriteStep::CheckCopy
+            }
+            ConfirmedPresence::Absent => WriteStep::Admit,
+            ConfirmedPresence::Nothing if view.is_stopping => WriteStep::Answer(Err(WriteError::Stopping)),
+            // Without a quorum to confirm the block, a write would find no quorum either, and the time is up.
+            ConfirmedPresence::Nothing => WriteStep::Answer(Err(self.not_proposed(no_quorum(view), None, view))),
+        }
+    }
+
+    /// Reports the state of this node's copy of the block.
+    pub fn checked(&mut self, copy: LocalCopyState) -> WriteStep {
+        if copy == LocalCopyState::Doubtful {
+            return WriteStep::Admit;
+        }
+        if let Some(position) = self.present {
+            let settled = RecordedOutcome { outcome: PutOutcome::AlreadyPresent.into(), position };
+            return WriteStep::Answer(Ok(CompletedWrite { settled, graph: None, number: 0 }));
+        }
+        // An entry that names a pending block without its bytes would wait at each node until the block is in its
+        // store, and delay all later entries.
+        if copy == LocalCopyState::Whole
+            && let PutBytes::Here(block) = &self.bytes
+        {
+            self.bytes = PutBytes::Everywhere(block.clone());
+        }
+        WriteStep::Admit
+    }
+
+    /// Reports that the node has room for the write.
+    pub fn admitted(&mut self, now: MonotonicTime) -> WriteStep {
+        self.deadline = MonotonicTime(now.0.saturating_add(self.within));
+        self.carry()
+    }
+
+    /// Reports whether the bytes are durable on a quorum; `None` if unknown at the deadline.
+    ///
+    /// Over a narrow line the bytes may arrive after the deadline. Then the command gets as much time again.
+    pub fn spread(&mut self, outcome: Option<Result<(), PutFailure>>, view: NodeView) -> WriteStep {
+        if let PutBytes::Diverted(block) = core::mem::replace(&mut self.bytes, PutBytes::Settled)
+            && outcome == Some(Err(PutFailure::Full))
+            && !view.is_stopping
+            && view.now.0.saturating_add(TRY_TIME_MIN) < self.deadline.0
+        {
+            self.bytes = PutBytes::InlinedInstead;
+            return self.inline(block);
+        }
+        let obstacle = match outcome {
+            Some(Ok(())) => {
+                if self.deadline <= view.now {
+                    self.deadline = MonotonicTime(view.now.0.saturating_add(self.within));
+                }
+                return self.submit();
+            }
+            _ if view.is_stopping => return WriteStep::Answer(Err(self.undone(WriteError::Stopping))),
+            Some(Err(PutFailure::Full)) => NotProposedReason::DiskFull,
+            Some(Err(PutFailure::Poisoned)) => NotProposedReason::StoreFailed,
+            Some(Err(_)) | None => no_quorum(view),
+        };
+        WriteStep::Answer(Err(self.undone(self.not_proposed(obstacle, None, view))))
+    }
+
+    /// Reports the fate of the submitted command.
+    pub fn submitted(&mut self, fate: CommandOutcome, view: NodeView) -> WriteStep {
+        let (obstacle, leader) = match fate {
+            CommandOutcome::Settled(done) => match session_answer(done).turn_refusal() {
+                None => return WriteStep::Answer(self.done(done)),
+                Some(SessionRejection::SessionExpired) => {
+                    return WriteStep::Answer(Err(self.undone(WriteError::SessionExpired)));
+                }
+                Some(SessionRejection::Overtaken) => {
+                    let reason = "a later command of the session marked this turn as answered";
+                    return WriteStep::Answer(Err(WriteError::Unknown { reason }));
+                }
+                Some(SessionRejection::SessionFull) => (NotProposedReason::Overloaded, None),
+            },
+            CommandOutcome::NotProposed { reason: NotProposed::Invalid, leader } => {
+                return WriteStep::Answer(Err(self.undone(self.not_proposed(NotProposedReason::Invalid, leader, view))));
+            }
+            // The leader is full too. Under load, waiting puts would take the places of the deletes that make room.
+            CommandOutcome::NotProposed { reason: NotProposed::DiskFull, leader }
+                if matches!(self.bytes, PutBytes::InlinedInstead) =>
+            {
+                return WriteStep::Answer(Err(self.undone(self.not_proposed(NotProposedReason::DiskFull, leader, view))));
+            }
+            CommandOutcome::NotProposed { reason, leader } => (obstacle(reason, leader), leader),
+            CommandOutcome::Unknown { reason } if self.turn.is_some() || self.command.is_idempotent() => {
+                self.left_open = Some(reason);
+                (NotProposedReason::LeaderChanging, None)
+            }
+            CommandOutcome::Unknown { reason } => return WriteStep::Answer(Err(WriteError::Unknown { reason })),
+        };
+        self.again(obstacle, leader, view)
+    }
+
+    /// Reports the end of the pause, or a change of leadership.
+    #[must_use]
+    pub fn resumed(&self, view: NodeView) -> WriteStep {
+        if view.is_stopping {
+            return WriteStep::Answer(Err(self.undone(WriteError::Stopping)));
+        }
+        self.submit()
+    }
+
+    /// Gets the bytes to the members, inlined or separately, unless they are already there.
+    fn carry(&mut self) -> WriteStep {
+        match core::mem::replace(&mut self.bytes, PutBytes::Settled) {
+            PutBytes::Settled | PutBytes::InlinedInstead => self.submit(),
+            PutBytes::Everywhere(block) => {
+                let step = self.submit();
+                self.bytes = PutBytes::Everywhere(block);
+                step
+            }
+            PutBytes::Here(block) | PutBytes::Diverted(block) => {
+                let length = block.bytes().len() as u32; // a block is at most 64 MiB
+                if self.inline_bytes_max.min(INLINE_BYTES_MAX as u32) < length {
+                    return WriteStep::Spread(block);
+                }
+                if self.divert_above < length {
+                    self.bytes = PutBytes::Diverted(block.clone());
+                    return WriteStep::Spread(block);
+                }
+                self.inline(block)
+            }
+        }
+    }
+
+    fn inline(&mut self, block: Block) -> WriteStep {
+        let (multihash, length) = (*block.multihash(), block.bytes().len() as u32); // a block is at most 64 MiB
+        self.command = Command::Put { multihash, length, inline: Some(block.into_bytes()) }.into();
+        self.submit()
+    }
+
+    fn submit(&self) -> WriteStep {
+        WriteStep::Submit(Request { turn: self.turn, command: self.command.clone() })
+    }
+
+    fn again(&mut self, obstacle: NotProposedReason, leader: Option<NodeId>, view: NodeView) -> WriteStep {
+        if view.is_stopping {
+            return WriteStep::Answer(Err(self.undone(WriteError::Stopping)));
+        }
+        if let PutBytes::Everywhere(block) = &self.bytes
+            && view.now < self.deadline
+        {
+            // Some member lacks the block, or the block was deleted: the next attempt includes the bytes.
+            self.bytes = PutBytes::Here(block.clone());
+            return self.carry();
+        }
+        let until = MonotonicTime(view.now.0.saturating_add(self.pause));
+        // An attempt with too little time for an answer would turn "certainly not proposed" into "unknown".
+        if self.deadline.0 <= until.0.saturating_add(TRY_TIME_MIN) {
+            return WriteStep::Answer(Err(self.undone(self.not_proposed(obstacle, leader, view))));
+        }
+        self.pause = (self.pause * 2).min(RETRY_PAUSE_MAX);
+        WriteStep::Pause { until }
+    }
+
+    /// The answer to the client for a command that was carried out.
+    fn done(&self, done: CompletedWrite) -> Result<CompletedWrite, WriteError> {
+        let outcome = session_answer(done);
+        let is_own = match &self.command {
+            AnyCommand::Basic(command) => done.graph.is_none() && command.may_come_to(outcome),
+            _ => done.graph.is_some_and(|outcome| !matches!(outcome, DagOutcome::Refused { .. })),
+        };
+        if is_own {
+            return Ok(done);
+        }
+        match self.turn {
+            // The session returns the outcome of the first command with this turn, and this was a different command.
+            Some(_) => Err(WriteError::TurnTaken { outcome }),
+            None => Err(ForeignOutcome { outcome }.into()),
+        }
+    }
+
+    /// The answer to the client for an attempt that certainly had no effect.
+    fn undone(&self, error: WriteError) -> WriteError {
+        self.left_open.map_or(error, |reason| WriteError::Unknown { reason })
+    }
+
+    fn not_proposed(&self, reason: NotProposedReason, leader: Option<NodeId>, view: NodeView) -> WriteError {
+        WriteError::NotProposed { within: self.within, reason, leader: leader.or(view.leader) }
+    }
+}
+
+/// The outcome as the command's session gave it.
+const fn session_answer(done: CompletedWrite) -> Outcome {
+    match done.graph {
+        Some(DagOutcome::Refused { outcome }) => outcome,
+        _ => done.settled.outcome,
+    }
+}
+
+fn no_quorum(view: NodeView) -> NotProposedReason {
+    if view.leader.is_none() { NotProposedReason::NoLeader } else { NotProposedReason::NoQuorum }
+}
+
+const fn obstacle(reason: NotProposed, leader: Option<NodeId>) -> NotProposedReason {
+    match reason {
+        NotProposed::Overloaded => NotProposedReason::Overloaded,
+        NotProposed::DiskFull => NotProposedReason::DiskFull,
+        NotProposed::Invalid => NotProposedReason::Invalid,
+        NotProposed::NotLeader if leader.is_none() => NotProposedReason::NoLeader,
+        NotProposed::NotLeader | NotProposed::OtherTerm { .. } | NotProposed::Transferring | NotProposed::Stopping => {
+            NotProposedReason::LeaderChanging
+        }
+    }
+}
+
+const RETRY_PAUSE_MIN: Duration = Duration::from_millis(10);
+const RETRY_PAUSE_MAX: Duration = Duration::from_millis(200);
+
+/// The least time that must remain when a command is submitted again.
+const TRY_TIME_MIN: Duration = Duration::from_millis(250);
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,167 @@
+//! Read-only questions to an exchange.
+
+use blockraft_blocks::Multihash;
+use blockraft_types::LogIndex;
+
+use crate::payloads::replication_lag::ReplicationLag;
+use crate::payloads::exchange::Exchange;
+use crate::payloads::payload::Payload;
+use crate::payloads::status::{SnapshotImportStatus, ExchangeStatus, StoreStatus};
+
+impl<P: Payload> Exchange<P> {
+    /// Whether a repair could get any member's copy: all members are connected, and the store has room.
+    #[must_use]
+    pub fn can_repair_from_all(&self) -> bool {
+        !self.lacks_room() && self.view.members().all(|node| node == self.view.me() || self.view.is_connected(node))
+    }
+
+    /// Whether a put of `length` bytes would be accepted now.
+    ///
+    /// A node that checks before reading a client's bytes stays within the memory limits.
+    #[must_use]
+    pub fn has_room_for_put(&self, length: u32) -> bool {
+        let (blocks, bytes) = self.dissemination.staged(&self.ledger);
+        let may_stage = blocks < self.config.staged_blocks_max.saturating_add(self.config.puts_max)
+            && bytes + u64::from(length) <= self.config.staged_bytes_max.saturating_add(self.config.put_bytes_max);
+        may_stage && !self.ledger.is_poisoned() && self.dissemination.has_room(length, &self.config)
+    }
+
+    /// Whether the node should go on applying entries with inlined bodies.
+    #[must_use]
+    pub const fn has_room_for_inline(&self) -> bool {
+        self.inlines.bytes() < self.config.inline_bytes_max
+    }
+
+    /// The highest index the log may be compacted to, as far as the exchange is concerned; zero before
+    /// `ReplayFinished`.
+    ///
+    /// Every *applied* inlined body up to the index is durable in the store, and no export needs an entry up to the
+    /// index. Never compact beyond the minimum of this index, the applied index and the catalog's flushed index.
+    #[must_use]
+    pub fn compaction_floor(&self) -> LogIndex {
+        self.inlines.floor().min(self.exports.floor())
+    }
+
+    /// The compaction index needed to reclaim deleted blocks, if urgent: the store is short of space, or too many
+    /// deleted blocks are waiting. Or the index that [an eviction needs](Self::want_compaction).
+    #[must_use]
+    pub fn compaction_wanted(&self) -> Option<LogIndex> {
+        self.compaction_for_deletes()
+            .max(self.eviction.compaction_wanted(self.ledger.compacted_through(), self.compaction_floor()))
+    }
+
+    /// The compaction index that reclaims all deleted blocks, if they are worth a flush. It isn't urgent, so the node
+    /// should first let lagging members catch up.
+    #[must_use]
+    pub fn compaction_suggested(&self) -> Option<LogIndex> {
+        let (_, blocks) = self.ledger.held_back()?;
+        self.ledger.last_delete().filter(|_| MANY_BLOCKS < blocks)
+    }
+
+    fn compaction_for_deletes(&self) -> Option<LogIndex> {
+        let Some((first, blocks)) = self.ledger.held_back() else {
+            // Deletes from before a restart are unknown, but the replayed puts still protect their blocks.
+            let through = self.replayed.min(self.compaction_floor());
+            let may_free = MANY_BLOCKS < self.log.len() && self.ledger.compacted_through() < through;
+            return (self.ledger.is_short() && may_free).then_some(through);
+        };
+        (self.ledger.is_short() || self.config.deleted_blocks_max < blocks).then_some(first)
+    }
+
+    /// Whether a recent write to the store failed for lack of space.
+    #[must_use]
+    pub const fn is_full(&self) -> bool {
+        self.ledger.is_full()
+    }
+
+    /// Whether payload writes are in progress and none has ended for `stall_ticks`.
+    #[must_use]
+    pub const fn is_stalled(&self) -> bool {
+        self.ledger.is_stalled()
+    }
+
+    /// The first entry held for lack of a payload, for the reply to heartbeats.
+    #[must_use]
+    pub fn waiting_for(&self) -> Option<LogIndex> {
+        self.gate.waiting_for()
+    }
+
+    /// Whether a held entry or a proposal waits for the block.
+    #[must_use]
+    pub fn is_awaited(&self, name: Multihash) -> bool {
+        self.gate.lacks(name) || 0 < self.proposals.waiting_for(name)
+    }
+
+    /// At the leader, the lag of every member according to the last [measurement](crate::payloads::ExchangeInput::Measured); empty
+    /// elsewhere.
+    #[must_use]
+    pub fn debts(&self) -> Vec<ReplicationLag> {
+        let Some(measure) = &self.measure else { return Vec::new() };
+        // The log may have been compacted since.
+        let compacted = measure.compacted.max(self.log.compacted());
+        let debt = |node| {
+            let matched = measure.matched.get(&node).copied().unwrap_or(LogIndex::ZERO);
+            let bytes = if matched < compacted { measure.state_bytes } else { self.log.bytes_after(matched) };
+            ReplicationLag { node, bytes, entries: measure.last.0.saturating_sub(matched.0) }
+        };
+        self.view.members().map(debt).collect()
+    }
+
+    /// Deleted blocks waiting for log compaction.
+    #[cfg(test)]
+    pub(crate) fn ledger_held(&self) -> usize {
+        self.ledger.held_back().map_or(0, |(_, blocks)| blocks)
+    }
+
+    /// The current counts and bytes, with their limits.
+    #[must_use]
+    pub fn status(&self) -> ExchangeStatus {
+        let (staged_blocks, staged_bytes) = self.ledger.staged();
+        ExchangeStatus {
+            bounds: self.config.clone(),
+            names: self.ledger.len(),
+            log_names: self.log.len(),
+            leases: self.ledger.leases(),
+            staged_blocks,
+            staged_bytes,
+            arriving_bytes: self.ledger.storing_bytes(),
+            puts: self.dissemination.puts(),
+            put_bytes: self.dissemination.bytes(),
+            lanes: self.dissemination.lanes(),
+            gate_fetches: self.fetches.gate_credit().count,
+            gate_fetch_bytes: self.fetches.gate_credit().bytes,
+            other_fetches: self.fetches.other_credit().count,
+            other_fetch_bytes: self.fetches.other_credit().bytes,
+            snapshot_fetches: self.fetches.snapshot_credit().count,
+            snapshot_fetch_bytes: self.fetches.snapshot_credit().bytes,
+            imported_names: self.import.imported,
+            snapshot_blocks: self.import.snapshot_blocks,
+            full_peers: self.full_peers(),
+            import: if self.import.is_idle() { SnapshotImportStatus::Idle } else { SnapshotImportStatus::Running },
+            exports: self.exports.len(),
+            wanted: self.fetches.len(),
+            gate_waiting_for: self.gate.waiting_for(),
+            proposals_waiting: self.proposals.waiting_count(),
+            repairs: self.repairs.len(),
+            serves: self.serves.len(),
+            inline_bytes: self.inlines.bytes(),
+            reclaims: self.reclamation.checking() + self.ledger.reclaiming(),
+            reclaimed: self.ledger.reclaimed(),
+            length_conflicts: self.length_conflicts,
+            debts: self.debts(),
+            sweep: self.reclamation.sweep(),
+            store: if self.ledger.is_poisoned() {
+                StoreStatus::Poisoned
+            } else if self.is_stalled() {
+                StoreStatus::Stalled
+            } else if self.lacks_room() {
+                StoreStatus::Full
+            } else {
+                StoreStatus::Working
+            },
+        }
+    }
+}
+
+/// Reclaiming more blocks than this is worth a flush of the state machine.
+const MANY_BLOCKS: usize = 4_096;

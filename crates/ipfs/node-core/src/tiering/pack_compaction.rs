@@ -1,0 +1,152 @@
+//! The leader walks through the packs: it seals abandoned ones, repacks wasteful ones, and removes unused ones.
+
+use core::time::Duration;
+
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::tiering::{BlockTotals, ColdChange, PackRecord, PackState, CommandPosition};
+use blockraft_objects::ErrorKind;
+use tracing::debug;
+
+use crate::tiering::error::{ColdError, DeferredErrors};
+use crate::tiering::prefix::object_of;
+use crate::tiering::gather::PackBatcher;
+use crate::tiering::sweep::may_have_unplaced_blocks;
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound};
+
+#[derive(Debug, Default)]
+pub(crate) struct PackCompactor {
+    after: CommandPosition,
+    /// When the last walk began that tried to heal packs.
+    healed_at: Option<Duration>,
+    /// Whether the present walk tries to heal packs.
+    heals: bool,
+    /// Whether a walk of this leader has reached the last pack.
+    has_walked: bool,
+}
+
+impl PackCompactor {
+    /// Deals with a page of packs.
+    pub(crate) async fn round(&mut self, round: &TaskRound<'_>) -> Result<PauseBeats, ColdError> {
+        let after = self.after;
+        let packs = round.host.scan(move |rows| rows.packs(after, LIST_LIMIT_MAX)).await?;
+        if after == CommandPosition::ZERO {
+            self.heals =
+                0 < round.tier.damaged_packs && round.has_passed(self.healed_at, round.policy.beat * HEAL_BEATS);
+            self.healed_at = if self.heals { Some(round.host.now()) } else { self.healed_at };
+        }
+        // A page that fails mustn't keep the walk from the other pages.
+        self.after = packs.last().filter(|_| packs.len() == LIST_LIMIT_MAX).map_or(CommandPosition::ZERO, |last| last.id);
+        let mut refusals = DeferredErrors::default();
+        for pack in &packs {
+            match pack.state {
+                PackState::Condemned { .. } => refusals.attempt(advance(round, pack)).await?,
+                PackState::Open | PackState::Sealed => advance(round, pack).await?,
+            }
+        }
+        let full = round.policy.full_pack_bytes();
+        let is_small = |pack: &PackRecord| !pack.is_damaged && weight(pack.live) < full / SMALL_PART;
+        let in_use = packs.iter().filter(|pack| pack.state == PackState::Sealed && 0 < pack.live.blocks);
+        let in_use = in_use.filter(|pack| pack.is_damaged || !round.tier.borrows(pack));
+        let merges = MERGED_MIN <= in_use.clone().filter(|pack| is_small(pack)).count();
+        let is_due = |pack: &&PackRecord| match pack.is_damaged {
+            true => self.heals,
+            false => {
+                2 * weight(pack.live) < weight(pack.written) || round.tier.purges(pack) || merges && is_small(pack)
+            }
+        };
+        let due: Vec<&PackRecord> = in_use.filter(is_due).collect();
+        let repacked = repack(round, &due).await;
+        if matches!(&repacked, Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused) {
+            repack_readable(round, &due).await?;
+        }
+        repacked?;
+        // A new leader soon reaches the place of the old one, and a purge takes several walks.
+        self.has_walked |= self.after == CommandPosition::ZERO;
+        let hurries = !self.has_walked || round.tier.purged < round.tier.purge_wanted;
+        refusals.end().map(|()| if hurries && self.after != CommandPosition::ZERO { 0 } else { IDLE })
+    }
+}
+
+/// Takes the next step in the life of a pack, if one is due.
+async fn advance(round: &TaskRound<'_>, pack: &PackRecord) -> Result<(), ColdError> {
+    let (tier, now) = (&round.tier, round.host.seconds());
+    // Failing uploads must not fill the bucket.
+    let is_urgent = !pack.is_verified || tier.purges(pack);
+    let waits = |since: u64| !is_urgent && now < since.saturating_add(round.policy.removal_delay.as_secs());
+    let change = match pack.state {
+        PackState::Open if !round.work.uploader.is_uploading(pack) => ColdChange::Seal(pack.id),
+        _ if pack.live.blocks == 0 && round.host.rows().is_suspect()? => return Ok(()),
+        PackState::Sealed if pack.live.blocks == 0 && !tier.holds(pack) => ColdChange::Condemn(pack.id, now),
+        // After a move, the sweep may still need the pack to replace a missing one.
+        PackState::Condemned { .. } if tier.is_in_doubt => return Ok(()),
+        PackState::Condemned { .. } if tier.history.is_some_and(|history| history.holds(pack)) => return Ok(()),
+        PackState::Condemned { time }
+            if tier.owns(pack.epoch) && !waits(time) && !may_have_unplaced_blocks(tier, pack) =>
+        {
+            // The saved states of an adopted epoch are deleted before its packs.
+            if !is_urgent && pack.epoch != tier.epoch && round.work.orphans.lock().cleared_epochs < tier.adopted.len() {
+                return Ok(());
+            }
+            let (guard, object) = (round.delete_guard().await?, object_of(pack));
+            guard.delete(&object.pack_key()).await?;
+            guard.delete(&object.index_key()).await?;
+            debug!(key = object.pack_key(), "removed_pack");
+            ColdChange::Forget(pack.id)
+        }
+        PackState::Open | PackState::Sealed | PackState::Condemned { .. } => return Ok(()),
+    };
+    match round.change(change).await {
+        // A checkpoint has begun meanwhile.
+        Ok(_) | Err(ColdError::Outdated) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Repacks without the packs whose reads are refused, as in an archive.
+async fn repack_readable(round: &TaskRound<'_>, packs: &[&PackRecord]) -> Result<(), ColdError> {
+    let (folder, mut readable) = (round.folder().await?, Vec::new());
+    folder.check_marker().await?;
+    for &pack in packs {
+        match folder.has(pack).await {
+            Ok(_) => readable.push(pack),
+            Err(ColdError::Bucket(error)) if error.kind() == ErrorKind::Refused => {}
+            Err(error) => return Err(error),
+        }
+    }
+    // A lone small pack has nothing to merge with, and would move in every round.
+    let is_futile = matches!(readable[..], [pack] if !pack.is_damaged && pack.live.blocks == pack.written.blocks);
+    if is_futile || readable.len() == packs.len() { Ok(()) } else { repack(round, &readable).await }
+}
+
+/// Moves the live blocks of the packs into new packs. A block without a good copy stays where it is.
+async fn repack(round: &TaskRound<'_>, packs: &[&PackRecord]) -> Result<(), ColdError> {
+    let mut open = PackBatcher::default();
+    for pack in packs {
+        let (id, mut after) = (pack.id, None);
+        loop {
+            let page = round.host.scan(move |rows| rows.contents(Some(id), after.as_ref())).await?.value;
+            let Some(last) = page.last() else { break };
+            after = Some(*last);
+            let batches: Vec<_> = page.into_iter().filter_map(|block| open.push(round, block)).collect();
+            for batch in batches {
+                round.pack(&batch).await?;
+            }
+        }
+    }
+    let rest = open.take();
+    if rest.is_empty() { Ok(()) } else { round.pack(&rest).await.map(drop) }
+}
+
+/// About the bytes that the blocks take in a pack and its index.
+const fn weight(amount: BlockTotals) -> u64 {
+    amount.bytes + 80 * amount.blocks
+}
+
+/// A pack is small below this part of a full pack.
+const SMALL_PART: u64 = 16;
+
+/// Small packs are merged once a page has so many.
+const MERGED_MIN: usize = 32;
+
+/// The beats between two attempts to heal a pack.
+const HEAL_BEATS: u32 = 100;

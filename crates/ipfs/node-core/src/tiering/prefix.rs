@@ -1,0 +1,334 @@
+//! The folder of a cluster in a bucket. The folder has the layout of a repository of backups.
+//!
+//! The prefix is `PREFIX/CLUSTER-RANDOM`. A pack's name consists of its epoch, the position of its `Reserve` command,
+//! and a random number. The object `cluster` marks the prefix, or after a takeover an object in `holders/`. A member
+//! that can't find its marker assumes that it has reached the wrong server, and uploads nothing.
+//!
+//! A move writes the new address to `notices/moved` in the old prefix, and `backup` commands print it in a warning.
+//! Cancelling the move, or moving back, deletes the notice. It is ignored in a prefix that has a later saved state, so
+//! copying it does no harm.
+
+use core::ops::Range;
+use std::sync::Arc;
+
+use blockraft_catalog::Label;
+use blockraft_catalog::tiering::{Checkpoint, Epoch, PackRecord, CommandPosition, BucketTier};
+use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
+use blockraft_types::{ClusterId, NodeId};
+use bytes::Bytes;
+use futures::TryFutureExt;
+
+use crate::packs::layout::{self, CATALOGS, CLUSTER_MARKER, HOLDERS, INDEXES, MANIFESTS, PACKS, POINTS, PackId};
+use crate::packs::{forks, manifest};
+use crate::tiering::error::ColdError;
+
+/// The objects of one attachment. Keys are relative to the folder.
+#[derive(Clone, Debug)]
+pub struct BucketPrefix {
+    pub(crate) store: Arc<dyn ObjectStore>,
+    pub(crate) name: String,
+    /// The key of the object that lets this cluster write and delete.
+    pub(crate) marker: String,
+}
+
+impl BucketPrefix {
+    /// The name of the folder for the attachment `id`.
+    #[must_use]
+    pub fn name(cluster: ClusterId, id: u64) -> String {
+        format!("{cluster}-{id:016x}")
+    }
+
+    /// The name of the cluster's folder, which another cluster or attachment may have made.
+    #[must_use]
+    pub fn name_of(cluster: ClusterId, tier: &BucketTier) -> String {
+        tier.tenure.as_ref().map_or_else(|| Self::name(cluster, tier.id), |tenure| tenure.folder.to_string())
+    }
+
+    /// A folder, without a request. `holder` [names the marker](BucketTier::holder) after a takeover.
+    #[must_use]
+    pub fn new(store: Arc<dyn ObjectStore>, name: String, holder: Option<&Label>) -> Self {
+        let marker = holder.map_or_else(|| CLUSTER_MARKER.to_owned(), |holder| format!("{HOLDERS}/{holder}"));
+        Self { store, name, marker }
+    }
+
+    /// Marks a new folder.
+    ///
+    /// # Errors
+    /// The request failed.
+    pub async fn create(store: Arc<dyn ObjectStore>, name: String) -> Result<Self, ColdError> {
+        let folder = Self::new(store, name, None);
+        folder.mark().await?;
+        Ok(folder)
+    }
+
+    /// Opens a marked folder. The marker proves that the member reaches the same server as the others.
+    ///
+    /// # Errors
+    /// The request failed, or the marker is missing.
+    pub async fn open(store: Arc<dyn ObjectStore>, name: String) -> Result<Self, ColdError> {
+        let folder = Self::new(store, name, None);
+        folder.check_marker().await?;
+        Ok(folder)
+    }
+
+    /// As [`open`](Self::open), but replaces a deleted marker if one of the `live` packs is there, or if there are none.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open).
+    pub async fn reopen(store: Arc<dyn ObjectStore>, name: String, live: &[PackRecord]) -> Result<Self, ColdError> {
+        let folder = Self::new(store, name, None);
+        folder.mend_marker(live).await?;
+        Ok(folder)
+    }
+
+    /// Replaces a deleted marker as [`reopen`](Self::reopen) does.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open). The marker of another cluster is never overruled.
+    pub async fn mend_marker(&self, live: &[PackRecord]) -> Result<(), ColdError> {
+        let unmarked = match self.check_marker().await {
+            Err(error @ ColdError::Unmarked { .. }) => error,
+            checked => return checked,
+        };
+        let mut is_found = live.is_empty();
+        for pack in live {
+            is_found = is_found || self.read(&pack_key(pack), 0..1).await?.is_some();
+        }
+        if !is_found {
+            return Err(unmarked);
+        }
+        self.refuse_rival().await?;
+        self.mark().await?;
+        // A takeover may have passed between the look and the put.
+        let alone = self.refuse_rival().await;
+        if matches!(alone, Err(ColdError::TakenOver { .. })) {
+            self.delete_unmarked(&self.marker).await?;
+        }
+        alone
+    }
+
+    /// Removes the marker of a folder that was never used. A marker that stays does no harm.
+    pub async fn abandon(self) {
+        drop(self.delete_unmarked(&self.marker).await);
+    }
+
+    /// The bytes of a range; `None` if the object is missing or too short.
+    ///
+    /// # Errors
+    /// The request failed.
+    pub async fn read(&self, key: &str, range: Range<u64>) -> Result<Option<Bytes>, ObjectError> {
+        layout::read(&*self.store, &self.path(key), range).await
+    }
+
+    /// As [`read`](Self::read), for a range of a pack. Tells `progress` of the bytes as they arrive.
+    ///
+    /// # Errors
+    /// The request failed.
+    pub async fn read_pack(
+        &self,
+        pack: &PackRecord,
+        range: Range<u64>,
+        progress: &(dyn Fn(usize) + Send + Sync),
+    ) -> Result<Option<Bytes>, ObjectError> {
+        if range.is_empty() {
+            return Ok(Some(Bytes::new()));
+        }
+        match self.store.get_watched(&self.path(&pack_key(pack)), range, progress).await {
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::OutOfRange) => Ok(None),
+            read => read.map(Some),
+        }
+    }
+
+    /// Whether the object of a pack exists and isn't cut short. Reads one byte.
+    ///
+    /// # Errors
+    /// A request failed, or the marker is missing too, as in a folder that isn't mounted.
+    pub async fn has(&self, pack: &PackRecord) -> Result<bool, ColdError> {
+        let end = u64::from(pack.length);
+        match self.read(&pack_key(pack), end.saturating_sub(1)..end).await? {
+            Some(_) => Ok(true),
+            None => self.check_marker().await.map(|()| false),
+        }
+    }
+
+    /// The key below the bucket's prefix, for messages.
+    pub(crate) fn path(&self, key: &str) -> String {
+        format!("{}/{key}", self.name)
+    }
+
+    /// Checks that the folder is still there, and this cluster's: a disk may have been unmounted, or the folder taken over.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open).
+    pub async fn check_marker(&self) -> Result<(), ColdError> {
+        if self.read(&self.marker, 0..1).await?.is_some() {
+            return Ok(());
+        }
+        match self.refuse_rival().await {
+            Err(error @ ColdError::TakenOver { .. }) => Err(error),
+            Ok(()) | Err(_) => Err(ColdError::Unmarked { key: self.path(&self.marker) }),
+        }
+    }
+
+    /// Fails if the folder has the marker of another cluster.
+    pub(crate) async fn refuse_rival(&self) -> Result<(), ColdError> {
+        self.rival().await?.map_or(Ok(()), |key| Err(ColdError::TakenOver { key: self.path(&key) }))
+    }
+
+    /// The key of another cluster's marker. The first cluster's marker can return after a takeover, through a copy of the
+    /// prefix.
+    pub(crate) async fn rival(&self) -> Result<Option<String>, ColdError> {
+        let other = |name: &str| Some(format!("{HOLDERS}/{name}")).filter(|key| *key != self.marker);
+        if let Some((key, _)) = self.list(HOLDERS, other).await?.pop_first() {
+            return Ok(Some(key));
+        }
+        let is_back = self.marker != CLUSTER_MARKER && self.read(CLUSTER_MARKER, 0..1).await?.is_some();
+        Ok(is_back.then(|| CLUSTER_MARKER.to_owned()))
+    }
+
+    /// Shows a [takeover](Self::take_over), or the adoption of another epoch, that this cluster runs, by deleting its call.
+    pub(crate) async fn answer_call(&self, epoch: Epoch) -> Result<(), ColdError> {
+        if self.read(&call_key(), 0..1).await?.is_some() && !self.has_call(call_prefix(epoch)).await? {
+            self.delete_signal(&call_key()).await?;
+        }
+        Ok(())
+    }
+
+    /// Leaves a call that the running members of every other epoch delete within 300 [beats](crate::tiering::ColdPolicy::beat).
+    ///
+    /// # Errors
+    /// A request failed.
+    pub async fn call_other_epochs(&self, epoch: Epoch, node: NodeId) -> Result<(), ColdError> {
+        self.put(&call_key(), call_of(epoch, node).into()).await
+    }
+
+    /// Whether the call that `node` has left is still there.
+    ///
+    /// # Errors
+    /// The request failed.
+    pub async fn has_call_of(&self, epoch: Epoch, node: NodeId) -> Result<bool, ColdError> {
+        self.has_call(call_of(epoch, node)).await
+    }
+
+    async fn has_call(&self, prefix: String) -> Result<bool, ColdError> {
+        Ok(self.read(&call_key(), 0..prefix.len() as u64).await?.is_some_and(|found| found == prefix.as_bytes()))
+    }
+
+    /// Deletes the call.
+    ///
+    /// # Errors
+    /// A request failed.
+    pub async fn end_call(&self) -> Result<(), ColdError> {
+        self.delete_signal(&call_key()).await
+    }
+
+    pub(crate) async fn mark(&self) -> Result<(), ColdError> {
+        self.put_unmarked(&self.marker, Bytes::from_static(MARKER.as_bytes())).await
+    }
+
+    /// Tries each kind of request.
+    pub(crate) async fn probe(&self, node: NodeId, nonce: u32) -> Result<(), ColdError> {
+        let (name, bytes) = (node.0.to_string(), Bytes::from(format!("{nonce:08x}\n")));
+        let key = format!("{PROBES}/{name}");
+        self.put(&key, bytes.clone()).await?;
+        let is_stored = self.read(&key, 0..bytes.len() as u64).await? == Some(bytes);
+        let is_listed = !self.list(PROBES, |other| (other == name).then_some(())).await?.is_empty();
+        self.delete_unmarked(&key).await?;
+        if is_stored && is_listed { Ok(()) } else { Err(ColdError::NotStored { key: self.path(&key) }) }
+    }
+
+    /// Puts an object beside the marker. Without that check, a put would make the folder of an unmounted disk anew.
+    pub(crate) async fn put(&self, key: &str, bytes: Bytes) -> Result<(), ColdError> {
+        self.check_marker().await?;
+        self.put_unmarked(key, bytes).await
+    }
+
+    pub(crate) async fn put_unmarked(&self, key: &str, bytes: Bytes) -> Result<(), ColdError> {
+        Ok(self.store.put(&self.path(key), bytes).await?)
+    }
+
+    /// Puts an object, and reads it back.
+    pub(crate) async fn put_checked(&self, key: &str, bytes: Bytes) -> Result<(), ColdError> {
+        self.put(key, bytes.clone()).await?;
+        let is_stored = self.read(key, 0..bytes.len() as u64).await? == Some(bytes);
+        if is_stored { Ok(()) } else { Err(ColdError::NotStored { key: self.path(key) }) }
+    }
+
+    /// Deletes a marker or a probe, provided that this cluster still has its own marker.
+    pub(crate) async fn delete_signal(&self, key: &str) -> Result<(), ColdError> {
+        self.check_marker().and_then(|()| self.delete_unmarked(key)).await
+    }
+
+    /// Deletes a marker, a probe or a notice. Objects with data need a `DeleteGuard`.
+    pub(crate) async fn delete_unmarked(&self, key: &str) -> Result<(), ColdError> {
+        if [PACKS, INDEXES, CATALOGS, MANIFESTS, POINTS].iter().any(|data| key.starts_with(data)) {
+            return Err(ColdError::Local(format!("{key} may be deleted only with proof of ownership")));
+        }
+        unless_absent(self.store.delete(&self.path(key)).await)
+    }
+
+    /// The lengths of the objects in a subfolder, by their parsed names.
+    pub(crate) async fn list<N: Ord + Send>(
+        &self,
+        folder: &str,
+        parse: impl Fn(&str) -> Option<N> + Send + Sync,
+    ) -> Result<std::collections::BTreeMap<N, u64>, ObjectError> {
+        layout::list(&*self.store, &self.path(folder), parse).await
+    }
+}
+
+fn call_key() -> String {
+    format!("{PROBES}/{CALL}")
+}
+
+/// The call of a takeover is only the line break, so every epoch deletes it.
+fn call_prefix(epoch: Epoch) -> String {
+    format!("{:08x} ", epoch.0)
+}
+
+/// A call names its node, so that another node's new call doesn't hide that this one was deleted.
+fn call_of(epoch: Epoch, node: NodeId) -> String {
+    format!("{}{}\n", call_prefix(epoch), node.0)
+}
+
+/// The key of a pack in its folder.
+#[must_use]
+pub fn pack_key(pack: &PackRecord) -> String {
+    object_of(pack).pack_key()
+}
+
+/// The id of a checkpoint among the backups of its folder.
+#[must_use]
+pub fn checkpoint_id(checkpoint: &Checkpoint) -> String {
+    manifest::id(checkpoint.time, checkpoint.epoch.0)
+}
+
+/// The name of a pack's objects: the epoch, the id and the nonce.
+pub(crate) fn object_of(pack: &PackRecord) -> PackId {
+    PackId((pack.epoch.0 as u128) << 96 | (pack.id.0 as u128) << 32 | pack.nonce as u128)
+}
+
+/// The epoch and the id in the name of a pack.
+pub(crate) const fn origin_of(PackId(name): PackId) -> (Epoch, CommandPosition) {
+    (Epoch((name >> 96) as u32), CommandPosition((name >> 32) as u64))
+}
+
+/// The epoch in the id of a checkpoint or restore point.
+pub(crate) fn epoch_of(id: &str) -> Option<Epoch> {
+    forks::epoch_of(id).map(Epoch)
+}
+
+/// Deleting an absent object is no error.
+pub(crate) fn unless_absent(deleted: Result<(), ObjectError>) -> Result<(), ColdError> {
+    match deleted {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        deleted => Ok(deleted?),
+    }
+}
+
+pub(crate) const PROBES: &str = "probes";
+
+/// The probe that a takeover or an adoption leaves for the members.
+pub(crate) const CALL: &str = "call";
+
+const MARKER: &str = "A blockraft cluster keeps its blocks in this folder. Other copies of the blocks may not exist.\n";

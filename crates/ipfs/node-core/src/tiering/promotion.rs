@@ -1,0 +1,52 @@
+//! A member with a bound stores copies of the blocks that its clients have read from packs.
+//!
+//! The copies take the path of a repair, so the data plane reclaims them after a delete like all others.
+//!
+//! Caching stops at 11/16 of `local_bytes`, because blocks that await upload take priority.
+
+use blockraft_blocks::Block;
+use futures::future::join_all;
+
+use crate::tiering::policy::room_for;
+use crate::tiering::tiering_context::TieringContext;
+
+/// Never ends.
+pub(crate) async fn store_offers(work: &TieringContext) {
+    let mut patience = ROOM_BEATS;
+    loop {
+        let blocks = work.gauge.offers.first(KEPT_AT_ONCE).await;
+        let count = fitting(work, &blocks);
+        if 0 < count {
+            patience = ROOM_BEATS;
+            join_all(blocks.into_iter().take(count).map(|block| keep(work, block))).await;
+        } else if 0 < patience {
+            patience -= 1;
+            work.member.sleep(work.member.policy().beat).await;
+            continue;
+        }
+        work.gauge.offers.remove(count.max(1));
+    }
+}
+
+/// How many of the blocks fit below 11/16 of the room: enough to cause an eviction, and too little to slow puts.
+fn fitting(work: &TieringContext, blocks: &[Block]) -> usize {
+    let (bytes_max, mut bytes) = (work.member.policy().local_bytes.unwrap_or(0) / 16 * 11, work.gauge.local_bytes());
+    let fits = |block: &&Block| {
+        bytes += room_for(block.bytes().len() as u32);
+        bytes <= bytes_max
+    };
+    blocks.iter().take_while(fits).count()
+}
+
+async fn keep(work: &TieringContext, block: Block) {
+    // The block may have been deleted since the read. And a copy that can't be evicted would take the room of puts.
+    if matches!(work.member.rows().evictable(&[*block.multihash()]).as_deref(), Ok([Some(_)])) {
+        let _the_pack_has_it = work.member.keep(block).await;
+    }
+}
+
+/// A quarter of the data plane's places for repairs, by default.
+const KEPT_AT_ONCE: usize = 64;
+
+/// How long blocks wait for an eviction.
+const ROOM_BEATS: u32 = 30;

@@ -1,0 +1,206 @@
+//! The chores of a member, each repeated in rounds.
+
+use core::fmt;
+use core::pin::pin;
+use std::sync::Arc;
+
+use blockraft_catalog::tiering::TierPhase;
+use futures::future::{BoxFuture, FutureExt, join_all, join5, ready, select};
+use parking_lot::Mutex;
+use tracing::{info, warn};
+
+use crate::tiering::backlog::PACKING;
+use crate::tiering::checkpoint::Checkpointer;
+use crate::tiering::error::ColdError;
+use crate::tiering::eviction::Evictor;
+use crate::tiering::expiry::PointExpirer;
+use crate::tiering::fetch_back::BlockFetcher;
+use crate::tiering::tiering_state::TieringState;
+use crate::tiering::guard::OwnershipWatcher;
+use crate::tiering::host::TieringMember;
+use crate::tiering::ownership::KnownOwnership;
+use crate::tiering::queue::Packer;
+use crate::tiering::refill::LocalStoreRefiller;
+use crate::tiering::report::{self, StatusReporter};
+use crate::tiering::promotion::store_offers;
+use crate::tiering::scrub::Scrubber;
+use crate::tiering::sweep::BucketSweeper;
+use crate::tiering::pack_compaction::PackCompactor;
+use crate::tiering::upload::PackUploader;
+use crate::tiering::tiering_context::{IDLE, PauseBeats, TaskRound, TieringContext};
+use crate::tiering::{checkpoint, purge};
+
+/// The work of one member on the cluster's bucket. Without a bucket, the chores only look at the catalog now and then.
+pub struct TieringTasks(TieringContext);
+
+/// One round of a chore with the state `S`.
+type TaskStep<S> = for<'a> fn(&'a mut S, &'a TaskRound<'a>) -> BoxFuture<'a, Result<PauseBeats, ColdError>>;
+
+impl TieringTasks {
+    /// The chores of `member`.
+    #[must_use]
+    pub fn new(member: Arc<dyn TieringMember>, gauge: Arc<TieringState>) -> Self {
+        let (uploader, queue_turn) = (PackUploader::default(), tokio::sync::Mutex::new(()));
+        let (check_turn, orphans) = Default::default();
+        Self(TieringContext { member, gauge, uploader, queue_turn, check_turn, orphans, fetched_back: Mutex::default() })
+    }
+
+    /// The chores of every member. Never ends.
+    pub async fn serve(&self) {
+        let in_use = &[TierPhase::Probing, TierPhase::Attached, TierPhase::Detaching];
+        let reports = self.repeat("reporting", in_use, |state: &mut StatusReporter, round| state.round(round).boxed());
+        // One chore, so that no eviction is under way while the blocks come back.
+        let copies = self.repeat(
+            "keeping copies",
+            &[TierPhase::Attached, TierPhase::Detaching],
+            |(fetcher, refiller, evictor): &mut (BlockFetcher, LocalStoreRefiller, Evictor), round| match round.tier.phase {
+                TierPhase::Detaching => fetcher.round(round).boxed(),
+                // The successor may delete the packs.
+                _ if round.work.gauge.replaced_in() == Some(round.tier.id) => ready(Ok(IDLE)).boxed(),
+                _ if round.policy.local_bytes.is_none() => refiller.round(round).boxed(),
+                _ => {
+                    (*refiller, *round.work.gauge.lacking_bytes.lock()) = Default::default();
+                    evictor.round(round).boxed()
+                }
+            },
+        );
+        let copies = async {
+            self.0.gauge.ownership.started().await;
+            copies.await;
+        };
+        join5(self.watch_prefix(), self.follow_replacement(), reports, copies, store_offers(&self.0)).await;
+    }
+
+    async fn watch_prefix(&self) {
+        let (member, phases) = (&self.0.member, &[TierPhase::Attached, TierPhase::Detaching]);
+        let has_bucket = || matches!(self.0.round(phases), Ok(Some(_)));
+        // After a crash, the catalog may not have applied the attachment yet.
+        while !has_bucket() && member.catch_up().await.is_err() {
+            member.sleep(member.policy().beat).await;
+        }
+        if !has_bucket() {
+            self.0.gauge.ownership.end_startup();
+        }
+        self.repeat("checking the prefix", phases, |state: &mut OwnershipWatcher, round| state.round(round).boxed()).await;
+    }
+
+    /// Tells the member what the cluster has recorded, however long its own checks take or fail.
+    async fn follow_replacement(&self) {
+        let (member, known) = (&self.0.member, &self.0.gauge.ownership);
+        let _release = InformOnDrop(known);
+        loop {
+            let is_current = known.is_informed() || self.catch_up_and_check().await.is_ok();
+            if is_current && known.read_record(member.rows()).is_ok() {
+                known.mark_informed();
+            }
+            member.sleep(member.policy().beat * if is_current { IDLE } else { 1 }).await;
+        }
+    }
+
+    /// After a crash or an absence, the catalog may lack the record, or name a bucket that the cluster has left. So the
+    /// member catches up first, and only then does the bucket's time to respond begin.
+    async fn catch_up_and_check(&self) -> Result<(), ColdError> {
+        let member = &self.0.member;
+        member.catch_up().await?;
+        let Some(round) = self.0.round(&[TierPhase::Attached, TierPhase::Detaching])? else { return Ok(()) };
+        // A check that has found an unknown state waits for a leader, which must not pass for a silent bucket.
+        let timeout = member.sleep(TieringState::FIRST_CHECK_TIMEOUT).then(|()| member.catch_up());
+        let result = select(pin!(round.check_prefix()), timeout).await.factor_first().0;
+        match result {
+            Err(ColdError::Cluster(_) | ColdError::Outdated) => result,
+            // The watcher reports a failure of the bucket.
+            _ => Ok(()),
+        }
+    }
+
+    /// The chores of the leader. Never ends.
+    pub async fn lead(&self) {
+        let (member, attached) = (&self.0.member, &[TierPhase::Attached]);
+        // A catalog from before a forced recovery would take the objects of the lost members for its own.
+        while !matches!(self.0.round(&[TierPhase::Attached, TierPhase::Detaching]), Ok(Some(_)))
+            || member.catch_up().await.is_err()
+        {
+            member.sleep(member.policy().beat * IDLE).await;
+        }
+        self.0.gauge.ownership.started().await;
+        self.0.gauge.ownership.informed().await;
+        join_all([
+            self.repeat(PACKING, attached, |state: &mut Packer, round| state.round(round).boxed()),
+            self.repeat(checkpoint::CHORE, attached, |state: &mut Checkpointer, round| state.round(round).boxed()),
+            self.repeat("removing restore points", attached, |state: &mut PointExpirer, round| state.round(round).boxed()),
+            self.repeat("tidying packs", attached, |state: &mut PackCompactor, round| state.round(round).boxed()),
+            self.repeat("sweeping", attached, |state: &mut BucketSweeper, round| state.round(round).boxed()),
+            self.repeat("purging", attached, |(): &mut (), round| purge::round(round).boxed()),
+            self.repeat("scrubbing", attached, |state: &mut Scrubber, round| state.round(round).boxed()),
+            self.repeat("detaching", &[TierPhase::Detaching], |(): &mut (), round| report::end_detachment(round).boxed()),
+        ])
+        .await;
+    }
+
+    fn repeat<S: Default + Send + 'static>(
+        &self,
+        chore: &'static str,
+        phases: &'static [TierPhase],
+        step: TaskStep<S>,
+    ) -> BoxFuture<'_, ()> {
+        let work = &self.0;
+        let rounds = async move {
+            let (mut state, mut failures, trouble) = (S::default(), 0_u32, TaskFailure(&work.gauge, chore));
+            loop {
+                let done = match work.round(phases) {
+                    Ok(Some(round)) => step(&mut state, &round).await,
+                    Ok(None) => {
+                        state = S::default();
+                        Ok(IDLE)
+                    }
+                    Err(error) => Err(error),
+                };
+                failures = if done.is_ok() { 0 } else { failures.saturating_add(1) };
+                trouble.note(done.as_ref().err());
+                let beats = done.unwrap_or(1 << failures.min(BACKOFF_DOUBLINGS));
+                work.member.sleep(work.member.policy().beat * beats).await;
+            }
+        };
+        rounds.boxed()
+    }
+}
+
+impl fmt::Debug for TieringTasks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Chores").finish_non_exhaustive()
+    }
+}
+
+/// Ends the wait of writes when the member stops, so that they fail at once.
+struct InformOnDrop<'a>(&'a KnownOwnership);
+
+impl Drop for InformOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.mark_informed();
+    }
+}
+
+/// The failure of a chore, which ends with the chore.
+struct TaskFailure<'a>(&'a TieringState, &'static str);
+
+impl TaskFailure<'_> {
+    fn note(&self, error: Option<&ColdError>) {
+        let Self(gauge, chore) = *self;
+        match error {
+            // Elections and other changes of the cluster are no trouble of the bucket.
+            Some(ColdError::Outdated | ColdError::Cluster(_)) => {}
+            Some(error) if !gauge.note(chore, Some(error.to_string())) => warn!(chore, %error, "bucket_chore_failed"),
+            None if gauge.note(chore, None) => info!(chore, "bucket_chore_works"),
+            Some(_) | None => {}
+        }
+    }
+}
+
+impl Drop for TaskFailure<'_> {
+    fn drop(&mut self) {
+        self.0.note(self.1, None);
+    }
+}
+
+/// A failing chore is tried every 64 beats in the end.
+const BACKOFF_DOUBLINGS: u32 = 6;

@@ -1,0 +1,86 @@
+//! What the chores of one member share.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_catalog::tiering::{ColdChange, TierPhase, CommandPosition, BucketTier};
+use parking_lot::Mutex;
+
+use crate::tiering::error::ColdError;
+use crate::tiering::prefix::BucketPrefix;
+use crate::tiering::tiering_state::TieringState;
+use crate::tiering::host::{TieringHost, TieringMember};
+use crate::tiering::orphans::OrphanTracker;
+use crate::tiering::policy::ColdPolicy;
+use crate::tiering::upload::PackUploader;
+
+pub(crate) struct TieringContext {
+    pub(crate) member: Arc<dyn TieringMember>,
+    pub(crate) gauge: Arc<TieringState>,
+    pub(crate) uploader: PackUploader,
+    /// Held while queued blocks are packed, so that no block is uploaded twice.
+    pub(crate) queue_turn: tokio::sync::Mutex<()>,
+    /// Held during a check of the prefix, so that concurrent tasks share its result.
+    pub(crate) check_turn: tokio::sync::Mutex<()>,
+    pub(crate) orphans: Mutex<OrphanTracker>,
+    /// The [question](BucketTier::since) for which this member has fetched all blocks back.
+    pub(crate) fetched_back: Mutex<Option<CommandPosition>>,
+}
+
+/// One round of a chore, with the state at its beginning.
+pub(crate) struct TaskRound<'a> {
+    pub(crate) work: &'a TieringContext,
+    pub(crate) member: &'a dyn TieringMember,
+    pub(crate) host: &'a dyn TieringHost,
+    pub(crate) tier: BucketTier,
+    /// The state of `tier`. All later looks at the catalog see this state or a later one.
+    pub(crate) seen: CommandPosition,
+    pub(crate) policy: ColdPolicy,
+}
+
+/// The beats until the next round of a chore.
+pub(crate) type PauseBeats = u32;
+
+/// The pause of a chore that looks at the catalog now and then.
+pub(crate) const IDLE: PauseBeats = 10;
+
+impl TieringContext {
+    /// `None` unless the bucket is in one of the phases.
+    pub(crate) fn round(&self, phases: &[TierPhase]) -> Result<Option<TaskRound<'_>>, ColdError> {
+        let (member, found) = (&*self.member, self.member.rows().tier()?);
+        let (seen, policy) = (CommandPosition::end_of(found.position.index), member.policy());
+        let tier = found.value.filter(|tier| phases.contains(&tier.phase));
+        // The tasks that change packs and checkpoints pause during a move, and in a cluster that was replaced.
+        let pauses = |tier: &BucketTier| tier.is_moving() || self.gauge.replaced_in() == Some(tier.id);
+        let tier = tier.filter(|tier| !pauses(tier) || phases != [TierPhase::Attached]);
+        Ok(tier.map(|tier| TaskRound { work: self, member, host: member, tier, seen, policy }))
+    }
+}
+
+impl TaskRound<'_> {
+    pub(crate) async fn change(&self, change: ColdChange) -> Result<CommandPosition, ColdError> {
+        self.host.change(&self.tier, change).await
+    }
+
+    pub(crate) async fn folder(&self) -> Result<BucketPrefix, ColdError> {
+        self.host.folder(&self.tier).await
+    }
+
+    /// Fails while the catalog proves no object to be unneeded.
+    pub(crate) fn trust_catalog(&self) -> Result<(), ColdError> {
+        let cause = "the members' catalogs differ or have wrong counts: see `blockraft status`";
+        if self.host.rows().is_suspect()? { Err(ColdError::Local(cause.to_owned())) } else { Ok(()) }
+    }
+
+    /// The record of the bucket as it is now, and its state.
+    pub(crate) fn tier_now(&self) -> Result<(BucketTier, CommandPosition), ColdError> {
+        let found = self.host.rows().tier()?;
+        let tier = found.value.filter(|tier| tier.id == self.tier.id && tier.phase == self.tier.phase);
+        Ok((tier.ok_or(ColdError::Outdated)?, CommandPosition::end_of(found.position.index)))
+    }
+
+    /// Whether `time` has passed since `since`, or the clock has gone back.
+    pub(crate) fn has_passed(&self, since: Option<Duration>, time: Duration) -> bool {
+        since.is_none_or(|since| time <= self.host.now().abs_diff(since))
+    }
+}

@@ -1,0 +1,191 @@
+//! What a member's reads, writes and chores tell each other.
+
+use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_blocks::{Block, Multihash};
+use blockraft_catalog::RowError;
+use blockraft_catalog::tiering::CommandPosition;
+use blockraft_types::LogIndex;
+use parking_lot::Mutex;
+
+use crate::tiering::access_times::AccessTimes;
+use crate::tiering::host::TieringCatalog;
+use crate::tiering::promotion_queue::PromotionQueue;
+use crate::tiering::ownership::KnownOwnership;
+use crate::tiering::policy::{ColdPolicy, room_for};
+
+/// A member's local bytes and present failures.
+#[derive(Debug, Default)]
+pub struct TieringState {
+    /// The bytes of the last measurement, and all bytes stored since that measurement began.
+    local_bytes: AtomicU64,
+    evicted_bytes: AtomicU64,
+    /// When a pack last made room, in milliseconds since 1970.
+    moved_at: AtomicU64,
+    has_failed: AtomicBool,
+    pub(crate) lacking_bytes: Mutex<Option<u64>>,
+    /// The catalog's installed snapshots when that count began. Set after the count.
+    pub(crate) counted_snapshots: AtomicU64,
+    pub(crate) oldest_check: Mutex<Option<u64>>,
+    pub(crate) heat: Mutex<AccessTimes>,
+    pub(crate) offers: PromotionQueue,
+    pub(crate) ownership: KnownOwnership,
+    suspects: Mutex<BTreeSet<CommandPosition>>,
+    troubles: Mutex<BTreeMap<&'static str, String>>,
+}
+
+impl TieringState {
+    /// How long writes wait for the first check of the bucket. A cluster that starts during a bucket outage must still
+    /// accept them.
+    pub const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+
+    /// Notes that a client reads a block, while `applied` is the last applied entry. The block's copy then stays longer.
+    pub fn note_read(&self, name: &Multihash, applied: LogIndex) {
+        self.heat.lock().note_read(name, applied);
+    }
+
+    /// Offers a block from a pack for a local copy. Only a block with a [noted read](Self::note_read) is taken.
+    pub fn offer(&self, block: &Block) {
+        if self.heat.lock().is_recent(block.multihash()) {
+            self.offers.add(block);
+        }
+    }
+
+    /// Counts a stored copy.
+    pub fn stored(&self, length: u32) {
+        self.local_bytes.fetch_add(room_for(length), Ordering::Relaxed);
+    }
+
+    /// About the room that the local copies take. Only a member with a bound measures them.
+    #[must_use]
+    pub fn local_bytes(&self) -> u64 {
+        self.local_bytes.load(Ordering::Relaxed)
+    }
+
+    /// The bytes of all evicted copies.
+    #[must_use]
+    pub fn evicted_bytes(&self) -> u64 {
+        self.evicted_bytes.load(Ordering::Relaxed)
+    }
+
+    /// The bytes of the packed blocks without a local copy, at the last count. Only a member without a bound counts them.
+    #[must_use]
+    pub fn lacking_bytes(&self) -> Option<u64> {
+        *self.lacking_bytes.lock()
+    }
+
+    /// As [`lacking_bytes`](Self::lacking_bytes), but `None` from a snapshot until the next count. Only a snapshot adds
+    /// packed blocks to the catalog without their copies.
+    #[must_use]
+    pub fn current_lacking_bytes(&self, rows: &TieringCatalog) -> Option<u64> {
+        let is_current = self.counted_snapshots.load(Ordering::SeqCst) == rows.installed_snapshots();
+        self.lacking_bytes().filter(|_| is_current)
+    }
+
+    /// The oldest check of a pack in seconds since 1970, as this member last saw it while it led.
+    #[must_use]
+    pub fn oldest_check(&self) -> Option<u64> {
+        *self.oldest_check.lock()
+    }
+
+    /// Whether the local room is nearly used up.
+    #[must_use]
+    pub fn is_crowded(&self, policy: &ColdPolicy) -> bool {
+        policy.is_crowded_by(self.local_bytes())
+    }
+
+    /// Whether a put should wait a moment: the local room is nearly used up, and packs keep making room.
+    #[must_use]
+    pub fn is_tight(&self, policy: &ColdPolicy, now: Duration) -> bool {
+        let since = now.abs_diff(Duration::from_millis(self.moved_at.load(Ordering::Relaxed)));
+        self.is_crowded(policy) && since < policy.beat * MOVING_BEATS
+    }
+
+    /// Notes a pack that was found missing or wrong. The next report marks the pack.
+    pub fn suspect(&self, pack: CommandPosition) {
+        let mut suspects = self.suspects.lock();
+        if suspects.len() < SUSPECTS_MAX {
+            suspects.insert(pack);
+        }
+    }
+
+    /// Notes that a read or a try of the bucket failed.
+    pub fn failed(&self) {
+        self.has_failed.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the bucket has [failed](Self::failed) since the last call.
+    #[must_use]
+    pub fn take_failure(&self) -> bool {
+        self.has_failed.swap(false, Ordering::Relaxed)
+    }
+
+    /// The attachment id in which the cluster was found to be replaced, by a takeover or by a newer history. While that
+    /// attachment lasts, the member should refuse writes, because they can't be saved.
+    #[must_use]
+    pub fn replaced_in(&self) -> Option<u64> {
+        self.ownership.replaced_in()
+    }
+
+    /// Waits for the member's first attempt to find out whether it was [replaced](Self::replaced_in). `None` afterwards.
+    #[must_use]
+    pub fn first_check(&self) -> Option<impl Future<Output = ()>> {
+        (!self.ownership.has_started()).then(|| Box::pin(self.ownership.started()))
+    }
+
+    /// Waits until [`replaced_in`](Self::replaced_in) is reliable: the member has caught up with what the cluster
+    /// recorded, and has then checked the bucket or found it unreachable. `None` afterwards.
+    #[must_use]
+    pub fn first_result(&self) -> Option<impl Future<Output = ()>> {
+        (!self.ownership.is_informed()).then(|| Box::pin(self.ownership.informed()))
+    }
+
+    /// Brings [`replaced_in`](Self::replaced_in) up to date with the catalog. The chores do so every ten beats.
+    ///
+    /// # Errors
+    /// The catalog can't be read.
+    pub fn read_replacement(&self, rows: &TieringCatalog) -> Result<(), RowError> {
+        self.ownership.read_record(rows)
+    }
+
+    /// The failure of a chore that hasn't succeeded since.
+    #[must_use]
+    pub fn trouble(&self) -> Option<String> {
+        self.troubles.lock().first_key_value().map(|(chore, trouble)| format!("{chore}: {trouble}"))
+    }
+
+    /// Replaces the `counted` bytes with their measurement, in one step: no reader sees the sum of both.
+    pub(crate) fn measured(&self, counted: u64, bytes: u64) {
+        self.local_bytes.fetch_add(bytes.wrapping_sub(counted), Ordering::Relaxed);
+    }
+
+    pub(crate) fn evicted(&self, length: u32) {
+        self.local_bytes.fetch_sub(room_for(length).min(self.local_bytes()), Ordering::Relaxed);
+        self.evicted_bytes.fetch_add(length.into(), Ordering::Relaxed);
+    }
+
+    pub(crate) fn moved(&self, now: Duration) {
+        self.moved_at.store(now.as_millis() as u64, Ordering::Relaxed);
+    }
+
+    pub(crate) fn take_suspects(&self) -> BTreeSet<CommandPosition> {
+        core::mem::take(&mut self.suspects.lock())
+    }
+
+    /// Sets or clears the failure of a chore. Tells whether the chore had one.
+    pub(crate) fn note(&self, chore: &'static str, trouble: Option<String>) -> bool {
+        let mut troubles = self.troubles.lock();
+        match trouble {
+            Some(trouble) => troubles.insert(chore, trouble).is_some(),
+            None => troubles.remove(chore).is_some(),
+        }
+    }
+}
+
+/// For so many beats after the last pack or eviction, more room is expected.
+const MOVING_BEATS: u32 = 50;
+
+/// Later reads, the sweep and the scrub find further packs.
+const SUSPECTS_MAX: usize = 256;

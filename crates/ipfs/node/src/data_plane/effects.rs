@@ -1,0 +1,481 @@
+//! The hands of the data plane: performs what the exchange wants done, and reports back.
+//!
+//! One task takes all waiting effects and starts them; the exchange bounds how many there are. Small blocks share
+//! their reads, writes and transfers.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_blocks::store::Lookup;
+use blockraft_blocks::{BlockStore, Multihash, ReadError, VouchedBlock, WriteError};
+use blockraft_catalog::{CatalogReader, Table};
+use blockraft_node_core::member::applied_feed::AppliedFeed;
+use blockraft_node_core::member::inline_pending::InlinePending;
+use blockraft_node_core::member::pacing::rounds::SMALL_BYTES_MAX;
+use blockraft_node_core::member::snapshot::{SnapshotImportJob, sent_row};
+use blockraft_node_core::payloads::effect::WriteSpace;
+use blockraft_node_core::payloads::input::{PushOutcome, ServeOutcome, StoreFailure};
+use blockraft_node_core::payloads::message::{BulkHeader, ExchangeMessage};
+use blockraft_node_core::payloads::payload::BlockDescriptor;
+use blockraft_node_core::payloads::ticket::{CheckTicket, ExportTicket};
+use blockraft_node_core::payloads::{SnapshotChunk, ExchangeEffect, ExchangeInput};
+use blockraft_node_core::tiering::TieringState;
+use blockraft_protocol::snapshot::{SnapshotRow, encode_rows};
+use blockraft_transport::{Bulk, Transport};
+use blockraft_types::frames::frame::EncodeError;
+use blockraft_types::{BodyDigest, NodeId, RemoteTicket};
+use bytes::Bytes;
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, timeout};
+use tracing::{debug, error, trace, warn};
+
+use crate::driver::NodeDriver;
+use crate::data_plane::block_writes::{write_one, write_together};
+use crate::data_plane::deferred_stores::DeferredStores;
+use crate::data_plane::effect_queue::{EffectReceiver, QueuedEffects, PeerBatch, ServeJob};
+use crate::data_plane::exchange_frame::{self, DeliveryReason, GROUP_MEMBERS_MAX};
+use crate::data_plane::group_gate::InputBatch;
+use crate::data_plane::snapshot_tasks::OpenExports;
+use crate::runtime;
+use crate::scrub::state::ScrubState;
+use crate::waiters::{RepairOutcome, PayloadWaiters};
+use crate::work_tracker::WorkToken;
+use crate::write::put_timer::PutTimer;
+
+/// What performs the effects. Cheap to clone: every task gets a clone.
+#[derive(Clone, Debug)]
+pub(crate) struct EffectExecutor {
+    pub(crate) driver: NodeDriver,
+    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) blocks: Arc<dyn BlockStore>,
+    pub(crate) rows: CatalogReader<Arc<dyn Table>>,
+    pub(crate) inline: Arc<InlinePending>,
+    pub(crate) deferred: Arc<DeferredStores>,
+    pub(crate) waiting: Arc<PayloadWaiters>,
+    pub(crate) applied_feed: Arc<AppliedFeed<VouchedBlock>>,
+    pub(crate) exports: Arc<OpenExports>,
+    /// To whoever puts snapshots together. The data plane wants one thing at a time.
+    pub(crate) imports: mpsc::UnboundedSender<SnapshotImportJob>,
+    pub(crate) put_timer: Arc<PutTimer>,
+    pub(crate) gauge: Arc<TieringState>,
+    /// Told of damaged copies, and of a snapshot that was installed without some of its blocks.
+    pub(crate) scrub: watch::Sender<ScrubState>,
+    /// Fields are dropped in their order: nothing of the disks is held any more when this goes.
+    #[expect(dead_code, reason = "it is held, by each effect that is performed, and never read")]
+    pub(crate) work_token: WorkToken,
+}
+
+impl EffectExecutor {
+    /// Performs effects until the exchange is gone.
+    pub(crate) async fn run(self, mut effects: EffectReceiver) {
+        while let Some(QueuedEffects { parcels, stores, stats, deletes, ready, others }) = effects.take().await {
+            others.into_iter().for_each(|effect| self.perform(effect));
+            for names in in_groups(stats, STATS_TOGETHER_MAX) {
+                self.spawn(|plane| async move { plane.stat_together(names).await });
+            }
+            if !deletes.is_empty() {
+                self.spawn(|plane| async move { plane.delete(deletes).await });
+            }
+            ready.iter().for_each(|op| self.waiting.puts.settle(op, Ok(())));
+            for (to, parcel) in parcels {
+                self.send_parcel(to, parcel);
+            }
+            in_groups(stores, STORED_TOGETHER_MAX).for_each(|blocks| self.store_small(blocks));
+        }
+    }
+
+    /// Begins one write for the blocks, except for inlined blocks that may wait.
+    fn store_small(&self, mut blocks: Vec<VouchedBlock>) {
+        let mut deferred: Vec<_> = blocks.extract_if(.., |block| self.inline.may_wait(block.multihash())).collect();
+        if !deferred.is_empty() && !self.inline.has_room() {
+            // Entries wait until these are stored.
+            blocks.extend(self.deferred.take());
+            blocks.append(&mut deferred);
+        }
+        if !blocks.is_empty() {
+            self.spawn(|plane| async move { plane.store_together(blocks).await });
+        }
+        if self.deferred.add(deferred) {
+            self.spawn(|plane| async move { plane.store_deferred().await });
+        }
+    }
+
+    /// Performs any effect by itself.
+    fn perform(&self, effect: ExchangeEffect<VouchedBlock>) {
+        match effect {
+            ExchangeEffect::Store { payload, space, .. } => {
+                self.spawn(|plane| async move { plane.store(payload, space).await });
+            }
+            ExchangeEffect::Stat { name } => self.spawn(|plane| async move { plane.stat(name).await }),
+            ExchangeEffect::Delete { name } => self.spawn(|plane| async move { plane.delete(vec![name]).await }),
+            ExchangeEffect::ListStore { after, limit } => self.spawn(|plane| async move { plane.list(after, limit).await }),
+            ExchangeEffect::CheckRows { ticket, names } => {
+                let plane = self.clone();
+                drop(runtime::spawn_blocking(move || plane.check_rows(ticket, names)));
+            }
+            ExchangeEffect::Send { to, message } => self.send(to, &message),
+            ExchangeEffect::Push { to, ticket, payload } => {
+                self.spawn(|plane| async move { plane.push(to, ticket, &payload).await });
+            }
+            ExchangeEffect::Serve { to, serve, ticket, name } => self.serve_alone(to, ServeJob { id: serve, ticket, name }),
+            ExchangeEffect::InlineStored { index, name } => self.inline.stored(index, &name),
+            ExchangeEffect::PutReady { op, .. } => self.waiting.puts.settle(&op, Ok(())),
+            ExchangeEffect::PutFailed { op, reason } => self.waiting.puts.settle(&op, Err(reason)),
+            ExchangeEffect::Repaired { name } => {
+                trace!("repair_done");
+                self.waiting.repairs.settle(&name, RepairOutcome::Done);
+            }
+            ExchangeEffect::RepairFailed { name } => self.waiting.repairs.settle(&name, RepairOutcome::Failed),
+            ExchangeEffect::OpenExport { export } => {
+                self.exports.begin(export, self.driver.clone());
+            }
+            ExchangeEffect::SendChunk { to, export, remote, after, rows_max, payload_bytes_max } => {
+                self.spawn(|plane| async move {
+                    let chunk = plane.exports.read(export, after, rows_max, payload_bytes_max).await;
+                    plane.send_chunk(to, export, remote, chunk).await;
+                });
+            }
+            ExchangeEffect::CloseExport { export } => self.exports.close(export),
+            ExchangeEffect::ImportChunk { chunk } => self.import(SnapshotImportJob::Import(chunk)),
+            ExchangeEffect::SealImport { manifest } => self.import(SnapshotImportJob::Seal(manifest)),
+            ExchangeEffect::ClearImport => self.import(SnapshotImportJob::Clear),
+            ExchangeEffect::SnapshotStuck { name, position } => {
+                if self.rows.state().position.index < position.index {
+                    error!(%name, %position, "snapshot_lacks_block");
+                } else {
+                    self.scrub.send_modify(|state| state.is_search_due = true);
+                }
+            }
+            // The gate keeps these for the driver.
+            ExchangeEffect::GateMoved
+            | ExchangeEffect::ProposalReady { .. }
+            | ExchangeEffect::ProposalRefused { .. }
+            | ExchangeEffect::SnapshotComplete { .. } => {}
+        }
+    }
+
+    fn spawn<F: Future<Output = ()> + Send + 'static>(&self, work: impl FnOnce(Self) -> F) {
+        drop(runtime::spawn(work(self.clone())));
+    }
+
+    /// A method, since a closure that names fields takes those alone, and the token would be gone before the work is done.
+    fn check_rows(&self, ticket: CheckTicket, names: Vec<Multihash>) {
+        self.applied_feed.check_rows(&self.rows, ticket, names);
+    }
+
+    fn import(&self, job: SnapshotImportJob) {
+        // Whoever puts snapshots together has ended only after it stopped the node.
+        let _ = self.imports.send(job);
+    }
+
+    fn tell(&self, inputs: impl Into<InputBatch>) {
+        // A driver that has stopped has no data plane to tell.
+        let _ = self.driver.gate(inputs.into());
+    }
+
+    /// The end of a successful push can wait for the peer's receipt, which wakes the loop.
+    fn tell_pushed(&self, outcome: PushOutcome, inputs: InputBatch) {
+        let _ = self.driver.gate_quietly(inputs);
+        if outcome != PushOutcome::Sent {
+            self.driver.wake();
+        }
+    }
+
+    async fn store(&self, block: VouchedBlock, space: WriteSpace) {
+        let (name, length) = (*block.multihash(), block.bytes().len());
+        let begun = Instant::now();
+        let result = write_one(self.blocks.as_ref(), block, space).await.inspect(|()| self.gauge.stored(length as u32));
+        self.put_timer.block_write.end(begun);
+        let result = result.map_err(|error| self.store_failure("put", name, error));
+        self.tell(ExchangeInput::Stored { name, result });
+    }
+
+    /// Stores blocks with one write. If that fails, each is tried by itself: one that finds no room speaks for itself alone.
+    async fn store_together(&self, blocks: Vec<VouchedBlock>) {
+        if blocks.is_empty() {
+            return;
+        }
+        let begun = Instant::now();
+        let together = write_together(self.blocks.as_ref(), &blocks).await.is_ok();
+        self.put_timer.block_write.end(begun);
+        if together {
+            blocks.iter().for_each(|block| self.gauge.stored(block.bytes().len() as u32));
+            return self.tell(InputBatch::each(blocks, |block| ExchangeInput::Stored { name: *block.multihash(), result: Ok(()) }));
+        }
+        for block in blocks {
+            self.store(block, WriteSpace::Common).await;
+        }
+    }
+
+    /// Stores the held blocks after a delay. A stopping node stores them before it closes the store.
+    async fn store_deferred(&self) {
+        tokio::select! {
+            biased;
+            _ = self.driver.stopped() => return,
+            () = self.inline.wanted() => {}
+            () = self.deferred.due() => {}
+        }
+        self.store_together(self.deferred.take()).await;
+    }
+
+    async fn stat(&self, name: Multihash) {
+        let length = match self.blocks.stat(name).await {
+            Ok(length) => length,
+            Err(error) => {
+                unreadable("stat", &error);
+                None
+            }
+        };
+        self.tell(ExchangeInput::Statted { name, length });
+    }
+
+    /// Looks blocks up with one call. If that fails, each is tried by itself.
+    async fn stat_together(&self, names: Vec<Multihash>) {
+        if let Ok(lengths) = self.blocks.stat_many(&names).await {
+            let found = names.into_iter().zip(lengths);
+            return self.tell(InputBatch::each(found, |(name, length)| ExchangeInput::Statted { name, length }));
+        }
+        for name in names {
+            self.stat(name).await;
+        }
+    }
+
+    /// Deletes blocks with one write. A failure counts for all of them, since any may be left.
+    async fn delete(&self, names: Vec<Multihash>) {
+        let Some(&first) = names.first() else { return };
+        let result = self.blocks.delete_many(&names).await.map(drop);
+        let result = result.map_err(|error| self.store_failure("delete", first, error));
+        self.tell(InputBatch::each(names, move |name| ExchangeInput::Removed { name, result }));
+    }
+
+    /// A full store is waited out. One that failed to write is given up and the node with it: a leader that can't keep
+    /// payloads would stand in the way of those who can.
+    fn store_failure(&self, attempt: &'static str, name: Multihash, error: WriteError) -> StoreFailure {
+        match error {
+            WriteError::Full { .. } | WriteError::TooManyFiles => {
+                // The gate says it once, for all of them.
+                debug!(%name, attempt, error = &error as &dyn std::error::Error, "no_room");
+                StoreFailure::Full
+            }
+            error => {
+                error!(%name, attempt, error = &error as &dyn std::error::Error, "block_store_failed");
+                self.driver.fail_gate(Arc::new(error));
+                StoreFailure::Poisoned
+            }
+        }
+    }
+
+    async fn list(&self, after: Option<Multihash>, limit: usize) {
+        match self.blocks.list(after, limit).await {
+            Ok(page) => {
+                let entries =
+                    page.entries.iter().map(|listed| BlockDescriptor { name: listed.multihash, length: listed.length }).collect();
+                self.tell(ExchangeInput::StoreListed { entries, next: page.next });
+            }
+            Err(error) => {
+                // The sweep is a courtesy: orphans of an earlier life stay until the next start.
+                warn!(error = &error as &dyn std::error::Error, "store_listing_failed");
+                self.tell(ExchangeInput::StoreListed { entries: Vec::new(), next: None });
+            }
+        }
+    }
+
+    /// Sends what goes to one peer at the same time: small blocks share transfers, and messages a frame.
+    fn send_parcel(&self, to: NodeId, PeerBatch { messages, pushes, serves }: PeerBatch) {
+        if messages.len() > 1 {
+            for group in in_groups(messages, GROUP_MEMBERS_MAX) {
+                self.send_frame(to, exchange_frame::encode_messages(group));
+            }
+        } else {
+            messages.iter().for_each(|message| self.send(to, message));
+        }
+        for group in in_groups(pushes, GROUP_MEMBERS_MAX) {
+            self.spawn(|plane| async move {
+                match group.as_slice() {
+                    [(ticket, payload)] => plane.push(to, *ticket, payload).await,
+                    _ => plane.push_together(to, group).await,
+                }
+            });
+        }
+        for group in in_groups(serves, GROUP_MEMBERS_MAX) {
+            match group.as_slice() {
+                [serve] => self.serve_alone(to, *serve),
+                _ => self.spawn(|plane| async move { plane.serve_by_length(to, group).await }),
+            }
+        }
+    }
+
+    async fn push_together(&self, to: NodeId, pushes: Vec<(RemoteTicket, VouchedBlock)>) {
+        let outcome = match exchange_frame::encode_blocks(DeliveryReason::Push, &pushes) {
+            Ok((header, body)) => self.transfer(to, Bulk { header, body }).await,
+            Err(_) => PushOutcome::Failed,
+        };
+        self.tell_pushed(outcome, InputBatch::each(pushes, move |(ticket, _)| ExchangeInput::PushEnded { to, ticket, outcome }));
+    }
+
+    fn send(&self, to: NodeId, message: &ExchangeMessage) {
+        self.send_frame(to, exchange_frame::encode_message(message));
+    }
+
+    fn send_frame(&self, to: NodeId, frame: Result<Bytes, EncodeError>) {
+        let sent = frame.map(|frame| self.transport.send(to, frame));
+        if !matches!(sent, Ok(Ok(()))) {
+            debug!(peer = to.0, "data_plane_message_dropped");
+        }
+    }
+
+    async fn push(&self, to: NodeId, ticket: RemoteTicket, block: &VouchedBlock) {
+        let header = BulkHeader::Push { ticket, name: *block.multihash() };
+        let outcome = self.bulk(to, &header, block.bytes().clone(), Some(block.checksum())).await;
+        self.tell_pushed(outcome, ExchangeInput::PushEnded { to, ticket, outcome }.into());
+    }
+
+    async fn send_chunk(&self, to: NodeId, export: ExportTicket, remote: RemoteTicket, chunk: Option<SnapshotChunk>) {
+        if let Some(SnapshotChunk { after, rows, rest, clients }) = chunk {
+            let rows: Vec<SnapshotRow> = rows.iter().map(sent_row).collect();
+            let body = Bytes::from(encode_rows(&rows, &clients));
+            let header = BulkHeader::Chunk { export: remote, after, rest, digest: BodyDigest::of(&body) };
+            self.bulk(to, &header, body, None).await;
+        }
+        self.tell(ExchangeInput::ChunkSent { export });
+    }
+
+    /// Divides the small blocks of the store into shared transfers, and serves each other block by itself.
+    async fn serve_by_length(&self, to: NodeId, serves: Vec<ServeJob>) {
+        let names: Vec<Multihash> = serves.iter().map(|serve| serve.name).collect();
+        let mut lengths = self.blocks.stat_many(&names).await.unwrap_or_default().into_iter();
+        let (mut group, mut bytes) = (Vec::new(), 0);
+        for serve in serves {
+            match lengths.next().flatten().map(|length| length as usize) {
+                Some(length) if length <= SMALL_BYTES_MAX => {
+                    if SERVED_BYTES_MAX < bytes + length {
+                        let full = core::mem::take(&mut group);
+                        self.spawn(|plane| async move { plane.serve_together(to, full).await });
+                        bytes = 0;
+                    }
+                    group.push(serve);
+                    bytes += length;
+                }
+                Some(_) | None => self.serve_alone(to, serve),
+            }
+        }
+        if !group.is_empty() {
+            self.serve_together(to, group).await;
+        }
+    }
+
+    /// Serves small blocks with one read and one transfer. A block that the read doesn't yield is tried by itself.
+    async fn serve_together(&self, to: NodeId, serves: Vec<ServeJob>) {
+        let names: Vec<Multihash> = serves.iter().map(|serve| serve.name).collect();
+        let mut found = self.blocks.get_many(&names).await.unwrap_or_default().into_iter();
+        let (mut blocks, mut sent) = (Vec::new(), Vec::new());
+        for serve in serves {
+            if let Some(Lookup::Present(block)) = found.next() {
+                blocks.push((serve.ticket, VouchedBlock::from(block)));
+                sent.push(serve.id);
+            } else {
+                self.serve_alone(to, serve);
+            }
+        }
+        if blocks.is_empty() {
+            return;
+        }
+        let encoded = exchange_frame::encode_blocks(DeliveryReason::Fetched, &blocks);
+        // The body is a copy, and the data plane counts the bytes once.
+        drop(blocks);
+        if let Ok((header, body)) = encoded {
+            self.transfer(to, Bulk { header, body }).await;
+        }
+        self.tell(InputBatch::each(sent, |ticket| ExchangeInput::Served { ticket, outcome: ServeOutcome::Sent }));
+    }
+
+    fn serve_alone(&self, to: NodeId, serve: ServeJob) {
+        self.spawn(|plane| async move { plane.serve(to, serve).await });
+    }
+
+    async fn serve(&self, to: NodeId, ServeJob { id, ticket, name }: ServeJob) {
+        let found = match self.inline.get(&name) {
+            Some(block) => Ok(Lookup::Present(block)),
+            None => self.blocks.get(name).await,
+        };
+        let outcome = match found {
+            Ok(Lookup::Present(block)) => {
+                let checksum = block.checksum();
+                self.bulk(to, &BulkHeader::Fetched { ticket, name }, block.into_bytes(), Some(checksum)).await;
+                ServeOutcome::Sent
+            }
+            Ok(Lookup::Absent) => ServeOutcome::Absent,
+            Ok(Lookup::Damaged) => {
+                self.scrub.send_modify(|scrub| scrub.found_if_room(name));
+                ServeOutcome::Damaged
+            }
+            Err(error) => {
+                unreadable("get", &error);
+                ServeOutcome::Damaged
+            }
+        };
+        self.tell(ExchangeInput::Served { ticket: id, outcome });
+    }
+
+    async fn bulk(&self, to: NodeId, header: &BulkHeader, body: Bytes, checksum: Option<u32>) -> PushOutcome {
+        let Ok(header) = exchange_frame::encode_bulk_header(header, checksum) else {
+            return PushOutcome::Failed;
+        };
+        self.transfer(to, Bulk { header, body }).await
+    }
+
+    async fn transfer(&self, to: NodeId, bulk: Bulk) -> PushOutcome {
+        match timeout(BULK_TIMEOUT, self.transport.bulk(to, bulk)).await {
+            Ok(Ok(())) => PushOutcome::Sent,
+            Ok(Err(error)) => {
+                debug!(peer = to.0, error = &error as &dyn std::error::Error, "bulk_transfer_failed");
+                PushOutcome::Failed
+            }
+            Err(_) => {
+                debug!(peer = to.0, "bulk_transfer_timed_out");
+                PushOutcome::Failed
+            }
+        }
+    }
+}
+
+/// Divides `items` into groups of at most `items_max`, in order.
+fn in_groups<T>(items: Vec<T>, items_max: usize) -> impl Iterator<Item = Vec<T>> {
+    let mut items = items.into_iter();
+    core::iter::from_fn(move || match items.len() {
+        0 => None,
+        // The last group reuses the list's memory.
+        left if left <= items_max => Some(core::mem::take(&mut items).collect()),
+        _ => Some(items.by_ref().take(items_max).collect()),
+    })
+}
+
+fn unreadable(attempt: &'static str, error: &ReadError) {
+    error!(attempt, error = error as &dyn std::error::Error, "block_store_unreadable");
+}
+
+/// How long a transfer may take, with the wait for earlier transfers: on a line of 2 Mbit/s, the longest block takes 270 s. A
+/// peer that is gone ends its transfers sooner, with the connection.
+const BULK_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The most small blocks that begin their write together.
+const STORED_TOGETHER_MAX: usize = 1_024;
+
+/// The most blocks of one look-up, which may run on the runtime's thread.
+const STATS_TOGETHER_MAX: usize = 512;
+
+/// The most bytes of fetched blocks in one transfer: half a second on a line of 2 Mbit/s, well within a fetch's time-out.
+const SERVED_BYTES_MAX: usize = 128 << 10;
+
+#[cfg(test)]
+mod tests {
+    use super::in_groups;
+
+    #[test]
+    fn groups_are_full_but_for_the_last_and_never_empty() {
+        for count in 0..8 {
+            let items: Vec<u8> = (0..count).collect();
+            assert!(in_groups(items.clone(), 3).eq(items.chunks(3)), "{count}");
+        }
+    }
+}

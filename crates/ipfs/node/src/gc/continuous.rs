@@ -1,0 +1,243 @@
+//! Continuous collection: the leader removes old blocks without a pin, slowly.
+
+use core::time::Duration;
+use std::sync::{Arc, Weak};
+
+use blockraft_blocks::Multihash;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_catalog::consistent_view::RowError;
+use blockraft_catalog::{DagCommand, DagOutcome, Names, BlockRecord};
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
+use blockraft_types::{LogIndex, Role};
+use thiserror::Error;
+use tokio::time::{Instant, MissedTickBehavior, interval};
+use tracing::{debug, info, warn};
+
+use crate::driver::NodeDriver;
+use crate::gc::policy::{GcState, GcMode, GcPolicy};
+use crate::gc::sweep::GcPage;
+use crate::node::{Node, NodeState};
+use crate::read::read_error::ReadError;
+use crate::read::reader::BlockReader;
+use crate::runtime;
+use crate::write::writer::CommandWriter;
+
+/// The unpinned blocks on a page of the listing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct GarbageSurvey {
+    /// All unpinned blocks.
+    pub unpinned: GcPage,
+    /// The number of blocks that are old enough for a continuous collection.
+    pub old_blocks: u64,
+    /// The length of these blocks in bytes.
+    pub old_bytes: u64,
+}
+
+/// Collects blocks while this node leads and its policy says so.
+#[derive(Debug)]
+pub(crate) struct GarbageCollector {
+    pub(crate) collection: Arc<GcState>,
+    pub(crate) driver: NodeDriver,
+    pub(crate) reader: BlockReader,
+    pub(crate) writer: CommandWriter,
+    /// Weak, since a node stops with its last handle.
+    pub(crate) shared: Weak<NodeState>,
+}
+
+/// A walk through all rows.
+#[derive(Debug, Default)]
+struct GcWalk {
+    stage: GcStage,
+    is_paused: bool,
+    after: Option<Multihash>,
+    blocks: u64,
+    bytes: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+enum GcStage {
+    /// The node doesn't collect, or has just begun to.
+    #[default]
+    New,
+    Walks,
+    RestsUntil(Instant),
+}
+
+/// An unbroken time in which pins keep the collection waiting.
+#[derive(Debug, Default)]
+struct GcPause {
+    since: Option<Instant>,
+    /// The length at the last warning.
+    warned: Duration,
+}
+
+impl GcPause {
+    /// The length of the pause, once in each [`LONG_PAUSE`].
+    fn overdue(&mut self, now: Instant) -> Option<Duration> {
+        let length = now.saturating_duration_since(*self.since.get_or_insert(now));
+        if length < self.warned + LONG_PAUSE {
+            return None;
+        }
+        self.warned = length;
+        Some(length)
+    }
+}
+
+/// Why a walk didn't go on.
+#[derive(Debug, Error)]
+enum WalkError {
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    #[error(transparent)]
+    Write(#[from] WriteError),
+}
+
+impl GarbageCollector {
+    pub(crate) fn of(shared: &Arc<NodeState>) -> Self {
+        Self {
+            collection: Arc::clone(&shared.collection),
+            driver: shared.driver.clone(),
+            reader: shared.reader.clone(),
+            writer: shared.writer.clone(),
+            shared: Arc::downgrade(shared),
+        }
+    }
+
+    /// Runs until the node has stopped. Every node notes the ages of entries, so that a new leader knows the ages.
+    pub(crate) async fn run(self) {
+        let mut looks = interval(LOOK_PERIOD);
+        looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut walk = GcWalk::default();
+        let mut pause = GcPause::default();
+        loop {
+            tokio::select! {
+                biased;
+                () = self.writer.closed() => return,
+                _ = looks.tick() => {}
+            }
+            let policy = match self.settled() {
+                Ok(settled) => self.collection.note(settled),
+                Err(error) => {
+                    warn!(error = &error as &dyn core::error::Error, "ages_not_noted");
+                    continue;
+                }
+            };
+            // Every node follows the pins: any node may be asked to collect.
+            if let Err(error @ ReadError::Storage { .. }) = self.reader.follow_pins().await {
+                warn!(error = &error as &dyn core::error::Error, "pins_unreadable");
+            }
+            if policy.mode == GcMode::Off
+                || runtime::task_roles(self.driver.roles()).borrow().role != Role::Leader
+            {
+                (walk, pause) = (GcWalk::default(), GcPause::default());
+                continue;
+            }
+            if !walk.is_paused {
+                pause = GcPause::default();
+            } else if let Some(length) = pause.overdue(Instant::now()) {
+                let advice = self.reader.pause_advice().await.unwrap_or_default();
+                warn!(seconds = length.as_secs(), advice, "collection_paused_by_pins");
+            }
+            if self.writer.is_busy() {
+                continue;
+            }
+            match self.go_on(&mut walk, policy).await {
+                Ok(()) => {}
+                Err(WalkError::Write(WriteError::Stopping) | WalkError::Read(ReadError::Stopping)) => return,
+                Err(error) => debug!(error = &error as &dyn core::error::Error, "collection_paused"),
+            }
+        }
+    }
+
+    async fn go_on(&self, walk: &mut GcWalk, policy: GcPolicy) -> Result<(), WalkError> {
+        match walk.stage {
+            GcStage::RestsUntil(end) if Instant::now() < end => return Ok(()),
+            GcStage::RestsUntil(_) => *walk = GcWalk { stage: GcStage::Walks, ..GcWalk::default() },
+            GcStage::Walks => {}
+            GcStage::New => {
+                // From the first command on, imports are protected by the age of rows.
+                self.collect(&[], LogIndex::ZERO).await?;
+                let GcPolicy { grace, blocks_per_second, .. } = policy;
+                info!(grace_seconds = grace.as_secs(), blocks_per_second, "began_to_collect");
+                walk.stage = GcStage::Walks;
+            }
+        }
+        let before = self.collection.old_before();
+        // Blocks that lost their last pin before the first collection have the age of their put.
+        if self.reader.rows.collects_since().is_none_or(|since| before <= since) {
+            return Ok(());
+        }
+        let mut room = policy.blocks_per_second.max(1) as usize;
+        for _ in 0..PAGES_PER_LOOK {
+            let page = self.reader.collectable(walk.after, LIST_LIMIT_MAX, Consistency::Local).await?.value;
+            let is_old = |(_, row): &&(Multihash, BlockRecord)| row.created.index < before;
+            let names: Vec<Multihash> = page.rows.iter().filter(is_old).map(|(name, _)| *name).take(room).collect();
+            if !names.is_empty() {
+                let node = Node { shared: self.shared.upgrade().ok_or(WriteError::Stopping)? };
+                node.hold_all_references().await?;
+            }
+            // A graph that is being pinned may consist of old blocks.
+            let unneeded = self.reader.unneeded(names.iter().copied().collect()).await?;
+            walk.is_paused = unneeded.is_none();
+            let Some(unneeded) = unneeded.map(Vec::from_iter) else { return Ok(()) };
+            if !unneeded.is_empty() {
+                let Some((blocks, bytes)) = self.collect(&unneeded, before).await? else { return Ok(()) };
+                walk.blocks += blocks;
+                walk.bytes += bytes;
+            }
+            room -= names.len();
+            if room == 0 {
+                walk.after = names.last().copied();
+                return Ok(());
+            }
+            walk.after = page.next;
+            if page.next.is_none() {
+                info!(blocks = walk.blocks, bytes = walk.bytes, "collected");
+                let rest = (policy.grace / WALKS_PER_GRACE).min(REST_MAX);
+                walk.stage = GcStage::RestsUntil(Instant::now() + rest);
+                return Ok(());
+            }
+        }
+        Ok(())
+    }
+
+    /// The number and the bytes of the collected blocks; `None` while an import protects all blocks.
+    async fn collect(&self, names: &[Multihash], before: LogIndex) -> Result<Option<(u64, u64)>, WriteError> {
+        let mut all = (0, 0);
+        // An empty list is a command as well.
+        let lists = if names.is_empty() { vec![Names::default()] } else { Names::lists(names).collect() };
+        for names in lists {
+            match self.writer.run(DagCommand::CollectOlder { names, before }).await?.graph {
+                Some(DagOutcome::Collected { blocks, bytes }) => all = (all.0 + u64::from(blocks), all.1 + bytes),
+                _ => return Ok(None),
+            }
+        }
+        Ok(Some(all))
+    }
+
+    /// The last entry before all open imports, so that the age of later blocks is counted from the end of the imports.
+    fn settled(&self) -> Result<LogIndex, RowError> {
+        let imports = self.reader.rows.imports()?;
+        let oldest = imports.value.iter().map(|(import, _)| import.opened).min();
+        Ok(oldest.map_or(imports.position.index, LogIndex::previous))
+    }
+}
+
+/// How often a leader collects, and each node notes the age of entries.
+const LOOK_PERIOD: Duration = Duration::from_secs(1);
+
+/// A pause that is worth a warning.
+const LONG_PAUSE: Duration = Duration::from_secs(600);
+
+/// Pages that are read at a time, at most: few enough for the reads of clients beside.
+const PAGES_PER_LOOK: usize = 10;
+
+/// Walks through all rows in one grace age, if blocks are few.
+const WALKS_PER_GRACE: u32 = 24;
+
+/// The longest rest between two walks.
+const REST_MAX: Duration = Duration::from_secs(3_600);
+
+#[cfg(test)]
+mod tests;

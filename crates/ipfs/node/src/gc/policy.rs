@@ -1,0 +1,125 @@
+//! Whether and how fast a node collects blocks, and the ages of log entries.
+
+use core::time::Duration;
+use std::collections::VecDeque;
+
+use blockraft_catalog::PinId;
+use blockraft_node_core::keeper::GcGuard;
+use blockraft_node_core::member::entry_ages::EntryAges;
+use blockraft_node_core::member::freshness::MonotonicTime;
+use blockraft_types::LogIndex;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+/// Whether and how fast a node collects blocks while it leads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GcPolicy {
+    /// The mode. Default: off.
+    pub mode: GcMode,
+    /// How long a block stays after it was put, or lost its last pin. Default: 24 hours.
+    ///
+    /// A block may stay a quarter longer: not each put of a present block is worth an entry in the log.
+    ///
+    /// Each node counts the time since its own start, so that a restart or another leader only delays a collection.
+    pub grace: Duration,
+    /// The most blocks that go each second. Default: 100.
+    pub blocks_per_second: u32,
+}
+
+/// When a node collects blocks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum GcMode {
+    /// Blocks go on demand only.
+    #[default]
+    Off,
+    /// The leader removes old blocks without a pin all the time.
+    Continuous,
+}
+
+impl Default for GcPolicy {
+    fn default() -> Self {
+        Self { mode: GcMode::Off, grace: Duration::from_secs(24 * 3_600), blocks_per_second: 100 }
+    }
+}
+
+/// The policy of a node, and the ages of entries.
+#[derive(Debug)]
+pub(crate) struct GcState {
+    pub(crate) policy: Mutex<GcPolicy>,
+    ages: Mutex<EntryAges>,
+    /// Read indexes, each with a moment before the request: later entries are younger.
+    read_indexes: Mutex<VecDeque<(Instant, LogIndex)>>,
+    pub(crate) guard: GcGuard,
+    /// The pin that paused the last attempt to collect.
+    pub(crate) paused_by: Mutex<Option<PinId>>,
+    /// Until when the last search for references without a pin is trusted.
+    pub(crate) next_reference_search: Mutex<Option<Instant>>,
+    pub(crate) begun: Instant,
+}
+
+impl GcState {
+    pub(crate) fn begin() -> Self {
+        let (policy, ages, guard, paused_by, next_reference_search) = Default::default();
+        Self {
+            policy,
+            ages,
+            read_indexes: Mutex::default(),
+            guard,
+            paused_by,
+            next_reference_search,
+            begun: Instant::now(),
+        }
+    }
+
+    /// Blocks from before the returned entry are old enough to be collected.
+    pub(crate) fn old_before(&self) -> LogIndex {
+        let age = collected_after(self.policy.lock().grace);
+        self.ages.lock().older_than(self.now(), age)
+    }
+
+    /// Notes that the ages of all entries up to `applied` are counted from now, or from an earlier moment. Returns the
+    /// policy.
+    pub(crate) fn note(&self, applied: LogIndex) -> GcPolicy {
+        let policy = *self.policy.lock();
+        self.ages.lock().note(self.now(), applied, collected_after(policy.grace));
+        policy
+    }
+
+    /// Notes a read index that was asked for after the moment `asked`.
+    pub(crate) fn note_read_index(&self, asked: Instant, index: LogIndex) {
+        let age = renewed_after(self.policy.lock().grace);
+        let mut notes = self.read_indexes.lock();
+        while notes.front().is_some_and(|(noted, _)| age <= noted.elapsed()) {
+            notes.pop_front();
+        }
+        if notes.back().is_none_or(|(last, _)| age / NOTES_PER_AGE <= asked.saturating_duration_since(*last)) {
+            notes.push_back((asked, index));
+        }
+    }
+
+    /// Rows of entries up to the returned one may be so old that a put of the block renews the row.
+    ///
+    /// After a start, a node knows no age, and takes all rows for old.
+    pub(crate) fn old_through(&self) -> LogIndex {
+        let age = renewed_after(self.policy.lock().grace);
+        let notes = self.read_indexes.lock();
+        notes.iter().find(|(noted, _)| noted.elapsed() < age).map_or(LogIndex(u64::MAX), |(_, index)| *index)
+    }
+
+    fn now(&self) -> MonotonicTime {
+        MonotonicTime(self.begun.elapsed())
+    }
+}
+
+/// The age from which a put of a present block renews the row: a quarter of the grace age.
+fn renewed_after(grace: Duration) -> Duration {
+    grace / 4
+}
+
+/// The age from which a block may be collected: a put may have found the block at the age of a renewal.
+fn collected_after(grace: Duration) -> Duration {
+    grace.saturating_add(renewed_after(grace))
+}
+
+/// Notes of read indexes that are kept, about.
+const NOTES_PER_AGE: u32 = 16;

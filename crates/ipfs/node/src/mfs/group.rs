@@ -1,0 +1,234 @@
+//! Applies the waiting changes one after the other in memory, and commits only the last root.
+
+use blockraft_blocks::{Block, Cid};
+use blockraft_catalog::{MfsCommit, DagOutcome, PinId, RequestCommand, ReferenceTarget};
+use blockraft_files::mfs::{MfsDraft, MfsError};
+use blockraft_files::{AccessError, BlockAccess};
+use blockraft_node_core::member::mfs_commit_machine::{CommitOutcome, MfsCommitMachine, MfsCommitStep, RootPinMode};
+use blockraft_node_core::member::pacing::rounds::{LINGER_MAX, WRITES_MIN};
+use blockraft_node_core::member::write_error::WriteError;
+use futures::future::BoxFuture;
+use tokio::sync::oneshot;
+use tokio::task::yield_now;
+use tokio::time::{Instant, timeout};
+
+use crate::mfs::inbox::{MfsEdit, JobOutcome, CommitFailure, MfsJob};
+use crate::mfs::stage::{StagingAccess, StagedDag};
+use crate::mfs::commit_queue::{ATTEMPTS_MAX, CommitPermit};
+use crate::node::Node;
+use crate::node::blocks::{driven, foreign_outcome};
+use crate::runtime;
+
+/// Tries a change without an import. With a `payer`, which puts the new blocks, the change shares no commit.
+pub(crate) fn submit<'a>(
+    node: &'a Node,
+    edit: MfsEdit,
+    only_adds: bool,
+    payer: Option<&'a dyn BlockAccess>,
+) -> BoxFuture<'a, JobOutcome> {
+    Box::pin(async move {
+        let links = if let MfsEdit::Change(change) = &edit
+            && let Some(content) = change.content()
+        {
+            StagingAccess::new(node).unheld_links(&content.cid).await
+        } else {
+            Some(Vec::new())
+        };
+        let Some(links) = links else { return JobOutcome::Halted(CommitFailure::Deferred) };
+        let (caller, fate) = oneshot::channel();
+        let job = MfsJob { edit, only_adds, links, caller };
+        if payer.is_some() {
+            Box::pin(CommitGroup { node: node.clone(), payer, jobs: vec![(job, None)] }.run()).await;
+        } else if node.shared.folders_inbox.push(job) {
+            runtime::spawn(MfsCommitter { node: node.clone(), is_done: false }.serve());
+        }
+        fate.await
+            .unwrap_or(JobOutcome::Halted(CommitFailure::Write(WriteError::Unknown { reason: "the commit of the change broke off" })))
+    })
+}
+
+/// The duty to serve the inbox.
+struct MfsCommitter {
+    node: Node,
+    is_done: bool,
+}
+
+impl MfsCommitter {
+    /// Commits until no change waits.
+    async fn serve(mut self) {
+        let inbox = &self.node.shared.folders_inbox;
+        while let Some(first) = inbox.first() {
+            let begun = Instant::now();
+            let group = CommitGroup { node: self.node.clone(), payer: None, jobs: vec![(first, None)] };
+            // After a panic, the callers of the group hear that the outcome is unknown.
+            let callers = driven(group.run()).await.unwrap_or(0);
+            // Steady writers would otherwise split into two groups that take turns, at twice the commits.
+            if WRITES_MIN <= callers {
+                let _late = timeout(begun.elapsed().min(LINGER_MAX), inbox.gather(callers.min(JOBS_MAX))).await;
+            }
+        }
+        self.is_done = true;
+    }
+}
+
+impl Drop for MfsCommitter {
+    /// The task runs on a caller's runtime, which may end before the node does.
+    fn drop(&mut self) {
+        while !self.is_done
+            && let Some(job) = self.node.shared.folders_inbox.first()
+        {
+            job.end(JobOutcome::Halted(CommitFailure::Deferred));
+        }
+    }
+}
+
+/// The changes of one commit.
+struct CommitGroup<'a> {
+    node: Node,
+    payer: Option<&'a dyn BlockAccess>,
+    /// Each job with its refusal in the latest attempt.
+    jobs: Vec<(MfsJob, Option<MfsError>)>,
+}
+
+impl CommitGroup<'_> {
+    /// Returns the number of callers: the answered ones, and those that waited meanwhile.
+    async fn run(mut self) -> usize {
+        let ended = self.commit_in_turn().await;
+        if let Err(halt @ (CommitFailure::Read(_) | CommitFailure::Write(WriteError::NotProposed { .. }))) = &ended {
+            // Otherwise each waiting change would wait for a quorum in its turn.
+            self.node.shared.folders_inbox.take_all().into_iter().for_each(|job| job.end(JobOutcome::Halted(halt.clone())));
+        }
+        let callers = self.jobs.len() + self.node.shared.folders_inbox.waiting();
+        for (job, refusal) in self.jobs {
+            // A refusal may rest on earlier changes of the group, so it counts only with them.
+            job.end(match &ended {
+                Ok(releasing) => refusal.map_or(JobOutcome::Done(*releasing), JobOutcome::Refused),
+                Err(halt) => JobOutcome::Halted(halt.clone()),
+            });
+        }
+        callers
+    }
+
+    /// Returns the pin of the former root, if its release goes on.
+    async fn commit_in_turn(&mut self) -> Result<Option<PinId>, CommitFailure> {
+        let mut turn = CommitPermit::take(&self.node).await.map_err(CommitFailure::Write)?;
+        for _ in 0..ATTEMPTS_MAX {
+            let before = self.root().await?;
+            let old = self.node.folders_pin(before.as_ref()).map_err(CommitFailure::Read)?;
+            let answer = match self.build(before.clone()).await? {
+                Some((commit, blocks)) => self.follow(commit, blocks).await?,
+                None if self.root().await? == before => return Ok(None),
+                None => CommitOutcome::Raced,
+            };
+            match answer {
+                CommitOutcome::Done { is_releasing } => return Ok(old.filter(|_| is_releasing)),
+                CommitOutcome::Raced => turn.queue().await.map_err(CommitFailure::Write)?,
+                CommitOutcome::Unpinned => break,
+                CommitOutcome::Foreign => return Err(CommitFailure::Write(foreign_outcome())),
+            }
+        }
+        Err(CommitFailure::Deferred)
+    }
+
+    /// Applies the jobs, and further ones while the commit has room. `None` if all are refused.
+    async fn build(&mut self, before: Option<Cid>) -> Result<Option<(MfsCommit, Vec<Block>)>, CommitFailure> {
+        let stage = StagingAccess::new(&self.node);
+        let mut draft = MfsDraft::new(&stage, before.clone());
+        let mut earlier = core::mem::take(&mut self.jobs).into_iter();
+        for _ in 0..JOBS_MAX {
+            let has_room = self.payer.is_none() && !stage.is_full() && draft.unstored_bytes() < DRAFT_BYTES_MAX;
+            let further = || if has_room { self.node.shared.folders_inbox.further() } else { None };
+            let Some(job) = earlier.next().map(|(job, _)| job).or_else(further) else { break };
+            if job.caller.is_closed() {
+                continue;
+            }
+            stage.renew_budget();
+            draft = draft.adding_only(job.only_adds);
+            let applied = match &job.edit {
+                MfsEdit::Change(change) => draft.apply(change).await,
+                MfsEdit::Write(path, options, bytes) => draft.write_in_place(path, *options, bytes.clone()).await,
+            };
+            match applied {
+                Err(
+                    MfsError::Fetch(_) | MfsError::Access(_) | MfsError::Input(_) | MfsError::Overtaken,
+                ) => job.end(JobOutcome::Halted(CommitFailure::Deferred)),
+                applied => self.jobs.push((job, applied.err())),
+            }
+            // A wide folder takes long, and this thread may have to send heartbeats.
+            yield_now().await;
+        }
+        if self.jobs.is_empty() {
+            return Err(CommitFailure::Deferred);
+        }
+        if self.jobs.iter().all(|(_, refusal)| refusal.is_some()) {
+            return Ok(None);
+        }
+        stage.renew_budget();
+        let root = draft.store().await.map_err(|_| CommitFailure::Deferred)?.root;
+        let StagedDag { blocks, mut links } = stage.below(&root).ok_or(CommitFailure::Deferred)?;
+        links.extend(self.jobs.iter().flat_map(|(job, _)| job.links.iter().cloned()));
+        if PUTS_MAX < blocks.len() || LINKS_MAX < links.iter().map(|(_, links)| 1 + links.len()).sum::<usize>() {
+            return Err(CommitFailure::Deferred);
+        }
+        Ok(Some((MfsCommit::new(before.map(ReferenceTarget), ReferenceTarget(root), links), blocks)))
+    }
+
+    async fn follow(&self, commit: MfsCommit, mut blocks: Vec<Block>) -> Result<CommitOutcome, CommitFailure> {
+        let (mut course, mut step) = MfsCommitMachine::begin(commit, RootPinMode::OneCommand);
+        loop {
+            step = match step {
+                MfsCommitStep::Confirm => course.confirmed(self.root().await?.map(ReferenceTarget).as_ref()),
+                MfsCommitStep::Commit(command) => course.committed(self.send(core::mem::take(&mut blocks), command).await?),
+                MfsCommitStep::Pin(_) => return Err(CommitFailure::Deferred),
+                MfsCommitStep::Answer(answer) => return Ok(answer),
+            };
+        }
+    }
+
+    async fn send(&self, blocks: Vec<Block>, command: RequestCommand) -> Result<DagOutcome, CommitFailure> {
+        if let Some(payer) = self.payer {
+            if !blocks.is_empty() {
+                payer.put_blocks(blocks).await.map_err(CommitFailure::Put)?;
+            }
+            return Ok(self.node.request(None, command).await.map_err(CommitFailure::Write)?.0);
+        }
+        let shared = &self.node.shared;
+        let register = self.node.own_session(&shared.put_session).await.map_err(CommitFailure::Write)?;
+        let begun = register.begin(blocks.len() + 1).await;
+        let (put, done) = shared.writer.put_all_before(&shared.reader, begun.turn(), &blocks, command.into()).await;
+        let note = |error: &WriteError| register.note(error);
+        let put = put.inspect_err(note).map_err(|error| match error {
+            WriteError::NotProposed { .. } | WriteError::Unknown { .. } | WriteError::Stopping => {
+                CommitFailure::Put(AccessError::new("putting blocks", error))
+            }
+            // Such as a block over the limit, which is the fault of one change.
+            _ => CommitFailure::Deferred,
+        });
+        match done.transpose().inspect_err(note) {
+            Ok(Some(done)) => {
+                shared.reader.freshness.returned(done.settled.position);
+                let outcome = done.graph.ok_or(CommitFailure::Write(foreign_outcome()))?;
+                if outcome == DagOutcome::PinIncomplete { put.and(Ok(outcome)) } else { Ok(outcome) }
+            }
+            Ok(None) | Err(WriteError::SessionExpired) => put.and(Err(CommitFailure::Deferred)),
+            Err(error @ WriteError::NotProposed { .. }) => put.and(Err(CommitFailure::Write(error))),
+            Err(error) => Err(CommitFailure::Write(error)),
+        }
+    }
+
+    async fn root(&self) -> Result<Option<Cid>, CommitFailure> {
+        self.node.folders_root().await.map_err(CommitFailure::Read)
+    }
+}
+
+/// The most changes of a commit.
+const JOBS_MAX: usize = 32;
+
+/// With so many bytes in all versions of the changed folders, a commit takes no further change.
+const DRAFT_BYTES_MAX: usize = 1 << 20;
+
+/// The most puts of a commit: a small part of what a session allows.
+const PUTS_MAX: usize = 512;
+
+/// The most links of a commit, which have to fit in one entry.
+const LINKS_MAX: usize = 30_000;

@@ -1,0 +1,103 @@
+//! The small changes that wait for this node's next commit.
+
+use std::collections::VecDeque;
+
+use blockraft_catalog::{PinId, DagNodeId};
+use blockraft_files::AccessError;
+use blockraft_files::mfs::{Change, MfsError, MfsPath, WriteOptions};
+use blockraft_node_core::member::write_error::WriteError;
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, oneshot};
+
+use crate::read::read_error::ReadError;
+
+/// The waiting changes. Each has a waiting caller, which bounds their number.
+#[derive(Default)]
+pub(crate) struct MfsInbox {
+    /// The oldest in front; `None` while no task serves them.
+    jobs: Mutex<Option<VecDeque<MfsJob>>>,
+    arrival: Notify,
+}
+
+/// A change and its caller.
+pub(crate) struct MfsJob {
+    pub(crate) edit: MfsEdit,
+    pub(crate) only_adds: bool,
+    /// The links of copied content that no pin holds.
+    pub(crate) links: Vec<(DagNodeId, Vec<DagNodeId>)>,
+    pub(crate) caller: oneshot::Sender<JobOutcome>,
+}
+
+/// What a job does to the folders.
+pub(crate) enum MfsEdit {
+    Change(Box<Change>),
+    Write(MfsPath, WriteOptions, Bytes),
+}
+
+/// The end of a job.
+pub(crate) enum JobOutcome {
+    /// With the pin of the former root, if its release goes on.
+    Done(Option<PinId>),
+    Refused(MfsError),
+    Halted(CommitFailure),
+}
+
+/// Why a commit isn't known to have happened.
+#[derive(Clone, Debug)]
+pub(crate) enum CommitFailure {
+    /// No effect: the change needs an import.
+    Deferred,
+    Read(ReadError),
+    Put(AccessError),
+    Write(WriteError),
+}
+
+impl MfsInbox {
+    /// Returns true if the caller has to start a task that takes jobs until [`first`](Self::first) has none.
+    pub(crate) fn push(&self, job: MfsJob) -> bool {
+        let mut jobs = self.jobs.lock();
+        let is_unserved = jobs.is_none();
+        let jobs = jobs.get_or_insert_default();
+        jobs.retain(|job| !job.caller.is_closed());
+        jobs.push_back(job);
+        self.arrival.notify_one();
+        is_unserved
+    }
+
+    /// The first job of the next commit. `None` ends the task.
+    pub(crate) fn first(&self) -> Option<MfsJob> {
+        let mut jobs = self.jobs.lock();
+        let first = jobs.as_mut()?.pop_front();
+        if first.is_none() {
+            *jobs = None;
+        }
+        first
+    }
+
+    /// The oldest job, for a commit under construction.
+    pub(crate) fn further(&self) -> Option<MfsJob> {
+        self.jobs.lock().as_mut()?.pop_front()
+    }
+
+    pub(crate) fn waiting(&self) -> usize {
+        self.jobs.lock().as_ref().map_or(0, VecDeque::len)
+    }
+
+    /// Returns once so many jobs wait. Only for the serving task.
+    pub(crate) async fn gather(&self, jobs: usize) {
+        while self.waiting() < jobs {
+            self.arrival.notified().await;
+        }
+    }
+
+    pub(crate) fn take_all(&self) -> VecDeque<MfsJob> {
+        self.jobs.lock().as_mut().map(core::mem::take).unwrap_or_default()
+    }
+}
+
+impl MfsJob {
+    pub(crate) fn end(self, fate: JobOutcome) {
+        let _caller_has_left = self.caller.send(fate);
+    }
+}

@@ -1,0 +1,304 @@
+//! Reads the root of the mutable folders, and publishes changes of any size.
+
+use core::time::Duration;
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::{FOLDERS_PIN, MfsCommit, PinId, ReferenceTarget, DagNodeId};
+use blockraft_files::mfs::{Change, MfsDraft, MfsError, MfsPath, StoredDraft, WriteOptions, checked_root};
+use blockraft_files::{BlockAccess, EntryKind, PinningImport};
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::mfs_commit_machine::{CommitOutcome, MfsCommitMachine, MfsCommitStep, RootPinMode};
+use blockraft_node_core::member::write_error::WriteError;
+use blockraft_protocol::client::PinOptions;
+use bytes::Bytes;
+use futures::future::{BoxFuture, try_join_all};
+use thiserror::Error;
+
+use crate::mfs::group::submit;
+use crate::mfs::inbox::{MfsEdit, JobOutcome, CommitFailure};
+use crate::mfs::commit_queue::{ATTEMPTS_MAX, CommitPermit};
+use crate::node::Node;
+use crate::node::blocks::foreign_outcome;
+use crate::pins::dag::PinError;
+use crate::pins::pin_set::PinSet;
+use crate::read::read_error::ReadError;
+
+/// Changes of the mutable folders through one node. Each change is linearizable, and takes effect once.
+///
+/// While a value from [`Node::open_folders`] lives, no collection takes the blocks of a root that the value has seen, or
+/// blocks that are put. [`Node::folders`] saves the log entries of that protection.
+///
+/// # Examples
+/// ```
+/// use blockraft_files::BlockAccess;
+/// use blockraft_files::mfs::Change;
+/// use blockraft_node::Node;
+///
+/// async fn make_folder(node: &Node, blocks: &dyn BlockAccess) -> Result<(), Box<dyn std::error::Error>> {
+///     let folders = node.open_folders().await?;
+///     folders.change(blocks, &Change::MakeFolder { path: "/photos".parse()?, parents: false, naming: None }).await?;
+///     folders.close().await;
+///     Ok(())
+/// }
+/// ```
+#[derive(Debug)]
+pub struct Mfs {
+    pub(crate) node: Node,
+    pub(crate) keeping: Option<PinningImport<PinSet>>,
+    pub(crate) only_adds: bool,
+    pub(crate) shares_commits: bool,
+}
+
+/// Why the mutable folders weren't changed, or aren't known to be.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum NodeMfsError {
+    /// The change doesn't fit the folders, or blocks can't be read or put.
+    #[error(transparent)]
+    Change(#[from] MfsError),
+    /// The new root can't be kept: blocks of copied content are absent, for example.
+    #[error(transparent)]
+    Pin(#[from] PinError),
+    /// The root can't be read.
+    #[error("reading the MFS root")]
+    Read(#[from] ReadError),
+    /// A write isn't known to have happened.
+    #[error(transparent)]
+    Write(#[from] WriteError),
+    /// Other changes won every race.
+    #[error("the MFS change conflicted with concurrent changes {ATTEMPTS_MAX} times in a row; try again")]
+    Contended,
+}
+
+impl Mfs {
+    /// Refuses changes that replace, alter or remove an entry.
+    #[must_use]
+    pub const fn adding_only(mut self, only_adds: bool) -> Self {
+        self.only_adds = only_adds;
+        self
+    }
+
+    /// Lets concurrent small changes share one commit, which mostly is one log entry. The node then puts their blocks
+    /// itself, so leave this off for an access that has to see each put, as for a quota.
+    #[must_use]
+    pub const fn sharing_commits(mut self, shares_commits: bool) -> Self {
+        self.shares_commits = shares_commits;
+        self
+    }
+
+    /// The folders as of now, to read from or to [write](MfsDraft::write) a file for.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn draft<'a>(&self, blocks: &'a dyn BlockAccess) -> Result<MfsDraft<'a>, ReadError> {
+        Ok(MfsDraft::new(blocks, self.node.folders_root().await?).adding_only(self.only_adds))
+    }
+
+    /// Applies a change to the latest root. `blocks` has to be an access to this cluster.
+    ///
+    /// # Errors
+    /// See [`NodeMfsError`]. Only after [`WriteError::Unknown`], or if the future is dropped, may the change have happened.
+    pub async fn change(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), NodeMfsError> {
+        if self.try_small(blocks, MfsEdit::Change(Box::new(change.clone()))).await? {
+            return Ok(());
+        }
+        self.in_import(Box::pin(self.change_large(blocks, change))).await
+    }
+
+    /// Writes bytes into the latest version of a file. For a stream, see [`MfsDraft::write`].
+    ///
+    /// # Errors
+    /// As [`change`](Self::change).
+    pub async fn write(
+        &self,
+        blocks: &dyn BlockAccess,
+        path: MfsPath,
+        options: WriteOptions,
+        bytes: Bytes,
+    ) -> Result<(), NodeMfsError> {
+        if self.try_small(blocks, MfsEdit::Write(path.clone(), options, bytes.clone())).await? {
+            return Ok(());
+        }
+        let large = async {
+            let written = self.draft(blocks).await?.write(path, options, &*bytes).await?;
+            self.change_large(blocks, &Change::Write(written)).await
+        };
+        self.in_import(Box::pin(large)).await
+    }
+
+    /// Replaces the root by a stored folder, or by an empty one. No block of the present root is read, so the call also
+    /// works after a loss. Returns the new root.
+    ///
+    /// # Errors
+    /// As [`change`](Self::change).
+    pub async fn replace_root(&self, blocks: &dyn BlockAccess, root: Option<Cid>) -> Result<Cid, NodeMfsError> {
+        if self.only_adds {
+            return Err(MfsError::Protected(MfsPath::ROOT).into());
+        }
+        let replace = async {
+            let root = checked_root(blocks, root).await?;
+            self.move_root(blocks, RootSource::Root(&root), Some(&root)).await?;
+            Ok(root)
+        };
+        self.in_import(Box::pin(replace)).await
+    }
+
+    /// Ends the import. Dropping the value does so in the background.
+    pub async fn close(self) {
+        if let Some(keeping) = self.keeping {
+            keeping.end().await;
+        }
+    }
+
+    /// Returns false, without an effect, if the change needs an import.
+    async fn try_small(&self, blocks: &dyn BlockAccess, edit: MfsEdit) -> Result<bool, NodeMfsError> {
+        let may_free = match &edit {
+            MfsEdit::Change(change) => !matches!(**change, Change::MakeFolder { .. } | Change::Copy { force: false, .. }),
+            MfsEdit::Write(_, options, _) => options.truncate,
+        };
+        match submit(&self.node, edit, self.only_adds, (!self.shares_commits).then_some(blocks)).await {
+            JobOutcome::Done(releasing) => {
+                // A collection after a removal or a replacement should find the garbage.
+                if let Some(pin) = releasing.filter(|_| may_free) {
+                    let _left_to_the_leader = self.node.release_pin(pin, RELEASE_TIME_MAX).await;
+                }
+                Ok(true)
+            }
+            JobOutcome::Refused(error) => Err(error.into()),
+            JobOutcome::Halted(CommitFailure::Deferred) => Ok(false),
+            JobOutcome::Halted(CommitFailure::Read(error)) => Err(error.into()),
+            JobOutcome::Halted(CommitFailure::Put(error)) => Err(MfsError::Access(error).into()),
+            JobOutcome::Halted(CommitFailure::Write(error)) => Err(error.into()),
+        }
+    }
+
+    async fn in_import<T>(&self, work: BoxFuture<'_, Result<T, NodeMfsError>>) -> Result<T, NodeMfsError> {
+        if self.keeping.is_some() {
+            return work.await;
+        }
+        let import = self.node.open_folders().await?;
+        let done = work.await;
+        import.close().await;
+        done
+    }
+
+    fn change_large<'a>(
+        &'a self,
+        blocks: &'a dyn BlockAccess,
+        change: &'a Change,
+    ) -> BoxFuture<'a, Result<(), NodeMfsError>> {
+        Box::pin(async move {
+            let mut changed = self.publish(blocks, change).await;
+            let Change::Write(written) = change else { return changed };
+            for _ in 0..REWRITES_MAX {
+                if !matches!(changed, Err(NodeMfsError::Change(MfsError::Overtaken))) {
+                    break;
+                }
+                // Other changes go on meanwhile.
+                let again = self.draft(blocks).await?.rewrite(written).await?;
+                changed = self.publish(blocks, &Change::Write(again)).await;
+            }
+            changed
+        })
+    }
+
+    async fn publish(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), NodeMfsError> {
+        if !matches!(change, Change::Write(_)) {
+            // A trial meets lost and cold blocks while other changes go on. A write has read its path already.
+            self.draft(blocks).await?.apply(change).await?;
+        }
+        let large = change.content().filter(|it| it.kind == EntryKind::Folder || EARLY_PIN_BYTES < it.total_size);
+        self.move_root(blocks, RootSource::Change(change), large.map(|content| &content.cid)).await
+    }
+
+    /// The first pin of `large` content takes long, so it comes before the turn.
+    async fn move_root(
+        &self,
+        blocks: &dyn BlockAccess,
+        goal: RootSource<'_>,
+        large: Option<&Cid>,
+    ) -> Result<(), NodeMfsError> {
+        let mut spent = Vec::new();
+        if let Some(content) = large.filter(|content| content.multihash().is_some()) {
+            spent.extend(self.hold(content).await?);
+        }
+        let changed = self.change_in_turn(blocks, goal, &mut spent).await;
+        for pin in spent {
+            // The catalog spares the pin of the present root. The leader releases what a failure leaves.
+            let _left_to_the_leader = self.node.release_pin(pin, RELEASE_TIME_MAX).await;
+        }
+        changed
+    }
+
+    /// Adds the pins that the change has no more use for to `spent`.
+    async fn change_in_turn(
+        &self,
+        blocks: &dyn BlockAccess,
+        goal: RootSource<'_>,
+        spent: &mut Vec<PinId>,
+    ) -> Result<(), NodeMfsError> {
+        let mut turn = CommitPermit::take(&self.node).await?;
+        for _ in 0..ATTEMPTS_MAX {
+            let before = self.node.folders_root().await?;
+            let old = self.node.folders_pin(before.as_ref())?;
+            let root = match goal {
+                RootSource::Change(change) => self.store(blocks, before.clone(), change).await?,
+                RootSource::Root(root) => root.clone(),
+            };
+            let commit = MfsCommit::new(before.map(ReferenceTarget), ReferenceTarget(root), Vec::new());
+            let ((mut course, mut step), mut new) = (MfsCommitMachine::begin(commit, RootPinMode::PinFirst), None);
+            loop {
+                step = match step {
+                    MfsCommitStep::Confirm => course.confirmed(self.node.folders_root().await?.map(ReferenceTarget).as_ref()),
+                    MfsCommitStep::Pin(ReferenceTarget(root)) => {
+                        new = self.hold(&root).await?;
+                        course.pinned()
+                    }
+                    MfsCommitStep::Commit(command) => course.committed(self.node.request(None, command).await?.0),
+                    MfsCommitStep::Answer(CommitOutcome::Done { is_releasing }) => {
+                        spent.extend(old.filter(|_| is_releasing));
+                        return Ok(());
+                    }
+                    MfsCommitStep::Answer(CommitOutcome::Raced | CommitOutcome::Unpinned) => break,
+                    MfsCommitStep::Answer(CommitOutcome::Foreign) => return Err(foreign_outcome().into()),
+                };
+            }
+            spent.extend(new);
+            turn.queue().await?;
+        }
+        Err(NodeMfsError::Contended)
+    }
+
+    /// Puts the folders that a change makes of `before`, and returns their root.
+    async fn store(&self, blocks: &dyn BlockAccess, before: Option<Cid>, change: &Change) -> Result<Cid, NodeMfsError> {
+        let mut draft = MfsDraft::new(blocks, before).adding_only(self.only_adds);
+        draft.apply(change).await?;
+        let StoredDraft { root, blocks, .. } = draft.store().await?;
+        // The pin would find the missing links too, but only after a step in vain.
+        try_join_all(blocks.iter().filter_map(DagNodeId::of).map(|vertex| self.node.record_links(vertex))).await?;
+        Ok(root)
+    }
+
+    async fn hold(&self, root: &Cid) -> Result<Option<PinId>, NodeMfsError> {
+        let pinned = self.node.pin_set().add(root, &PinOptions::default().named(FOLDERS_PIN).exact_cid()).await?;
+        let reader = &self.node.shared.reader;
+        reader.come_up_to(Consistency::Confirmed { at_least: pinned.position }, reader.deadline()).await?;
+        Ok(self.node.folders_pin(Some(root))?)
+    }
+}
+
+/// Where the next root comes from.
+#[derive(Clone, Copy)]
+enum RootSource<'a> {
+    Change(&'a Change),
+    Root(&'a Cid),
+}
+
+/// How often a long write is repeated because others changed its file.
+const REWRITES_MAX: usize = 8;
+
+/// A folder, or a file with more bytes, is pinned before the change takes its turn.
+const EARLY_PIN_BYTES: u64 = 8 << 20;
+
+/// How long an answer waits until the blocks of the former root are given back.
+const RELEASE_TIME_MAX: Duration = Duration::from_secs(1);

@@ -1,0 +1,154 @@
+//! The links of a DAG, and the errors of pinning it.
+
+use core::time::Duration;
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::{MissingPart, LinkOutcome, MissingDagNode, PinId, DagNodeId};
+use blockraft_files::dag::links::LinksError;
+use blockraft_node_core::member::write_error::WriteError;
+use blockraft_types::Position;
+use thiserror::Error;
+
+use crate::read_response::Written;
+use crate::charge_error::QUOTA_ADVICE;
+use crate::gc::import::ImportError;
+use crate::read::read_error::ReadError;
+
+/// Why the links of a block were not recorded.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum LinkError {
+    /// The block is absent: put it first.
+    #[error("the block isn't here, so its links weren't recorded")]
+    Absent,
+    /// The block has links under [as many](blockraft_catalog::block_refs::CODECS_MAX) other codecs as allowed.
+    #[error("the block's links are known under too many other codecs")]
+    TooManyCodecs,
+    /// The write isn't known to have happened.
+    #[error(transparent)]
+    Write(#[from] WriteError),
+}
+
+/// Why a pin was not set, or not taken away.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum PinError {
+    /// Part of the graph is missing, so no block was pinned.
+    #[error("{} of the blocks to be pinned, or their links, are missing at {position}", missing.len())]
+    Incomplete {
+        /// The missing blocks and links, nearest to the root first, 1,000 at most. Empty if they came in the
+        /// meantime.
+        missing: Vec<MissingDagNode>,
+        /// The position as of which the parts are missing.
+        position: Position,
+    },
+    /// A block has more links than the catalog [records](blockraft_catalog::DagLinks::wide): pin parts of the DAG.
+    #[error("the DAG is too large for one pin; pin its parts")]
+    TooLarge,
+    /// A block has links and pins under [as many](blockraft_catalog::block_refs::CODECS_MAX) other codecs as allowed.
+    #[error(
+        "the block is known under too many other codecs: remove the pins that `blockraft pin ls CID` lists, delete the block, and put it again. For a block below the root, the node logs the CID as `codecs_full`"
+    )]
+    TooManyCodecs,
+    /// The links of a block can't be read.
+    #[error("reading the links of block {}", Cid::v1(vertex.codec, vertex.multihash))]
+    Links {
+        /// The block, and the codec of the link that leads there.
+        vertex: DagNodeId,
+        /// The reason.
+        #[source]
+        source: Box<LinksError>,
+    },
+    /// A pin with the same root, mode and name has other notes, and stays as it is.
+    #[error("the pin exists with other metadata: remove the pin first, or choose another name")]
+    OtherNotes,
+    /// The gradual pin doesn't exist, or is being released.
+    #[error("pin {pin} doesn't exist any more")]
+    Gone {
+        /// The pin.
+        pin: PinId,
+    },
+    /// The write isn't known to have happened.
+    #[error(transparent)]
+    Write(#[from] WriteError),
+    /// The pins, or the missing parts of the graph, couldn't be read.
+    #[error("reading the pins or the DAG")]
+    Read(#[from] ReadError),
+    /// The request concerns direct pins, and its options forbid that beside a recursive pin.
+    #[error("the root is pinned recursively")]
+    PinnedRecursively,
+    /// No pin was removed, since the successor has no complete recursive pin.
+    #[error("the new root would not be pinned, so no pin was removed")]
+    NoSuccessor,
+    /// A reference keeps the pin as one of its versions.
+    #[error(
+        "a reference keeps this version until newer versions displace it; find the reference with `blockraft ref ls`, \
+         and move it, or delete it with `blockraft ref rm`"
+    )]
+    Kept,
+    /// The name or the metadata is too long, or uses a reserved key.
+    #[error("{reason}")]
+    Options {
+        /// The broken limit.
+        reason: String,
+    },
+    /// The import around an upload wasn't opened.
+    #[error(transparent)]
+    Import(#[from] ImportError),
+    /// The pin's blocks, or one more pin, don't fit into the quota of the owner.
+    #[error("the owner's quota has no room for the pin: {QUOTA_ADVICE}")]
+    OverQuota,
+    /// The owner doesn't exist.
+    #[error("the owner doesn't exist: make it with `blockraft owner set`")]
+    OwnerAbsent,
+    /// The name is reserved, or would share the pin of an owner without that right.
+    #[error(
+        "the pin's name is reserved; an owner needs `blockraft owner set --share` for names that begin with public/"
+    )]
+    NotAllowed,
+}
+
+impl PinError {
+    /// Whether the graph can't be pinned, whatever is uploaded: a block is malformed, or exceeds a limit.
+    #[must_use]
+    pub const fn is_unfit(&self) -> bool {
+        matches!(self, Self::Links { .. } | Self::TooLarge | Self::TooManyCodecs)
+    }
+
+    /// The error of a request whose first command is committed. The leader may complete the pin later.
+    pub(crate) fn after_first_step(self) -> Self {
+        const BUCKET: &str = "the request was begun, and goes on once the bucket works: run `blockraft bucket status`";
+        match self {
+            Self::Read(ReadError::Bucket { .. }) | Self::Write(WriteError::Unknown { reason: BUCKET }) => {
+                WriteError::Unknown { reason: BUCKET }.into()
+            }
+            Self::Write(_) | Self::Read(_) => {
+                WriteError::Unknown { reason: "the request was begun, and its next step failed" }.into()
+            }
+            other => other,
+        }
+    }
+}
+
+/// The result of a [`Command::Link`](blockraft_catalog::Command::Link).
+pub(crate) fn linked(written: Written) -> Result<Written, LinkError> {
+    match LinkOutcome::try_from(written.outcome).map_err(WriteError::from)? {
+        LinkOutcome::Linked | LinkOutcome::AlreadyLinked => Ok(written),
+        LinkOutcome::Absent => Err(LinkError::Absent),
+        LinkOutcome::TooManyCodecs => Err(LinkError::TooManyCodecs),
+    }
+}
+
+/// The present blocks among `missing`, whose links aren't recorded.
+pub(crate) fn unread(missing: &[MissingDagNode]) -> Vec<DagNodeId> {
+    missing.iter().filter(|missing| missing.lack == MissingPart::Links).map(|missing| missing.vertex).collect()
+}
+
+/// Limit for the list of missing blocks and links.
+pub(crate) const MISSING_MAX: usize = 1_000;
+
+/// How long a request gives the blocks of a gradual pin back. The leader does the rest.
+pub(crate) const RELEASE_TIME_MAX: Duration = Duration::from_secs(2);
+
+#[cfg(test)]
+pub(crate) mod tests;

@@ -1,0 +1,154 @@
+//! Places, fills and cancels orders.
+
+use core::time::Duration;
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::{Label, MissingPart, PinId, PinRoot, RequestCommand};
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
+use futures::future::BoxFuture;
+use tokio::time::{sleep, timeout};
+
+use crate::pins::gradual_pins::PinProgress;
+use crate::pins::dag::PinError;
+use crate::pins::pin_request::{NAMELESS, PinRequest, PinRequestError, label};
+use crate::pins::pin_info::PinInfo;
+use crate::pins::pin_set::PinSet;
+use crate::read::read_error::ReadError;
+use crate::runtime;
+
+impl PinSet {
+    /// Opens the pin of an order, or finds the pin of the same order. No earlier replacement takes that pin away.
+    ///
+    /// The leader completes the pin a few seconds after its blocks have come, and [`fill`](Self::fill) at once.
+    ///
+    /// # Errors
+    /// See [`PinRequestError`].
+    pub async fn place(&self, order: PinRequest) -> Result<PinId, PinRequestError> {
+        let pins = self.clone();
+        // In a task, so that the pin gets its fetch also if the caller leaves.
+        let opening = runtime::spawn(async move {
+            let id = pins.open_order(&order, None).await?;
+            pins.fetch_missing(&order, id).await.map(|_| id)
+        });
+        opening.await.map_err(|_| WriteError::Stopping)?
+    }
+
+    /// Works on a pin until the pin is complete, also across a change of leader.
+    ///
+    /// # Errors
+    /// See [`PinError`]. The pin keeps what it holds.
+    pub async fn fill(&self, pin: PinId) -> Result<(), PinError> {
+        loop {
+            match self.node.advance_pin(pin, STRETCH).await {
+                Ok(PinProgress::GoesOn { .. }) => {}
+                Err(PinError::Write(WriteError::NotProposed { .. } | WriteError::Unknown { .. })) => {
+                    sleep(STRETCH).await;
+                }
+                ended => return ended.map(drop),
+            }
+        }
+    }
+
+    /// Removes the pin with this id, if it exists. The blocks of a large graph become collectable a while later.
+    /// A version that a reference keeps stays.
+    ///
+    /// # Errors
+    /// See [`WriteError`]. The call may be repeated after any error.
+    pub async fn cancel(&self, pin: PinId) -> Result<(), WriteError> {
+        if self.owner.is_none() {
+            return self.node.release_pin(pin, 2 * STRETCH).await.map(drop);
+        }
+        let (_, position) = self.request(None, RequestCommand::ReleasePin(pin)).await?;
+        self.node.give_back(vec![pin], position).await;
+        Ok(())
+    }
+
+    /// Why a pin can never be complete, if a short look at the next few blocks of the pin finds a malformed block.
+    pub async fn defect(&self, pin: PinId) -> Option<PinError> {
+        let look = async {
+            let missing = self.node.missing_for_pin(pin, None, LOOKS_MAX, Consistency::Local).await.ok()?.value.items;
+            for missing in missing.into_iter().filter(|missing| missing.lack == MissingPart::Links) {
+                let _place = self.node.shared.link_reads.acquire().await.ok()?;
+                if let Err(error) = self.node.shared.reader.links_in_block(missing.vertex).await {
+                    return Some(error).filter(PinError::is_unfit);
+                }
+            }
+            None
+        };
+        timeout(STRETCH, look).await.ok()?
+    }
+
+    pub(crate) fn open_order<'a>(
+        &'a self,
+        order: &'a PinRequest,
+        replaces: Option<PinId>,
+    ) -> BoxFuture<'a, Result<PinId, PinRequestError>> {
+        Box::pin(async move {
+            let mut known = self.of(&order.cid).await?;
+            known.retain(|pin| self.owns(pin));
+            let name = stored_name(order, &known)?;
+            // An order that reaches the catalog cancels the claims on its pin, so a refusal comes before.
+            let mut alike =
+                known.iter().filter(|pin| pin.name == name && pin.root.matches(&PinRoot::for_cid(&order.cid)));
+            if !alike.clone().any(|pin| order.repeats(pin))
+                && let Some(pin) = alike.find_map(PinInfo::order_id)
+            {
+                return Err(PinRequestError::OtherMeta(pin));
+            }
+            let root = self.prepare_root(&order.cid).await?;
+            let timed = Self { time: Some(order.milliseconds), ..self.clone() };
+            let opened = timed.open_exact(root, name, order.notes(replaces)?).await.map_err(|error| match error {
+                PinError::Write(error) => PinRequestError::Write(error),
+                error => error.into(),
+            })?;
+            // A collection may have taken the stand-in of an identity CID before the pin was open.
+            self.prepare_root(&order.cid).await?;
+            if opened.existed
+                && self.get(opened.pin, Consistency::Linearizable).await?.is_some_and(|pin| !order.repeats(&pin))
+            {
+                return Err(PinRequestError::OtherMeta(opened.pin));
+            }
+            Ok(opened.pin)
+        })
+    }
+
+    /// Records the fetch of an order, unless the pin is complete in a moment. Returns whether there is a fetch.
+    pub(crate) async fn fetch_missing(&self, order: &PinRequest, pin: PinId) -> Result<bool, PinRequestError> {
+        let Some(request) = &order.fetch else { return Ok(false) };
+        if self.get(pin, Consistency::Linearizable).await?.is_some_and(|pin| pin.is_complete) {
+            return Ok(false);
+        }
+        // A step without the root would only make the pin look failed until the fetch is recorded.
+        if self.has_root(&order.cid).await?
+            && let Ok(Ok(PinProgress::Complete { .. })) = timeout(2 * MOMENT, self.node.advance_pin(pin, MOMENT)).await
+        {
+            return Ok(false);
+        }
+        self.fetch(pin, request.clone()).await?;
+        Ok(true)
+    }
+
+    /// Whether the block of a root is in the catalog, or inside of the CID.
+    pub(crate) async fn has_root(&self, root: &Cid) -> Result<bool, ReadError> {
+        let Some(name) = root.multihash() else { return Ok(true) };
+        Ok(self.node.catalog_row(*name, Consistency::default()).await?.is_some())
+    }
+}
+
+/// The name in the catalog. The pin without a name there is the operator's, unless an order has opened that pin.
+fn stored_name(order: &PinRequest, known: &[PinInfo]) -> Result<Label, PinRequestError> {
+    let is_ordered = known.iter().any(|pin| pin.name.as_str().is_empty() && pin.ordered_at().is_some());
+    if is_ordered || !order.name.as_str().is_empty() { Ok(order.name.clone()) } else { label(NAMELESS) }
+}
+
+/// How long an order looks for its blocks in the cluster. Kubo dials the delegates only after the answer.
+const MOMENT: Duration = Duration::from_millis(250);
+
+const STRETCH: Duration = Duration::from_secs(1);
+
+/// The blocks that are read in search of a defect.
+const LOOKS_MAX: usize = 4;
+
+#[cfg(test)]
+pub(crate) mod tests;

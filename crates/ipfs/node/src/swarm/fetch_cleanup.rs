@@ -1,0 +1,57 @@
+//! Ends the fetches that no member runs, and removes old notes. Every leader does so, also one without a swarm: fetching may
+//! have been turned off, or a backup restored.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use blockraft_catalog::Label;
+use blockraft_node_core::member::consistency::Consistency;
+
+use crate::node::Node;
+use crate::swarm::fetch_records::{JOBS, NOTES, FetchNotes, PAGE, pin_of};
+use crate::swarm::stalled_fetches::StalledFetchDetector;
+
+/// The place of a leader in the records of fetches.
+pub(crate) struct FetchCleaner {
+    silence: StalledFetchDetector,
+    after: Option<Label>,
+}
+
+impl FetchCleaner {
+    pub(crate) const fn new() -> Self {
+        Self { silence: StalledFetchDetector::of(SILENCE), after: None }
+    }
+
+    /// Looks at a page of jobs and a page of notes. Returns whether any records may be left.
+    pub(crate) async fn tidy(&mut self, node: &Node) -> bool {
+        for (pin, job) in self.silence.look(node).await {
+            job.fail(node, pin, "no member fetches: set swarm_fetch = true in blockraft.toml", &[]).await;
+        }
+        sweep_notes(node, &mut self.after).await;
+        for prefix in [JOBS, NOTES] {
+            let first = node.references(prefix.to_owned(), None, 1, Consistency::Local).await;
+            if !first.is_ok_and(|page| page.value.references.is_empty()) {
+                return true;
+            }
+        }
+        false
+    }
+}
+
+/// Removes the notes of failed fetches whose pins were completed or removed since.
+async fn sweep_notes(node: &Node, after: &mut Option<Label>) {
+    let Ok(page) = node.references(NOTES.to_owned(), after.take(), PAGE, Consistency::Local).await else { return };
+    *after = page.value.next;
+    for pin in page.value.references.iter().filter_map(|(name, _)| pin_of(name, NOTES)).collect::<BTreeSet<_>>() {
+        // A pin is older than its notes, and never becomes incomplete again.
+        let found = node.pin_set().get(pin, Consistency::Local).await;
+        if found.is_ok_and(|found| found.is_none_or(|found| found.is_complete))
+            && let Ok(notes) = FetchNotes::read(node, pin, Consistency::Local).await
+        {
+            let _next_sweep_follows = notes.clear(node).await;
+        }
+    }
+}
+
+/// Long after a member that fetches would have taken the job over, and longer than a restart.
+const SILENCE: Duration = Duration::from_secs(30);

@@ -1,0 +1,253 @@
+//! Orders to fetch the blocks of a pin, and their state.
+
+use core::pin::pin;
+use core::time::Duration;
+
+use blockraft_blocks::Cid;
+use blockraft_catalog::PinId;
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::write_error::WriteError;
+use blockraft_protocol::client::PinOptions;
+use blockraft_types::NodeId;
+use thiserror::Error;
+use tokio::time::timeout;
+
+use crate::node::Node;
+use crate::pins::dag::PinError;
+use crate::pins::options::new_pin;
+use crate::pins::pin_set::PinSet;
+use crate::pins::references::ReferenceError;
+use crate::read::read_error::ReadError;
+use crate::runtime;
+use crate::swarm::fetch_records::{UnfinishedFetch, FetchNotes, ORIGIN_BYTES_MAX, ORIGINS_MAX, TextNoteKind};
+use crate::token::{Token, TokenName, TokenUsage};
+
+/// Where a fetch looks first, and who pays.
+#[derive(Clone, Debug, Default)]
+pub struct FetchRequest {
+    origins: Vec<String>,
+    surplus: Vec<String>,
+    payer: Option<(String, TokenUsage)>,
+}
+
+/// The state of a pin's fetch.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FetchState {
+    /// The member that fetches; `None` after a failure.
+    pub node: Option<NodeId>,
+    /// Why the fetch failed. A new order begins it again.
+    pub failure: Option<String>,
+    /// Who was asked for a missing block, each with the answer. Empty unless the fetch is stuck or has failed.
+    pub asked: Vec<String>,
+}
+
+/// Why blocks aren't fetched.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum FetchError {
+    /// This node doesn't fetch.
+    #[error("this node fetches no blocks from the IPFS network: set swarm_fetch = true in its blockraft.toml")]
+    Off,
+    /// An origin is wrong.
+    #[error("{reason}")]
+    Origin {
+        /// The origin and its fault.
+        reason: String,
+    },
+    /// The fetch has ended without all blocks. The incomplete pin stays.
+    #[error("{reason}")]
+    Failed {
+        /// The reason, and who was asked.
+        reason: String,
+    },
+    /// The wait has ended, and the fetch hasn't.
+    #[error("the node is stopping; the fetch goes on at another member, or after the restart")]
+    Stopping,
+    /// The pin or the order failed.
+    #[error(transparent)]
+    Pin(#[from] PinError),
+}
+
+impl FetchRequest {
+    /// Adds origins: multiaddresses with peer ids, of which a fetch keeps 20. The rest is [surplus](Self::surplus_origins).
+    ///
+    /// # Errors
+    /// The node doesn't fetch, or an origin is wrong.
+    pub fn with_origins(mut self, node: &Node, origins: &[String]) -> Result<Self, FetchError> {
+        let swarm = node.swarm().filter(|_| node.fetches()).ok_or(FetchError::Off)?;
+        for origin in origins {
+            let usable = swarm.usable_origin(origin).map_err(|error| FetchError::Origin { reason: error.message })?;
+            if ORIGIN_BYTES_MAX < usable.len() {
+                return Err(FetchError::Origin { reason: format!("an origin has at most {ORIGIN_BYTES_MAX} bytes") });
+            }
+            if !self.origins.contains(&usable) && !self.surplus.contains(&usable) {
+                let list = if self.origins.len() < ORIGINS_MAX { &mut self.origins } else { &mut self.surplus };
+                list.push(usable);
+            }
+        }
+        Ok(self)
+    }
+
+    /// The origins beyond the limit of a fetch, in [usable](crate::swarm::Swarm::usable_origin) form.
+    #[must_use]
+    pub fn surplus_origins(&self) -> &[String] {
+        &self.surplus
+    }
+
+    /// Charges the fetched blocks to a token, if the token has a quota. The owner of a pin always pays instead.
+    #[must_use]
+    pub fn paid_by(mut self, name: &TokenName, token: &Token) -> Self {
+        self.payer = token.quota.map(|_| (name.to_string(), token.usage(0)));
+        self
+    }
+}
+
+impl FetchState {
+    /// The failure and who was asked, as one sentence; `None` while blocks arrive.
+    #[must_use]
+    pub fn details(&self) -> Option<String> {
+        let asked = (!self.asked.is_empty()).then(|| format!("asked {}", self.asked.join("; ")));
+        let parts: Vec<String> = self.failure.clone().into_iter().chain(asked).collect();
+        (!parts.is_empty()).then(|| parts.join("; "))
+    }
+}
+
+impl PinSet {
+    /// Opens or finds a pin that waits for its blocks, and has this node [fetch](Self::fetch) them.
+    ///
+    /// Call [`add`](Self::add) first: that call checks the metadata of an existing pin, and needs no fetch for present blocks.
+    ///
+    /// The order outlasts a dropped future: a disconnect leaves no pin without a fetch.
+    ///
+    /// # Errors
+    /// See [`FetchError`]. The call may be repeated after any error.
+    pub async fn order_fetch(
+        &self,
+        root: &Cid,
+        options: &PinOptions,
+        request: FetchRequest,
+    ) -> Result<PinId, FetchError> {
+        if !self.node.fetches() {
+            return Err(FetchError::Off);
+        }
+        let (pins, root, options) = (self.clone(), root.clone(), options.clone());
+        let ordering = runtime::spawn(async move {
+            let root = pins.prepare_root(&root).await.map_err(PinError::from)?;
+            let new = new_pin(root, &options)?;
+            // A fetch gets only the blocks that the catalog lacks, so it would end without the lost ones.
+            pins.node.check_none_lost(new.root, new.mode).await?;
+            let pin = pins.open_waiting(new).await?.pin;
+            pins.fetch(pin, request).await.map(|()| pin)
+        });
+        ordering.await.map_err(|_| PinError::from(UNRECORDED))?
+    }
+
+    /// Has this node fetch the missing blocks of an [order](Self::order). Another member goes on if this one dies.
+    ///
+    /// A fetch that is under way moves to this node, since the client may dial only this one. The fetch gets the origins and
+    /// its whole time again, and keeps its payer.
+    ///
+    /// # Errors
+    /// See [`FetchError`]. The call may be repeated after any error.
+    pub async fn fetch(&self, pin: PinId, request: FetchRequest) -> Result<(), FetchError> {
+        let node = &self.node;
+        if !node.fetches() {
+            return Err(FetchError::Off);
+        }
+        let notes = FetchNotes::read(node, pin, Consistency::Linearizable).await.map_err(PinError::from)?;
+        notes.add_origins(node, &request.origins).await.map_err(unwritten)?;
+        // The earlier answers may concern other origins.
+        notes.set_lines(node, TextNoteKind::Asked, &[]).await.map_err(unwritten)?;
+        take_job(node, pin, request.payer).await?;
+        let mut ordered = node.shared.swarm.ordered.lock();
+        if ordered.len() < ORDERED_MAX {
+            ordered.insert(pin);
+        }
+        node.shared.swarm.has_orders.notify_one();
+        Ok(())
+    }
+
+    /// The state of a pin's fetch; `None` if none was ordered, and after the pin's completion.
+    ///
+    /// Read the pin afterwards, since its fetch may end at any moment.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn fetch_state(&self, pin: PinId, consistency: Consistency) -> Result<Option<FetchState>, ReadError> {
+        let job = UnfinishedFetch::read(&self.node, pin, consistency).await?;
+        // The replica is at least as new as at the first read.
+        let notes = FetchNotes::read(&self.node, pin, Consistency::Local).await?;
+        let failure = Some(notes.lines(TextNoteKind::Failure).concat()).filter(|reason| job.is_none() && !reason.is_empty());
+        let state = FetchState { node: job.map(|job| job.node), failure, asked: notes.lines(TextNoteKind::Asked) };
+        Ok((state.node.is_some() || state.failure.is_some()).then_some(state))
+    }
+
+    /// Waits until a pin is complete, or its fetch has failed. The wait outlasts changes of the leader.
+    ///
+    /// # Errors
+    /// [`FetchError::Failed`]; [`PinError::Gone`] if somebody removes the pin; [`FetchError::Stopping`].
+    pub async fn until_fetched(&self, id: PinId) -> Result<(), FetchError> {
+        tokio::select! {
+            biased;
+            () = self.node.shared.writer.closed() => Err(FetchError::Stopping),
+            fetched = self.watch_fetch(id) => fetched,
+        }
+    }
+
+    async fn watch_fetch(&self, id: PinId) -> Result<(), FetchError> {
+        loop {
+            let mut ended = pin!(self.node.shared.swarm.ended.notified());
+            ended.as_mut().enable();
+            let look = async {
+                let state = self.fetch_state(id, Consistency::default()).await?;
+                Ok::<_, ReadError>((state, self.get(id, Consistency::Local).await?))
+            };
+            match look.await {
+                Ok((_, None)) => return Err(PinError::Gone { pin: id }.into()),
+                Ok((_, Some(pin))) if pin.is_complete => return Ok(()),
+                Ok((Some(FetchState { node: Some(_), .. }), _)) | Err(ReadError::NotConfirmed { .. }) => {}
+                Ok((state, _)) => {
+                    let reason = state.and_then(|state| state.details());
+                    return Err(FetchError::Failed {
+                        reason: reason.unwrap_or_else(|| "nobody fetches the pin".into()),
+                    });
+                }
+                Err(error) => return Err(PinError::from(error).into()),
+            }
+            let _time_to_look = timeout(LOOK_PAUSE, ended).await;
+        }
+    }
+}
+
+async fn take_job(node: &Node, pin: PinId, payer: Option<(String, TokenUsage)>) -> Result<(), PinError> {
+    let (me, mut known) = (node.shared.identity.node, None::<UnfinishedFetch>);
+    for _ in 0..ATTEMPTS_MAX {
+        let job = match known.clone() {
+            Some(job) => UnfinishedFetch { node: me, repeats: job.repeats.wrapping_add(1), ..job },
+            None => UnfinishedFetch { node: me, payer: payer.clone(), repeats: 0 },
+        };
+        match UnfinishedFetch::change(node, pin, known.as_ref(), Some(&job)).await {
+            Err(ReferenceError::Differs { .. }) => known = UnfinishedFetch::read(node, pin, Consistency::Linearizable).await?,
+            changed => return changed.map_err(unwritten),
+        }
+    }
+    // Other orders have just renewed the job.
+    Ok(())
+}
+
+fn unwritten(error: ReferenceError) -> PinError {
+    match error {
+        ReferenceError::Write(error) => error.into(),
+        _ => UNRECORDED.into(),
+    }
+}
+
+const UNRECORDED: WriteError = WriteError::Unknown { reason: "the fetch wasn't recorded" };
+
+const ATTEMPTS_MAX: usize = 8;
+
+const ORDERED_MAX: usize = 1_024;
+
+/// How often a wait looks at a fetch of another member.
+const LOOK_PAUSE: Duration = Duration::from_millis(250);

@@ -1,0 +1,141 @@
+//! The node's connection to the cluster's bucket, and its settings.
+
+use core::fmt::Debug;
+use core::sync::atomic::{AtomicBool, Ordering};
+use core::time::Duration;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_catalog::tiering::{PackRecord, BucketTier};
+use blockraft_node_core::tiering::{ColdError, ColdPolicy, BucketPrefix, TieringState};
+use blockraft_objects::{ErrorKind, ObjectError, ObjectStore};
+use blockraft_protocol::client::BucketTraffic;
+use blockraft_types::ClusterId;
+use parking_lot::Mutex;
+use tokio::sync::{Semaphore, watch};
+use tokio::time::{Instant, timeout};
+
+use crate::tiering::counting_store::CountingStore;
+use crate::runtime;
+
+/// Turns the address of a bucket into an object store, with this node's keys.
+#[async_trait]
+pub trait BucketOpener: Debug + Send + Sync + 'static {
+    /// Opens the store. The node calls this method again after each failed request, so renewed keys take effect.
+    ///
+    /// The store's requests run on the node's runtime, and must not block it.
+    async fn open(&self, address: &str) -> Result<Arc<dyn ObjectStore>, ObjectError>;
+}
+
+#[derive(Debug)]
+pub(crate) struct Bucket {
+    cluster: ClusterId,
+    opener: watch::Sender<Option<Arc<dyn BucketOpener>>>,
+    pub(crate) policy: Mutex<ColdPolicy>,
+    pub(crate) gauge: Arc<TieringState>,
+    pub(crate) traffic: Arc<Mutex<BucketTraffic>>,
+    /// Places for the repairs that failed cold reads begin.
+    pub(crate) repairs: Arc<Semaphore>,
+    /// When an adoption last called the old cluster. Locked while it waits for a response.
+    pub(crate) called_at: tokio::sync::Mutex<Option<Instant>>,
+    opened: Mutex<Option<OpenedBucket>>,
+    /// Held while the folder is opened: concurrent callers share the result.
+    opening: tokio::sync::Mutex<()>,
+}
+
+#[derive(Debug)]
+struct OpenedBucket {
+    tier: u64,
+    folder: Result<BucketPrefix, ColdError>,
+    at: Instant,
+    has_failed: Arc<AtomicBool>,
+}
+
+impl Bucket {
+    pub(crate) fn new(cluster: ClusterId) -> Self {
+        Self {
+            cluster,
+            opener: watch::Sender::new(None),
+            policy: Mutex::default(),
+            gauge: Arc::default(),
+            traffic: Arc::default(),
+            repairs: Arc::new(Semaphore::new(REPAIRS_MAX)),
+            called_at: tokio::sync::Mutex::default(),
+            opened: Mutex::default(),
+            opening: tokio::sync::Mutex::default(),
+        }
+    }
+
+    pub(crate) fn set_opener(&self, opener: Arc<dyn BucketOpener>) {
+        self.opener.send_replace(Some(opener));
+        *self.opened.lock() = None;
+    }
+
+    /// Gives the node's owner a moment after the start to set the opener.
+    pub(crate) async fn await_opener(&self) {
+        drop(timeout(OPENER_PATIENCE, runtime::ordered(self.opener.subscribe().wait_for(Option::is_some))).await);
+    }
+
+    /// The cluster's folder. After a failure, the bucket is opened anew.
+    pub(crate) async fn folder(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError> {
+        if let Some(known) = self.known(tier.id) {
+            return known;
+        }
+        let _turn = self.opening.lock().await;
+        if let Some(known) = self.known(tier.id) {
+            return known;
+        }
+        let has_failed = Arc::<AtomicBool>::default();
+        let folder = match self.unchecked(tier, Arc::clone(&has_failed)).await {
+            Ok(folder) => folder.check_marker().await.map(|()| folder),
+            Err(error) => Err(error.into()),
+        };
+        *self.opened.lock() = Some(OpenedBucket { tier: tier.id, folder: folder.clone(), at: Instant::now(), has_failed });
+        folder
+    }
+
+    /// Marks the folder of an attachment, whose `live` packs tell the right server from a wrong one.
+    pub(crate) async fn mark_folder(&self, tier: &BucketTier, live: &[PackRecord]) -> Result<BucketPrefix, ColdError> {
+        let folder = self.unchecked(tier, Arc::default()).await?;
+        folder.mend_marker(live).await.map(|()| folder)
+    }
+
+    pub(crate) fn folder_name(&self, tier: &BucketTier) -> String {
+        BucketPrefix::name_of(self.cluster, tier)
+    }
+
+    pub(crate) async fn unchecked(&self, tier: &BucketTier, has_failed: Arc<AtomicBool>) -> Result<BucketPrefix, ObjectError> {
+        Ok(BucketPrefix::new(self.store(tier.address.as_str(), has_failed).await?, self.folder_name(tier), tier.holder()))
+    }
+
+    /// Why the bucket couldn't be opened the last time.
+    pub(crate) fn failure(&self) -> Option<ColdError> {
+        self.opened.lock().as_ref()?.folder.clone().err()
+    }
+
+    /// See [`TieringState::is_crowded`].
+    pub(crate) fn is_crowded(&self) -> bool {
+        self.gauge.is_crowded(&self.policy.lock())
+    }
+
+    fn known(&self, tier: u64) -> Option<Result<BucketPrefix, ColdError>> {
+        let (pause, opened) = (self.policy.lock().beat * REOPEN_BEATS, self.opened.lock());
+        let OpenedBucket { folder, at, has_failed, .. } = opened.as_ref().filter(|opened| opened.tier == tier)?;
+        let works = folder.is_ok() && !has_failed.load(Ordering::Relaxed);
+        (works || at.elapsed() < pause).then(|| folder.clone())
+    }
+
+    async fn store(&self, address: &str, has_failed: Arc<AtomicBool>) -> Result<Arc<dyn ObjectStore>, ObjectError> {
+        let unable = || ObjectError::new(ErrorKind::Refused, "this node opens no buckets: call `set_bucket_opener`");
+        let opener = self.opener.borrow().clone().ok_or_else(unable)?;
+        Ok(Arc::new(CountingStore { store: opener.open(address).await?, traffic: Arc::clone(&self.traffic), has_failed }))
+    }
+}
+
+/// The least beats between two attempts to open the bucket.
+const REOPEN_BEATS: u32 = 5;
+
+/// A quarter of the data plane's places, by default.
+const REPAIRS_MAX: usize = 64;
+
+const OPENER_PATIENCE: Duration = Duration::from_secs(5);

@@ -1,0 +1,293 @@
+//! The blocks that are on their way from packs, or have just arrived.
+//!
+//! Only blocks that somebody has named are fetched. Neighbours that are named at about the same time share a request,
+//! and a request ends when nobody holds a [`CacheClaim`] on its blocks.
+
+use core::fmt;
+use core::ops::Range;
+use core::pin::pin;
+use core::time::Duration;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Weak};
+
+use blockraft_catalog::tiering::{PackRecord, CommandPosition};
+use blockraft_node_core::tiering::{ColdError, BucketPrefix};
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::{Shared, join_all};
+use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::runtime;
+
+pub(crate) struct BucketReadCache {
+    state: Mutex<CacheState>,
+    /// The KiB that requests may have under way.
+    room: Semaphore,
+    /// The KiB that all read-ahead may hold.
+    ahead: Arc<Semaphore>,
+}
+
+/// Keeps the request for a block going, and then its bytes in memory.
+pub(crate) type CacheClaim = Arc<FetchedBytes>;
+
+/// The bytes, and whether they came with the request of another block.
+type FetchedBytes = Shared<oneshot::Receiver<Result<(Option<Bytes>, bool), ColdError>>>;
+
+#[derive(Default)]
+struct CacheState {
+    /// By pack and offset. The stamp of a pack is never used again, also after a detachment.
+    claims: BTreeMap<(CommandPosition, u64), Weak<FetchedBytes>>,
+    /// The length of `claims` after the last removal of ended ones.
+    swept: usize,
+    /// Awaited blocks without a request yet.
+    gathered: Vec<RangeRequest>,
+    /// The last blocks that were read, with their cost in bytes. They bridge the time until the local copy.
+    recent: VecDeque<(CacheClaim, u64)>,
+    recent_bytes: u64,
+    /// When bytes last arrived.
+    moved_at: Option<Instant>,
+    /// When a request was last found slow.
+    slow_at: Option<Instant>,
+    /// The bytes of all the node's reads from the bucket when it fell silent.
+    silent_at: Option<u64>,
+    /// A request to a silent bucket that outlives its reader. Its answer ends the silence.
+    probe: Option<CacheClaim>,
+}
+
+struct RangeRequest {
+    folder: BucketPrefix,
+    pack: PackRecord,
+    range: Range<u64>,
+    answer: oneshot::Sender<Result<(Option<Bytes>, bool), ColdError>>,
+}
+
+impl Default for BucketReadCache {
+    fn default() -> Self {
+        let (room, ahead) = (Semaphore::new(UNDER_WAY_KIB_MAX as usize), Arc::new(Semaphore::new(AHEAD_KIB_MAX)));
+        Self { state: Mutex::default(), room, ahead }
+    }
+}
+
+impl BucketReadCache {
+    /// The bytes of a block, or `None` if the pack is missing or too short; and whether no request began for them.
+    pub(crate) async fn read(
+        self: &Arc<Self>,
+        folder: &BucketPrefix,
+        pack: &PackRecord,
+        range: Range<u64>,
+    ) -> Result<(Option<Bytes>, bool), ColdError> {
+        let cost = (range.end - range.start).max(RECENT_COST_MIN);
+        let (claim, is_known) = {
+            let mut state = self.state.lock();
+            let (claim, wanted) = state.claim(folder, pack, range);
+            let is_known = wanted.is_none();
+            if !is_known && state.gathered.is_empty() {
+                runtime::spawn(Arc::clone(self).gather());
+            }
+            state.gathered.extend(wanted);
+            if state.silent_at.is_some() && state.probe.as_ref().is_none_or(|probe| outcome(probe).is_some()) {
+                state.probe = Some(Arc::clone(&claim));
+            }
+            (claim, is_known)
+        };
+        let stopping = |_| ColdError::Local("the node is stopping".into());
+        let (bytes, is_shared) = FetchedBytes::clone(&claim).await.map_err(stopping)??;
+        self.state.lock().remember(claim, cost);
+        Ok((bytes, is_known || is_shared))
+    }
+
+    /// Forgets a block, and reads it by itself.
+    pub(crate) async fn read_anew(
+        &self,
+        folder: &BucketPrefix,
+        pack: &PackRecord,
+        range: Range<u64>,
+    ) -> Result<Option<Bytes>, ColdError> {
+        self.state.lock().claims.remove(&(pack.id, range.start));
+        self.get(folder, pack, range).await
+    }
+
+    /// Fetches blocks that a reader will await soon, unless they would hold up blocks that are awaited now.
+    pub(crate) fn read_ahead(
+        self: &Arc<Self>,
+        folder: &BucketPrefix,
+        blocks: Vec<(PackRecord, Range<u64>)>,
+    ) -> Option<(Vec<CacheClaim>, OwnedSemaphorePermit)> {
+        let mut state = self.state.lock();
+        let is_slow = state.slow_at.is_some_and(|at| at.elapsed() < SLOW_FOR);
+        if is_slow || (self.room.available_permits() as u64) < UNDER_WAY_KIB_MAX / 2 {
+            return None;
+        }
+        let kib: u64 = blocks.iter().map(|(_, range)| ((range.end - range.start) >> 10).max(1)).sum();
+        let room = Arc::clone(&self.ahead).try_acquire_many_owned(kib.try_into().ok()?).ok()?;
+        let (claims, wanted): (_, Vec<_>) =
+            blocks.into_iter().map(|(pack, range)| state.claim(folder, &pack, range)).unzip();
+        drop(state);
+        self.request(wanted.into_iter().flatten().collect());
+        Some((claims, room))
+    }
+
+    /// The result of `work`; `None` at `end`, unless blocks arrive. Then the wait ends `patience` after their last bytes.
+    ///
+    /// The bytes of all readers count, since a read may wait for its turn. The object store ends a single stalled request.
+    pub(crate) async fn while_moving<T>(
+        &self,
+        mut end: Instant,
+        patience: Duration,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        let (mut work, begun) = (pin!(work), Instant::now());
+        loop {
+            if let Ok(done) = timeout_at(end, &mut work).await {
+                return Some(done);
+            }
+            end = self.state.lock().moved_at.filter(|at| begun < *at && end < *at + patience)? + patience;
+        }
+    }
+
+    /// Notes that a read timed out, after the node had read `read_bytes` from the bucket.
+    pub(crate) fn note_silence(&self, read_bytes: u64) {
+        self.state.lock().silent_at = Some(read_bytes);
+    }
+
+    /// Whether the bucket has sent nothing since a [timeout](Self::note_silence).
+    pub(crate) fn is_silent(&self, read_bytes: u64) -> bool {
+        let mut state = self.state.lock();
+        if state.silent_at != Some(read_bytes) {
+            (state.silent_at, state.probe) = (None, None);
+        }
+        state.silent_at.is_some()
+    }
+
+    /// Waits a moment for further blocks: those of one batch come one by one, each after a look at the disk.
+    async fn gather(self: Arc<Self>) {
+        for _ in 0..GATHER_PAUSES_MAX {
+            let count = self.state.lock().gathered.len();
+            sleep(GATHER_PAUSE).await;
+            if count == self.state.lock().gathered.len() {
+                break;
+            }
+        }
+        let wanted = core::mem::take(&mut self.state.lock().gathered);
+        self.request(wanted);
+    }
+
+    /// Begins a request for each run of neighbours. The gaps in a run add at most an eighth to its blocks and their heads.
+    fn request(self: &Arc<Self>, mut wanted: Vec<RangeRequest>) {
+        wanted.sort_by_key(|block| (block.pack.id, block.range.start));
+        let allowance = |block: &RangeRequest| (block.range.end - block.range.start) * 9 / 8 + HEAD_BYTES_MAX;
+        let mut wanted = wanted.into_iter().peekable();
+        while let Some(first) = wanted.next() {
+            let (pack, start, mut allowed) = (first.pack.id, first.range.start, allowance(&first));
+            let mut run = vec![first];
+            while let Some(next) = wanted.next_if(|next| {
+                next.pack.id == pack && next.range.end - start <= (allowed + allowance(next)).min(REQUEST_BYTES_MAX)
+            }) {
+                allowed += allowance(&next);
+                run.push(next);
+            }
+            runtime::spawn(Arc::clone(self).fetch(run));
+        }
+    }
+
+    async fn fetch(self: Arc<Self>, mut run: Vec<RangeRequest>) {
+        let Some((first, last)) = run.first().zip(run.last()) else { return };
+        let (folder, pack, start, end) = (first.folder.clone(), first.pack, first.range.start, last.range.end);
+        let read = tokio::select! {
+            biased;
+            _ = join_all(run.iter_mut().map(|block| block.answer.closed())) => return,
+            read = self.get(&folder, &pack, start..end) => read,
+        };
+        for RangeRequest { range, answer, .. } in run {
+            let part = (range.start - start) as usize..(range.end - start) as usize;
+            // A copy, so that a block doesn't keep its neighbours in memory.
+            let copy = |bytes: Bytes| bytes.get(part).map(Bytes::copy_from_slice);
+            drop(answer.send(read.clone().map(|bytes| (bytes.and_then(copy), start < range.start))));
+        }
+    }
+
+    async fn get(&self, folder: &BucketPrefix, pack: &PackRecord, range: Range<u64>) -> Result<Option<Bytes>, ColdError> {
+        let (begun, kib) =
+            (Instant::now(), ((range.end - range.start) >> 10).clamp(REQUEST_KIB_MIN, UNDER_WAY_KIB_MAX));
+        let _room = self.room.acquire_many(kib as u32).await;
+        let progress = |_: usize| {
+            let (mut state, now) = (self.state.lock(), Instant::now());
+            state.moved_at = Some(now);
+            if begun + BRISK_TIME_MAX < now {
+                state.slow_at = Some(now);
+            }
+        };
+        // Some stores tell nothing before the end.
+        Ok(folder.read_pack(pack, range, &progress).await?.inspect(|bytes| progress(bytes.len())))
+    }
+}
+
+impl fmt::Debug for BucketReadCache {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Cache").finish_non_exhaustive()
+    }
+}
+
+impl CacheState {
+    /// A claim on a block, and what to fetch if the claim is new. A failure is never handed to a later reader.
+    fn claim(&mut self, folder: &BucketPrefix, pack: &PackRecord, range: Range<u64>) -> (CacheClaim, Option<RangeRequest>) {
+        let key = (pack.id, range.start);
+        if let Some(claim) = self.claims.get(&key).and_then(Weak::upgrade).filter(|it| outcome(it) != Some(false)) {
+            return (claim, None);
+        }
+        if 2 * self.swept < self.claims.len() {
+            self.claims.retain(|_, claim| 0 < claim.strong_count());
+            self.swept = self.claims.len();
+        }
+        let (answer, arrival) = oneshot::channel();
+        let claim = Arc::new(arrival.shared());
+        self.claims.insert(key, Arc::downgrade(&claim));
+        (claim, Some(RangeRequest { folder: folder.clone(), pack: *pack, range, answer }))
+    }
+
+    fn remember(&mut self, claim: CacheClaim, cost: u64) {
+        self.recent.push_back((claim, cost));
+        self.recent_bytes += cost;
+        while RECENT_BYTES_MAX < self.recent_bytes
+            && let Some((_, cost)) = self.recent.pop_front()
+        {
+            self.recent_bytes -= cost;
+        }
+    }
+}
+
+/// Whether the bytes have come; `None` while the request is under way.
+fn outcome(arrival: &FetchedBytes) -> Option<bool> {
+    arrival.clone().now_or_never().map(|arrived| matches!(arrived, Ok(Ok((Some(_), _)))))
+}
+
+const RECENT_BYTES_MAX: u64 = 32 << 20;
+
+const RECENT_COST_MIN: u64 = 4 << 10;
+
+const AHEAD_KIB_MAX: usize = 48 << 10;
+
+const UNDER_WAY_KIB_MAX: u64 = 48 << 10;
+
+/// So at most 96 requests are under way.
+const REQUEST_KIB_MIN: u64 = 512;
+
+/// 8 MiB of blocks, with their heads.
+const REQUEST_BYTES_MAX: u64 = (8 << 20) + (64 << 10);
+
+/// The bytes in front of a block in a pack.
+const HEAD_BYTES_MAX: u64 = 80;
+
+const GATHER_PAUSE: Duration = Duration::from_millis(1);
+
+const GATHER_PAUSES_MAX: u32 = 4;
+
+/// A longer request shows that the link is the limit. Nothing is read ahead then, for [`SLOW_FOR`].
+const BRISK_TIME_MAX: Duration = Duration::from_secs(1);
+
+const SLOW_FOR: Duration = Duration::from_secs(5);
+
+#[cfg(test)]
+mod tests;

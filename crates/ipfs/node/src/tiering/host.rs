@@ -1,0 +1,273 @@
+//! The node as the host of the chores for a bucket.
+
+use core::any::Any;
+use core::time::Duration;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use blockraft_blocks::store::LIST_LIMIT_MAX;
+use blockraft_blocks::{Block, Lookup, Multihash, Page, VouchedBlock};
+use blockraft_catalog::tiering::{ColdCommand, CommandPosition, BucketTier};
+use blockraft_catalog::{DagCommand, DagOutcome, ReferenceChange, RowError};
+use blockraft_node_core::member::config::Identity;
+use blockraft_node_core::payloads::Exchange;
+use blockraft_node_core::payloads::ticket::CheckTicket;
+use blockraft_node_core::tiering::{
+    CheckpointPart, TieringTasks, ColdError, ColdPolicy, BucketPrefix, TieringHost, TieringMember, PackSource, TieringCatalog, checkpoint_parts,
+    increment_parts,
+};
+use blockraft_types::{ClusterId, LogIndex, NodeId, Role};
+use futures::future::join;
+use futures::stream::{self, BoxStream};
+use futures::{FutureExt, StreamExt};
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep};
+
+use crate::audit::records::AuditRecords;
+use crate::data_plane::group_gate::InputBatch;
+use crate::data_plane::log_holds::LogHolds;
+use crate::read::reader::BlockReader;
+use crate::runtime;
+use crate::work_tracker::WorkToken;
+use crate::write::writer::CommandWriter;
+
+#[derive(Debug)]
+pub(crate) struct ColdHost {
+    pub(crate) identity: Identity,
+    pub(crate) reader: BlockReader,
+    pub(crate) writer: CommandWriter,
+    pub(crate) log_holds: LogHolds,
+    // Fields are dropped in order, so the token goes last.
+    pub(crate) work_token: WorkToken,
+}
+
+impl ColdHost {
+    /// Runs until the node stops.
+    pub(crate) async fn do_chores(self) {
+        let (mut roles, bucket) = (runtime::task_roles(self.reader.driver.roles()), Arc::clone(&self.reader.bucket));
+        let fence = Arc::clone(&self.reader.removal_fence);
+        let (writer, chores) = (self.writer.clone(), TieringTasks::new(Arc::new(self), Arc::clone(&bucket.gauge)));
+        let lead = async {
+            while roles.wait_for(|status| status.role == Role::Leader).await.is_ok() {
+                tokio::select! {
+                    biased;
+                    _ = roles.wait_for(|status| status.role != Role::Leader) => {}
+                    // A fenced leader steps down only after an election timeout.
+                    () = fence.until(true) => {}
+                    () = chores.lead() => {}
+                }
+                fence.until(false).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = writer.closed() => {}
+            _ = bucket.await_opener().then(|()| join(chores.serve(), lead)) => {}
+        }
+    }
+
+    fn parts(&self, since: Option<LogIndex>) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
+        let ((sender, mut parts), held) = (mpsc::channel(1), (self.reader.rows.clone(), self.work_token.clone()));
+        // The thread ends with the stream.
+        runtime::spawn_blocking_async(move || async move {
+            let held = held;
+            let export = match held.0.export() {
+                Ok(export) => export,
+                Err(error) => return sender.send(Err(error)).await,
+            };
+            let parts: Box<dyn Iterator<Item = _>> = match since {
+                None => Box::new(checkpoint_parts(&export)),
+                Some(since) => Box::new(increment_parts(&export, since)),
+            };
+            for part in parts {
+                sender.send(part).await?;
+            }
+            Ok(())
+        });
+        stream::poll_fn(move |context| parts.poll_recv(context)).boxed()
+    }
+
+    /// Calls the data plane in the consensus loop.
+    async fn call<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(&mut Exchange<VouchedBlock>) -> T + Send + 'static,
+    ) -> Result<T, ColdError> {
+        let (answer, answered) = oneshot::channel();
+        let call = InputBatch::Call(Box::new(move |exchange| drop(answer.send(call(exchange)))));
+        self.reader.driver.gate(call).map_err(of_cluster)?;
+        answered.await.map_err(of_cluster)
+    }
+}
+
+/// As [`TieringHost::commit`].
+pub(crate) async fn commit(writer: &CommandWriter, reader: &BlockReader, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError> {
+    // These commands make room for the puts that may be waiting.
+    let done = writer.run_without_room(None, DagCommand::Cold(command).into()).await.map_err(of_cluster)?;
+    reader.apply_through(done.settled.position.index, reader.deadline()).await.map_err(of_cluster)?;
+    Ok(if let Some(DagOutcome::ColdDone { stamp }) = done.graph { Some(stamp) } else { None })
+}
+
+#[async_trait]
+impl TieringHost for ColdHost {
+    fn rows(&self) -> &TieringCatalog {
+        &self.reader.rows
+    }
+
+    fn policy(&self) -> ColdPolicy {
+        *self.reader.bucket.policy.lock()
+    }
+
+    fn now(&self) -> Duration {
+        self.reader.clock.now()
+    }
+
+    fn random(&self) -> u32 {
+        runtime::random() as u32
+    }
+
+    async fn run_aside(&self, work: Box<dyn FnOnce() + Send>) {
+        let work_token = self.work_token.clone();
+        // The caller notices work that didn't end.
+        let _ended = runtime::spawn_blocking(move || (work(), work_token).0).await;
+    }
+
+    async fn commit(&self, command: ColdCommand) -> Result<Option<CommandPosition>, ColdError> {
+        commit(&self.writer, &self.reader, command).await
+    }
+
+    async fn folder(&self, tier: &BucketTier) -> Result<BucketPrefix, ColdError> {
+        self.reader.bucket.folder(tier).await
+    }
+}
+
+#[async_trait]
+impl TieringMember for ColdHost {
+    fn cluster(&self) -> ClusterId {
+        self.identity.cluster
+    }
+
+    fn node(&self) -> NodeId {
+        self.identity.node
+    }
+
+    fn members(&self) -> Vec<NodeId> {
+        self.reader.driver.memberships().borrow().membership.members().map(|(node, _)| node).collect()
+    }
+
+    fn has_trusted_catalog(&self) -> Result<bool, RowError> {
+        Ok(AuditRecords::read(self.rows())?.value.trusts(self.node()))
+    }
+
+    async fn catch_up(&self) -> Result<(), ColdError> {
+        self.reader.catch_up().await
+    }
+
+    async fn change_reference(&self, change: ReferenceChange) -> Result<(), ColdError> {
+        let command = DagCommand::MoveReference(change).into();
+        let done = self.writer.run_without_room(None, command).await.map_err(of_cluster)?;
+        self.reader
+            .apply_through(done.settled.position.index, self.reader.deadline())
+            .await
+            .map(drop)
+            .map_err(of_cluster)
+    }
+
+    async fn sleep(&self, time: Duration) {
+        if time.is_zero() { yield_now().await } else { sleep(time).await }
+    }
+
+    async fn copies(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, ColdError> {
+        // A block leaves the log's memory only once it is in the store.
+        let inlined: Vec<_> = names.iter().map(|name| self.reader.inline.get(name)).collect();
+        let stored = self.reader.blocks.get_many(names).await.map_err(of_store)?;
+        let copy = |(name, (inlined, stored)): (&Multihash, (Option<Block>, Lookup))| match stored {
+            Lookup::Present(block) => Some(block),
+            Lookup::Absent => inlined,
+            Lookup::Damaged => {
+                self.reader.scrub.send_modify(|scrub| scrub.found_if_room(*name));
+                inlined
+            }
+        };
+        Ok(names.iter().zip(inlined.into_iter().zip(stored)).map(copy).collect())
+    }
+
+    async fn has_copies(&self, names: &[Multihash]) -> Result<Vec<bool>, ColdError> {
+        let inlined: Vec<_> = names.iter().map(|name| self.reader.inline.get(name).is_some()).collect();
+        let stored = self.reader.blocks.has_many(names).await.map_err(of_store)?;
+        Ok(inlined.into_iter().zip(stored).map(|(inlined, stored)| inlined || stored).collect())
+    }
+
+    async fn free_bytes(&self) -> Option<u64> {
+        self.reader.blocks.free_bytes().await
+    }
+
+    async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, ColdError> {
+        self.reader.blocks.list(after, LIST_LIMIT_MAX).await.map_err(of_store)
+    }
+
+    async fn ask_peers(&self, name: Multihash, length: u32) -> bool {
+        let deadline = Instant::now() + self.policy().beat * PEERS_BEATS;
+        1 < self.members().len() && self.reader.repair(name, length, deadline).await.is_ok()
+    }
+
+    async fn is_lost(&self, name: Multihash, length: u32) -> bool {
+        // The scrub has more patience with the peers, but may have asked while one was away.
+        self.reader.scrub.send_modify(|scrub| scrub.found_if_room(name));
+        let is_listed = self.reader.scrub.borrow().kept.unrepairable.contains(&name);
+        let has_overflowed = self.reader.scrub.borrow().kept.has_overflowed;
+        (is_listed || has_overflowed)
+            && self.call(|exchange| exchange.can_repair_from_all()).await.unwrap_or(false)
+            && !self.ask_peers(name, length).await
+    }
+
+    async fn keep(&self, block: Block) -> Result<(), ColdError> {
+        self.reader.keep(block, self.reader.deadline()).await.map_err(|_| ColdError::NoRoom)
+    }
+
+    async fn begin_eviction(&self, names: Vec<Multihash>) -> Result<u64, ColdError> {
+        self.call(move |exchange| exchange.begin_eviction(&names).0).await
+    }
+
+    async fn evict(&self, ticket: u64, packed: Vec<(Multihash, LogIndex)>) -> Result<Vec<Multihash>, ColdError> {
+        let names = self.call(move |exchange| exchange.evict(CheckTicket(ticket), &packed)).await?;
+        loop {
+            let names = names.clone();
+            if !self.call(move |exchange| exchange.is_busy_with(&names)).await? {
+                break;
+            }
+            sleep(DELETION_PAUSE).await;
+        }
+        Ok(names)
+    }
+
+    async fn want_compaction(&self, through: LogIndex) -> Result<LogIndex, ColdError> {
+        self.log_holds.give_way(through);
+        self.call(move |exchange| exchange.want_compaction(through)).await
+    }
+
+    fn hold_log(&self) -> Box<dyn Any + Send> {
+        Box::new(self.log_holds.hold(self.reader.rows.state().position.index))
+    }
+
+    fn view(&self) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
+        self.parts(None)
+    }
+
+    fn view_since(&self, since: LogIndex) -> BoxStream<'static, Result<CheckpointPart, RowError>> {
+        self.parts(Some(since))
+    }
+}
+
+fn of_cluster(error: impl ToString) -> ColdError {
+    ColdError::Cluster(error.to_string())
+}
+
+fn of_store(error: impl ToString) -> ColdError {
+    ColdError::Local(error.to_string())
+}
+
+/// How long a chore waits for a copy from a peer.
+const PEERS_BEATS: u32 = 20;
+
+const DELETION_PAUSE: Duration = Duration::from_millis(2);

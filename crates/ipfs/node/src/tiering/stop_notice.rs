@@ -1,0 +1,54 @@
+//! A voter records its stop and its return, by which the leader's gate for writes closes and opens.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use blockraft_catalog::tiering::{ColdChange, ColdCommand, HistoryChange, CommandPosition};
+use tokio::time::{sleep, timeout};
+
+use crate::tiering::host::commit;
+use crate::peers::proposer::BatchProposer;
+use crate::peers::stop_gate::{ends_quorum, history};
+use crate::read::reader::BlockReader;
+use crate::write::writer::CommandWriter;
+
+/// Ends once this node has applied its notice, or those of enough others to end the quorum, or after `time_max`.
+pub(crate) async fn record_stop(writer: &CommandWriter, reader: &BlockReader, time_max: Duration) {
+    let is_voter = reader.driver.memberships().borrow().membership.is_voter(reader.driver.node());
+    let needless = async {
+        while is_voter && history(&reader.rows).is_some_and(|it| !ends_quorum(&it, &reader.driver)) {
+            sleep(PAUSE).await;
+        }
+    };
+    let record = async {
+        while set_stopping(writer, reader, true).await.is_none() {
+            sleep(PAUSE).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = needless => {}
+        _ = timeout(time_max, record) => {}
+    }
+}
+
+/// Withdraws the notice of an earlier run, which the catalog may show only later. Never ends.
+pub(crate) async fn record_return(writer: CommandWriter, reader: BlockReader, proposer: Arc<BatchProposer>) {
+    loop {
+        // A follower proposes nothing, and its gate would keep the time of an earlier stop.
+        drop(proposer.refusal_before_stop());
+        let history = history(&reader.rows);
+        if history.is_some_and(|it| it.is_stopping(reader.driver.node())) && !writer.is_room_closed() {
+            set_stopping(&writer, &reader, false).await;
+        }
+        sleep(if history.is_some() { 10 * PAUSE } else { 50 * PAUSE }).await;
+    }
+}
+
+async fn set_stopping(writer: &CommandWriter, reader: &BlockReader, is_stopping: bool) -> Option<CommandPosition> {
+    let change = ColdChange::History(HistoryChange::SetStopping(reader.driver.node(), is_stopping));
+    let tier = reader.rows.tier().ok()?.value?.id;
+    commit(writer, reader, ColdCommand { tier, change }).await.ok()?
+}
+
+const PAUSE: Duration = Duration::from_millis(20);

@@ -1,0 +1,137 @@
+//! The measured duration of an election: the answer times of the members, and the time that the own disk needs to
+//! persist a vote.
+//!
+//! An election timeout shorter than an election elects no leader, however many campaigns follow. So the timeouts follow
+//! the measurements, with the configured timeouts as minimum.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use core::cmp::Reverse;
+
+use blockraft_types::message::CampaignId;
+use blockraft_types::{NodeId, PersistNumber};
+
+use crate::config::Config;
+use crate::decaying_estimate::DecayingEstimate;
+use crate::quorum::VoterSet;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct ElectionTiming {
+    /// The upper limit of a sample, so that one pause doesn't count for ever. Zero turns measuring off.
+    ticks_max: u32,
+    writes: DecayingEstimate,
+    /// The timed batch, and the ticks since it was handed out to the disk.
+    write: Option<(PersistNumber, u32)>,
+    /// The latest campaigns, and the ticks since votes were requested: answers may come during a later campaign.
+    campaigns: VecDeque<(CampaignId, u32)>,
+    answers: BTreeMap<NodeId, DecayingEstimate>,
+    /// Ticks since all measures faded.
+    unfaded_ticks: u32,
+}
+
+impl ElectionTiming {
+    pub(crate) fn new(config: &Config) -> Self {
+        Self { ticks_max: config.measured_ticks_max(), ..Self::default() }
+    }
+
+    /// Counts a tick. Returns whether the measures faded: a follower measures little, and a slow member may be fast by
+    /// now.
+    pub(crate) fn tick(&mut self) -> bool {
+        let timed =
+            self.write.iter_mut().map(|(_, ticks)| ticks).chain(self.campaigns.iter_mut().map(|(_, ticks)| ticks));
+        timed.for_each(|ticks| *ticks = (*ticks + 1).min(self.ticks_max));
+        if self.ticks_max == 0 {
+            return false;
+        }
+        self.unfaded_ticks += 1;
+        if self.unfaded_ticks < self.ticks_max {
+            return false;
+        }
+        self.unfaded_ticks = 0;
+        self.answers.values_mut().chain([&mut self.writes]).for_each(DecayingEstimate::fade);
+        true
+    }
+
+    /// Whether the measures faded with the last tick.
+    pub(crate) const fn has_just_faded(&self) -> bool {
+        0 < self.ticks_max && self.unfaded_ticks == 0
+    }
+
+    /// How long `from` takes to answer. After a campaign, that includes the sync of its vote.
+    pub(crate) fn answer_of(&self, from: NodeId) -> DecayingEstimate {
+        self.answers.get(&from).copied().unwrap_or_default()
+    }
+
+    /// A batch was handed out to the disk.
+    pub(crate) fn issued(&mut self, number: PersistNumber) {
+        if 0 < self.ticks_max {
+            self.write.get_or_insert((number, 0));
+        }
+    }
+
+    /// Batches up to `number` are durable.
+    pub(crate) fn persisted(&mut self, number: PersistNumber) {
+        if let Some((_, ticks)) = self.write.take_if(|(timed, _)| *timed <= number) {
+            self.writes.observe(ticks);
+        }
+    }
+
+    /// Votes were requested from the members.
+    pub(crate) fn asked(&mut self, campaign: CampaignId) {
+        if self.ticks_max == 0 {
+            return;
+        }
+        if self.campaigns.len() == CAMPAIGNS_MAX {
+            self.campaigns.pop_front();
+        }
+        self.campaigns.push_back((campaign, 0));
+    }
+
+    /// `from` answered a campaign, possibly an earlier one.
+    pub(crate) fn voted(&mut self, from: NodeId, campaign: CampaignId) {
+        if let Some(&(_, ticks)) = self.campaigns.iter().find(|(asked, _)| *asked == campaign) {
+            self.answered(from, ticks);
+        }
+    }
+
+    /// `from` took so long to answer.
+    pub(crate) fn answered(&mut self, from: NodeId, ticks: u32) {
+        if 0 < self.ticks_max {
+            self.answers.entry(from).or_default().observe(ticks.min(self.ticks_max));
+        }
+    }
+
+    /// Forgets the measures of former voters, and of members that didn't answer a campaign and may be down.
+    pub(crate) fn forget(&mut self, is_gone: impl Fn(NodeId) -> bool) {
+        self.answers.retain(|node, _| !is_gone(*node));
+    }
+
+    /// A batch that takes longer is late: some batches take two syncs, others one.
+    pub(crate) const fn late_write_ticks(&self) -> u32 {
+        self.writes.ticks().saturating_mul(5) / 2
+    }
+
+    /// The duration of an election in ticks: until a majority has answered, and at least as long as the own disk needs
+    /// for a vote.
+    pub(crate) fn election_ticks(&self, own: NodeId, electorate: VoterSet<'_>) -> u32 {
+        // Where no member is slower than the disk, the majority doesn't matter.
+        if self.answers.values().all(|measure| measure.ticks() <= self.writes.ticks()) {
+            return self.writes.ticks();
+        }
+        let answer = |node| match self.answers.get(&node) {
+            _ if node == own => Reverse(0),
+            Some(measure) => Reverse(measure.ticks()),
+            None => Reverse(UNKNOWN),
+        };
+        let majority = electorate.reached(answer).map(|Reverse(ticks)| ticks).filter(|ticks| *ticks != UNKNOWN);
+        majority.unwrap_or(0).max(self.writes.ticks())
+    }
+}
+
+/// Longer than any answer takes.
+const UNKNOWN: u32 = u32::MAX;
+
+/// The number of campaigns whose answers are timed.
+const CAMPAIGNS_MAX: usize = 8;
+
+#[cfg(test)]
+mod tests;

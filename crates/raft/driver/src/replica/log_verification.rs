@@ -1,0 +1,41 @@
+//! Checks the local log when a leader's digest contradicts the log.
+
+use blockraft_core::Alarm;
+
+use crate::contradiction::{LogContradiction, LogCheckResult};
+use crate::effect::{Effect, RangeRead, RangeResult};
+use crate::gate::AppendGate;
+use crate::log_verification::VerificationStep;
+use crate::replica::Replica;
+
+impl<G: AppendGate> Replica<G> {
+    /// Begins a check if `alarm` reports a contradiction. Entries that aren't durable yet are sent again by the leader.
+    pub(super) fn look_into(&mut self, alarm: Alarm) {
+        let Alarm::ChainMismatch { from, position, ours, theirs } = alarm else { return };
+        if self.durable < position.index {
+            return;
+        }
+        let contradiction = LogContradiction { from, position, ours, theirs, finding: LogCheckResult::Sound };
+        let begun = self.inquiry.begin(self.ranges.next_request(), contradiction, self.ranges.anchor());
+        self.inquire(begun);
+    }
+
+    /// Continues a check that requested these entries.
+    pub(super) fn look_on(&mut self, request: RangeRead, result: &RangeResult) {
+        let goes_on = self.inquiry.read(request, result);
+        self.inquire(goes_on);
+    }
+
+    fn inquire(&mut self, progress: Option<VerificationStep>) {
+        match progress {
+            Some(VerificationStep::Read { request, first, last }) => {
+                self.effects.push(Effect::ReadEntries { request, first, last, bytes_max: READ_BYTES });
+            }
+            Some(VerificationStep::Over(contradiction)) => self.effects.push(Effect::Contradicted(contradiction)),
+            None => {}
+        }
+    }
+}
+
+/// How much is read at once.
+const READ_BYTES: u64 = 4 << 20;

@@ -1,0 +1,182 @@
+//! The requests with which members fetch blocks from each other.
+//!
+//! A request is a list of keys. Its response has an optional block for each of the first keys. If the responder *denies* some of
+//! them, their places follow: it lists these blocks, and has no copy. A read error is no denial, and neither is a block that is
+//! too large for a response. A member with an unrecognised store denies nothing, and sends the places of the blocks that it lacks
+//! in a further list. All parts use postcard.
+
+use core::time::Duration;
+use std::io;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+use tracing::warn;
+
+use crate::backend::{Backend, is_refusal};
+use crate::tracker::{AbsenceVerdict, REPAIR_KEYS_MAX};
+use crate::key::{Key, Raw};
+use crate::replica::Replica;
+
+/// The result of a read of this member's own copy.
+pub(crate) enum LocalRead<Block> {
+    Block(Block),
+    Nothing(AbsenceVerdict),
+    /// The store didn't respond in time.
+    Hanging,
+}
+
+/// A peer's response, as far as it is valid.
+pub(crate) struct FetchResponse<Block> {
+    /// How many of the keys it covers.
+    pub(crate) covered: usize,
+    /// Verified.
+    pub(crate) blocks: Vec<(Key, Block)>,
+    absences: Vec<(Key, AbsenceVerdict)>,
+}
+
+/// What a response has brought to the store.
+#[derive(Default)]
+pub(crate) struct FetchOutcome {
+    pub(crate) covered: usize,
+    pub(crate) stored: usize,
+    pub(crate) absences: Vec<(Key, AbsenceVerdict)>,
+    /// Blocks that arrived intact, but that the store can't read back or mustn't get yet. Another peer's copy wouldn't help.
+    pub(crate) unstored: Vec<Key>,
+    pub(crate) is_store_full: bool,
+}
+
+pub(crate) fn request(keys: &[Key]) -> io::Result<Vec<u8>> {
+    postcard::to_vec(keys).map_err(io::Error::other)
+}
+
+impl<B: Backend> Replica<B> {
+    pub(crate) fn respond(&self, request: &[u8]) -> Bytes {
+        let start = Instant::now();
+        let mut blocks = Vec::new();
+        let mut denied = Vec::new();
+        let mut unconfirmed = Vec::new();
+        let mut bytes = 0;
+        for key in postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default().iter().take(REPAIR_KEYS_MAX) {
+            let mut block = None;
+            match self.find(key) {
+                LocalRead::Block(found) => block = Some(B::bytes(&found).clone()),
+                LocalRead::Nothing(AbsenceVerdict::Confirmed) => denied.push(blocks.len()),
+                LocalRead::Nothing(AbsenceVerdict::Unconfirmed) => unconfirmed.push(blocks.len()),
+                LocalRead::Nothing(AbsenceVerdict::Unknown) | LocalRead::Hanging => {}
+            }
+            let length = block.as_ref().map_or(0, Bytes::len);
+            if BLOCK_BYTES_MAX < length {
+                warn!(block = B::parse(key).ok().map(display), bytes = length, "block_too_large");
+                block = None;
+            } else if SHARED_BLOCK_BYTES_MAX < length && !blocks.is_empty() {
+                break;
+            }
+            bytes += block.as_ref().map_or(0, Bytes::len);
+            blocks.push(block);
+            if RESPONSE_BYTES <= bytes || RESPONSE_TIME <= start.elapsed() {
+                break;
+            }
+        }
+        let raw = Vec::from_iter(blocks.iter().map(|block| block.as_deref().map(Raw)));
+        let mut response = Vec::with_capacity(bytes + 8 * raw.len());
+        let encoded = match (denied.is_empty(), unconfirmed.is_empty()) {
+            (true, true) => postcard::to_extend(&raw, &mut response),
+            (false, true) => postcard::to_extend(&(raw, denied), &mut response),
+            (_, false) => postcard::to_extend(&(raw, denied, unconfirmed), &mut response),
+        };
+        encoded.map(|()| response).unwrap_or_default().into()
+    }
+
+    /// Reads and verifies this member's copy.
+    pub(crate) fn find(&self, key: &Key) -> LocalRead<B::Block> {
+        let mark = self.copies.read().read_mark();
+        match self.wait_for_read(self.lookup(key)) {
+            Some(Ok(Some(block))) => LocalRead::Block(block),
+            Some(Ok(None)) => {
+                let absence = self.copies.read().absence(key, mark);
+                let is_doubtful = absence == AbsenceVerdict::Confirmed && !self.still_has_label();
+                LocalRead::Nothing(if is_doubtful { AbsenceVerdict::Unknown } else { absence })
+            }
+            Some(Err(_)) => LocalRead::Nothing(AbsenceVerdict::Unknown),
+            None => {
+                self.note_hanging_read(key);
+                LocalRead::Hanging
+            }
+        }
+    }
+
+    pub(crate) fn read_response(&self, keys: &[Key], response: &Bytes) -> FetchResponse<B::Block> {
+        let (found, rest) = postcard::take_from_bytes::<Vec<Option<&[u8]>>>(response).unwrap_or_default();
+        let (denied, rest) = postcard::take_from_bytes::<Vec<usize>>(rest).unwrap_or_default();
+        let unconfirmed = postcard::from_bytes::<Vec<usize>>(rest).unwrap_or_default();
+        let mut absences = Vec::new();
+        for (place, key) in keys.iter().enumerate() {
+            if unconfirmed.contains(&place) {
+                absences.push((key.clone(), AbsenceVerdict::Unconfirmed));
+            } else if denied.contains(&place) {
+                absences.push((key.clone(), AbsenceVerdict::Confirmed));
+            }
+        }
+        let covered = found.len().min(keys.len());
+        let extract = |(key, bytes): (&Key, Option<&[u8]>)| {
+            Some((key.clone(), (B::parse(key).ok()?, self.extract(response, bytes?))))
+        };
+        let (keys, blocks): (Vec<Key>, Vec<_>) = keys.iter().zip(found).filter_map(extract).unzip();
+        let verified = keys.into_iter().zip(B::verify_many(blocks));
+        FetchResponse { covered, blocks: verified.filter_map(|(key, block)| Some((key, block?))).collect(), absences }
+    }
+
+    /// Stores the intact blocks of a response.
+    pub(crate) fn store_response(&self, keys: &[Key], response: &Bytes) -> io::Result<FetchOutcome> {
+        let FetchResponse { covered, mut blocks, absences } = self.read_response(keys, response);
+        let mut outcome = FetchOutcome { covered, absences, ..FetchOutcome::default() };
+        if blocks.is_empty() {
+            return Ok(outcome);
+        }
+        let _writing = self.writes.lock();
+        // A put would bring back a block that was deleted in the meantime.
+        blocks.retain(|(key, _)| self.copies.read().is_missing(key).unwrap_or(false));
+        if !self.copies.read().may_store_fetched() {
+            for (key, block) in blocks {
+                let waiters = self.copies.write().fetched_early(&key);
+                waiters.into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
+                outcome.unstored.push(key);
+            }
+            return Ok(outcome);
+        }
+        let (keys, blocks): (Vec<Key>, Vec<B::Block>) = blocks.into_iter().unzip();
+        if keys.is_empty() {
+            return Ok(outcome);
+        }
+        let stored = match self.write(self.store.put_fetched(&blocks), true) {
+            Err(error) if !is_refusal(&error) => return Err(error),
+            stored => stored,
+        };
+        let mut copies = self.copies.write();
+        if let Err(error) = &stored {
+            outcome.is_store_full = true;
+            if !copies.report().health.is_full {
+                warn!(%error, "block_store_full");
+            }
+        }
+        for (place, (key, block)) in keys.into_iter().zip(blocks).enumerate() {
+            let Some(error) = stored.as_ref().map_or_else(Some, |unreadable| unreadable.get(&place)) else {
+                copies.fetched(&key, &block)?;
+                outcome.stored += 1;
+                continue;
+            };
+            copies.fetched_in_vain(&key, error)?.into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
+            outcome.unstored.extend(stored.is_ok().then_some(key));
+        }
+        copies.limit_rows(false).map(|()| outcome)
+    }
+}
+
+/// The largest block that members can send each other. A transport takes 64 MiB at once, and the encoding adds 6 bytes.
+pub(crate) const BLOCK_BYTES_MAX: usize = (64 << 20) - 6;
+/// A larger block gets a response of its own.
+const SHARED_BLOCK_BYTES_MAX: usize = BLOCK_BYTES_MAX / 2;
+
+/// A response ends after the block that reaches either limit.
+const RESPONSE_BYTES: usize = 2 << 20;
+const RESPONSE_TIME: Duration = Duration::from_millis(200);

@@ -1,0 +1,213 @@
+//! What a command or a restored snapshot does to a key.
+
+use std::io;
+
+use crate::backend::{Backend, BlockEffect};
+use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
+use crate::holds::{Holder, Holds};
+use crate::key::Key;
+use crate::list::ListRules;
+use crate::list::holders::ReleaseOutcome;
+use crate::recent_deletes::RecentDeletes;
+use crate::rows::KeySet;
+
+impl<B: Backend> BlockTracker<B> {
+    /// Applies a command of `BlockNode` whose block is verified. Returns whether it added or released that caller's hold.
+    pub(crate) fn apply(&mut self, key: &Key, effect: BlockEffect<B::Block>) -> io::Result<bool> {
+        self.apply_as(Holder::BlockNode, key, effect)
+    }
+
+    /// As [`apply`](Self::apply), for either caller.
+    pub(crate) fn apply_as(&mut self, holder: Holder, key: &Key, effect: BlockEffect<B::Block>) -> io::Result<bool> {
+        self.list.rows.begin_change();
+        match effect {
+            BlockEffect::Put(block) => self.put(holder, key, block),
+            BlockEffect::Delete => self.delete(holder, key),
+            BlockEffect::Adopt { mark } => Ok(!self.is_void(key, mark) && self.adopt(key)?),
+            BlockEffect::AdoptMultihash { mark } => Ok(!self.is_void(key, Some(mark)) && self.adopt_multihash(key)?),
+            BlockEffect::IgnoreCodecs => Ok(!core::mem::replace(&mut self.list.rules_mut().ignores_codecs, true)),
+        }
+    }
+
+    /// See [`BlockList::record_holds`](crate::list::BlockList::record_holds).
+    pub(crate) fn record_holds(&mut self) -> io::Result<()> {
+        self.list.record_holds()
+    }
+
+    /// Gives the logic a hold on a replicated block. Returns whether there is one.
+    pub(crate) fn hold_for_logic(&mut self, key: &Key) -> io::Result<bool> {
+        let Some(listed) = self.list.find(key)? else { return Ok(false) };
+        self.add_hold(Some(&listed), key, |holds| holds.add(Holder::Logic, key)).map(|()| true)
+    }
+
+    /// A put of a listed block is stored again, since that is how a caller repairs it.
+    fn put(&mut self, holder: Holder, key: &Key, block: B::Block) -> io::Result<bool> {
+        let (listed, is_new_hold) = self.list_for(holder, key)?;
+        if !self.ownership.is_joining() {
+            self.hold(listed.as_ref().unwrap_or(key), block)?;
+        } else if listed.is_none() {
+            // This member has no vote yet. It stores nothing, so the deletes of the group's past find no file of its own.
+            self.add_missing(key)?;
+        }
+        Ok(is_new_hold)
+    }
+
+    /// Lists `key` with a hold. Returns the key under which it was listed before, and whether `holder` lacked a hold.
+    fn list_for(&mut self, holder: Holder, key: &Key) -> io::Result<(Option<Key>, bool)> {
+        let listed = self.list.find_own(key)?;
+        let may_be_held = listed.is_some() || self.list.rules().has_adopted_multihashes();
+        let was_held = may_be_held && self.list.is_held(key, holder)?;
+        self.add_hold(listed.as_ref(), key, |holds| holds.add(holder, key))?;
+        Ok((listed, !was_held))
+    }
+
+    /// Adds a hold to the `listed` key. Without one, it lists `key`.
+    fn add_hold(&mut self, listed: Option<&Key>, key: &Key, add: impl FnOnce(&mut Holds)) -> io::Result<()> {
+        let earlier = match listed {
+            Some(listed) => self.list.holds(listed)?,
+            None => self.list.toggle(key, true).map(|()| Holds::default())?,
+        };
+        let mut later = earlier.clone();
+        add(&mut later);
+        self.list.change_holds(listed.unwrap_or(key), &earlier, &later)
+    }
+
+    fn delete(&mut self, holder: Holder, key: &Key) -> io::Result<bool> {
+        let ReleaseOutcome { was_held, unheld } = self.list.release_holds(key, holder)?;
+        // The logic can't cancel the adoption of a block that it merely names in a delete.
+        let voids_adoption = holder == Holder::BlockNode || self.list.rules().holds.is_none() || !unheld.is_empty();
+        if voids_adoption && self.list.rules().recent_deletes.is_some() {
+            self.list.rules_mut().recent_deletes.iter_mut().for_each(|deletes| deletes.push(key));
+        }
+        for listed in unheld {
+            if self.unlist(&listed)? {
+                self.removals.add(&listed, self.has_saved_lists);
+            }
+        }
+        Ok(was_held)
+    }
+
+    /// Whether a delete may have overtaken an adoption. One of release 0.6 has no mark, and is never void.
+    fn is_void(&mut self, key: &Key, mark: Option<u64>) -> bool {
+        let Some(mark) = mark else { return false };
+        if self.list.rules().recent_deletes.is_none() {
+            self.list.rules_mut().recent_deletes = Some(RecentDeletes::new());
+        }
+        let deletes = self.list.rules().recent_deletes.as_ref();
+        !deletes.is_some_and(|deletes| deletes.is_untouched_since(mark, key))
+    }
+
+    fn adopt(&mut self, key: &Key) -> io::Result<bool> {
+        let (listed, is_new_hold) = self.list_for(Holder::BlockNode, key)?;
+        if listed.is_none() {
+            self.add_missing(key)?;
+        }
+        Ok(is_new_hold)
+    }
+
+    /// The hold goes to any listed key with the multihash, since all of them share the adopted file.
+    fn adopt_multihash(&mut self, key: &Key) -> io::Result<bool> {
+        if self.list.rules().holds.is_none() || self.list.rules().ignores_codecs {
+            return self.adopt(key);
+        }
+        if !self.list.rules().has_adopted_multihashes() {
+            self.list.rules_mut().holds.iter_mut().for_each(|rules| rules.has_adopted_multihashes = true);
+        }
+        let related = self.list.related(key)?;
+        if related.iter().any(|(_, holds)| holds.by_multihash) {
+            return Ok(false);
+        }
+        self.add_hold(related.first().map(|(listed, _)| listed), key, |holds| holds.by_multihash = true)?;
+        if related.is_empty() {
+            self.add_missing(key)?;
+        }
+        Ok(related.iter().all(|(_, holds)| !holds.by_cid))
+    }
+
+    /// Removes a listed key. Returns whether its file is now to be deleted.
+    fn unlist(&mut self, key: &Key) -> io::Result<bool> {
+        self.list.toggle(key, false)?;
+        let was_missing = self.clear_missing(key)?;
+        // A held block may be about to replace a file that other CIDs share.
+        if self.held.get(key).is_some() && !self.list.needs_multihash(key)? {
+            self.held.remove(key);
+        }
+        // A joining member may have brought such a file along, to adopt it.
+        if was_missing && self.ownership.is_joining() {
+            return Ok(false);
+        }
+        self.list.rows.set(KeySet::Deleted, key, true).map(|_| true)
+    }
+
+    /// Begins to replace the state by a snapshot, which is the saved state from now on.
+    pub(crate) fn begin_restore(&mut self, rules: ListRules) {
+        self.install = RestorePhase::Listing;
+        self.restores += 1;
+        self.list.rows.begin_change();
+        if *self.list.rules() != rules {
+            *self.list.rules_mut() = rules;
+        }
+        self.begin_inquiry();
+    }
+
+    /// See [`BlockList::set_hold_record`](crate::list::BlockList::set_hold_record).
+    pub(crate) fn restore_holds(&mut self, key: &[u8], record: Option<Vec<u8>>) -> io::Result<()> {
+        self.list.set_hold_record(key, record)
+    }
+
+    /// Lists a key that only the snapshot has. Only this member's own snapshot vouches for a copy in its store.
+    pub(crate) fn restore_key(&mut self, key: &Key, is_own_snapshot: bool) -> io::Result<()> {
+        self.list.toggle(key, true)?;
+        if is_own_snapshot { Ok(()) } else { self.add_missing(key) }
+    }
+
+    /// Removes a listed key that the snapshot lacks.
+    pub(crate) fn drop_key(&mut self, key: &Key) -> io::Result<()> {
+        self.unlist(key).map(drop)
+    }
+
+    /// Records a file that was still to be deleted when this member's own snapshot was taken.
+    pub(crate) fn restore_deleted(&mut self, key: &Key) -> io::Result<()> {
+        self.list.note_prefix(key);
+        self.list.rows.set(KeySet::Deleted, key, true).map(drop)
+    }
+
+    /// The list is now that of the snapshot.
+    pub(crate) fn list_restored(&mut self, is_own_snapshot: bool) {
+        self.install = RestorePhase::Storing;
+        self.removals.request_scan();
+        if is_own_snapshot {
+            self.stage = StartupPhase::Replaying { needs_check: true };
+        }
+    }
+
+    /// Takes a put from a full snapshot, or from a log that a snapshot has replaced. The block must be verified.
+    ///
+    /// A put counts as durable once a majority has it in the log, so no member may give such a copy up for a list.
+    pub(crate) fn restore_block(&mut self, key: &Key, block: B::Block) -> io::Result<()> {
+        match self.list.find_own(key)? {
+            Some(listed) => self.hold(&listed, block),
+            None if self.ownership.is_joining() => Ok(()),
+            None => {
+                // An earlier process may have stored it, and a power cut may then have torn the file of another CID.
+                if let Some(alias) = self.list.first_alias(KeySet::Listed, key)? {
+                    self.hold(&alias, block)?;
+                }
+                // The put may be uncommitted, and the file may be older than the put.
+                if self.ownership.record.protects_untracked() {
+                    return Ok(());
+                }
+                self.restore_deleted(key).map(|()| self.removals.request_scan())
+            }
+        }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn is_restoring(&self) -> bool {
+        self.install != RestorePhase::Finished
+    }
+
+    pub(crate) const fn finish_restore(&mut self) {
+        self.install = RestorePhase::Finished;
+    }
+}

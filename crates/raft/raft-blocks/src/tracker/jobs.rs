@@ -1,0 +1,109 @@
+//! When each kind of background work is due. Different jobs run at the same time, but only one of each kind.
+
+use core::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::backend::Backend;
+use crate::tracker::queue::RepairQueue;
+use crate::tracker::state::schedule::{BACKOFF_MIN, JOBS, StoreJob, JobSchedule};
+use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
+use crate::rows::KeySet;
+
+impl<B: Backend> BlockTracker<B> {
+    /// A task begins or ends to ask for jobs. Its end also ends the wait of all reads.
+    pub(crate) fn set_has_task(&mut self, has_task: bool) {
+        self.schedule = has_task.then(JobSchedule::default);
+        if !has_task {
+            self.queue = RepairQueue::new();
+        }
+    }
+
+    pub(crate) const fn has_task(&self) -> bool {
+        self.schedule.is_some()
+    }
+
+    /// Whether the task has anything to start.
+    pub(crate) fn has_waiting_work(&self) -> bool {
+        let Some(schedule) = &self.schedule else { return false };
+        self.has_queued_repairs() || JOBS.iter().any(|job| self.is_due(*job) && !schedule.running.contains_key(job))
+    }
+
+    /// The next job to start. Each must be followed by [`end_job`](Self::end_job).
+    pub(crate) fn begin_job(&mut self, now: Instant) -> Option<StoreJob> {
+        self.plan_retry(now);
+        let schedule = self.schedule.as_ref()?;
+        let job = JOBS.into_iter().find(|job| self.is_due(*job) && schedule.is_free(*job, now))?;
+        self.schedule.as_mut()?.running.insert(job, now);
+        if job == StoreJob::Retry {
+            self.queue.request_pass();
+        }
+        Some(job)
+    }
+
+    /// A job that was `in_vain` is repeated after a pause.
+    pub(crate) fn end_job(&mut self, job: StoreJob, in_vain: bool, now: Instant) {
+        let Some(schedule) = &mut self.schedule else { return };
+        let duration = schedule.running.remove(&job).map_or(Duration::ZERO, |began| now.duration_since(began));
+        let pause = match job {
+            StoreJob::Retry => None,
+            StoreJob::Store if in_vain => Some(BACKOFF_MIN),
+            _ if in_vain => Some(schedule.backoff(job)),
+            // A store may sync each write. More puts then share it, and fewer of the log's syncs have to wait for the disk.
+            StoreJob::Store => Some(STORE_PAUSE_MAX.min(16 * duration)),
+            // A list in memory is written whole, which must not keep the disk busy.
+            StoreJob::Save => Some(SAVE_PAUSE_MIN.max(4 * duration)),
+            // The check leaves the disk idle half of the time.
+            StoreJob::Check => Some(duration),
+            _ => None,
+        };
+        schedule.pauses.remove(&job);
+        schedule.pauses.extend(pause.map(|pause| (job, now + pause)));
+        let failures = schedule.failures.entry(job).or_default();
+        *failures = if in_vain { failures.saturating_add(1) } else { 0 };
+    }
+
+    /// When a job may become due without any other event.
+    pub(crate) fn next_deadline(&self, now: Instant) -> Option<Instant> {
+        self.schedule.as_ref()?.pauses.values().copied().filter(|end| now < *end).min()
+    }
+
+    fn is_due(&self, job: StoreJob) -> bool {
+        match job {
+            StoreJob::Store => 0 < self.held.count() && self.may_store(),
+            StoreJob::Remove => self.is_removal_due(),
+            StoreJob::Flush => self.is_flush_due() || 0 < self.unflushed.repairs && self.queue.batches() == 0,
+            StoreJob::Save => self.is_save_due(),
+            StoreJob::Identify => self.is_identification_due(),
+            StoreJob::CatchUp => !self.has_caught_up(),
+            StoreJob::Check => matches!(self.stage, StartupPhase::Checking { .. }) && !self.ownership.is_undecided(),
+            StoreJob::Join => self.ownership.is_joining() && self.stage == StartupPhase::Ready,
+            StoreJob::Claim => self.is_claim_due(),
+            StoreJob::Relay => self.queue.has_relays(),
+            StoreJob::Retry => self.has_unsupplied_blocks(),
+        }
+    }
+
+    /// Whether every missing block has had its turn.
+    fn has_unsupplied_blocks(&self) -> bool {
+        let is_idle = self.queue.is_idle() && self.queue.batches() == 0 && self.install == RestorePhase::Finished;
+        is_idle && 0 < self.list.rows.count(KeySet::Missing)
+    }
+
+    /// The pause before a retry begins when the last attempt has ended.
+    fn plan_retry(&mut self, now: Instant) {
+        let is_needed = self.has_unsupplied_blocks();
+        let Some(schedule) = &mut self.schedule else { return };
+        if self.list.rows.count(KeySet::Missing) == 0 {
+            schedule.pauses.remove(&StoreJob::Retry);
+            schedule.failures.remove(&StoreJob::Retry);
+        } else if is_needed && !schedule.pauses.contains_key(&StoreJob::Retry) {
+            schedule.pauses.insert(StoreJob::Retry, now + schedule.backoff(StoreJob::Retry));
+        }
+    }
+}
+
+const STORE_PAUSE_MAX: Duration = Duration::from_millis(20);
+
+/// So many deletes share a save, and each frees its space about this much later.
+const SAVE_PAUSE_MIN: Duration = Duration::from_secs(1);

@@ -1,0 +1,97 @@
+//! Whether the store is the member's own.
+//!
+//! A member writes a label into its store, and keeps that label in its [`OwnershipRecord`]. Each claim uses a new one, so a volume that
+//! returns after its mount point was refilled isn't recognised either. A store that keeps no label is recognised by its blocks.
+
+use std::io;
+
+use blockraft_raft::Attachment;
+
+use crate::backend::Backend;
+use crate::tracker::state::pending_writes::HELD_BYTES_MAX;
+use crate::tracker::state::ownership::{OwnershipRecord, OwnershipVerdict};
+use crate::tracker::state::{BlockTracker, StartupPhase};
+use crate::key::Key;
+use crate::rows::KeySet;
+
+impl<B: Backend> BlockTracker<B> {
+    /// Ties the copies to a member with `record`, whose store has `label`.
+    pub(crate) fn attach(&mut self, member: &Attachment, record: OwnershipRecord, label: Option<&str>) {
+        self.has_saved_lists = self.is_durable && !member.saves_blocks;
+        // The log may grow to twice its setting.
+        let logged_bytes_max = usize::try_from(member.max_log_bytes.saturating_mul(4)).unwrap_or(usize::MAX);
+        self.held.bytes_max = HELD_BYTES_MAX.max(logged_bytes_max);
+        self.ownership.verdict = match record.label.as_deref() {
+            _ if !self.has_saved_lists => OwnershipVerdict::Recognised,
+            Some(expected) if label == Some(expected) => OwnershipVerdict::Recognised,
+            None if label.is_none() && !record.has_run_unrecognised => OwnershipVerdict::Undecided,
+            _ => OwnershipVerdict::Unrecognised,
+        };
+        self.ownership.record = record;
+    }
+
+    pub(crate) const fn record(&self) -> &OwnershipRecord {
+        &self.ownership.record
+    }
+
+    /// The member's directory now has `record`.
+    pub(crate) fn recorded(&mut self, record: OwnershipRecord) {
+        self.ownership.record = record;
+    }
+
+    pub(crate) const fn is_recognised(&self) -> bool {
+        self.ownership.is_recognised()
+    }
+
+    pub(crate) fn is_undecided(&self) -> bool {
+        self.ownership.is_undecided()
+    }
+
+    pub(crate) fn is_unrecognised(&self) -> bool {
+        self.ownership.is_unrecognised()
+    }
+
+    pub(crate) const fn set_has_recognised_peer(&mut self, has_one: bool) {
+        self.ownership.has_recognised_peer = has_one;
+    }
+
+    /// The label of a recognised store, if it has one and the saved states rely on that store.
+    pub(crate) fn expected_label(&self) -> Option<String> {
+        self.ownership.record.label.clone().filter(|_| self.has_saved_lists && self.ownership.is_recognised())
+    }
+
+    /// A store that should have no block says something only once the member knows all blocks that it lists.
+    pub(super) fn is_identification_due(&self) -> bool {
+        let without_file = self.list.rows.count(KeySet::Missing) + self.held.count();
+        self.ownership.is_undecided() && (self.has_caught_up() || without_file < self.list.count())
+    }
+
+    /// The store has lost its label, or has none of the blocks that it should have.
+    pub(crate) fn found_replaced(&mut self) {
+        self.ownership.verdict = OwnershipVerdict::Unrecognised;
+        self.stage =
+            if self.has_caught_up() { StartupPhase::Checking { after: None } } else { StartupPhase::Replaying { needs_check: true } };
+        self.begin_inquiry();
+    }
+
+    /// The store and the record have the same label now.
+    pub(crate) fn claimed(&mut self) {
+        if self.ownership.is_unrecognised() {
+            self.begin_inquiry();
+        }
+        self.ownership.verdict = OwnershipVerdict::Recognised;
+        self.removals.request_scan();
+    }
+
+    /// An unrecognised store becomes the member's own once it has every block. A volume that has returned is claimed once its
+    /// copies are saved as missing.
+    pub(super) fn is_claim_due(&self) -> bool {
+        let may_claim = self.ownership.is_recognised() || self.without_durable_copy() == Some(0);
+        self.ownership.may_have_torn_copies() && self.stage == StartupPhase::Ready && may_claim
+    }
+
+    /// Whether the store should have the listed block `key`.
+    pub(crate) fn expects_file(&self, key: &Key) -> io::Result<bool> {
+        Ok(self.held.get(key).is_none() && !self.list.rows.contains(KeySet::Missing, key)?)
+    }
+}

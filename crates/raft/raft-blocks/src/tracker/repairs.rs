@@ -1,0 +1,257 @@
+//! Which blocks are missing, and which are lost.
+
+use std::io;
+
+use crate::backend::{Backend, PAGE_KEYS};
+use crate::tracker::queue::RepairWaiter;
+use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
+use crate::key::Key;
+use crate::rows::{KeyPage, KeySet};
+
+/// What a member can say about a block that it can't supply. A group's verdict is the least of its members'.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum AbsenceVerdict {
+    /// It may have a copy after all, or doesn't list the block.
+    Unknown,
+    /// Its store has no copy, but isn't recognised.
+    Unconfirmed,
+    /// It lists the block, and has no copy.
+    Confirmed,
+}
+
+/// The moment before a read of the store, which tells afterwards whether the result still holds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct ReadEpoch {
+    /// The number of restores, if the store was the only place of a copy.
+    settled: Option<u64>,
+    removal_events: u64,
+}
+
+impl<B: Backend> BlockTracker<B> {
+    pub(crate) fn is_missing(&self, key: &Key) -> io::Result<bool> {
+        self.list.rows.contains(KeySet::Missing, key)
+    }
+
+    pub(crate) fn is_lost(&self, key: &Key) -> io::Result<bool> {
+        self.list.rows.contains(self.lost(), key)
+    }
+
+    /// Whether no member has found the block, and one of them may lack it only because its volume isn't mounted.
+    pub(crate) fn is_unconfirmed_loss(&self, key: &Key) -> io::Result<bool> {
+        self.list.rows.contains(KeySet::Unconfirmed, key)
+    }
+
+    pub(super) const fn lost(&self) -> KeySet {
+        KeySet::Lost(self.inquiry)
+    }
+
+    /// Queues the block for repair, if it is listed and not held.
+    pub(crate) fn set_missing(&mut self, key: &Key) -> io::Result<()> {
+        if self.list.has(key)? { self.add_missing(key) } else { Ok(()) }
+    }
+
+    /// As [`set_missing`](Self::set_missing), for a key that is listed.
+    pub(super) fn add_missing(&mut self, key: &Key) -> io::Result<()> {
+        if self.held.get(key).is_none() && self.list.rows.set(KeySet::Missing, key, true)? {
+            self.queue.add(key);
+        }
+        Ok(())
+    }
+
+    /// Returns whether the block was missing.
+    pub(super) fn clear_missing(&mut self, key: &Key) -> io::Result<bool> {
+        self.set_absence(key, AbsenceVerdict::Unknown)?;
+        self.list.rows.set(KeySet::Missing, key, false)
+    }
+
+    /// The store has no intact copy of a block, or has failed to say.
+    pub(crate) fn not_read(&mut self, key: &Key, error: Option<&io::Error>) -> io::Result<()> {
+        if self.list.has(key)? && self.expects_file(key)? {
+            self.queue.has_found_damage = true;
+            self.add_missing(key)?;
+        }
+        match error {
+            Some(error) if self.is_missing(key)? => self.record_error(key, error, false),
+            Some(_) => {}
+            None => drop(self.last_error.take_if(|earlier| earlier.key == *key)),
+        }
+        Ok(())
+    }
+
+    /// The next keys for the check after a start. If the store may have torn copies, all of them are missing.
+    pub(crate) fn begin_check(&mut self) -> io::Result<KeyPage> {
+        let StartupPhase::Checking { after } = &self.stage else { return Ok(KeyPage::default()) };
+        let mut page = self.list.rows.page(KeySet::Listed, after.as_ref(), PAGE_KEYS)?;
+        if self.ownership.may_have_torn_copies() {
+            page.keys.drain(..).try_for_each(|key| self.add_missing(&key))?;
+        }
+        Ok(page)
+    }
+
+    /// The store was asked for the keys up to `next`.
+    pub(crate) fn checked(&mut self, next: Option<Key>) {
+        self.progress += 1;
+        self.stage = match next {
+            Some(next) => StartupPhase::Checking { after: Some(next) },
+            None if 0 < self.list.rows.count(KeySet::Missing) || self.ownership.is_joining() => StartupPhase::Saving,
+            None => StartupPhase::Ready,
+        };
+    }
+
+    pub(crate) fn read_mark(&self) -> ReadEpoch {
+        let is_settled = self.has_caught_up() && self.install == RestorePhase::Finished && !self.ownership.is_undecided();
+        ReadEpoch { settled: is_settled.then_some(self.restores), removal_events: self.removals.events }
+    }
+
+    /// What it means that a read after `mark` has found no intact copy, without an error.
+    pub(crate) fn absence(&self, key: &Key, mark: ReadEpoch) -> AbsenceVerdict {
+        // A joining member hasn't stored the puts in its log.
+        let is_settled =
+            mark.settled.is_some() && mark.settled == self.read_mark().settled && !self.ownership.is_joining();
+        if !is_settled || !self.is_missing(key).unwrap_or(false) {
+            AbsenceVerdict::Unknown
+        } else if self.ownership.is_recognised() {
+            AbsenceVerdict::Confirmed
+        } else {
+            AbsenceVerdict::Unconfirmed
+        }
+    }
+
+    /// A read after `mark` has found an intact copy. Returns false if its file may have been deleted since.
+    pub(crate) fn verified(&mut self, key: &Key, mark: ReadEpoch) -> io::Result<bool> {
+        let is_current = mark.removal_events == self.removals.events && self.removals.events.is_multiple_of(2);
+        if is_current {
+            self.set_repaired(key)?;
+        }
+        Ok(is_current)
+    }
+
+    /// A power cut may tear a fetched copy. The next start notices that only if the saved state has the block as missing.
+    pub(crate) fn may_store_fetched(&self) -> bool {
+        self.is_checked()
+    }
+
+    /// A block has arrived that mustn't be stored yet. Returns the reads that wait for it.
+    pub(crate) fn fetched_early(&mut self, key: &Key) -> Vec<RepairWaiter> {
+        self.queue.add(key);
+        self.queue.take_waiters(key)
+    }
+
+    /// The store has taken a fetched block, and can read it.
+    pub(crate) fn fetched(&mut self, key: &Key, block: &B::Block) -> io::Result<()> {
+        self.has_refused_fetched = false;
+        self.repaired += u64::from(self.is_missing(key)?);
+        self.count_unflushed(core::slice::from_ref(block));
+        self.set_repaired(key)
+    }
+
+    /// The store is full, or can't read the fetched block. It stays missing, but isn't lost. Returns the reads that wait for it.
+    pub(crate) fn fetched_in_vain(&mut self, key: &Key, error: &io::Error) -> io::Result<Vec<RepairWaiter>> {
+        let is_full = error.kind() == io::ErrorKind::StorageFull;
+        if is_full {
+            self.has_refused_fetched = true;
+            self.queue.pause();
+        }
+        self.set_absence(key, AbsenceVerdict::Unknown)?;
+        self.record_error(key, error, !is_full);
+        Ok(self.queue.take_waiters(key))
+    }
+
+    /// The next flush makes the copy durable.
+    fn set_repaired(&mut self, key: &Key) -> io::Result<()> {
+        if self.clear_missing(key)? {
+            self.unflushed.repairs += 1;
+            self.progress += 1;
+        }
+        Ok(())
+    }
+
+    pub(crate) const fn inquiry(&self) -> u64 {
+        self.inquiry
+    }
+
+    /// Forgets which blocks are lost, and asks for the missing ones again unless that is under way.
+    pub(crate) fn begin_inquiry(&mut self) {
+        let rows = &mut self.list.rows;
+        let lost = KeySet::Lost(self.inquiry);
+        if 0 < rows.count(KeySet::Missing) && self.queue.is_idle() || 0 < rows.count(lost) {
+            self.queue.request_pass();
+        }
+        rows.drop_set(lost);
+        self.inquiry += 1;
+    }
+
+    /// Takes the least of what all members have said about a block during `inquiry`.
+    pub(crate) fn conclude(&mut self, key: &Key, absence: AbsenceVerdict, inquiry: u64) -> io::Result<()> {
+        if absence != AbsenceVerdict::Unknown && inquiry == self.inquiry && self.is_missing(key)? {
+            self.progress += u64::from(absence == AbsenceVerdict::Confirmed && !self.is_lost(key)?);
+            self.set_absence(key, absence)?;
+        }
+        Ok(())
+    }
+
+    fn set_absence(&mut self, key: &Key, absence: AbsenceVerdict) -> io::Result<()> {
+        self.list.rows.set(self.lost(), key, absence == AbsenceVerdict::Confirmed)?;
+        self.list.rows.set(KeySet::Unconfirmed, key, absence == AbsenceVerdict::Unconfirmed).map(drop)
+    }
+
+    /// Makes a read wait for the next attempt at a repair. Without a task, `waiter` is dropped at once.
+    pub(crate) fn await_repair(&mut self, key: &Key, waiter: RepairWaiter) {
+        if self.schedule.is_some() {
+            self.queue.wait(key, waiter);
+        }
+    }
+
+    /// As [`await_repair`](Self::await_repair), for a read that the store doesn't answer. It gets a peer's copy directly.
+    pub(crate) fn await_relay(&mut self, key: &Key, waiter: RepairWaiter) {
+        if self.schedule.is_some() {
+            self.queue.wait_for_relay(key, waiter);
+        }
+    }
+
+    pub(crate) fn take_relays(&mut self) -> Vec<(Key, Vec<RepairWaiter>)> {
+        self.queue.take_relays()
+    }
+
+    pub(crate) fn is_awaited(&self, key: &Key) -> bool {
+        self.queue.is_awaited(key)
+    }
+
+    /// Whether the store has lost a block that it once had, since the last call.
+    pub(crate) fn take_found_damage(&mut self) -> bool {
+        core::mem::take(&mut self.queue.has_found_damage)
+    }
+
+    pub(crate) fn has_queued_repairs(&self) -> bool {
+        !self.queue.is_idle() && self.install == RestorePhase::Finished && !self.ownership.is_undecided()
+    }
+
+    /// The next batch of missing blocks, if one may start. Each peer gets two, so that it sends one while this member stores the
+    /// other. Reads may add two more, and only they fetch blocks, without storing them, before the check after a start has ended.
+    pub(crate) fn begin_repair(&mut self, peers: usize) -> io::Result<Option<Vec<Key>>> {
+        if !self.has_queued_repairs() {
+            return Ok(None);
+        }
+        let limit = 2 * peers.clamp(1, PEERS_MAX);
+        let mut keys = if self.queue.batches() < limit + 2 { self.queue.next_awaited() } else { Vec::new() };
+        if keys.is_empty() && self.queue.batches() < limit && self.is_checked() {
+            keys = self.queue.next(&self.list.rows)?;
+        }
+        Ok(Some(keys).filter(|keys| !keys.is_empty()))
+    }
+
+    /// Ends the attempt for a batch, and the wait of its reads.
+    pub(crate) fn end_repair(&mut self, keys: &[Key], inquiry: u64) -> io::Result<()> {
+        self.queue.end(keys);
+        // An inquiry that began meanwhile needs its own responses.
+        for key in keys.iter().filter(|_| inquiry != self.inquiry) {
+            if self.list.rows.contains(KeySet::Missing, key)? {
+                self.queue.request_pass();
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The peers from which blocks are fetched at the same time.
+const PEERS_MAX: usize = 4;

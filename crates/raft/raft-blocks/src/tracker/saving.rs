@@ -1,0 +1,116 @@
+//! What a flush covers, and what a saved state must contain.
+//!
+//! The log is compacted up to a saved state. So each block that the state lists must be flushed in the store, be held in that
+//! state, or be recorded there as missing. The order is always: seal the state, store its held blocks, note which of them are
+//! still held, flush the store, and only then write the state.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::io;
+
+use crate::backend::{Backend, block_of};
+use crate::tracker::state::{BlockTracker, UnflushedWrites};
+use crate::key::Key;
+use crate::rows::SealedRows;
+use crate::rows::map::RowRange;
+
+/// A flush that has begun.
+pub(crate) struct StartedFlush {
+    repairs: u64,
+    /// To be written once the store is flushed.
+    pub(crate) rows: Option<SealedRows>,
+}
+
+impl<B: Backend> BlockTracker<B> {
+    pub(super) fn load_held(&mut self) -> io::Result<()> {
+        for (key, bytes) in self.list.rows.all_pairs(RowRange::Held)? {
+            let key = Key::new(&key);
+            // After damage, the block is one that the store lacks, which the check after the start finds.
+            if let Ok(block) = block_of::<B>(&key, bytes.into()) {
+                self.hold(&key, block)?;
+            }
+            self.unflushed.in_table.insert(key);
+        }
+        Ok(())
+    }
+
+    pub(super) fn count_unflushed(&mut self, blocks: &[B::Block]) {
+        let bytes: usize = blocks.iter().map(|block| B::bytes(block).len()).sum();
+        self.unflushed.bytes = self.unflushed.bytes.saturating_add(bytes);
+        self.unflushed.blocks = self.unflushed.blocks.saturating_add(blocks.len());
+    }
+
+    /// Makes the present state the next one that the table gets.
+    pub(crate) fn seal(&mut self) -> io::Result<()> {
+        self.unflushed.sealed_mark = self.held_mark();
+        self.list.seal()
+    }
+
+    /// Seals the state if it takes much memory. Within a transaction, only a restore may do so: a start would repeat it.
+    pub(crate) fn limit_rows(&mut self, is_restoring: bool) -> io::Result<()> {
+        let rows = &self.list.rows;
+        if rows.is_layer_full() && (is_restoring || !rows.has_uncommitted()) { self.seal() } else { Ok(()) }
+    }
+
+    /// Flushes are frequent, because a large one would hold up the syncs of the log, and so cause elections.
+    pub(crate) fn is_flush_due(&self) -> bool {
+        let UnflushedWrites { bytes, blocks, repairs, .. } = self.unflushed;
+        let is_large = UNFLUSHED_BYTES_MAX <= bytes || UNFLUSHED_BLOCKS_MAX <= blocks.max(repairs as usize);
+        self.is_durable && is_large || 0 < self.list.rows.sealed_layers()
+    }
+
+    /// Whether the caller must flush before it continues, since no task will, or to limit the rows in memory.
+    pub(crate) fn must_flush(&self) -> bool {
+        self.is_flush_due() && (self.schedule.is_none() || SEALED_LAYERS_MAX < self.list.rows.sealed_layers())
+    }
+
+    /// How long `commands` wait for a running flush.
+    pub(crate) fn pause_for(&self, commands: usize) -> Duration {
+        backpressure(self.list.rows.sealed_layers(), commands)
+    }
+
+    /// The held blocks from before this mark should reach the store before the next flush, or the table has to take them.
+    pub(crate) const fn sealed_mark(&self) -> u64 {
+        self.unflushed.sealed_mark
+    }
+
+    /// Must precede the flush of the store. One flush runs at a time, and a failed one is the last.
+    pub(crate) fn begin_flush(&mut self) -> StartedFlush {
+        self.unflushed.bytes = 0;
+        self.unflushed.blocks = 0;
+        let mut rows = self.list.rows.sealed_rows();
+        if let Some(rows) = &mut rows {
+            let held = BTreeSet::from_iter(self.held.before(self.unflushed.sealed_mark).map(|(key, _)| key.clone()));
+            for key in held.symmetric_difference(&self.unflushed.in_table) {
+                rows.set_held(key, self.held.get(key).filter(|_| held.contains(key)).map(B::bytes).cloned());
+            }
+            rows.is_extended |= !held.is_empty();
+            self.unflushed.in_table = held;
+        }
+        StartedFlush { repairs: self.unflushed.repairs, rows }
+    }
+
+    /// The store is flushed, and the table has the rows.
+    pub(crate) fn flushed(&mut self, flush: &StartedFlush) {
+        self.unflushed.repairs -= flush.repairs;
+        if let Some(rows) = &flush.rows {
+            self.list.rows.forget(rows);
+        }
+    }
+}
+
+/// How long `commands` wait for a table that lags by `layers`. The pause grows until commands arrive no faster than the table
+/// takes them, so that none has to wait for a whole flush, and reads pass in between.
+pub(crate) fn backpressure(layers: usize, commands: usize) -> Duration {
+    let steps = layers.saturating_sub(1).min(SEALED_LAYERS_MAX) as u32;
+    let each = if steps == 0 { Duration::ZERO } else { FIRST_PAUSE * 3_u32.pow(steps - 1) };
+    each.saturating_mul(u32::try_from(commands).unwrap_or(u32::MAX))
+}
+
+const UNFLUSHED_BYTES_MAX: usize = 8 << 20;
+const UNFLUSHED_BLOCKS_MAX: usize = 8_192;
+
+/// Further commands wait for the table.
+const SEALED_LAYERS_MAX: usize = 5;
+/// For each command.
+const FIRST_PAUSE: Duration = Duration::from_micros(50);

@@ -1,0 +1,216 @@
+//! How a member on an empty storage finds its group: it asks its peers in rounds, and [`Bootstrap`] decides.
+//!
+//! The member with the lowest listed id bootstraps the group after two identical polls in which all listed members were empty.
+//! Any other member starts only when the initial configuration, or a committed one, contains its incarnation. A wiped member
+//! therefore never votes. `add_member` admits only a node that is polling, so it can't add a member of another group.
+//!
+//! The answers carry the versions and the command types of their senders, so a member knows those of its group before it starts.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use blockraft_driver::{ActiveMembership, MembershipStatus};
+use blockraft_peers::bootstrap::{BootstrapResponse, Bootstrap, BootstrapDecision};
+use blockraft_transport::{Incoming, Peer, PeerAddress, Transport};
+use blockraft_types::{Incarnation, Membership, NodeId};
+use tokio::time::{Instant, timeout_at};
+use tracing::{info, warn};
+
+use crate::announcement::VersionAnnouncement;
+use crate::error::{Error, ErrorKind, cause_in_parentheses};
+use crate::message::{InquiryResponse, Message};
+use crate::schema::Schema;
+use crate::versions::Version;
+
+pub(crate) struct BootstrapTask<'a> {
+    pub(crate) own: Peer,
+    pub(crate) version: Version,
+    pub(crate) schema: &'a Schema,
+    pub(crate) listed: &'a BTreeMap<NodeId, PeerAddress>,
+    /// Why this member takes part in no bootstrap.
+    pub(crate) veto: Option<&'a str>,
+    pub(crate) transport: &'a dyn Transport,
+}
+
+type BootstrapRound = BTreeMap<NodeId, (Incarnation, InquiryResponse, Option<VersionAnnouncement>)>;
+
+impl BootstrapTask<'_> {
+    /// Waits until this member founds a group or is named by one. Returns the group's first configuration, and
+    /// its versions.
+    pub(crate) async fn genesis(&self, delay: Duration) -> Result<(Membership, Version), Error> {
+        if !delay.is_zero() {
+            info!(?delay, "waiting_for_former_peers_before_founding_a_group");
+        }
+        let earliest = Instant::now() + delay;
+        let mut founding = Bootstrap::new(self.own.node, self.own.incarnation, self.listed.keys().copied().collect());
+        let (mut number, mut reminder) = (self.own.boot.0, earliest + FIRST_REMINDER);
+        loop {
+            number = number.wrapping_add(1);
+            let round = self.ask_all(number).await?;
+            if Instant::now() < earliest {
+                continue;
+            }
+            self.check_veto(&round)?;
+            let found = round.iter().filter_map(|(node, answer)| Some((*node, self.found(answer)?))).collect();
+            let obstacles = match founding.decide(&found) {
+                BootstrapDecision::Found(voters) => {
+                    let addresses = self.listed.iter().map(|(node, address)| (*node, address.to_string())).collect();
+                    return Ok((Membership { voters, addresses, ..Membership::default() }, self.of_founders(&round)));
+                }
+                BootstrapDecision::Join(node) if self.schema.awaits_types(node) => {
+                    format!("the types of member {node} haven't arrived")
+                }
+                BootstrapDecision::Join(node) => {
+                    if let Some((_, InquiryResponse::Member { genesis }, announced)) = round.get(&node)
+                        && let Ok(genesis) = Membership::decode(genesis)
+                    {
+                        return Ok((genesis, self.of_group(node, announced.as_ref())?));
+                    }
+                    format!("the answer of member {node} can't be read")
+                }
+                BootstrapDecision::AwaitAdmission => "the group exists: call `add_member` at one of its members".to_owned(),
+                BootstrapDecision::AwaitMembers { .. } => self.obstacles(&round),
+            };
+            if reminder <= Instant::now() {
+                warn!(node = self.own.node.0, obstacles, "waiting_for_members");
+                reminder = Instant::now() + REMINDER_INTERVAL;
+            }
+        }
+    }
+
+    /// Notes the command types of the listed members, and returns the versions that all of them run.
+    fn of_founders(&self, round: &BootstrapRound) -> Version {
+        let founders = round.iter().filter(|(node, _)| self.listed.contains_key(node));
+        let announcements = founders.map(|(_, (.., announced))| announced.as_ref());
+        self.schema.members.presume(announcements.clone().flatten().flat_map(|announced| announced.commands.clone()));
+        let versions = announcements.map(|announced| announced.map_or(Version::FIRST, |announced| announced.own));
+        versions.fold(self.version, Version::lowest)
+    }
+
+    /// Notes the command types in the group of `member`, and returns the group's versions.
+    fn of_group(&self, member: NodeId, announced: Option<&VersionAnnouncement>) -> Result<Version, Error> {
+        self.schema.members.presume_as(member);
+        let Some(VersionAnnouncement { group, commands, .. }) = announced else { return Ok(Version::FIRST) };
+        self.schema.members.presume(commands.iter().cloned());
+        self.version.require(*group).map(|()| *group)
+    }
+
+    /// Asks all connected peers, and answers their questions meanwhile.
+    async fn ask_all(&self, number: u64) -> Result<BootstrapRound, Error> {
+        let peers = self.transport.peers().into_iter();
+        let mut awaited: BTreeSet<NodeId> = peers.filter_map(|peer| Some(peer.connected?.node)).collect();
+        awaited.iter().for_each(|node| self.ask(*node, number));
+        let (began, mut answers) = (Instant::now(), BootstrapRound::new());
+        loop {
+            let elapsed = began.elapsed();
+            if ROUND_TIME_MAX <= elapsed || awaited.is_empty() && ROUND_TIME_MIN <= elapsed {
+                return Ok(answers);
+            }
+            let Ok(incoming) = timeout_at(next_look(began, elapsed), self.transport.receive()).await else {
+                awaited.iter().for_each(|node| self.ask(*node, number));
+                continue;
+            };
+            let Incoming::Message { from, frame } = incoming.ok_or_else(closed)? else { continue };
+            let (message, announced) = Message::decode_announced(frame).unzip();
+            let announced = announced.flatten().filter(|_| self.version.announces());
+            match message {
+                Some(Message::Inquiry { round }) => {
+                    let answer =
+                        InquiryResponse::Empty { listed: self.listed.keys().copied().filter(|_| self.veto.is_none()).collect() };
+                    let announcement = VersionAnnouncement { commands: self.schema.command_shapes(), ..self.announcement() };
+                    Message::Answer { round, answer }.send_with(&announcement, from.node, self.transport);
+                }
+                Some(Message::Types(types)) => self.schema.check_peer(&types, from.node)?,
+                Some(Message::Answer { answer: InquiryResponse::IdUsed { next }, .. }) => {
+                    let advice = format!("ids only rise: start this member on an empty storage as {next} or higher");
+                    return Err(ErrorKind::Invalid.saying(advice));
+                }
+                Some(Message::Answer { round, answer }) if round == number => {
+                    awaited.remove(&from.node);
+                    // A member's types are a message of their own, which may be lost.
+                    if matches!(answer, InquiryResponse::Member { .. }) && !self.schema.awaits_types(from.node) {
+                        return Ok([(from.node, (from.incarnation, answer, announced))].into());
+                    }
+                    answers.insert(from.node, (from.incarnation, answer, announced));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn ask(&self, node: NodeId, round: u64) {
+        if self.version.app != 0 {
+            Message::Waiting { app_version: self.version.app }.send_with(&self.announcement(), node, self.transport);
+        }
+        Message::Inquiry { round }.send_with(&self.announcement(), node, self.transport);
+    }
+
+    const fn announcement(&self) -> VersionAnnouncement {
+        VersionAnnouncement::new(self.version, Version::FIRST)
+    }
+
+    /// A member with a veto stops once it finds that there is no group to join, which is before it could bootstrap one.
+    fn check_veto(&self, round: &BootstrapRound) -> Result<(), Error> {
+        let Some(veto) = self.veto else { return Ok(()) };
+        let is_empty = |node| match round.get(node) {
+            Some((_, InquiryResponse::Empty { listed }, ..)) => listed.is_empty() || listed.iter().eq(self.listed.keys()),
+            _ => *node == self.own.node,
+        };
+        if self.listed.keys().all(is_empty) {
+            return Err(
+                ErrorKind::Invalid.saying(format_args!("no listed member has a group, and at this one, {veto}"))
+            );
+        }
+        Ok(())
+    }
+
+    fn found(&self, (incarnation, answer, _): &(Incarnation, InquiryResponse, Option<VersionAnnouncement>)) -> Option<BootstrapResponse> {
+        match answer {
+            InquiryResponse::Empty { listed } => listed.iter().eq(self.listed.keys()).then_some(BootstrapResponse::Empty(*incarnation)),
+            InquiryResponse::Member { .. } => Some(BootstrapResponse::Running { names_us: true }),
+            InquiryResponse::Stranger | InquiryResponse::IdUsed { .. } => Some(BootstrapResponse::Running { names_us: false }),
+        }
+    }
+
+    fn obstacles(&self, round: &BootstrapRound) -> String {
+        let obstacle = |(node, address): (&NodeId, &PeerAddress)| match round.get(node) {
+            None => (*node != self.own.node).then(|| {
+                format!("member {node} at {address} doesn't answer{}", cause_in_parentheses(self.transport, *node))
+            }),
+            Some((_, InquiryResponse::Empty { listed }, ..)) if listed.is_empty() => {
+                Some(format!("member {node} may not bootstrap"))
+            }
+            Some(answer) => self.found(answer).is_none().then(|| format!("member {node} lists other ids")),
+        };
+        self.listed.iter().filter_map(obstacle).collect::<Vec<_>>().join("; ")
+    }
+}
+
+/// The next multiple of the shortest round, at which unanswered questions are repeated.
+fn next_look(began: Instant, elapsed: Duration) -> Instant {
+    began + ROUND_TIME_MIN * (elapsed.as_millis() / ROUND_TIME_MIN.as_millis() + 1) as u32
+}
+
+/// The answer of a running member to an inquiry. Only a configuration that can't be undone decides.
+pub(crate) fn answer_of_member(asker: Peer, genesis: &Membership, in_force: &ActiveMembership) -> InquiryResponse {
+    let committed = (in_force.standing == MembershipStatus::Committed).then_some(&in_force.membership);
+    let names_asker = |membership: &Membership| membership.incarnation(asker.node) == Some(asker.incarnation);
+    if names_asker(genesis) || committed.is_some_and(names_asker) {
+        return InquiryResponse::Member { genesis: genesis.encode() };
+    }
+    committed
+        .map(Membership::next_id)
+        .filter(|next| asker.node < *next)
+        .map_or(InquiryResponse::Stranger, |next| InquiryResponse::IdUsed { next })
+}
+
+pub(crate) fn closed() -> Error {
+    ErrorKind::Failed.saying("the transport has closed")
+}
+
+const ROUND_TIME_MIN: Duration = Duration::from_millis(50);
+const ROUND_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// Members never start at the same moment.
+const FIRST_REMINDER: Duration = Duration::from_secs(5);
+const REMINDER_INTERVAL: Duration = Duration::from_secs(30);

@@ -1,0 +1,158 @@
+//! What the tasks of one run share.
+
+use core::ops::Range;
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use blockraft_raft::internal::Tasks;
+use blockraft_raft::{Network, NodeId, RaftConfig};
+use blockraft_transport::Faults;
+use parking_lot::{Mutex, MutexGuard};
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, Sleep, sleep};
+
+use crate::simulation::disks::SimulatedDisks;
+use crate::simulation::priorities::Priorities;
+use crate::simulation::report::Report;
+use crate::simulation::checked_app::{Checker, SimulatedNode};
+
+pub(crate) struct RunState {
+    pub(crate) judge: Arc<Checker>,
+    pub(crate) tasks: Tasks,
+    pub(crate) network: Network,
+    pub(crate) config: RaftConfig,
+    pub(crate) faults: Faults,
+    pub(crate) priorities: Priorities,
+    pub(crate) disks: SimulatedDisks,
+    /// The delay of a frame, in milliseconds.
+    pub(crate) delay: Range<u64>,
+    pub(crate) began: Instant,
+    /// Whether applications take time, as on threads of their own. Otherwise the members' loops run them.
+    pub(crate) has_delays: bool,
+    /// The members that the operator wants. Only others may stop by themselves.
+    pub(crate) members: Mutex<BTreeSet<NodeId>>,
+    /// Such a learner may never have heard of its admission, and then finds its id used up.
+    pub(crate) removed_learners: Mutex<BTreeSet<NodeId>>,
+    pub(crate) running: Mutex<BTreeMap<NodeId, SimulatedNode>>,
+    /// Removing a sender ends its process for ever.
+    pub(crate) processes: Mutex<BTreeMap<NodeId, mpsc::Sender<ProcessFault>>>,
+    chance: Mutex<StdRng>,
+}
+
+/// A fault of a process, which ends by itself.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ProcessFault {
+    Crash,
+    /// A crash that also happens after the time of faults.
+    Restart,
+    PowerCut {
+        after_changes: u32,
+    },
+    Shutdown,
+    Pause,
+    /// The next call of `apply_batch` or `restore` fails.
+    ApplicationFailure,
+}
+
+impl RunState {
+    pub(crate) fn new(judge: Arc<Checker>, tasks: Tasks, seed: u64) -> Self {
+        let mut chance = StdRng::seed_from_u64(seed);
+        let config = RaftConfig::default()
+            .with_max_log_entries(chance.random_range(2..40))
+            .with_max_log_bytes(64 << 10)
+            .with_max_entries_per_append(chance.random_range(2..20))
+            .with_request_timeout(Duration::from_millis(chance.random_range(1_200..3_000)));
+        let mut rate = |limit| if chance.random() { chance.random_range(0..limit) } else { 0 };
+        let faults = Faults {
+            frames_dropped_per_mille: rate(40),
+            frames_duplicated_per_mille: rate(60),
+            frames_delayed_per_mille: rate(60),
+            bulks_refused_per_mille: rate(100),
+            bulks_lost_per_mille: rate(100),
+        };
+        let (delay, began) = (0..chance.random_range(2..20), Instant::now());
+        let (network, members, removed_learners, running, processes) = Default::default();
+        Self {
+            judge,
+            tasks,
+            network,
+            config,
+            faults,
+            priorities: Priorities::new(seed),
+            disks: SimulatedDisks::new(seed),
+            delay,
+            began,
+            has_delays: chance.random(),
+            members,
+            removed_learners,
+            running,
+            processes,
+            chance: Mutex::new(chance),
+        }
+    }
+
+    pub(crate) fn has_faults(&self) -> bool {
+        self.began.elapsed() < FAULT_TIME
+    }
+
+    pub(crate) fn report(&self) -> MutexGuard<'_, Report> {
+        self.judge.report.lock()
+    }
+
+    pub(crate) fn draw(&self, range: Range<u64>) -> u64 {
+        self.chance.lock().random_range(range)
+    }
+
+    pub(crate) fn one_in(&self, cases: u64) -> bool {
+        self.draw(0..cases) == 0
+    }
+
+    pub(crate) fn fork(&self) -> StdRng {
+        StdRng::from_rng(&mut *self.chance.lock())
+    }
+
+    pub(crate) fn wait(&self, milliseconds: Range<u64>) -> Sleep {
+        sleep(Duration::from_millis(self.draw(milliseconds)))
+    }
+
+    /// Waits for the length of a fault. None outlasts the time of faults.
+    pub(crate) fn outage(&self) -> Sleep {
+        let length = Duration::from_millis(self.draw(if self.one_in(2) { 1..200 } else { 200..2_000 }));
+        sleep(length.min(FAULT_TIME.saturating_sub(self.began.elapsed())))
+    }
+
+    pub(crate) fn pick<T>(&self, mut all: impl ExactSizeIterator<Item = T>) -> Option<T> {
+        all.nth(self.draw(0..all.len().max(1) as u64) as usize)
+    }
+
+    pub(crate) fn node(&self, id: NodeId) -> Option<SimulatedNode> {
+        self.running.lock().get(&id).cloned()
+    }
+
+    pub(crate) fn any_node_but(&self, excluded: Option<NodeId>) -> Option<(NodeId, SimulatedNode)> {
+        let ids = Vec::from_iter(self.running.lock().keys().copied().filter(|id| Some(*id) != excluded));
+        self.pick(ids.into_iter()).and_then(|id| Some((id, self.node(id)?)))
+    }
+
+    pub(crate) fn leads(&self, id: NodeId) -> bool {
+        self.node(id).is_some_and(|node| node.is_leader())
+    }
+
+    /// A member, with a preference for the leader.
+    pub(crate) fn victim(&self) -> NodeId {
+        let members = self.members.lock();
+        let leader = members.iter().find(|id| self.leads(**id) && self.one_in(3));
+        *leader.or_else(|| self.pick(members.iter())).expect("the last member is never removed")
+    }
+
+    pub(crate) fn strike(&self, id: NodeId, fault: ProcessFault) {
+        if let Some(process) = self.processes.lock().get(&id) {
+            let _one_fault_waits_already = process.try_send(fault);
+        }
+    }
+}
+
+pub(crate) const FAULT_TIME: Duration = Duration::from_secs(6);

@@ -1,0 +1,94 @@
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use blockraft_blocks::{Block, HashCode};
+use blockraft_catalog::batch::{self, BatchLimits};
+use blockraft_catalog::{Command, MemoryTable, Table};
+use blockraft_core::RestoredState;
+use blockraft_driver::{Effect, Event, OpenGate, Replica, ReplicaOptions};
+use blockraft_node_core::member::consistency::Consistency;
+use blockraft_node_core::member::freshness::{ReadFreshness, MonotonicTime};
+use blockraft_node_core::member::read_machine::{ReadMachine, ReplicaView, ReadStep, ReadScope};
+use blockraft_types::message::{AppendEntries, StreamEpoch};
+use blockraft_types::{
+    BodyDigest, ChainDigest, ClusterId, Entry, EntryHead, EntryKind, GroupId, Incarnation, LogIndex, Membership,
+    Message, NodeId, Position, Term,
+};
+
+use super::*;
+use crate::active_mutation::LISTED_IN;
+
+#[test]
+fn what_worlds_have_to_notice_can_be_chosen_for_them() {
+    for (name, _, noticed_by) in LISTED {
+        let is_made = LISTED_IN.iter().any(|(_, names)| names.contains(name));
+        assert!(is_made || *noticed_by != "simulator", "no node of a world makes {name}");
+    }
+}
+
+#[test]
+fn all_known_faults_and_ten_orders_of_events_are_covered() {
+    let sources: BTreeSet<&str> = known().iter().map(|known| known.source).collect();
+    for number in 1..=48 {
+        assert!(sources.contains(format!("fault {number}").as_str()), "nothing makes fault {number}");
+    }
+    assert!(10 <= sources.iter().filter(|source| source.starts_with("rule ")).count());
+}
+
+/// Whether a read asks again after its proof of freshness expired while the copy was read.
+fn asks_anew() -> bool {
+    let (block, genesis) = (Block::hash(HashCode::Sha2_256, "a block"), ChainDigest::from_bytes([0; 16]));
+    let table: Arc<dyn Table> = Arc::new(MemoryTable::new());
+    let mut catalog = blockraft_catalog::Catalog::open(table, GroupId(0), genesis).expect("a new one");
+    let put = Command::Put { multihash: *block.multihash(), length: 7, inline: None };
+    let body = batch::encode([put], BatchLimits::default()).expect("one command fits");
+    let position = Position { term: Term(1), index: LogIndex(1) };
+    let digest = BodyDigest::of(&body);
+    let head = EntryHead::chained(genesis, position, EntryKind::Command, body.len() as u32, digest);
+    catalog.apply(&[Entry { head, body }], |_| None).expect("it is the first entry");
+    let (rows, freshness) = (catalog.reader(), ReadFreshness::new(Duration::from_millis(100)));
+    let sight = |millis| ReplicaView { rows: &rows, freshness: &freshness, now: MonotonicTime(Duration::from_millis(millis)) };
+    freshness.prove(MonotonicTime(Duration::ZERO));
+    let mut course = ReadMachine::new(*block.multihash(), Consistency::default(), ReadScope::Bytes);
+    assert!(matches!(course.begin(sight(50)), Ok(ReadStep::Copy)), "the proof holds at first");
+    matches!(course.copied(Some(block), sight(200)), Ok(ReadStep::ComeUp { .. }))
+}
+
+/// Worlds take thousands of seeds to notice the mistake: a delete has to be acknowledged elsewhere during the read.
+#[test]
+fn a_proof_that_is_looked_at_only_once_is_noticed() {
+    assert!(asks_anew());
+    blockraft_node_core::mutations::choose(Some("ProofLookedAtOnce"));
+    assert!(!asks_anew());
+    blockraft_node_core::mutations::choose(None);
+}
+
+/// Whether a member with a sound log stops when the leader's log contradicts it.
+fn stops_when_contradicted() -> bool {
+    let members = [1, 2, 3].map(|id| (NodeId(id), Incarnation::from_bytes([id as u8; 16])));
+    let born = RestoredState::born(NodeId(1), ClusterId::from_bytes([1; 16]), GroupId(0), Membership::of_voters(members));
+    let mut replica = Replica::new(ReplicaOptions::default(), 1, born, OpenGate).expect("nothing contradicts itself");
+    let append = AppendEntries {
+        term: Term(1),
+        stream: StreamEpoch(1),
+        prev: Position::ZERO,
+        prev_chain: ChainDigest::from_bytes([9; 16]),
+        heads: Vec::new(),
+        leader_commit: LogIndex::ZERO,
+    };
+    (0..2).any(|_| {
+        let message = Message::AppendEntries(append.clone());
+        replica.step(Event::Received { from: NodeId(2), message, bodies: Vec::new() });
+        replica.take_effects().iter().any(|effect| matches!(effect, Effect::Contradicted(_)))
+    })
+}
+
+/// In worlds logs contradict each other only after another mistake.
+#[test]
+fn a_contradiction_that_is_left_at_an_alarm_is_noticed() {
+    assert!(stops_when_contradicted());
+    blockraft_driver::mutations::choose(Some("MismatchIgnored"));
+    assert!(!stops_when_contradicted());
+    blockraft_driver::mutations::choose(None);
+}

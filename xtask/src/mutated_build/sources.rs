@@ -1,0 +1,179 @@
+//! Copies of the crates in which every known mistake can be chosen.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, anyhow};
+
+use crate::mutations::{self, Mutation};
+use crate::inject::{Change, plant};
+use crate::mutated_build::selection::{SIMULATOR, Selection, crate_directory};
+use crate::workspace::Workspace;
+
+/// Brings the copies below `target` up to date.
+pub(crate) fn copy(workspace: &Workspace, selection: &Selection, target: &Path) -> Result<()> {
+    let known = known(workspace)?;
+    let crates = Crates::of(&known)?;
+    let mut copied = BTreeSet::new();
+    for path in workspace.files()?.iter().filter(|path| crates.have(path)) {
+        let mut bytes =
+            fs::read(workspace.root().join(path)).with_context(|| format!("can't read {}", path.display()))?;
+        if path.extension().is_some_and(|extension| extension == "rs") {
+            bytes = selection.without_others(path, &String::from_utf8_lossy(&bytes)).into_bytes();
+        }
+        let copy = target.join(path);
+        update(&copy, &crates.with_mistakes(path, bytes)?)?;
+        copied.insert(copy);
+    }
+    remove_others(target, &copied).with_context(|| format!("can't tidy up {}", target.display()))
+}
+
+/// All mistakes of the list.
+pub(crate) fn known(workspace: &Workspace) -> Result<Vec<Mutation>> {
+    let (files, mut lists) = (workspace.files()?, Vec::new());
+    for path in files.iter().filter_map(|path| path.to_str()).filter(|path| mutations::is_listed(path)) {
+        let text = fs::read_to_string(workspace.root().join(path)).with_context(|| format!("can't read {path}"))?;
+        lists.push((path, text));
+    }
+    mutations::parse(lists.iter().map(|(path, text)| (*path, text.as_str())))
+}
+
+/// Writes a file. A file with the right content stays untouched, so that cargo compiles only changed files.
+pub(crate) fn update(path: &Path, bytes: &[u8]) -> Result<()> {
+    if fs::read(path).is_ok_and(|present| present == bytes) {
+        return Ok(());
+    }
+    let written = path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(path, bytes));
+    written.with_context(|| format!("can't write {}", path.display()))
+}
+
+/// The mistakes by the folder of the changed crate, such as `crates/raft/core`.
+struct Crates<'a> {
+    known: &'a [Mutation],
+    mistakes: BTreeMap<String, Vec<&'a Mutation>>,
+}
+
+impl<'a> Crates<'a> {
+    fn of(known: &'a [Mutation]) -> Result<Self> {
+        let mut mistakes = BTreeMap::<String, Vec<&Mutation>>::from([(SIMULATOR.to_owned(), Vec::new())]);
+        for mistake in known {
+            for place in &mistake.places {
+                let folder = folder_of(Path::new(&place.file));
+                let folder =
+                    folder.with_context(|| format!("{}: {} is in none of our crates", mistake.list, place.file))?;
+                let made = mistakes.entry(folder).or_default();
+                if !made.iter().any(|known| known.name == mistake.name) {
+                    made.push(mistake);
+                }
+            }
+        }
+        Ok(Self { known, mistakes })
+    }
+
+    fn have(&self, path: &Path) -> bool {
+        // A test may include another crate's example by its relative path.
+        let is_example = |directory: &str| path.starts_with(Path::new(directory).join("examples"));
+        folder_of(path).is_some_and(|folder| is_example(&folder) || self.mistakes.contains_key(&folder))
+    }
+
+    /// The bytes of a source file, with its mistakes added.
+    fn with_mistakes(&self, path: &Path, bytes: Vec<u8>) -> Result<Vec<u8>> {
+        let folder = folder_of(path).unwrap_or_default();
+        let made = self.mistakes.get(&folder).map(Vec::as_slice).unwrap_or_default();
+        let changes = made.iter().enumerate().flat_map(|(number, mistake)| {
+            let places = mistake.places.iter().filter(|place| Path::new(&place.file) == path);
+            places.map(move |place| Change { number, mistake, place })
+        });
+        let changes: Vec<Change<'_>> = changes.collect();
+        let is_root = path == Path::new(&folder).join("src/lib.rs");
+        if changes.is_empty() && !is_root {
+            return Ok(bytes);
+        }
+        let text = String::from_utf8(bytes).with_context(|| format!("{} isn't text", path.display()))?;
+        let mut text = plant(&text, &changes).map_err(|misfits| {
+            let misfits: Vec<String> = misfits.iter().map(ToString::to_string).collect();
+            anyhow!("{}", misfits.join("\n\n"))
+        })?;
+        if is_root {
+            // The simulator reports how long each mutation goes undetected, so it needs the whole list.
+            let others = if folder == SIMULATOR { table(self.known) } else { String::new() };
+            text.push_str(&switch(made, &others));
+        }
+        Ok(text.into_bytes())
+    }
+}
+
+/// The crate of a file.
+fn folder_of(path: &Path) -> Option<String> {
+    crate_directory(path)?.to_str().map(str::to_owned)
+}
+
+/// The module for choosing mistakes. The declaration shares a line with its attribute, and so escapes tests that read a
+/// crate's declarations.
+fn switch(made: &[&Mutation], others: &str) -> String {
+    let names: Vec<String> = made.iter().map(|mistake| format!("{:?}", mistake.name)).collect();
+    SWITCH.replace("/* names */", &names.join(", ")).replace("/* others */", others).replace("/* record */", RECORD)
+}
+
+/// Every mistake, with the source and the tests that must notice it.
+fn table(known: &[Mutation]) -> String {
+    let rows = known
+        .iter()
+        .map(|Mutation { name, source, detected_by, .. }| format!("        ({name:?}, {source:?}, {detected_by:?}),\n"));
+    format!("    pub const LISTED: &[(&str, &str, &str)] = &[\n{}    ];\n", rows.collect::<String>())
+}
+
+fn remove_others(folder: &Path, kept: &BTreeSet<PathBuf>) -> std::io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        if path.is_dir() {
+            remove_others(&path, kept)?;
+        } else if !kept.contains(&path) {
+            fs::remove_file(&path)?;
+        }
+    }
+    Ok(())
+}
+
+/// The variable that names a folder. When a wrong text first runs, the mistake's name is appended to the file of the
+/// package under test there.
+pub(crate) const RECORD: &str = "XTASK_MISTAKES_MADE";
+
+const SWITCH: &str = r#"
+#[doc = "Known mistakes, of which a thread makes the one that was chosen for it."] pub mod mutations {
+    extern crate std;
+
+    pub const ALL: &[&str] = &[/* names */];
+
+/* others */
+    /// Whatever this thread runs makes the mistake of that name from now on, if it is one of this crate's; or none.
+    pub fn choose(name: Option<&str>) {
+        let number = name.and_then(|name| ALL.iter().position(|known| *known == name));
+        CHOSEN.set(number.unwrap_or(usize::MAX));
+    }
+
+    #[inline]
+    pub fn is_made(number: usize) -> bool {
+        CHOSEN.get() == number && record(number)
+    }
+
+    #[cold]
+    fn record(number: usize) -> bool {
+        static RECORDED: [std::sync::Once; ALL.len()] = [const { std::sync::Once::new() }; ALL.len()];
+        RECORDED[number].call_once(|| {
+            let Some(folder) = std::env::var_os("/* record */") else { return };
+            let path = std::path::Path::new(&folder).join(std::env::var_os("CARGO_PKG_NAME").unwrap_or_default());
+            // A panic would count as noticing the mistake. A missing line fails the step.
+            if let Ok(mut file) = std::fs::File::options().create(true).append(true).open(path) {
+                let _ = std::io::Write::write_all(&mut file, std::format!("{}\n", ALL[number]).as_bytes());
+            }
+        });
+        true
+    }
+
+    std::thread_local! {
+        static CHOSEN: std::cell::Cell<usize> = const { std::cell::Cell::new(usize::MAX) };
+    }
+}
+"#;
